@@ -1,7 +1,7 @@
 //! Determines who held a resource and when, and finds periods in which it had no holder.
 //!
-//! A resource is a named claim, or a lock or election at a path. It must have a holder only in
-//! fault-free periods, because a fault may leave it vacant for a while.
+//! A resource is either a name that programs claim, or the path of a lock or election. The resource
+//! must have a holder only in fault-free periods, because a fault may leave it vacant for a while.
 
 use std::fmt;
 use zabsim_collections::{CompactSort, Lookup};
@@ -23,7 +23,8 @@ pub struct Term {
 /// All terms of the claim, lock or election `what`, in order of their start.
 pub fn terms(history: &[HistoryEvent], what: &str) -> Vec<Term> {
     let mut terms: Vec<Term> = Vec::new();
-    // Each holder's latest term, and whether it comes from a recipe.
+    // For each holder, the index in `terms` of its latest term, and whether a recipe step started
+    // that term.
     let mut open: Lookup<String, (usize, bool)> = Lookup::new();
     for event in history {
         let client = || format!("client {}", event.process.0);
@@ -123,7 +124,7 @@ impl fmt::Display for Vacancy {
             calm_since,
             last,
         } = self;
-        // Losing a holder and never having one are different failures.
+        // Distinguish a resource that lost its holder from one that never had a holder.
         let last = last.as_ref().map(|term| (term, term.until));
         let last = match last {
             Some((Term { who, from, .. }, Some(until))) => {
@@ -140,8 +141,8 @@ impl fmt::Display for Vacancy {
     }
 }
 
-/// Finds the first period of `within_us` microseconds in which `what` had no holder. Searches only
-/// the fault-free periods listed in `calm`.
+/// Finds the first period of `within_us` microseconds in which the resource `what` had no holder.
+/// Searches only the fault-free periods listed in `calm`.
 pub fn vacancy(
     history: &[HistoryEvent],
     what: &str,

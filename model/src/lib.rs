@@ -12,7 +12,8 @@
 //! - [`mutate`] corrupts legal histories to test the checks.
 //!
 //! This crate shares no logic with the servers under test. The model was written from ZooKeeper's
-//! documentation and recorded responses, so a bug in one cannot hide in the other.
+//! documentation and recorded responses, so the model and the servers are unlikely to have the same
+//! bug.
 //!
 //! ```
 //! use zabsim_model::Service;

@@ -1,8 +1,12 @@
 //! Corrupts legal histories in order to test the checks.
 //!
 //! Each corruption changes one thing, and the checks must reject the result. The exception is a
-//! corruption marked as possibly legal, for example because no client observed the change or the
-//! order is unconstrained. The same history, kind and seed always produce the same corruption.
+//! corruption marked as possibly legal, for example because no client observed the change or
+//! because either order is allowed. The same history, kind and seed always produce the same
+//! corruption.
+//!
+//! The submodules have one method per kind of corruption, named after that kind. Each method picks
+//! a random target, and returns `None` if the target is unsuitable.
 
 mod replies;
 #[cfg(test)]
@@ -104,7 +108,7 @@ pub struct Mutator<'a> {
     history: History<'a>,
     /// The indexes of the completed calls, in response order.
     answers: Vec<u32>,
-    /// The successful reads by operation and path, in zxid order.
+    /// The call indexes of the successful reads in zxid order, keyed by the result of `read_of`.
     reads: BTreeMap<(u8, &'a str), Vec<u32>>,
     /// The zxid and call index of each completed update, sorted.
     updates: Vec<(Zxid, u32)>,
@@ -126,13 +130,16 @@ impl Rng {
         z ^ (z >> 31)
     }
 
+    /// A random number in `0..bound`, or 0 if `bound` is 0.
     fn below(&mut self, bound: usize) -> usize {
         (self.next() % bound.max(1) as u64) as usize
     }
 }
 
-/// A reason for [`Corrupted::may_be_legal`].
+/// The reason in [`Corrupted::may_be_legal`] if a request without a response may have changed the
+/// node.
 const UNKNOWN_WRITER: &str = "an update with an unknown outcome may explain the difference";
+/// The reason in [`Corrupted::may_be_legal`] if no other response contradicts the corruption.
 const UNSEEN: &str = "no client observed the change";
 
 impl<'a> Mutator<'a> {
@@ -184,6 +191,7 @@ impl<'a> Mutator<'a> {
         (0..64).find_map(|_| self.attempt(kind, &mut rng))
     }
 
+    /// Tries to corrupt one random target. Returns `None` if that target is unsuitable.
     fn attempt(&self, kind: Corruption, rng: &mut Rng) -> Option<Corrupted> {
         match kind {
             Corruption::StaleRead => self.stale_read(rng),
@@ -217,8 +225,8 @@ impl<'a> Mutator<'a> {
         self.call(self.answers[rng.below(self.answers.len())])
     }
 
-    /// Returns a random successful read, all reads of the same kind and path, and its index among
-    /// them.
+    /// Returns a random successful read, the call indexes of all reads of the same kind and path,
+    /// and the read's index in that list.
     fn random_read(&self, rng: &mut Rng) -> Option<(&Call<'a>, &[u32], usize)> {
         let lists = self.reads.len();
         let reads = self.reads.values().nth(rng.below(lists))?;
@@ -234,10 +242,14 @@ impl<'a> Mutator<'a> {
             .any(|other| *other == path || *other == parent)
     }
 
+    /// The reason why a corruption at `path` may be legal, if an update with an unknown outcome may
+    /// have affected the node.
     fn unknown_writer_caveat(&self, path: &str) -> Option<&'static str> {
         self.is_uncertain(path).then_some(UNKNOWN_WRITER)
     }
 
+    /// Applies `change` to a copy of the history. `what` describes the change. Always returns
+    /// `Some`, so that corruption methods can return the result directly.
     fn with_edit(
         &self,
         what: String,
@@ -253,7 +265,7 @@ impl<'a> Mutator<'a> {
         })
     }
 
-    /// Changes the reply of a call.
+    /// Returns a copy of the history in which `call` has `reply`.
     fn with_reply(
         &self,
         call: &Call<'a>,
@@ -272,7 +284,7 @@ impl<'a> Mutator<'a> {
         })
     }
 
-    /// Changes the zxid of a call's reply.
+    /// Returns a copy of the history in which the reply to `call` has the zxid `to`.
     fn with_zxid(
         &self,
         call: &Call<'a>,
@@ -293,7 +305,8 @@ impl<'a> Mutator<'a> {
     }
 }
 
-/// The kind and path of a read, or `None` for other operations.
+/// The kind and path of a read, or `None` for other operations. The kind is an arbitrary number
+/// that is equal for reads whose replies have the same form.
 fn read_of(op: &Op) -> Option<(u8, &str)> {
     match op {
         Op::GetData { path, .. } => Some((0, path)),
@@ -342,6 +355,7 @@ fn stat_mut(reply: &mut Reply) -> Option<&mut Stat> {
     }
 }
 
+/// Calls `visit` with each `Stat` in `reply`, including those in the results of a multi.
 fn each_stat(reply: &Reply, visit: &mut impl FnMut(&Stat)) {
     match reply {
         Reply::Multi { results } => results.iter().for_each(|reply| each_stat(reply, visit)),

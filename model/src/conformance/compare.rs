@@ -1,4 +1,9 @@
-//! Compares a recorded reply with the reply under test.
+//! Compares the replies and watch events of the implementation under test with those recorded from
+//! a real ZooKeeper server. Recorded values are JSON, as stored in the conformance cases.
+//!
+//! Zxids are compared either exactly or *by rank*. By rank, the actual zxids may differ from the
+//! recorded ones, but must be in the same order. In every function, the parameter `at` names the
+//! field to report in a mismatch.
 
 use super::request::bytes_of_hex;
 use serde_json::{Value, json};
@@ -49,16 +54,17 @@ pub struct Comparison {
     exact: bool,
     /// Whether watch events carry the triggering zxid.
     events_name_changes: bool,
-    /// Maps recorded zxids to actual ones, preserving their order.
+    /// The actual zxid for each recorded zxid compared so far. The mapping is strictly increasing.
     ranks: BTreeMap<u64, Zxid>,
+    /// The actual session for each recorded session name, such as `S:A`.
     sessions: Lookup<String, SessionId>,
     /// The time of each transaction, in milliseconds.
     times: Lookup<Zxid, i64>,
 }
 
 impl Comparison {
-    /// A comparison for the model. Zxids must equal the recorded ones, and times must be those of
-    /// the named transactions.
+    /// A comparison for the reference model. Zxids must equal the recorded ones, and each timestamp
+    /// must be the time that `bind_time` recorded for its transaction.
     pub fn exact() -> Comparison {
         Comparison {
             exact: true,
@@ -69,8 +75,8 @@ impl Comparison {
         }
     }
 
-    /// A comparison for an ensemble. Zxids are compared by rank. Times and the header zxids of
-    /// reads are ignored.
+    /// A comparison for an ensemble. Zxids only need to be in the same order as the recorded ones.
+    /// Timestamps and the header zxids of reads are ignored.
     pub fn by_rank() -> Comparison {
         Comparison {
             exact: false,
@@ -101,7 +107,8 @@ impl Comparison {
         self.sessions.get(name).copied()
     }
 
-    /// The actual zxid for a recorded one, or `None` if it has not been compared by rank.
+    /// The actual zxid that corresponds to a recorded one, or `None` if no comparison by rank has
+    /// encountered the recorded zxid yet.
     pub fn zxid_for(&self, recorded: u64) -> Option<Zxid> {
         self.ranks.get(&recorded).copied()
     }
@@ -139,7 +146,7 @@ impl Comparison {
         }
     }
 
-    /// Compares a reply without a body, as to a ping or `setWatches`.
+    /// Compares a reply without a body, such as the reply to a ping or `setWatches`.
     pub fn bare_reply(&mut self, recorded: &Value, zxid: Zxid) -> Result<(), Mismatch> {
         compare_value("err", &recorded["err"], 0)?;
         if self.exact {
@@ -180,13 +187,14 @@ impl Comparison {
         match zxid {
             Some(zxid) => self.compare_zxid("event.zxid", &recorded["zxid"], zxid),
             None if !self.events_name_changes => Ok(()),
-            // A catch-up event from setWatches.
+            // A catch-up event, which `setWatches` sends for a missed change, is recorded with zxid
+            // -1.
             None => compare_value("event.zxid", &recorded["zxid"], -1),
         }
     }
 
-    /// Compares all watch events of one connection in one step. Set `any_order` for a session's
-    /// end, which fires them in unspecified order.
+    /// Compares all watch events that one connection received in one step. Set `any_order` if a
+    /// session ended, because its ephemerals are deleted in unspecified order.
     pub fn events(
         &mut self,
         recorded: &[Value],
@@ -227,6 +235,7 @@ impl Comparison {
         }
     }
 
+    /// Compares the fields of a successful reply, and fails if the recording has additional fields.
     fn compare_body(&mut self, at: &str, recorded: &Value, reply: &Reply) -> Result<(), Mismatch> {
         let head = [
             "err", "name", "zxid", "type", "hdr_err", "kind", "xid", "op",
@@ -399,6 +408,8 @@ impl Comparison {
         Ok(())
     }
 
+    /// Compares a zxid, exactly or by rank. By rank, a recorded zxid that is new is mapped to
+    /// `got`, provided that this keeps the mapping in order.
     fn compare_zxid(&mut self, at: &str, recorded: &Value, got: Zxid) -> Result<(), Mismatch> {
         let fail = |why: &str| Err(Mismatch::new(at, recorded.clone(), format!("{got}{why}")));
         if got == Zxid::NO_STATE || recorded == -1 {
@@ -453,6 +464,7 @@ impl Comparison {
     }
 }
 
+/// The recorded `type` of a result inside a multi or multiRead.
 fn type_of(reply: &Reply) -> &'static str {
     match reply {
         Reply::Created { stat: None, .. } => "create",
@@ -466,10 +478,12 @@ fn type_of(reply: &Reply) -> &'static str {
     }
 }
 
+/// Converts an ACL entry to its recorded form, `[permissions, scheme, id]`.
 fn acl_entry(entry: &AclEntry) -> Value {
     json!([entry.perms.0, entry.id.scheme, entry.id.id])
 }
 
+/// The recorded results of a multi or multiRead. Fails unless there are exactly `got` of them.
 fn recorded_results(recorded: &Value, got: usize) -> Result<&Vec<Value>, Mismatch> {
     match recorded["results"].as_array() {
         Some(results) if results.len() == got => Ok(results),
@@ -516,8 +530,8 @@ fn encode_wire_text(text: &str) -> Vec<u8> {
     bytes
 }
 
-/// Matches text against its recorded form: a string, a length and prefix, or hex bytes if it is not
-/// valid UTF-8 on the wire.
+/// Whether `got` matches its recorded form. That form is a string, or a length and prefix for long
+/// text, or hexadecimal bytes for text that is not valid UTF-8 on the wire.
 fn text_matches(recorded: &Value, got: &str) -> bool {
     match recorded {
         Value::String(text) => text == got,
@@ -569,6 +583,8 @@ pub(super) fn describe_events<'e>(events: impl Iterator<Item = &'e WatchEvent>) 
     }
 }
 
+/// Compares node data with its recorded form: null, a string, hexadecimal bytes, or a length and
+/// prefix.
 fn compare_data(at: &str, recorded: &Value, got: &Data) -> Result<(), Mismatch> {
     let bytes: &[u8] = got.as_deref().unwrap_or_default();
     let fits = match recorded {
@@ -594,6 +610,7 @@ fn compare_data(at: &str, recorded: &Value, got: &Data) -> Result<(), Mismatch> 
     }
 }
 
+/// The name of the field `key` inside the field `at`, such as `stat.czxid`.
 fn field_path(at: &str, key: &str) -> String {
     if at.is_empty() {
         key.to_owned()

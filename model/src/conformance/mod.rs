@@ -1,13 +1,13 @@
-//! Conformance cases recorded from a real server, and the means to compare an implementation with
-//! them.
+//! Conformance tests: compares an implementation with cases recorded from a real ZooKeeper server.
 //!
 //! A case is a list of steps on named connections, each with its recorded reply and watch events.
 //! [`parse`] reads cases, and [`run_on_model`] executes one on the [`Service`](crate::Service).
 //! [`Comparison`] compares individual replies and events, so it also works for an ensemble.
 //!
-//! - Zxids must match exactly on the model, which starts from an empty database in epoch 0 as the
-//!   recorded server did. On an ensemble, epochs and extra sessions shift them, so only their order
-//!   must match. The header zxid of a read is ignored there, because a follower may lag.
+//! - On the model, zxids must match exactly, because the model starts from an empty database in
+//!   epoch 0, as the recorded server did. On an ensemble, epochs and extra sessions shift the
+//!   zxids, so only their order must match. An ensemble's header zxids of reads are ignored,
+//!   because a follower may lag.
 //! - Timestamps are compared only on the model.
 //! - Children are compared as sets.
 //! - If the recorded outcome was a race, the model passes if any resolution of the race matches.

@@ -1,4 +1,8 @@
-//! Executes a conformance case on the reference model.
+//! Executes a conformance case on the reference model, and compares each reply and watch event with
+//! the recording.
+//!
+//! The model has no network, so this module simulates the connections, the clock and session
+//! expiry. It also simulates the races among pipelined requests that a real server has.
 
 use super::compare::{Comparison, Mismatch, describe_events};
 use super::outcome::{Difference, Outcome};
@@ -22,7 +26,7 @@ enum Race {
     PreparedTogether,
     /// An `addAuth` overtakes the requests before it.
     AuthFirst,
-    /// This many writes after a closeSession take a zxid and get no reply.
+    /// This many writes that follow a closeSession consume a zxid but get no reply.
     Silent(u8),
 }
 
@@ -36,6 +40,7 @@ impl Race {
         Race::Silent(3),
     ];
 
+    /// The number of writes after a closeSession that consume a zxid but get no reply.
     fn silent(self) -> u8 {
         match self {
             Race::Silent(writes) => writes,
@@ -62,6 +67,7 @@ pub fn run_on_model(case: &Case) -> Outcome {
     outcomes.find(Outcome::agrees).unwrap_or(outcome)
 }
 
+/// Executes `case`, resolving every race in the way that `race` specifies.
 fn run_with(case: &Case, race: Race) -> Outcome {
     let settings = match recorded_settings(case.config.as_ref()) {
         Ok(settings) => settings,
@@ -116,6 +122,7 @@ pub fn recorded_settings(config: Option<&Value>) -> Result<Settings, Mismatch> {
 struct Replay {
     service: Service,
     comparison: Comparison,
+    /// The connections, by their name in the case.
     conns: BTreeMap<String, Conn>,
     race: Race,
     /// The number of sessions opened so far.
@@ -223,6 +230,8 @@ impl Replay {
         self.compare_connected(step, connect, session, timeout_ms)
     }
 
+    /// The session that `resume` requests, or `None` if it is unknown or has ended, or the password
+    /// is wrong.
     fn resumed_session(&self, resume: &Resume) -> Option<SessionId> {
         let Resume::Of {
             conn,
@@ -235,6 +244,8 @@ impl Replay {
         session.filter(|session| self.service.timeout_of(*session).is_some())
     }
 
+    /// Compares the connect response with the recording. `session` is `None` if the server refused
+    /// to resume the session.
     fn compare_connected(
         &self,
         step: &Step,
@@ -273,8 +284,8 @@ impl Replay {
         }
     }
 
-    /// Advances time. All connections except `silent` send pings. Timed-out sessions then expire,
-    /// and the sweep runs.
+    /// Advances time by `ms` milliseconds, during which all connections except `silent` send pings.
+    /// Then expires the timed-out sessions, and removes empty containers and expired TTL nodes.
     fn sleep(&mut self, ms: u64, silent: &[String], received: &mut Inbox) {
         self.now_ms += ms as i64;
         let mut over = Vec::new();
@@ -387,8 +398,9 @@ impl Replay {
         streams.end(received)
     }
 
-    /// Checks the reply to a request sent after its session's close. It may be rejected with or
-    /// without taking a zxid. A read may still succeed, but nothing is written.
+    /// Checks the reply to a request that was sent after its session's close. The server may reject
+    /// the request, with or without consuming a zxid. A read may still succeed, but no write may.
+    /// `numbered` is the request with its xid.
     fn check_after_close(
         &mut self,
         name: &str,
@@ -405,7 +417,8 @@ impl Replay {
         self.comparison.response(numbered.1, recorded, &response)
     }
 
-    /// Assigns the request's xid.
+    /// Returns the request's xid. Pings, `addAuth` and `setWatches` have fixed xids in the
+    /// protocol.
     fn assign_xid(&mut self, name: &str, request: &Request) -> i32 {
         match request {
             Request::Ping => -2,
@@ -419,6 +432,8 @@ impl Replay {
         }
     }
 
+    /// Executes a request from the connection `name`, and adds the resulting watch events to
+    /// `received`. `as_of` is the earlier zxid whose ACLs apply, or `None` for the current ACLs.
     fn serve(
         &mut self,
         name: &str,
@@ -474,6 +489,8 @@ impl Replay {
         }
     }
 
+    /// Adds each watch event to the inbox of its session's open connection. Drops the event if
+    /// there is no such connection.
     fn deliver_notices(&self, notices: Vec<Notice>, received: &mut Inbox) {
         for notice in notices {
             let to = self
@@ -487,6 +504,8 @@ impl Replay {
         }
     }
 
+    /// Compares the watch events and connection closes in `received` with those recorded for
+    /// `step`.
     fn compare_received(
         &mut self,
         step: &Step,

@@ -1,4 +1,5 @@
-//! The result of replaying a case.
+//! The result of executing a conformance case: the steps that differ from the recording of a real
+//! server.
 
 use super::compare::Mismatch;
 use super::read::Step;

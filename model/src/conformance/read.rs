@@ -1,4 +1,5 @@
-//! Parses conformance cases from JSON Lines.
+//! Parses conformance cases from JSON Lines. A case is a sequence of client actions, each with the
+//! reply and watch events that a real ZooKeeper server produced.
 
 use super::request::{Request, parse_request, string_field, string_list};
 use crate::intake::json_lines::is_around;
@@ -15,13 +16,14 @@ pub struct Case {
     pub id: String,
     /// A short description of the case.
     pub title: String,
-    /// Server settings other than the default, if any.
+    /// The server settings that differ from the defaults, or `None` if there are none.
     pub config: Option<Value>,
     /// Whether the case sleeps or restarts the server.
     pub timing: bool,
     /// Whether the recorded outcome depended on a race.
     pub racy: bool,
-    /// Whether an ensemble may correctly respond differently.
+    /// Whether the case applies only to a standalone server, because an ensemble may correctly
+    /// respond differently.
     pub standalone_only: bool,
     /// The actions and their recorded outcomes, in order.
     pub steps: Vec<Step>,
@@ -46,13 +48,13 @@ pub struct Step {
     pub reply: Value,
     /// The watch events that the connection received before the reply.
     pub events_before_reply: Vec<Value>,
-    /// The events that arrived afterward, by connection.
+    /// The watch events and connection closes that arrived after the reply, by connection name.
     pub events: BTreeMap<String, Vec<Value>>,
 }
 
 impl Step {
-    /// Returns the recorded notifications of a connection in this step, including those between
-    /// concurrent replies.
+    /// Returns the recorded notifications of the connection `name` in this step, including those
+    /// that arrived between the replies of a `Together` step.
     pub fn events_of(&self, name: &str) -> Vec<Value> {
         let events = self.events.get(name).into_iter().flatten();
         let among_replies = match self.action {
@@ -137,7 +139,7 @@ pub enum Action {
     Restart,
     /// Sends a request and awaits its reply.
     Request(Request),
-    /// Sends several requests before it reads a reply.
+    /// Sends several requests on one connection before reading any reply.
     Pipeline(Vec<Request>),
     /// Sends requests on several connections before reading any reply.
     Together(Vec<(String, Request)>),

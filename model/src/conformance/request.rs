@@ -1,5 +1,5 @@
-//! Parses the requests in conformance cases. Values are wire numbers or their names, and may be
-//! null where Java allows it.
+//! Parses the requests in conformance cases. Enumerated arguments, such as the create mode, may be
+//! wire numbers or names. An argument may be null wherever ZooKeeper's Java classes allow that.
 
 use crate::reference::WatchesToSet;
 use serde::Deserialize;
@@ -224,6 +224,8 @@ fn parse_nullable_path(args: &Value, key: &str) -> Result<ZPath, String> {
     }
 }
 
+/// Parses the path in `args[key]`: a string, or `{"prefix", "repeat", "n"}` for a long path that
+/// consists of a prefix and `n` repetitions of a string.
 fn parse_path_field(args: &Value, key: &str) -> Result<ZPath, String> {
     match &args[key] {
         Value::String(path) => Ok(path.as_str().into()),
@@ -249,6 +251,7 @@ const FLAGS: [(&str, i32); 9] = [
     ("persistent_sequential_with_ttl", 6),
 ];
 
+/// Parses a create mode, given by name or number, into its flags. Returns `None` if it is absent.
 fn parse_create_flags(mode: &Value) -> Result<Option<i32>, String> {
     let unknown = || format!("unknown create mode {mode}");
     match mode {
@@ -292,7 +295,8 @@ fn parse_create_mode(name: &str, args: &Value, place: Place) -> Result<CreateMod
 }
 
 /// Parses an ACL such as `[[31, "world", "anyone"]]`, which is also the default. A null list
-/// becomes an empty one, and a null field an empty string. Servers reject both alike.
+/// becomes an empty list, and a null field becomes an empty string, because servers reject the null
+/// and the empty form in the same way.
 fn parse_acl(args: &Value) -> Result<Acl, String> {
     let list = match args.get("acl") {
         None => return Ok(Acl::OPEN),
@@ -352,6 +356,8 @@ pub(super) fn bytes_of_hex(hex: &str) -> Result<Vec<u8>, String> {
     }
 }
 
+/// The strings in a JSON list. Ignores other elements, and returns nothing if `value` is not a
+/// list.
 pub(super) fn string_list(value: &Value) -> Vec<String> {
     let texts = value.as_array().into_iter().flatten();
     texts.filter_map(Value::as_str).map(str::to_owned).collect()

@@ -1,4 +1,6 @@
-//! Compares what a connection received in a step. The model and all ensembles share this code.
+//! Compares what a connection received in one step of a conformance case with the recording: its
+//! response, its handshake and its notifications. The drivers for the model and for ensembles share
+//! this code.
 
 use super::compare::{Comparison, Mismatch};
 use super::read::{Connect, Step};
@@ -14,7 +16,7 @@ pub struct Response {
     pub xid: i32,
     /// The zxid in the reply header.
     pub zxid: Zxid,
-    /// `None` for a reply to a ping or `setWatches`.
+    /// The operation's result, or `None` for a reply to a ping or `setWatches`.
     pub result: Option<OpResult>,
 }
 
@@ -49,7 +51,7 @@ impl Comparison {
         password: &[u8; 16],
         read_only: bool,
     ) -> Result<(), Mismatch> {
-        // The old handshake has no read-only flag in either direction.
+        // The handshake of old clients has no read-only flag in the request or the response.
         let read_only = (!connect.without_read_only).then_some(read_only);
         for (key, got) in [
             ("protocolVersion", json!(0)),
@@ -63,7 +65,8 @@ impl Comparison {
         Ok(())
     }
 
-    /// Compares the notifications of the connection `name`, and whether the server closed it.
+    /// Compares the watch events that the connection `name` received, and whether the server closed
+    /// the connection. `any_order` allows the events to arrive in a different order.
     pub fn received(
         &mut self,
         name: &str,

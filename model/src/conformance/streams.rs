@@ -1,4 +1,7 @@
-//! The ordered streams of replies and watch events that a step's connections received.
+//! Tracks actual and recorded messages while a conformance step runs on the model.
+//!
+//! A *stream* is the recorded sequence of replies and watch events that one connection received in
+//! a step with pipelined requests.
 
 use super::compare::Mismatch;
 use super::read::Step;
@@ -9,16 +12,19 @@ use zabsim_types::{WatchEvent, Zxid};
 /// What one connection receives in a step, other than its reply.
 #[derive(Default)]
 pub(super) struct Received {
+    /// The watch events, each with its zxid. Events that `setWatches` sends have no zxid.
     pub events: Vec<(Option<Zxid>, WatchEvent)>,
+    /// Whether the server closed the connection.
     pub closed: bool,
 }
 
+/// What each connection has received in the current step, by connection name.
 pub(super) type Inbox = BTreeMap<String, Received>;
 
 /// The recorded streams of a pipelined step, by connection.
 pub(super) struct Streams<'a>(BTreeMap<&'a str, Stream<'a>>);
 
-/// The remaining recorded items of one connection.
+/// The recorded messages of one connection that have not been compared yet.
 pub(super) struct Stream<'a>(&'a [Value]);
 
 impl<'a> Streams<'a> {
@@ -30,11 +36,13 @@ impl<'a> Streams<'a> {
         Streams(others.chain(own).collect())
     }
 
+    /// The stream of the connection `name`, which is empty if nothing was recorded for it.
     pub fn get(&mut self, name: &'a str) -> &mut Stream<'a> {
         self.0.entry(name).or_insert(Stream(&[]))
     }
 
-    /// Checks that nothing remains in any stream, except an expected connection close.
+    /// Checks that every recorded message has been compared. A stream may still end with a
+    /// connection close, which must then be in `received` and is removed from there.
     pub fn end(self, received: &mut Inbox) -> Result<(), Mismatch> {
         for (name, Stream(left)) in self.0 {
             match left {

@@ -1,4 +1,5 @@
-//! Corruptions of a reply's content or zxid.
+//! Corrupts the content or zxid of one reply in a legal history. Each corruption picks a random
+//! target, and returns `None` if that target is unsuitable.
 
 use super::{
     Corrupted, Mutator, Rng, UNKNOWN_WRITER, UNSEEN, collect_paths, each_stat, read_of, set_reply,
@@ -11,6 +12,7 @@ use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::{ErrorCode, HistoryKind, Op, Reply, SessionId, Stat, Zxid};
 
 impl<'a> Mutator<'a> {
+    /// Replaces a read's result with a different result from an earlier read of the same node.
     pub(super) fn stale_read(&self, rng: &mut Rng) -> Option<Corrupted> {
         let (call, reads, place) = self.random_read(rng)?;
         let Outcome::Ok(reply) = call.outcome() else {
@@ -31,6 +33,7 @@ impl<'a> Mutator<'a> {
         )
     }
 
+    /// Lowers a read's zxid below the zxid of its session's previous response.
     pub(super) fn back_in_time(&self, rng: &mut Rng) -> Option<Corrupted> {
         let call = self.random_call(rng);
         if call.is_update() {
@@ -55,7 +58,8 @@ impl<'a> Mutator<'a> {
         )
     }
 
-    /// Changes the `Stat` of a randomly chosen reply.
+    /// Applies `change` to the `Stat` of a random reply. `change` returns the reason why the result
+    /// may still be legal, if there is one.
     fn wrong_stat(
         &self,
         rng: &mut Rng,
@@ -86,8 +90,8 @@ impl<'a> Mutator<'a> {
         })
     }
 
-    /// Changes a creation time. The leader's clock is unconstrained, so this is illegal only if
-    /// another timestamp of the same transaction was observed.
+    /// Changes a creation time. The leader's clock is unconstrained, so the result is certainly
+    /// illegal only if a client also observed the same transaction's time elsewhere.
     pub(super) fn wrong_time(&self, rng: &mut Rng) -> Option<Corrupted> {
         let call = self.random_call(rng);
         let Outcome::Ok(reply) = call.outcome() else {
@@ -195,6 +199,8 @@ impl<'a> Mutator<'a> {
         self.with_reply(call, "wrong children", None, reply)
     }
 
+    /// Gives a persistent node in a reply an ephemeral owner, or removes the owner of an ephemeral
+    /// node.
     pub(super) fn wrong_owner(&self, rng: &mut Rng) -> Option<Corrupted> {
         let sessions = &self.history.sessions;
         let other = sessions[rng.below(sessions.len())].session;
@@ -224,6 +230,7 @@ impl<'a> Mutator<'a> {
         )
     }
 
+    /// Raises a read's zxid to the zxid of an update that was invoked after the read completed.
     pub(super) fn future_read(&self, rng: &mut Rng) -> Option<Corrupted> {
         let call = self.random_call(rng);
         if call.is_update() {
@@ -235,7 +242,8 @@ impl<'a> Mutator<'a> {
         self.with_zxid(call, "future state", None, *to)
     }
 
-    /// Replaces a read after a session's close with an earlier read of one of its ephemerals.
+    /// Replaces a read after a session's close with an earlier read of one of that session's
+    /// ephemeral nodes.
     pub(super) fn resurrected_ephemeral(&self, rng: &mut Rng) -> Option<Corrupted> {
         let calls = || self.answers.iter().map(|at| self.call(*at));
         let closed: Lookup<SessionId, Zxid> = calls()

@@ -1,5 +1,6 @@
-//! Tests the history checker on corrupted recordings of real servers. It must reject what is
-//! certainly illegal, and accept only what the definitions confirm.
+//! Tests the history checker on corrupted recordings of real servers. The checker must reject every
+//! corruption that is certainly illegal. It may accept one only if the brute-force definitions in
+//! `checks::definitions` confirm that the result is legal.
 
 use super::{Corruption, Mutator};
 use crate::checks::definitions::violated_guarantees;
@@ -8,7 +9,7 @@ use crate::znode::{Settings, judge, options_for};
 use std::collections::BTreeMap;
 use zabsim_types::run::Verdict;
 
-/// The verdicts on the corruptions of one kind.
+/// The number of corruptions of one kind, by verdict.
 #[derive(Clone, Copy, Default)]
 struct Tally {
     /// The number that were certainly illegal and rejected.
@@ -17,7 +18,7 @@ struct Tally {
     rejected_maybe_legal: u64,
     /// The number that were accepted, with an order of updates that the definitions confirm.
     shown_legal: u64,
-    /// The number that reached the effort limit.
+    /// The number for which the checker reached its effort limit.
     undecided: u64,
 }
 
@@ -93,8 +94,9 @@ fn tally_corruptions(samples: u64) -> BTreeMap<Corruption, Tally> {
     tallies
 }
 
-/// Asserts that each essential kind was rejected at least `rejected_min` times. Possibly legal
-/// cases count too, because a removed update could always have been a sweep or a new session.
+/// Asserts that each of the listed kinds was rejected at least `rejected_min` times. Possibly legal
+/// corruptions count too, because some kinds are rarely certain. For example, the transaction of a
+/// removed update could have deleted a container or created a session instead.
 fn assert_each_kind_rejected(tallies: &BTreeMap<Corruption, Tally>, rejected_min: u64) {
     for kind in [
         Corruption::StaleRead,

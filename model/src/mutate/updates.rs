@@ -1,4 +1,5 @@
-//! Corruptions of updates: removing, reordering or partly applying them.
+//! Corrupts one update in a legal history, for example by removing, reordering or partly applying
+//! it. Each corruption picks a random target, and returns `None` if that target is unsuitable.
 
 use super::{Corrupted, Mutator, Rng, UNSEEN, collect_paths, read_of, set_reply, set_zxid};
 use crate::checks::replay::history::{Call, Outcome};
@@ -8,6 +9,8 @@ use zabsim_types::{
 };
 
 impl<'a> Mutator<'a> {
+    /// Removes a completed update's invocation and response, so that its transaction has no
+    /// request.
     pub(super) fn lost_write(&self, rng: &mut Rng) -> Option<Corrupted> {
         let (zxid, at) = self.updates[rng.below(self.updates.len())];
         let call = self.call(at);
@@ -43,7 +46,8 @@ impl<'a> Mutator<'a> {
         })
     }
 
-    /// Whether a session expired before the call completed, so its client may have created another.
+    /// Whether any session expired before the call completed. That session's client may then have
+    /// created a new session, which takes a zxid.
     fn may_have_new_session(&self, call: &Call<'_>) -> bool {
         let expired = |event: &HistoryEvent| {
             let change = SessionChange::Expired;
@@ -68,6 +72,7 @@ impl<'a> Mutator<'a> {
         self.history.calls.iter().any(|call| made(&call))
     }
 
+    /// Swaps the zxids of two nearby updates in the same epoch.
     pub(super) fn swapped_order(&self, rng: &mut Rng) -> Option<Corrupted> {
         let place = rng.below(self.updates.len());
         let ahead = 1 + rng.below(4);
@@ -86,8 +91,7 @@ impl<'a> Mutator<'a> {
         let may_be_legal = if one.done < two.invoked || one.session == two.session {
             None
         } else if named(one) || named(two) {
-            // The swap is detectable only if a client read the zxids that the updates left in
-            // nodes.
+            // The swap is detectable only if a client read a `Stat` that contains one of the zxids.
             Some("the updates were concurrent, and their effects may be unobserved")
         } else {
             Some("the updates were concurrent, and both could fail in either order")
@@ -103,12 +107,14 @@ impl<'a> Mutator<'a> {
         })
     }
 
+    /// Gives an update the zxid of the next update.
     pub(super) fn shared_transaction(&self, rng: &mut Rng) -> Option<Corrupted> {
         let place = rng.below(self.updates.len());
         let ((_, at), (other, _)) = (self.updates[place], *self.updates.get(place + 1)?);
         self.with_zxid(self.call(at), "duplicate zxid", None, other)
     }
 
+    /// Lowers the sequence number in the reply to a sequential create.
     pub(super) fn duplicate_sequence(&self, rng: &mut Rng) -> Option<Corrupted> {
         let (_, at) = self.updates[rng.below(self.updates.len())];
         let call = self.call(at);
@@ -136,6 +142,7 @@ impl<'a> Mutator<'a> {
         self.with_reply(call, "duplicate sequence number", None, reply)
     }
 
+    /// Removes one create or setData from the request and the reply of a successful multi.
     pub(super) fn half_multi(&self, rng: &mut Rng) -> Option<Corrupted> {
         let multi = |(_, at): &&(Zxid, u32)| {
             let call = self.call(*at);
@@ -182,6 +189,7 @@ impl<'a> Mutator<'a> {
         })
     }
 
+    /// Moves the error of a failed multi to another of its operations.
     pub(super) fn wrong_culprit(&self, rng: &mut Rng) -> Option<Corrupted> {
         let failed = |(_, at): &&(Zxid, u32)| matches!(self.call(*at).outcome(), Outcome::Ok(Reply::MultiFailed { errors }) if errors.len() > 1);
         let from = rng.below(self.updates.len());

@@ -1,9 +1,12 @@
-//! Corruptions of watch events: dropping, delaying, duplicating or altering them.
+//! Corrupts one watch event in a legal history by dropping, delaying, duplicating or altering it.
+//! Each corruption picks a random event, and returns `None` if it finds no suitable one.
 
 use super::{Corrupted, Mutator, Rng};
 use zabsim_types::{HistoryKind, WatchKind, Zxid};
 
 impl<'a> Mutator<'a> {
+    /// The history position of a random watch event that has a zxid. Returns `None` if no such
+    /// event follows the random starting point.
     fn random_watch_event(&self, rng: &mut Rng) -> Option<usize> {
         let from = rng.below(self.events.len());
         let is_watch = |at: &usize| {
@@ -67,6 +70,7 @@ impl<'a> Mutator<'a> {
         })
     }
 
+    /// Moves an event after the first reply that reflects the event's change.
     pub(super) fn watch_late(&self, rng: &mut Rng) -> Option<Corrupted> {
         let at = self.random_watch_event(rng)?;
         let reply = self.first_reply_showing(at)?;
@@ -84,6 +88,7 @@ impl<'a> Mutator<'a> {
         self.with_edit(what, None, |events| events.insert(at, events[at].clone()))
     }
 
+    /// Changes an event's type or path.
     pub(super) fn watch_wrong(&self, rng: &mut Rng) -> Option<Corrupted> {
         let at = self.random_watch_event(rng)?;
         let what = format!("wrong type: event {} {:?}", at + 1, self.events[at].kind);

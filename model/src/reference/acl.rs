@@ -21,9 +21,10 @@ pub struct Rights<'a> {
     pub ids: &'a [Id],
     /// The earlier zxid at which to evaluate the request, or `None` for the current state.
     ///
-    /// ZooKeeper's leader reads ACLs from its applied tree, and counts a closing session's
-    /// ephemerals as children until the close is applied. It tracks all other outstanding changes,
-    /// so only those two are affected.
+    /// This models a leader that has prepared transactions but not applied them yet. Such a leader
+    /// reads ACLs from its applied tree, and counts a closing session's ephemerals as children.
+    /// ZooKeeper's leader tracks all other outstanding changes, so `as_of` affects only those two
+    /// checks.
     pub as_of: Option<Zxid>,
 }
 
@@ -42,29 +43,34 @@ pub(crate) fn grants(acl: &Acl, wanted: Perms, ids: &[Id]) -> bool {
         .any(|entry| is_anyone(&entry.id) || ids.iter().any(|id| id_matches(id, &entry.id)))
 }
 
+/// The scheme of the super user's identity, which passes every permission check. It is also the
+/// SASL user name that matches every SASL entry.
 const SUPER: &str = "super";
 
 /// The scheme of the identities that [`missing_provider`] returns.
 const MISSING_PROVIDER: &str = "missing-provider";
 
-/// Returns the pseudo-identity of a connection to a server that has no provider for `scheme`. Such
-/// a connection cannot set an ACL with that scheme.
+/// Returns a pseudo-identity that marks a connection whose server has no authentication provider
+/// for `scheme`. Such a connection cannot set an ACL with that scheme.
 pub(crate) fn missing_provider(scheme: &str) -> Id {
     Id::new(MISSING_PROVIDER, scheme)
 }
 
+/// Whether the server of the connection with identities `ids` has a provider for `scheme`.
 fn has_provider(scheme: &str, ids: &[Id]) -> bool {
     !(ids.iter()).any(|id| (&*id.scheme, &*id.id) == (MISSING_PROVIDER, scheme))
 }
 
-/// Returns the optional providers that `acl` needs, or none if it may be invalid even with them.
+/// Returns the optional providers (`sasl`, `x509`) that `acl` needs. Returns an empty list if the
+/// ACL could be rejected even by a server that has them.
 pub(crate) fn needed_providers(acl: &Acl) -> Vec<&'static str> {
     let ids = || acl.entries().iter().map(|entry| &entry.id);
     let is_needed = |scheme: &&str| ids().all(is_valid) && ids().any(|id| *id.scheme == **scheme);
     [SASL, X509].into_iter().filter(is_needed).collect()
 }
 
-/// Whether the client proved this identity, so that `auth:` expands to it.
+/// Whether the client authenticated as this identity. An `auth:` entry expands to all such
+/// identities.
 fn is_proven(id: &Id) -> bool {
     matches!(&*id.scheme, "digest" | SASL | X509)
 }
@@ -122,8 +128,8 @@ pub(super) fn normalize_acl(asked: &Acl, ids: &[Id]) -> Result<Acl, ErrorCode> {
     Ok(Acl::new(fixed))
 }
 
-/// Whether two ACLs are equal, ignoring the order of identities expanded from `auth:`. ZooKeeper
-/// keeps those in a hash table.
+/// Whether two ACLs are equal, ignoring the order of identities expanded from `auth:`. That order
+/// is unspecified, because ZooKeeper keeps identities in a hash table.
 pub(super) fn is_same(one: &Acl, other: &Acl) -> bool {
     let in_order = |acl: &Acl| {
         let mut entries = acl.entries().to_vec();
@@ -137,6 +143,7 @@ pub(super) fn is_same(one: &Acl, other: &Acl) -> bool {
     one == other || in_order(one) == in_order(other)
 }
 
+/// Whether `id` has a known scheme and is well formed for use in an ACL.
 fn is_valid(id: &Id) -> bool {
     match &*id.scheme {
         "world" => is_anyone(id),
@@ -149,7 +156,7 @@ fn is_valid(id: &Id) -> bool {
     }
 }
 
-/// Hides password hashes, as for a client without the ADMIN permission.
+/// Replaces each password hash with `x`, as getACL does for a client without the ADMIN permission.
 pub(super) fn masked(acl: &Acl) -> Acl {
     let entries = acl.entries().iter();
     let masked = entries.map(|entry| match &*entry.id.scheme {
@@ -162,6 +169,7 @@ pub(super) fn masked(acl: &Acl) -> Acl {
     Acl::new(masked.collect())
 }
 
+/// The user name in `user:password` or `user:hash`.
 fn user_of(id: &str) -> &str {
     id.split(':').next().unwrap_or(id)
 }
@@ -176,8 +184,8 @@ pub(super) fn who_am_i(ids: &[Id]) -> Vec<Id> {
     ids.iter().filter_map(shown).collect()
 }
 
-/// Whether two `whoAmI` responses are equal. With a SASL or X.509 identity, the order is ignored:
-/// ZooKeeper keeps identities in a hash set, and lists these before or after the address.
+/// Whether two `whoAmI` responses are equal. If there is a SASL or X.509 identity, the order is
+/// ignored, because ZooKeeper's hash set may list that identity before or after the IP address.
 pub(super) fn is_same_identities(expected: &[Id], observed: &[Id]) -> bool {
     let sorted = |ids: &[Id]| {
         let mut ids = ids.to_vec();
@@ -188,7 +196,8 @@ pub(super) fn is_same_identities(expected: &[Id], observed: &[Id]) -> bool {
     expected == observed || is_unordered && sorted(expected) == sorted(observed)
 }
 
-/// The identities that `addAuth` adds to `ids`. An error also closes the connection.
+/// The identities that an `addAuth` request adds to a connection that has `ids`. On an error, the
+/// server also closes the connection.
 pub(super) fn authenticate(
     scheme: &str,
     auth: &str,
@@ -237,6 +246,7 @@ fn parse_network(id: &str) -> Option<(Vec<u8>, usize)> {
     }
 }
 
+/// Parses an IPv4 or IPv6 address into its 4 or 16 bytes.
 fn bytes_of(address: &str) -> Option<Vec<u8>> {
     Some(match address.parse().ok()? {
         IpAddr::V4(v4) => v4.octets().to_vec(),
@@ -244,6 +254,7 @@ fn bytes_of(address: &str) -> Option<Vec<u8>> {
     })
 }
 
+/// Whether `address` is in the network `listed`, which has the form `address` or `address/bits`.
 fn in_network(address: &str, listed: &str) -> bool {
     let (Some(address), Some((network, bits))) = (bytes_of(address), parse_network(listed)) else {
         return false;

@@ -1,4 +1,4 @@
-//! The model's writes: their effects, results and watch triggers.
+//! Executes writes on the reference model: their effects, results and watch triggers.
 //!
 //! The order of the checks determines which error a request gets, so each function follows
 //! ZooKeeper 3.9.5's `PrepRequestProcessor.pRequest2Txn`. For a valid path, the common errors come
@@ -25,10 +25,10 @@ use zabsim_types::{
     WatchKind, ZPath, validate,
 };
 
-/// Requests from an unauthenticated connection.
+/// Shorthands that execute requests with the permissions of an unauthenticated connection.
 impl Model {
-    /// Executes a read or write. For a write, `stamp` must have the next zxid. A read uses only its
-    /// session.
+    /// Executes a read or write. For a write, `stamp` must have the next zxid. A read uses only the
+    /// session in `stamp`.
     pub fn apply(&mut self, op: &Op, stamp: Stamp) -> OpResult {
         if op.is_update() {
             self.write(op, stamp)
@@ -48,7 +48,7 @@ impl Model {
     }
 }
 
-/// Transactions.
+/// Session changes and writes.
 impl Model {
     /// Creates a session, or upgrades a local one.
     pub fn create_session(&mut self, stamp: Stamp) {
@@ -138,7 +138,7 @@ impl Model {
         Ok(answer)
     }
 
-    /// Rolls back all transactions after `mark`. Panics unless the model keeps a journal.
+    /// Rolls back all transactions after `mark`. Panics unless `keep_journal` was called.
     pub(crate) fn roll_back_to(&mut self, mark: Mark) {
         let journal = self.journal.as_mut().expect("the journal is enabled");
         self.undo = journal.split_off(mark.length);
@@ -162,6 +162,8 @@ impl Model {
         answer
     }
 
+    /// Executes a write inside the current transaction. Does not close the session for a
+    /// `CloseSession`, which is left to the caller.
     fn execute(&mut self, op: &Op, stamp: Stamp, rights: Rights<'_>) -> OpResult {
         // The leader's own requests have no session.
         if stamp.session != SessionId::NONE && !self.has_session(stamp.session) {
@@ -174,6 +176,7 @@ impl Model {
         }
     }
 
+    /// Starts a transaction: advances the last zxid and clears the previous transaction's state.
     fn begin(&mut self, stamp: Stamp) {
         assert!(
             !zabsim_types::DEBUG_ASSERTIONS || stamp.zxid >= self.last_zxid,
@@ -209,6 +212,7 @@ impl Model {
         Ok(Reply::Multi { results })
     }
 
+    /// Executes one write that is not a multi. Returns `Unimplemented` for other requests.
     fn execute_single(&mut self, op: &Op, stamp: Stamp, rights: Rights<'_>) -> OpResult {
         match op {
             Op::Create {
@@ -286,7 +290,7 @@ impl Model {
         Ok(Reply::Created { path, stat })
     }
 
-    /// Validates a create mode and returns the node's lifetime rule.
+    /// Validates a create mode, and returns whether it creates a container, a TTL node or neither.
     fn life_of(&self, mode: CreateMode) -> Result<Life, ErrorCode> {
         match mode {
             CreateMode::Invalid { .. } => Err(ErrorCode::BadArguments),
@@ -318,7 +322,8 @@ impl Model {
         Ok(Reply::Deleted)
     }
 
-    /// Executes `deleteContainer`, which the leader's sweep uses.
+    /// Executes `deleteContainer`, with which the leader removes empty containers and expired TTL
+    /// nodes.
     fn delete_container(&mut self, path: &ZPath, stamp: Stamp, rights: Rights<'_>) -> OpResult {
         let parent_path = parent_of_deletable(path)?;
         let node = self.nodes.get(path).ok_or(ErrorCode::NoNode)?;
@@ -425,6 +430,7 @@ impl Model {
         Ok(Reply::AclSet { stat })
     }
 
+    /// Executes the version check of a multi.
     fn check(&self, path: &ZPath, version: i32, rights: Rights<'_>) -> OpResult {
         let node = self.valid_node(path)?;
         self.check_permission(node, Perms::READ, rights)?;
@@ -443,7 +449,7 @@ impl Model {
     }
 
     /// Executes a reconfig. The model cannot know whether the new members have a quorum or another
-    /// reconfig is in progress.
+    /// reconfig is in progress, so it assumes that neither prevents the change.
     fn reconfig(&mut self, op: &Op, stamp: Stamp, rights: Rights<'_>) -> OpResult {
         let Op::Reconfig {
             joining,

@@ -7,17 +7,17 @@
 //! input, and `MarshallingError` where its parser throws unexpectedly, as for an invalid number, a
 //! port out of range or observers without voters.
 //!
-//! Differs from ZooKeeper: the following input, which 3.9.5 accepts, fails with `BadArguments`
-//! after the permission check.
+//! Differs from ZooKeeper: 3.9.5 accepts the following input, but the model rejects it with
+//! `BadArguments` after the permission check.
 //!
 //! - A member ID outside 1 to 127, or a weight outside 0 to 2³²−1.
-//! - Two spellings of the same member, group or weight.
+//! - Two keys that denote the same member, group or weight, such as `server.1` and `server.01`.
 //! - An empty group, or a weighted group member that does not vote.
 //! - A missing address, a backslash, or a host name with characters other than ASCII letters,
 //!   digits and `.-_:`.
 //!
-//! In a full configuration, the first error in key order is reported. ZooKeeper uses the order of
-//! its hash table.
+//! If a full configuration has several errors, the model reports the first in key order. ZooKeeper
+//! uses the order of its hash table.
 //!
 //! Source: ZooKeeper 3.9.5 `PrepRequestProcessor` (reconfig),
 //! `QuorumPeerConfig.parseDynamicConfig`, `QuorumPeer.QuorumServer`, `QuorumMaj`,
@@ -34,13 +34,14 @@ use zabsim_types::{Data, ErrorCode, ServerId, Zxid};
 pub(super) enum ConfigError {
     /// The request fails with this code before the permission check.
     BeforeAclCheck(ErrorCode),
-    /// ZooKeeper does not detect the problem, so the permission check comes first.
+    /// ZooKeeper accepts the request, but the model does not support it. The request fails with
+    /// `BadArguments` after the permission check.
     AfterAclCheck,
 }
 
-/// An error that ZooKeeper's validation reports.
+/// The error for input that ZooKeeper's validation rejects.
 const BAD_ARGUMENTS: ConfigError = ConfigError::BeforeAclCheck(ErrorCode::BadArguments);
-/// An error on which ZooKeeper's parser throws.
+/// The error for input on which ZooKeeper's parser throws an unexpected exception.
 const MARSHALLING_ERROR: ConfigError = ConfigError::BeforeAclCheck(ErrorCode::MarshallingError);
 
 /// The members of an ensemble, with their groups and weights.
@@ -49,6 +50,7 @@ pub(super) struct Configuration {
     members: BTreeMap<u8, Member>,
     /// The members of each group. Empty for majority quorums.
     groups: BTreeMap<i64, BTreeSet<u8>>,
+    /// The voting weight of each member. Empty for majority quorums.
     weights: BTreeMap<u8, u32>,
     version: i64,
 }
@@ -59,14 +61,19 @@ struct Member {
     host: String,
     /// The quorum port and the election port.
     ports: (u16, u16),
+    /// True for a participant, and false for an observer.
     votes: bool,
+    /// The host and port on which the member serves clients, if specified.
     client: Option<(String, u16)>,
 }
 
 /// The arguments of a reconfig request.
 pub(super) struct Change<'a> {
+    /// The comma-separated `server.N=…` entries to add or replace.
     pub(super) joining: Option<&'a str>,
+    /// The comma-separated IDs of the members to remove.
     pub(super) leaving: Option<&'a str>,
+    /// A full, comma-separated configuration. If present, the other two fields are ignored.
     pub(super) new_members: Option<&'a str>,
 }
 
@@ -284,8 +291,8 @@ impl Member {
         })
     }
 
-    /// The addresses that a joining member must not share. Loopback and wildcard addresses are
-    /// excluded.
+    /// The member's addresses that no other member may share. Loopback and wildcard addresses are
+    /// exempt.
     fn exclusive_addresses(&self) -> impl Iterator<Item = (String, u16)> {
         let own = [self.ports.0, self.ports.1].map(|port| (self.host.clone(), port));
         let all = own.into_iter().chain(self.client.clone());
@@ -356,13 +363,14 @@ fn host_name(host: &str) -> Result<String, ConfigError> {
     }
 }
 
-/// Parses a port. ZooKeeper validates that it is a number, but throws if it is out of range.
+/// Parses a port. ZooKeeper rejects a non-numeric port as a bad argument, but throws an exception
+/// for a number that is out of range.
 fn parse_port(text: &str) -> Result<u16, ConfigError> {
     let number: i32 = text.parse().or(Err(BAD_ARGUMENTS))?;
     u16::try_from(number).or(Err(MARSHALLING_ERROR))
 }
 
-/// Parses a number where ZooKeeper throws on invalid input.
+/// Parses a number in a field for which ZooKeeper throws an exception on invalid input.
 fn parse_number(text: &str) -> Result<i64, ConfigError> {
     text.parse().or(Err(MARSHALLING_ERROR))
 }
@@ -391,7 +399,7 @@ fn nonempty_fields(text: Option<&str>, by: char) -> impl Iterator<Item = &str> {
     parts.map(trimmed).filter(|part| !part.is_empty())
 }
 
-/// Java's `trim`.
+/// Removes leading and trailing spaces and control characters, like Java's `trim`.
 fn trimmed(text: &str) -> &str {
     text.trim_matches(|c| c <= ' ')
 }

@@ -1,4 +1,5 @@
-//! A hash of the model's state, for recognizing equal states reached in different ways.
+//! Hashes the model's state, so that the search for a log can recognize a state that it has already
+//! reached by another path.
 
 use super::model::Model;
 use super::tree::{Fnv, Node};

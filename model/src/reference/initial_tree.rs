@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use zabsim_types::{Acl, Data, SessionId, Stat, ZPath, Zxid, parent_of};
 
-/// The nodes that every server has.
+/// The nodes that every server has, and that an initial tree may therefore use as parents without
+/// listing them.
 const SYSTEM_PARENTS: [&str; 3] = ["/", "/zookeeper", "/zookeeper/quota"];
 
 /// A znode that exists before the first transaction of a history. Fields that share a name with a
@@ -45,8 +46,8 @@ pub struct InitialNode {
 }
 
 impl InitialNode {
-    /// A node as a client reads it. A `Stat` does not identify containers and TTL nodes, so `life`
-    /// is [`Life::Unbound`].
+    /// Builds a node from what a client can read. A `Stat` does not identify containers and TTL
+    /// nodes, so `life` is [`Life::Unbound`].
     pub fn new(path: ZPath, data: Data, acl: Acl, stat: &Stat) -> InitialNode {
         InitialNode {
             path,
@@ -89,7 +90,7 @@ pub enum InvalidTree {
     Parent(ZPath),
     /// The owner of this ephemeral node is not one of the sessions.
     Owner(ZPath),
-    /// This zxid leaves no room for later epochs.
+    /// This zxid's epoch is so high that it leaves too little room for later epochs.
     Zxid(Zxid),
 }
 
@@ -125,8 +126,8 @@ impl InitialTree {
     /// The maximum epoch of the tree's last transaction.
     pub const EPOCH_MAX: u32 = 3_999_999_999;
 
-    /// Validates a tree. `zxid` is its last transaction, and `sessions` has each open session's
-    /// timeout in milliseconds. The root and ZooKeeper's own nodes may be omitted.
+    /// Builds and validates a tree. `zxid` is its last transaction, and `sessions` has each open
+    /// session's timeout in milliseconds. The root and ZooKeeper's own nodes may be omitted.
     pub fn new(
         zxid: Zxid,
         sessions: BTreeMap<SessionId, u32>,
@@ -154,6 +155,7 @@ impl InitialTree {
         Ok(tree)
     }
 
+    /// Checks each node's path, parent and ephemeral owner.
     fn validate_nodes(&self) -> Result<(), InvalidTree> {
         let mut known_parent = "/";
         for node in &self.nodes {

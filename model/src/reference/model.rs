@@ -1,4 +1,4 @@
-//! The model's state and its reads. Writes are in `change`.
+//! The reference model's state, and the reads on that state. The `change` module has the writes.
 //!
 //! Most reads check only that the node exists and that its ACL allows them.
 
@@ -54,13 +54,14 @@ pub struct Model {
     pub(super) nodes: Nodes,
     /// Open sessions and the ephemerals of each.
     pub(super) sessions: BTreeMap<SessionId, BTreeSet<ZPath>>,
-    /// The open sessions that are local.
+    /// The open sessions that are local: known only to one server, and absent from the log.
     pub(super) local: LookupSet<SessionId>,
-    /// The containers and TTL nodes.
+    /// The containers and TTL nodes, which the leader removes automatically in a periodic *sweep*.
     pub(super) sweep_candidates: BTreeMap<ZPath, Life>,
     /// The paths with a quota.
     pub(super) limited: BTreeSet<ZPath>,
-    /// The previous usage counts of each quota that the current transaction has changed.
+    /// For each quota that the current transaction has changed, the data of its stats node before
+    /// the transaction.
     pub(super) counts_before: Lookup<ZPath, Data>,
     pub(super) last_zxid: Zxid,
     /// The last transaction of the initial tree, or zero if the model started empty.
@@ -69,12 +70,12 @@ pub struct Model {
     pub(super) initial_sessions: Vec<SessionId>,
     /// The watch triggers of the last transaction.
     pub(super) triggers: Vec<Trigger>,
-    /// Whether any ACL was replaced or any session's end deleted a node. Until then,
-    /// `former_states` is always empty.
+    /// Whether any ACL was replaced or any session's end deleted a node. While this is false,
+    /// `former_states` can return immediately.
     pub(super) has_former_states: bool,
-    /// The undo log of the current transaction.
+    /// The entries that undo the current transaction.
     pub(super) undo: Vec<Undo>,
-    /// The undo log of earlier transactions, or `None` if journaling is off.
+    /// The entries that undo earlier transactions, or `None` if journaling is off.
     pub(super) journal: Option<Vec<Undo>>,
 }
 
@@ -91,11 +92,13 @@ pub(crate) struct Mark {
 pub(super) enum Undo {
     Create {
         path: ZPath,
+        /// The parent's previous pzxid.
         pzxid: Zxid,
     },
     Delete {
         path: ZPath,
         node: Box<Node>,
+        /// The parent's previous pzxid.
         pzxid: Zxid,
         last_ephemeral_cleanup: Zxid,
     },
@@ -110,11 +113,13 @@ pub(super) enum Undo {
         path: ZPath,
         aversion: i32,
     },
+    /// A special setACL reset the node's version and sequence counter (see `rewind`).
     ResetCounters {
         path: ZPath,
         version: i32,
         creates: i32,
     },
+    /// The usage counts in a quota's stats node changed.
     QuotaCounts {
         path: ZPath,
         data: Data,
@@ -155,7 +160,7 @@ impl Model {
         let config = Node {
             aversion: -1,
             acl: Acl::one(Perms::READ, "world", "anyone"),
-            // The servers write the initial configuration as a reconfig would.
+            // The servers write the initial configuration as a reconfig would, with version −1.
             version: if first.is_some() { -1 } else { 0 },
             mzxid: Zxid(Configuration::from_node_data(&data).version() as u64),
             data,
@@ -278,9 +283,9 @@ impl Model {
         self.node(path).ok().map(|node| (node.mzxid, node.pzxid))
     }
 
-    /// The childless nodes that a sweep at `now_ms` would remove: containers that have had a child
-    /// or were unused for too long, then expired TTL nodes. Each is removed by a `deleteContainer`
-    /// of session `NONE`.
+    /// The childless nodes that the leader's sweep would remove at `now_ms`. The list starts with
+    /// the containers that have had a child or were unused for too long, and continues with the
+    /// expired TTL nodes. The leader removes each node with a `deleteContainer` of session `NONE`.
     pub fn swept_at(&self, now_ms: i64) -> Vec<ZPath> {
         let unused_ms = i64::from(self.settings.unused_container_ms);
         let is_removable = |path: &ZPath, life: &Life| {
@@ -313,9 +318,10 @@ impl Model {
         !self.sweep_candidates.is_empty() && !self.swept_at(i64::MAX).is_empty()
     }
 
-    /// The earlier zxids at which `op` could have had a different result on a lagging leader,
-    /// newest first. Includes the zxid just before each change to the governing ACL. For a delete,
-    /// also includes the zxid just before the last closeSession that removed the node's children.
+    /// The earlier zxids at which `op` could have had a different result on a leader that lags in
+    /// applying transactions, newest first. Includes the zxid just before each change to the ACL
+    /// that `op` is checked against. For a delete, also includes the zxid just before the last
+    /// closeSession that removed children of the node.
     pub fn former_states(&self, op: &Op) -> Vec<Zxid> {
         if !self.has_former_states {
             return Vec::new();
@@ -325,6 +331,7 @@ impl Model {
         states.into_iter().rev().collect()
     }
 
+    /// Adds the result of `former_states` for `op` to `states`.
     fn collect_former(&self, op: &Op, states: &mut BTreeSet<Zxid>) {
         let acl_path = match op {
             Op::Create { path, .. } | Op::Delete { path, .. } | Op::DeleteContainer { path } => {
@@ -369,7 +376,8 @@ impl Model {
                 })
             }
             Op::Exists { path, .. } => {
-                // ZooKeeper's exists validates only this, and then sets no watch.
+                // ZooKeeper's `exists` validates the path only for NUL characters, and sets no
+                // watch if it finds one.
                 if path.contains('\0') {
                     return Err(ErrorCode::BadArguments);
                 }
@@ -422,7 +430,7 @@ impl Model {
             }
             Op::AddWatch { .. } => Ok(Reply::WatchAdded),
             Op::Sync { path, .. } => Ok(Reply::Synced { path: path.clone() }),
-            // This includes a check outside a multi, since 3.9.3 (ZOOKEEPER-2623).
+            // Since 3.9.3, a `check` outside a multi also gets this error (ZOOKEEPER-2623).
             _ => Err(ErrorCode::Unimplemented),
         }
     }
@@ -449,8 +457,9 @@ impl Model {
         timeless.is_some_and(|reply| self.matches_read_result(op, session, rights, Ok(&reply)))
     }
 
-    /// For a read of the configuration node, a copy of `reply` with the model's `mtime`. Each
-    /// ZooKeeper server rewrites that node with its own clock whenever it finds a leader.
+    /// For a read of the configuration node, a copy of `reply` with the model's `mtime`, and
+    /// otherwise `None`. That `mtime` cannot be compared, because each ZooKeeper server rewrites
+    /// the node with its own clock whenever it finds a leader.
     fn with_model_mtime(&self, op: &Op, reply: &Reply) -> Option<Reply> {
         let mtime = self.mtime(op.path().filter(|path| &***path == CONFIG_NODE)?)?;
         let mut reply = reply.clone();
@@ -466,6 +475,8 @@ impl Model {
         Some(reply)
     }
 
+    /// Whether the read's result equals `observed`, ignoring orders that ZooKeeper leaves
+    /// unspecified.
     fn matches_read_result(
         &self,
         op: &Op,
@@ -505,6 +516,7 @@ impl Model {
         }
     }
 
+    /// Looks up a node and checks the READ permission.
     fn readable_node(&self, path: &str, rights: Rights<'_>) -> Result<&Node, ErrorCode> {
         let node = self.node(path)?;
         self.check_permission(node, Perms::READ, rights)?;

@@ -1,8 +1,9 @@
 //! The model of quotas.
 //!
 //! If a path has a `zookeeper_limits` node under `/zookeeper/quota`, the server counts the nodes
-//! and bytes of its subtree in the sibling `zookeeper_stats`, without changing that node's version.
-//! It may also enforce hard limits.
+//! and bytes in the path's subtree. It writes the counts to the sibling node `zookeeper_stats`,
+//! without changing that node's version. If `enforce_quota` is set, the server also rejects writes
+//! that exceed a hard limit.
 //!
 //! Source: ZooKeeper 3.9 `DataTree.updateQuotaStat`, `StatsTrack`, `ZooKeeperServer.checkQuota`.
 
@@ -10,8 +11,11 @@ use super::model::{Model, Undo};
 use std::sync::Arc;
 use zabsim_types::{Data, ErrorCode, ZPath, parent_of};
 
+/// The root of the tree that holds all quota nodes.
 const QUOTA: &str = "/zookeeper/quota";
+/// The name of the node that holds a path's limits.
 const LIMITS: &str = "zookeeper_limits";
+/// The name of the node that holds a path's current usage.
 const STATS: &str = "zookeeper_stats";
 
 /// The values in a stats or limits node, such as `count=2,bytes=10`. Limits may append
@@ -39,6 +43,7 @@ impl QuotaValues {
         found.map_or(-1, |(_, value)| *value)
     }
 
+    /// Formats the values as node data, with `count` and `bytes` replaced.
     fn write(&self, count: i64, bytes: i64) -> Data {
         let mut text = format!("count={count},bytes={bytes}");
         let others = self
@@ -46,7 +51,7 @@ impl QuotaValues {
             .iter()
             .filter(|(key, _)| key != "count" && key != "bytes");
         for (at, (key, value)) in others.enumerate() {
-            // Old readers stop at the second equals sign.
+            // ZooKeeper writes an extra equals sign here, so that its old parsers ignore the rest.
             text.push_str(if at == 0 { "=;" } else { ";" });
             text.push_str(&format!("{key}={value}"));
         }
@@ -54,11 +59,12 @@ impl QuotaValues {
     }
 }
 
+/// The path of the limits or stats node for the quota on `path`. `node` is that node's name.
 fn quota_node_path(path: &str, node: &str) -> String {
     format!("{QUOTA}{path}/{node}")
 }
 
-/// For a node under `/zookeeper/quota`, the path that it applies to and its own name.
+/// For a node under `/zookeeper/quota`, the path whose quota it belongs to, and the node's name.
 fn split_quota_path(path: &str) -> Option<(&str, &str)> {
     let (subject, name) = path.strip_prefix(QUOTA)?.rsplit_once('/')?;
     (!subject.is_empty()).then_some((subject, name))
@@ -148,6 +154,8 @@ impl Model {
         }
     }
 
+    /// Updates the stats node of the quota on `subject`, if that node exists. `change` maps the old
+    /// values to the new node count and byte count.
     fn set_counts(&mut self, subject: &str, change: impl FnOnce(&QuotaValues) -> (i64, i64)) {
         let stats: ZPath = quota_node_path(subject, STATS).into();
         let Some(node) = self.nodes.get_mut(&stats) else {

@@ -7,6 +7,7 @@
 
 use zabsim_types::{Acl, Perms};
 
+/// The ACL scheme that marks a `setACL` as a rewind. The entry's ID is the next sequence number.
 const SCHEME: &str = "zabsim-rewind";
 
 /// The ACL that rewinds a node, so that its next sequential child gets the number `next_sequence`.

@@ -1,5 +1,5 @@
-//! An ideal single server, without a network or delays. It assigns zxids, tracks sessions and
-//! identities, fires watches and sweeps expired nodes.
+//! An ideal single ZooKeeper server, without a network or delays. It assigns zxids, tracks sessions
+//! and identities, fires watches, and removes empty containers and expired TTL nodes.
 
 use super::acl::{self, Rights, grants};
 use super::model::{Model, Stamp, WatchList};
@@ -17,7 +17,8 @@ use zabsim_types::{
 pub struct Notice {
     /// The recipient.
     pub session: SessionId,
-    /// The triggering transaction, or `None` for a catch-up event from `setWatches`.
+    /// The triggering transaction, or `None` if `setWatches` reports a change that the client
+    /// missed.
     pub zxid: Option<Zxid>,
     /// The event's type and path.
     pub event: WatchEvent,
@@ -44,6 +45,7 @@ pub type WatchesToSet = zabsim_types::NamedWatches;
 pub struct Service {
     pub(super) model: Model,
     watches: WatchTable,
+    /// The timeout of each open session.
     timeouts_ms: Lookup<SessionId, u32>,
     /// The identities of each session's connection.
     ids: Lookup<SessionId, Vec<Id>>,
@@ -136,8 +138,8 @@ impl Service {
         notices
     }
 
-    /// Whether the request is within the frame size limit. A larger one closes the connection
-    /// without a reply.
+    /// Whether the server reads this request, which requires it to be within the frame size limit.
+    /// A larger request closes the connection without a reply.
     pub fn reads(&self, op: &Op) -> bool {
         frame_len(op) <= self.model.settings().max_frame
     }
@@ -187,10 +189,11 @@ impl Service {
         self.reply_at_current_zxid(Err(ErrorCode::MarshallingError))
     }
 
-    /// Re-registers a client's watches, and returns the catch-up events for missed changes.
+    /// Re-registers a client's watches, and returns an event for each watch whose node changed
+    /// after the zxid `set.relative`.
     ///
-    /// Persistent watches get no catch-up events. As in ZooKeeper, an exists watch misses a node
-    /// that was created and then deleted.
+    /// Persistent watches get no such events. As in ZooKeeper, an exists watch misses a node that
+    /// was created and then deleted.
     pub fn set_watches(&mut self, session: SessionId, set: &WatchesToSet) -> Vec<Notice> {
         let mut missed = Vec::new();
         let mut miss = |kind, path: &ZPath| {
@@ -233,7 +236,8 @@ impl Service {
         missed
     }
 
-    /// Removes the containers and TTL nodes that are due, each in its own transaction.
+    /// Removes the empty containers and expired TTL nodes, each in its own transaction. Returns the
+    /// watch events that this fires.
     pub fn sweep(&mut self) -> Vec<Notice> {
         let mut notices = Vec::new();
         for path in self.model.swept_at(self.now_ms) {
@@ -248,6 +252,8 @@ impl Service {
         notices
     }
 
+    /// Executes a write as the next transaction. First upgrades a local session that creates an
+    /// ephemeral node, if the settings allow that.
     fn update(&mut self, session: SessionId, op: &Op, as_of: Option<Zxid>) -> Served {
         if self.model.is_local(session)
             && self.model.settings().upgrade_local_sessions
@@ -271,6 +277,7 @@ impl Service {
         }
     }
 
+    /// Executes a read, a removeWatches or a checkWatches.
     fn read(&mut self, session: SessionId, op: &Op) -> OpResult {
         let require_watcher = |any| {
             if any {
@@ -326,11 +333,13 @@ impl Service {
         }
     }
 
+    /// Discards the timeout, watches and identities of a session that has ended.
     fn forget(&mut self, session: SessionId) {
         self.timeouts_ms.remove(&session);
         self.disconnect(session);
     }
 
+    /// The header of the next transaction.
     fn stamp(&self, session: SessionId) -> Stamp {
         Stamp {
             session,
@@ -339,6 +348,7 @@ impl Service {
         }
     }
 
+    /// Fires the watches that the last transaction triggered.
     fn fire_watches(&mut self) -> Vec<Notice> {
         let zxid = Some(self.model.last_zxid());
         let ids = &self.ids;

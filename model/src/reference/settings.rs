@@ -19,8 +19,8 @@ pub struct Settings {
     /// Whether new sessions are local to their server and need no transactions
     /// (`localSessionsEnabled`).
     pub local_sessions: bool,
-    /// Whether a local session becomes global when it creates an ephemeral node. If false, the
-    /// create fails (`localSessionsUpgradingEnabled`).
+    /// Whether a local session becomes global when it creates an ephemeral node
+    /// (`localSessionsUpgradingEnabled`). If false, the create fails.
     pub upgrade_local_sessions: bool,
     /// The super user's digest, `user:base64(SHA1(user:password))`, or `None` for no super user
     /// (`zookeeper.DigestAuthenticationProvider.superDigest`).
@@ -50,7 +50,7 @@ impl Settings {
     /// The default of `jute.maxbuffer`, in bytes.
     pub const MAX_FRAME: usize = 0xf_ffff;
 
-    /// The version that follows this one.
+    /// The data or ACL version after one change to a node that has `version`.
     pub(crate) fn version_after(&self, version: i32) -> i32 {
         match version {
             0 => self.first_version,

@@ -15,6 +15,7 @@ pub fn frame_len(op: &Op) -> usize {
     header + body_len(op)
 }
 
+/// The encoded size of a request without its header, in bytes.
 fn body_len(op: &Op) -> usize {
     match op {
         Op::Create {
@@ -87,7 +88,7 @@ mod tests {
     use crate::reference::Settings;
     use zabsim_types::CreateMode;
 
-    /// The largest data that a real server accepted in a create of `/a`.
+    /// A real server accepted at most 1,048,526 bytes of data in a create of `/a`.
     #[test]
     fn the_largest_create_is_as_large_as_recorded() {
         let create = |n: usize| Op::Create {

@@ -1,4 +1,4 @@
-//! Tests of behavior that the recorded conformance cases do not cover.
+//! Tests of the reference model's behavior that the recorded conformance cases do not cover.
 
 use super::*;
 use std::sync::Arc;
@@ -7,6 +7,7 @@ use zabsim_types::{
     SyncMode, WatcherType, Zxid,
 };
 
+/// The session that sends the tests' requests.
 const ME: SessionId = SessionId(1);
 
 fn text(text: &str) -> Data {
@@ -165,7 +166,7 @@ fn the_first_number_of_a_sequence_is_a_setting() {
     assert_eq!(stat(&mut service, "/s").cversion, 2);
 }
 
-/// The order of errors for requests with two problems, which the recorded cases lack.
+/// Checks which error a request with two problems gets. No recorded case covers these combinations.
 #[test]
 fn errors_come_in_zookeepers_order() {
     let mut service = server(Settings {
@@ -266,11 +267,12 @@ fn byte_quota_is_enforced_and_a_failed_multi_restores_counts() {
     let failed = call(&mut service, &multi(delete("/no")));
     assert!(matches!(failed, Ok(Reply::MultiFailed { .. })));
     assert_eq!(counts(&mut service), "count=1,bytes=5");
-    // Each part is compared with the counts before the multi: both together exceed the limit.
+    // Each create is checked against the counts before the multi, so both succeed, although
+    // together they exceed the limit.
     let done = call(&mut service, &multi(with("/a/c", "1234")));
     assert!(matches!(done, Ok(Reply::Multi { .. })), "{done:?}");
     assert_eq!(counts(&mut service), "count=3,bytes=13");
-    // Shrinking a node never exceeds a limit.
+    // Shrinking this node brings the usage back down to the limit.
     call(&mut service, &set("/a/c", "1", -1)).expect("the set succeeds");
     call(&mut service, &delete("/a/b")).expect("the delete succeeds");
     assert_eq!(counts(&mut service), "count=2,bytes=6");

@@ -1,4 +1,4 @@
-//! The nodes of the model's tree.
+//! The nodes of the reference model's tree, and the hasher for digests of that tree.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -7,7 +7,7 @@ use std::sync::Arc;
 use zabsim_collections::Lookup;
 use zabsim_types::{Acl, Data, SessionId, Stat, ZPath, Zxid};
 
-/// When the leader's sweep removes a childless node.
+/// When the leader automatically removes a node that has no children.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Life {
@@ -20,12 +20,12 @@ pub enum Life {
     Ttl(i64),
 }
 
-/// A znode. `creates` counts the children ever created. It is the sequence counter, and
-/// `Stat::cversion` derives from it.
+/// A znode. Fields that share a name with a field of `Stat` have the same meaning.
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) struct Node {
     pub data: Data,
     pub children: BTreeSet<Arc<str>>,
+    /// The session that owns an ephemeral node, or `SessionId::NONE`.
     pub owner: SessionId,
     pub czxid: Zxid,
     pub mzxid: Zxid,
@@ -34,11 +34,13 @@ pub(crate) struct Node {
     pub mtime: i64,
     pub version: i32,
     pub aversion: i32,
+    /// The number of children ever created. It numbers sequential children, and `Stat::cversion`
+    /// derives from it.
     pub creates: i32,
     pub life: Life,
     pub acl: Acl,
-    /// Earlier ACLs, each with the zxid that replaced it. A lagging leader may check a write
-    /// against one of them.
+    /// The node's earlier ACLs, oldest first, each with the zxid that replaced it. A leader that
+    /// has not applied that zxid yet checks writes against the earlier ACL.
     pub former_acls: Vec<(Zxid, Acl)>,
     /// The last closeSession that deleted children of this node, or zero.
     pub last_ephemeral_cleanup: Zxid,
@@ -75,8 +77,8 @@ impl Node {
         replaced_later.next().map_or(&self.acl, |(_, acl)| acl)
     }
 
-    /// Whether a leader that has applied up to `state` considers the node nonempty. It counts a
-    /// closing session's ephemerals until it applies the close.
+    /// Whether a leader that has applied up to `state` considers the node nonempty. `None` is the
+    /// current state. The leader counts a closing session's ephemerals until it applies the close.
     pub fn has_children_at(&self, state: Option<Zxid>) -> bool {
         !self.children.is_empty() || state.is_some_and(|state| self.last_ephemeral_cleanup > state)
     }
@@ -89,8 +91,9 @@ impl Node {
             ctime: self.ctime,
             mtime: self.mtime,
             version: self.version,
-            // Creates plus deletes, computed as in ZooKeeper. The initial nodes' children were
-            // never counted as creates, so their cversion starts below zero.
+            // The number of child creates plus deletes, computed as in ZooKeeper. The initial
+            // nodes' children were never counted as creates, so those nodes' cversion starts below
+            // zero.
             cversion: self.creates.wrapping_mul(2).wrapping_sub(num_children),
             aversion: self.aversion,
             ephemeral_owner: self.owner,

@@ -1,4 +1,5 @@
-//! The ideal server's one-shot, persistent and recursive watches (ZooKeeper's `WatchManager`).
+//! The reference model's table of one-shot, persistent and recursive watches. It corresponds to
+//! ZooKeeper's `WatchManager`.
 
 use super::model::{Trigger, WatchList};
 use std::collections::BTreeMap;
@@ -8,7 +9,8 @@ use zabsim_types::{
     parent_of,
 };
 
-/// The ways in which a session watches one path in one list. Several modes yield one event.
+/// The modes in which a session watches one path in one list. A change yields one event, even if
+/// several modes are set.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 struct Modes {
     one_shot: bool,
@@ -21,7 +23,8 @@ impl Modes {
         self == Modes::default()
     }
 
-    /// The mode that a removeWatches or checkWatches request refers to, or `None` for any mode.
+    /// The flag that a removeWatches or checkWatches request of this `kind` refers to, or `None` if
+    /// it refers to all flags.
     fn flag_for(&mut self, kind: WatcherType) -> Option<&mut bool> {
         match kind {
             WatcherType::Any => None,
@@ -39,6 +42,7 @@ impl Modes {
     }
 }
 
+/// The data watches or the child watches: the watching sessions and their modes, by path.
 type List = Lookup<ZPath, BTreeMap<SessionId, Modes>>;
 
 /// All registered watches. Setting an existing watch again has no effect.
@@ -46,7 +50,8 @@ type List = Lookup<ZPath, BTreeMap<SessionId, Modes>>;
 pub struct WatchTable {
     data: List,
     child: List,
-    /// The number of recursive watches. If it is 0, ancestors need not be examined.
+    /// The number of recursive watches. While it is 0, firing can skip the ancestors of a changed
+    /// node.
     recursive: usize,
 }
 
@@ -129,8 +134,8 @@ impl WatchTable {
 
     /// Fires the watches that one transaction triggers, in order, and removes the one-shot ones.
     ///
-    /// A session that watches a deleted node in both lists gets one event. A session that
-    /// `may_read` rejects gets none, but its watch is still consumed.
+    /// A session that has both a data and a child watch on a deleted node gets one event. A session
+    /// that `may_read` rejects gets no event, but its watch is still consumed.
     pub fn fire(
         &mut self,
         triggers: &[Trigger],
@@ -206,6 +211,7 @@ impl WatchTable {
         }
     }
 
+    /// The session's modes for `path` in `list`. Inserts an empty entry if there is none.
     fn modes(&mut self, session: SessionId, list: WatchList, path: &ZPath) -> &mut Modes {
         let watchers = self.list(list).entry(path.clone()).or_default();
         watchers.entry(session).or_default()

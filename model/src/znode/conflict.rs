@@ -1,8 +1,9 @@
 //! Describes a violation in a ZooKeeper history for the user.
 //!
-//! A conflict has a one-sentence explanation, the operations involved with their lines, the
-//! differences from the expected response, and the length of the consistent prefix. An incorrect
-//! response is shown with the updates that produced the actual and the expected result.
+//! A conflict has a one-sentence explanation, the operations involved with their line numbers in
+//! the history file, the differences from the expected response, and the number of responses before
+//! the violation. An incorrect response is shown with the updates that produced the actual and the
+//! expected result.
 
 use super::constraints::ObservedChange;
 use super::read::Recording;
@@ -30,21 +31,23 @@ pub struct Conflict {
     pub sentence: String,
     /// The conflicting operations, in line order.
     pub parts: Vec<Operation>,
-    /// The index in `parts` of the incorrect response. `None` if no single one is at fault.
+    /// The index in `parts` of the incorrect response. `None` if no single response is at fault.
     pub culprit: Option<usize>,
-    /// The differences between the response and the reference model's.
+    /// The differences between the incorrect response and the reference model's response.
     pub differences: Vec<Difference>,
     /// The number of responses before the violation.
     pub prefix: u64,
 }
 
-/// Ends the main clause of the sentence about an incorrect response. [`Conflict`] is a released
-/// struct that cannot gain a field, so the caveat is stored after this text.
+/// The text that ends the main clause of the sentence about an incorrect response.
+/// `Conflict::caveat` returns whatever follows this text. The caveat is stored in the sentence
+/// because [`Conflict`] is a released struct that cannot gain a field.
 const WRONG_RESULT: &str = "with a result that contradicts that state";
 
 impl Conflict {
-    /// The end of the sentence about an incorrect response, which states how updates with unknown
-    /// outcomes were treated. It is empty if there were none, or for other kinds of conflict.
+    /// For an incorrect response, the end of `sentence` that states how updates with unknown
+    /// outcomes were treated. It is empty if there were no such updates, or for other kinds of
+    /// conflict.
     pub fn caveat(&self) -> &str {
         let clauses = self.sentence.split_once(WRONG_RESULT);
         clauses.map_or("", |(_, caveat)| caveat)
@@ -54,9 +57,9 @@ impl Conflict {
 /// A request or notification, formatted for display.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Operation {
-    /// The line of the request or notification.
+    /// The line number of the request or notification in the history file.
     pub line: u64,
-    /// The line of the response, or 0 if there is none.
+    /// The line number of the response, or 0 if there is none.
     pub answer_line: u64,
     /// The call's ID in the history. `None` for a notification or session event.
     pub call: Option<u64>,
@@ -96,7 +99,8 @@ impl fmt::Display for Operation {
 /// A conflict with its cause.
 pub(super) type DiagnosedConflict = (Conflict, Cause);
 
-/// The history in which a conflict is sought.
+/// A history in parsed and in indexed form, with the methods that find and describe conflicts in
+/// it. A `u32` that identifies a call is its index in `History::calls`.
 #[derive(Clone, Copy)]
 pub(super) struct ConflictContext<'s, 'a> {
     pub recording: &'s Recording,
@@ -107,7 +111,7 @@ pub(super) struct ConflictContext<'s, 'a> {
 const SHOWN_MAX: usize = 200;
 
 impl ConflictContext<'_, '_> {
-    /// Converts a check's violation into a conflict.
+    /// Converts a check's violation into a conflict. Returns `None` if the check passed.
     pub fn describe_report(self, found: &Diagnosed) -> Option<DiagnosedConflict> {
         let report = &found.report;
         let violation = report.violation.as_ref()?;
@@ -136,12 +140,13 @@ impl ConflictContext<'_, '_> {
         Some((conflict, found.cause.clone()?))
     }
 
-    /// Describes why no log exists. `witness` is the log of the attempt that got furthest.
+    /// Describes why no transaction log can explain the history. `witness` is the log of the search
+    /// attempt that got furthest.
     pub fn describe_failure(self, failure: &Failure, witness: &CommittedLog) -> DiagnosedConflict {
         self.describe_in_scope(failure, failure.call(), None, witness)
     }
 
-    /// Describes why no log exists for one subtree.
+    /// Like `describe_failure`, for a search that was limited to one subtree.
     pub fn describe_subtree_failure(
         self,
         contradiction: &Contradiction,
@@ -156,6 +161,8 @@ impl ConflictContext<'_, '_> {
         self.describe_in_scope(failure, call.map(|at| at as u32), Some(root), witness)
     }
 
+    /// Describes a failed search. `call` is the call with the impossible response, if any. `root`
+    /// is the subtree that was searched, or `None` for the whole tree.
     fn describe_in_scope(
         self,
         failure: &Failure,
@@ -282,7 +289,7 @@ impl ConflictContext<'_, '_> {
         }
         places.remove(&at);
         let last = first_path(call.op()).and_then(|path| self.last_update_of(path, call.zxid));
-        // A node's existence and version depend only on its last update.
+        // For an error about a node's existence or version, show only the node's last update.
         let of_node = [actual, expected.as_ref().map_err(|code| *code)]
             .iter()
             .any(|answer| {
@@ -332,6 +339,7 @@ impl ConflictContext<'_, '_> {
         before.count() as u64
     }
 
+    /// Sorts `parts` by line number and removes duplicates.
     pub(super) fn in_order(self, mut parts: Vec<Operation>) -> Vec<Operation> {
         parts.compact_sort_by_key(|part| (part.line, part.answer_line));
         parts.dedup();
@@ -347,6 +355,7 @@ impl ConflictContext<'_, '_> {
         })
     }
 
+    /// Like `update_at`, formatted for display.
     fn operation_at(self, zxid: Zxid) -> Option<Operation> {
         self.update_at(zxid).map(|at| self.call(at))
     }
@@ -389,7 +398,7 @@ impl ConflictContext<'_, '_> {
         same.filter_map(|(at, _)| self.event(at)).collect()
     }
 
-    /// The first response whose `Stat` contains `zxid`.
+    /// The first response with a `Stat` that contains `zxid`, as a list of at most one operation.
     fn first_stat_with(self, zxid: Zxid) -> Vec<Operation> {
         let mut answered = self.history.answered.iter();
         let names = |at: &&u32| match self.history.calls[**at as usize].outcome() {
@@ -405,8 +414,9 @@ impl ConflictContext<'_, '_> {
             .collect()
     }
 
-    /// Finds a client that missed a notification. Returns the read that set its watch and its first
-    /// response after the change.
+    /// Finds a client that missed the notification of `change`. Returns the read that set the
+    /// client's watch and the client's first response after the change, or nothing if no client
+    /// missed it.
     fn find_missed_notification(self, change: &ObservedChange) -> Vec<Operation> {
         let history = self.history;
         for session in &history.sessions {
@@ -422,8 +432,8 @@ impl ConflictContext<'_, '_> {
                 let Some(watch_call) = watch_call else { break };
                 let from = history.calls[watch_call as usize].done as usize;
                 let to = call.done as usize;
-                // A persistent watch survives earlier events, but a one-time watch is consumed by
-                // any.
+                // Any earlier event for the path consumes a one-shot watch, but not a persistent
+                // watch.
                 let has_persistent_watch =
                     matches!(history.calls[watch_call as usize].op(), Op::AddWatch { .. });
                 let notification = history.events[from..=to].iter().any(|event| {
@@ -451,6 +461,7 @@ impl ConflictContext<'_, '_> {
         Vec::new()
     }
 
+    /// Formats the call with index `at` for display.
     pub(super) fn call(self, at: u32) -> Operation {
         let call = &self.history.calls[at as usize];
         let lines = self.recording.lines_of.get(&call.id().0);
@@ -472,7 +483,8 @@ impl ConflictContext<'_, '_> {
         }
     }
 
-    /// Formats event `at`. `None` if there is no such event or call.
+    /// Formats the event at history position `at` for display. Returns `None` if there is no such
+    /// event, or if the event belongs to an unknown call.
     pub(super) fn event(self, at: u32) -> Option<Operation> {
         let event = self.history.events.get(at as usize)?;
         let line = self.recording.line_of_event.get(at as usize).copied();
@@ -539,7 +551,8 @@ impl ConflictContext<'_, '_> {
     }
 }
 
-/// The zxids that correspond to the differing fields.
+/// The zxids of the transactions that set the differing fields, according to the `Stat`s of both
+/// replies. For example, a differing version yields the `mzxid`.
 fn differing_zxids(
     differences: &[Difference],
     actual: Option<&Reply>,
@@ -573,7 +586,8 @@ fn differing_zxids(
     zxids
 }
 
-/// Some of the children that only one of the two lists contains.
+/// For a getChildren, the paths of up to `CHILDREN_MAX` children that only one of the two replies
+/// lists.
 fn differing_children(op: &Op, actual: Option<&Reply>, expected: Option<&Reply>) -> Vec<ZPath> {
     let (
         Op::GetChildren { path, .. },
@@ -617,8 +631,8 @@ fn watch_would_fire(op: &Op, kind: WatchKind, path: &ZPath) -> bool {
     }
 }
 
-/// Whether a successful update created, modified or deleted the node, or created or deleted a
-/// child.
+/// Whether a successful update created, modified or deleted the node at `path`, or created or
+/// deleted one of its children.
 fn changes_node(call: &Call<'_>, path: &ZPath) -> bool {
     fn one(op: &Op, reply: Option<&Reply>, path: &ZPath) -> bool {
         match (op, reply) {

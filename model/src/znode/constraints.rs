@@ -1,5 +1,9 @@
-//! Derives constraints on the transaction log before the search: the zxids in replies, the changes
-//! observed at each zxid, their times, and the range of zxids for each update with unknown outcome.
+//! Derives constraints on the transaction log from a history, before the search for that log
+//! starts.
+//!
+//! Replies to updates reveal most of the log. A *gap* is a zxid that appears in no update's reply.
+//! The constraints list the known zxids, the changes and times that clients observed at gaps, and
+//! the range of zxids that each update with an unknown outcome can have.
 
 mod initial;
 pub(super) mod local_sessions;
@@ -27,41 +31,46 @@ pub(super) struct ObservedChange {
 /// An update with unknown outcome.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct UnansweredUpdate {
-    /// The index of its call.
+    /// The update's index in `History::calls`.
     pub call: u32,
-    /// The index of its session in the history.
+    /// The index of the update's session in `History::sessions`.
     pub slot: u32,
     /// An exclusive lower bound on the update's zxid. The update must follow every zxid that
     /// clients had seen when it was invoked, and every earlier update of its session.
     pub above: Zxid,
-    /// An exclusive upper bound on its zxid, from a later update of its session.
+    /// An exclusive upper bound on the update's zxid, from a later update of its session.
+    /// `NO_STATE` means no bound.
     pub below: Zxid,
-    /// The connection that it was sent on.
+    /// The number of the connection on which the update was sent.
     pub conn: u32,
     /// Whether the session later moved to another connection, so that the leader may have rejected
-    /// it.
+    /// the update.
     pub moved: bool,
-    /// Whether the server rejected it. It may still have consumed a zxid.
+    /// Whether the server rejected the update, for example because the session had expired. The
+    /// update may still have consumed a zxid.
     pub refused: bool,
-    /// The previous update on its connection that was not rejected.
+    /// The index in `Constraints::unanswered` of the previous update on the same connection that
+    /// was not rejected, if any.
     pub previous: Option<u32>,
-    /// The index after its session's last unanswered update.
+    /// The index in `Constraints::unanswered` just after the session's last update.
     pub session_end: u32,
-    /// The index of its session in `lifetimes`, or `u32::MAX` if there is none.
+    /// The index of the session in `Constraints::lifetimes`, or `u32::MAX` if it is not listed
+    /// there.
     pub life: u32,
 }
 
 /// The constraints that a history places on the log.
 pub(super) struct Constraints {
-    /// The updates with replies, sorted by zxid and with one call per zxid.
+    /// The zxid and call index of each update with a reply, sorted by zxid and with one call per
+    /// zxid.
     pub updates: Vec<(Zxid, u32)>,
-    /// The reads with replies, sorted by zxid.
+    /// The zxid and call index of each read with a reply, sorted by zxid.
     pub reads: Vec<(Zxid, u32)>,
-    /// The highest observed counter of each epoch.
+    /// The highest observed zxid counter, by epoch.
     pub epochs: BTreeMap<u32, u32>,
-    /// The changes observed at zxids that have no reply.
+    /// The changes observed at gaps, sorted by zxid.
     pub gap_changes: Vec<ObservedChange>,
-    /// The watch events for zxids that have a reply.
+    /// The changes that watch events report for updates with a reply, sorted by zxid.
     pub notified: Vec<ObservedChange>,
     /// The zxids of updates outside the subtree being checked.
     pub outside_zxids: Vec<Zxid>,
@@ -69,22 +78,23 @@ pub(super) struct Constraints {
     pub ephemerals: Lookup<SessionId, Vec<ZPath>>,
     /// Whether only a subtree is checked, so that any gap may be an update outside it.
     pub is_subtree: bool,
-    /// The leader's timestamp of each transaction, where a `Stat` reveals it.
+    /// The leader's timestamp of each transaction in milliseconds, where a `Stat` reveals it.
     pub times: Lookup<Zxid, i64>,
     /// The updates with unknown outcome, grouped by session and in session order.
     pub unanswered: Vec<UnansweredUpdate>,
-    /// The sessions, ordered by the deadline for their creation.
+    /// The sessions, ordered by the latest zxid that can have created them.
     pub lifetimes: Vec<SessionLifetime>,
     /// The number of sessions at the start of `lifetimes` that come from the initial tree.
     pub initial_sessions: usize,
     /// The part of the initial tree that the history can observe.
     pub reach: Reach,
-    /// One entry for each observation of a zxid, in zxid order. The first number after the zxid is
-    /// the history position of the latest invocation among the updates up to that zxid. The second
-    /// is the position at which a client first observed that zxid or a later zxid.
+    /// Bounds on when each transaction was committed, for `span_of`. There is one entry
+    /// `(zxid, invoked, observed)` per observation of a zxid, in zxid order. `invoked` is the
+    /// history position of the latest invocation among the updates up to `zxid`. `observed` is the
+    /// position at which a client first saw `zxid` or a later zxid.
     spans: Vec<(Zxid, u32, u32)>,
-    /// The intervals in which some client had no session. Servers may then have created sessions
-    /// that no client learned of.
+    /// The intervals of history positions in which some client had no session. Servers may then
+    /// have created sessions that no client learned of.
     pub without_session: Vec<(u32, u32)>,
 }
 
@@ -141,6 +151,7 @@ impl Constraints {
         constraints
     }
 
+    /// Extends the observed range of `zxid`'s epoch to include `zxid`.
     fn record_zxid(&mut self, zxid: Zxid) {
         if zxid == Zxid::NO_STATE {
             return;
@@ -149,6 +160,7 @@ impl Constraints {
         *last = zxid.counter().max(*last);
     }
 
+    /// Records the zxid and the `Stat`s in the response to `call`, whose index is `at`.
     fn record_response(&mut self, call: &Call<'_>, at: u32) {
         self.record_zxid(call.zxid);
         if call.is_update() {
@@ -176,6 +188,7 @@ impl Constraints {
         }
     }
 
+    /// Records the changes and timestamps that the `Stat` in `reply` reveals, if it has one.
     fn record_stat(&mut self, op: &Op, reply: &Reply) {
         if let (Op::Reconfig { .. }, Reply::Reconfigured { stat, .. }) = (op, reply) {
             self.times.entry(stat.mzxid).or_insert(stat.mtime);
@@ -206,10 +219,12 @@ impl Constraints {
         }
     }
 
+    /// Adds the ephemeral nodes that `op` may create to `ephemerals`.
     fn note_ephemerals(&mut self, op: &Op, session: SessionId) {
         match op {
             Op::Multi { ops } => ops.iter().for_each(|op| self.note_ephemerals(op, session)),
-            // A sequential node's final name is unknown, but it has the same parent.
+            // A sequential node's final name is unknown, but the requested path has the same
+            // parent, which is enough for the search.
             Op::Create { path, mode, .. } if mode.is_ephemeral() => {
                 let made = self.ephemerals.entry(session).or_default();
                 if !made.contains(path) {
@@ -220,6 +235,7 @@ impl Constraints {
         }
     }
 
+    /// Adds an observed change to `gap_changes`. `new` later removes those that are not at a gap.
     fn record_change(&mut self, zxid: Zxid, kind: WatchKind, path: &ZPath) {
         // Most stats repeat a recent one, so checking the last few removes most duplicates.
         let again = |change: &ObservedChange| {
@@ -232,6 +248,7 @@ impl Constraints {
         self.gap_changes.push(ObservedChange { zxid, kind, path });
     }
 
+    /// Records the zxids and changes in notifications, and fills `without_session`.
     fn record_events(&mut self, history: &History<'_>, from_start: bool) {
         let mut without: Lookup<u32, Option<u32>> = Lookup::new();
         for (at, event) in history.events.iter().enumerate() {
@@ -272,7 +289,7 @@ impl Constraints {
 
     /// Computes each session's lifetime, including the deadline for its creation.
     fn collect_lifetimes(&mut self, history: &History<'_>, settings: &Settings) {
-        // For each call, the lowest zxid among the updates invoked from then on.
+        // For each call index, the lowest zxid among the completed updates from that call on.
         let mut from = vec![Zxid::NO_STATE; history.calls.len() + 1];
         for (at, call) in history.calls.iter().enumerate().rev() {
             let own = call.is_update() && call.is_definite();
@@ -336,8 +353,8 @@ impl Constraints {
                 if call.zxid == Zxid::NO_STATE {
                     continue;
                 }
-                // Only updates give a bound, because a lagging server may serve reads before it
-                // applies the session's creation.
+                // Only updates bound the creation, because a lagging server may serve a session's
+                // reads before it applies the session's creation.
                 if call.is_update() {
                     life.created_by = life.created_by.min(before(call.zxid));
                 }
@@ -359,6 +376,7 @@ impl Constraints {
             .compact_sort_by_key(|life| (life.created_by, life.connected, life.session));
     }
 
+    /// Fills `unanswered`, with the bounds that real-time order and session order imply.
     fn collect_unanswered(&mut self, history: &History<'_>) {
         // The highest zxid that any client had seen when each call was invoked.
         let answered = history.answered.iter().map(|at| {
@@ -417,8 +435,8 @@ impl Constraints {
         }
     }
 
-    /// Links each unanswered update to its predecessor and session. Requires the connections to be
-    /// known.
+    /// Sets `previous`, `session_end` and `life` of each unanswered update. Their `conn` fields
+    /// must already be set.
     pub(super) fn link_unanswered(&mut self, history: &History<'_>) {
         let lifetimes = (0..).zip(&self.lifetimes);
         let lifetimes: Lookup<SessionId, u32> =
@@ -469,8 +487,8 @@ impl Constraints {
         }
     }
 
-    /// The range of events in which `zxid` was committed: after all earlier updates were invoked,
-    /// and before it was first observed.
+    /// The range of history positions in which `zxid` was committed: after all updates with lower
+    /// zxids were invoked, and before any client observed `zxid`.
     pub fn span_of(&self, zxid: Zxid) -> (u32, u32) {
         let at = self.spans.partition_point(|(other, ..)| *other < zxid);
         let from = at.checked_sub(1).map_or(0, |before| self.spans[before].1);
@@ -482,8 +500,8 @@ impl Constraints {
         changes_at(&self.gap_changes, zxid)
     }
 
-    /// Whether a matching change is observed at an unanswered zxid after `at` and up to `by`.
-    /// Examines only a limited number of changes, all in the epoch of `at`.
+    /// Whether a change that satisfies `is_match` is observed at a gap after `at`, up to and
+    /// including `by`. Examines only a limited number of changes, all in the epoch of `at`.
     pub fn is_seen_later(
         &self,
         at: Zxid,
@@ -498,7 +516,8 @@ impl Constraints {
         next.any(is_match)
     }
 
-    /// The watch events for a zxid that has a reply.
+    /// The changes that watch events report for `zxid`, if it is the zxid of an update with a
+    /// reply.
     pub fn observed_at(&self, zxid: Zxid) -> &[ObservedChange] {
         changes_at(&self.notified, zxid)
     }
@@ -515,6 +534,7 @@ fn revealed_zxid(event: &HistoryEvent) -> Option<Zxid> {
     }
 }
 
+/// The sessions that read-only servers created. They have no transactions.
 fn provisional_sessions(history: &History<'_>) -> LookupSet<SessionId> {
     let made = history.events.iter().filter(|event| {
         matches!(
@@ -531,13 +551,15 @@ fn provisional_sessions(history: &History<'_>) -> LookupSet<SessionId> {
     made.map(|event| event.session).collect()
 }
 
+/// The changes at `zxid`. `gap_changes` must be sorted by zxid.
 fn changes_at(gap_changes: &[ObservedChange], zxid: Zxid) -> &[ObservedChange] {
     let from = gap_changes.partition_point(|change| change.zxid < zxid);
     let to = gap_changes.partition_point(|change| change.zxid <= zxid);
     &gap_changes[from..to]
 }
 
-/// The connection of each lost call: its client's connection when the loss was reported.
+/// The connection number of each call that lost its response, by call index. It is the client's
+/// connection at the time when the loss was reported.
 fn connections(history: &History<'_>) -> Lookup<u32, u32> {
     let mut now: Lookup<u32, u32> = Lookup::new();
     let mut conns = Lookup::new();

@@ -1,11 +1,11 @@
 //! Reconstructs the committed transaction log from the clients' observations.
 //!
 //! Each reply to an update carries its zxid, and zxids are consecutive within an epoch. The log is
-//! therefore known except for gaps. The search replays it through the reference model and tries
-//! these candidates in each gap:
+//! therefore known except for *gaps*: the zxids that appear in no update's reply. The search
+//! replays the log through the reference model, and tries these candidates in each gap:
 //!
-//! - An update with unknown outcome. It follows everything seen before its invocation, precedes its
-//!   session's next answered update, and keeps its order on the connection.
+//! - An update with unknown outcome. It must follow every zxid seen before its invocation, precede
+//!   its session's next answered update, and keep its order on the connection.
 //! - The creation of a session, starting with the one that is needed first.
 //! - The end of a session that is not used again.
 //! - The removal of an empty container, which may also fail.
@@ -13,8 +13,8 @@
 //!
 //! A candidate must produce every change observed at its zxid (`czxid`, `mzxid`, `pzxid` and watch
 //! events). The first attempt is greedy and usually succeeds. The second uses look-ahead,
-//! backtracking and memoization. Updates that no observation requires are omitted, so the result
-//! explains the history but may differ from the servers' log.
+//! backtracking and memoization. The search omits updates that no observation requires, so the
+//! result explains the history but may differ from the servers' log.
 //!
 //! Candidates that imply a lost notification are tried last (`search/unchanged`), as are
 //! transactions after the last observed zxid of an epoch. Local sessions enter the log only when
@@ -23,16 +23,17 @@
 //! # Proofs
 //!
 //! A log that passes all checks proves that a history is legal. A log that fails proves nothing,
-//! because another might pass. A violation needs one of these proofs:
+//! because another log might pass. A violation needs one of these proofs:
 //!
 //! - `Proof::Responses`: the responses conflict without any log (`responses`, checked first).
 //! - `Proof::Log`: an exhaustive search found no log.
 //! - `Proof::Subtree`: an exhaustive search found no log for one subtree (`subtree`).
 //! - `Proof::AllLogsFail`: logs exist, but each fails a check or loses a notification.
 //!
-//! Otherwise the verdict is undecided when the effort runs out. The subtrees to try are those where
-//! the search failed last or most often. They are tried early with little effort, and again at the
-//! end.
+//! Without a proof, the verdict is undecided once the search reaches its *effort* limit, which
+//! counts replayed transactions. Subtree searches cover the nodes at which the main search failed
+//! furthest into the log or most often. They run early with a small effort, and again at the end
+//! with a larger one.
 
 use super::constraints::Constraints;
 pub use super::search::SearchResult;
@@ -57,7 +58,7 @@ pub(super) enum Proof {
     Log(Failure),
     /// No log explains the responses for one subtree.
     Subtree(Box<Contradiction>),
-    /// The responses conflict without any log.
+    /// The responses contradict each other, whatever the log contains.
     Responses,
     /// Every possible log fails a check.
     AllLogsFail,
@@ -68,29 +69,31 @@ pub(super) enum Proof {
 /// A reconstructed log, with statistics about the search.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Filled {
-    /// The log. If none explains everything, the best attempt followed by the remaining answered
-    /// updates.
+    /// The log. If no log explains the whole history, this is the attempt that got furthest,
+    /// followed by the remaining answered updates.
     pub witness: CommittedLog,
     /// Whether the log explains the whole history.
     pub fill: SearchResult,
     /// Whether the log was saved with the history, so that no search was needed.
     pub is_given: bool,
-    /// The number of transactions without a reply.
+    /// The number of transactions whose zxid appears in no update's reply.
     pub gaps: u64,
     /// The number of updates with unknown outcome.
     pub unknown: u64,
-    /// The number of those updates that are in the log.
+    /// The number of updates with unknown outcome that are in the log.
     pub happened: u64,
     /// The number of transactions replayed, including those undone by backtracking.
     pub effort: u64,
     /// Why a violation holds for every possible log.
     pub(super) proof: Proof,
-    /// The cause of the conflict or the doubt, once the log has been checked.
+    /// The cause of the violation, whether proven or only suspected. `None` if there is no
+    /// violation or the log has not been checked yet.
     pub(super) cause: Option<Cause>,
 }
 
 impl Filled {
-    /// Wraps a saved log. Any violation in it is certain.
+    /// Wraps a log that was saved with the history. No other log is possible, so any violation is
+    /// proven.
     pub(super) fn given(history: &History<'_>, witness: CommittedLog) -> Filled {
         let answered = history.answered.iter();
         let named = answered.map(|at| &history.calls[*at as usize]);
@@ -133,6 +136,7 @@ pub(super) struct SearchOptions<'s> {
 }
 
 impl<'s> SearchOptions<'s> {
+    /// Derives the constraints on the log. Unrecorded clients may create a session at any time.
     fn constraints(self, history: &History<'_>) -> Constraints {
         let mut constraints = Constraints::new(history, self.settings, self.from_start);
         if self.unrecorded_clients {
@@ -148,15 +152,15 @@ impl<'s> SearchOptions<'s> {
     }
 }
 
-/// The stages at which subtrees are tried: the effort spent on the main search so far, and the
-/// effort for each subtree.
+/// The stages of the search. In each pair, the main search runs until its total effort exceeds the
+/// first number. The suspect subtrees are then searched, each with the second number as its limit.
 const STAGES: [(u64, u64); 3] = [(0, 20_000), (20_000, 100_000), (200_000, 400_000)];
 
-/// The maximum number of subtrees per stage.
+/// The maximum number of nodes whose subtrees one stage searches.
 const SUSPECTS_MAX: usize = 8;
 
-/// Reconstructs the log. If the first attempt fails, calls `responses_conflict` once to ask whether
-/// the responses conflict without any log.
+/// Reconstructs the log. If the first attempt fails, calls `responses_conflict` once, which returns
+/// whether the responses contradict each other regardless of the log.
 pub(super) fn fill(
     history: &History<'_>,
     search_options: SearchOptions<'_>,
@@ -257,17 +261,21 @@ fn build_result(
     }
 }
 
-/// The subtrees that have been searched.
+/// Searches subtrees for a proof that no log exists, and remembers the results across stages.
 struct SubtreeSearch<'p, 'a> {
     whole: WholeHistory<'p, 'a>,
+    /// The total effort after which no further subtree search starts.
     limit: u64,
+    /// The total effort spent on subtrees so far.
     effort: u64,
-    /// The effort spent on each subtree without a result, or `None` if it needs no more.
+    /// For each subtree searched so far, the effort limit that proved too small, or `None` if
+    /// searching the subtree again would not help.
     tried: Lookup<ZPath, Option<u64>>,
 }
 
 impl SubtreeSearch<'_, '_> {
-    /// Searches the subtree of each node and then of its ancestors, until one has no log.
+    /// Searches the subtree of each of `nodes`, and then the subtrees of that node's ancestors.
+    /// Returns the first proof that a subtree has no log, if any.
     fn search_subtrees(
         &mut self,
         nodes: &[ZPath],
@@ -340,18 +348,18 @@ pub(super) fn fails_in_every_subtree_log(
     })
 }
 
-/// The result of trying other logs after a check rejected the first.
+/// The result of trying other logs after a check rejected the first log found.
 pub(super) enum OtherLogs {
     /// Every log is rejected.
     Refused,
     /// This log passes.
     Accepted(Box<Filled>),
-    /// The effort ran out.
+    /// The search reached its effort limit.
     Unknown,
 }
 
-/// Enumerates the logs that explain the responses until `accepts` accepts one or the effort runs
-/// out.
+/// Enumerates the logs that explain the responses, until `accepts` returns true for one or the
+/// search reaches its effort limit.
 pub(super) fn search_other_logs(
     history: &History<'_>,
     search_options: SearchOptions<'_>,

@@ -3,7 +3,7 @@
 //! 1. `read` parses the file into events. The first line identifies the format.
 //! 2. [`mod@fill`] reconstructs the committed log from the zxids in the replies, unless the history
 //!    includes its log. That module also explains when the absence of a log proves a violation.
-//! 3. All [`checks`](crate::checks) replay the log. If they accept it, its zxid order proves that
+//! 3. All [`checks`](crate::checks) replay the log. If they accept it, the log's order proves that
 //!    the history satisfies ZooKeeper's guarantees.
 //!
 //! | module | task |
@@ -117,7 +117,8 @@ pub struct Understood {
     pub span: (Time, Time),
     /// The number of faults and other notes of each kind.
     pub notes: BTreeMap<String, u64>,
-    /// Whether the format records faults. A simulated run has them in its report instead.
+    /// Whether the history's format records faults. A simulated run records its faults in its
+    /// report instead.
     pub notes_faults: bool,
 }
 
@@ -169,7 +170,7 @@ pub struct Judged {
     pub reports: Vec<Report>,
     /// The violation, if the history is proven illegal.
     pub conflict: Option<Conflict>,
-    /// If the result is undecided, the violation in the best log found. Another log may be legal.
+    /// If the verdict is undecided, the violation in the best log found. Another log may be legal.
     pub doubt: Option<Violation>,
     /// The number of responses that the log explains.
     pub explained: u64,
@@ -190,8 +191,8 @@ impl Judged {
         }
     }
 
-    /// The verdict of one check. It is undecided if a violation depends on a guessed log, or if the
-    /// log is incomplete.
+    /// The verdict of one check. It is undecided if the check's violation depends on a
+    /// reconstructed log that may be wrong, or if the log does not explain the whole history.
     pub fn verdict_of(&self, report: &Report) -> Verdict {
         let is_named = |conflict: &Conflict| conflict.check == report.name;
         if self.conflict.as_ref().is_some_and(is_named) {
@@ -209,8 +210,8 @@ impl Judged {
     }
 }
 
-/// Reads and checks a history, which may be gzip. `progress` periodically receives the number of
-/// bytes read.
+/// Reads and checks a history, which may be gzip-compressed. `progress` periodically receives the
+/// number of bytes read.
 pub fn check(
     input: impl Read,
     settings: &Settings,
@@ -284,9 +285,9 @@ pub(crate) fn options_for(recording: &Recording) -> Options {
         watches_survive_reconnect: recording.format == Format::Own,
         events_name_changes: name_changes(&recording.events),
         identities: address.into_iter().collect(),
-        // A real ensemble's leader serves its own clients' syncs locally (see `sync_barrier`). A
-        // standalone server cannot lag, because it has no followers. A saved run records whether it
-        // used real servers, so the built-in ensemble is never excused.
+        // A real ensemble's leader serves its own clients' syncs locally, so it may lag (see
+        // `sync_barrier`). A standalone server cannot lag, because it has no followers. A saved run
+        // sets the flag only if it used real servers, so the built-in ensemble must not lag.
         leader_may_lag: recording.end.leader_may_lag || !recording.is_of_run && !recording.alone,
         own_writes_first: false,
         quiet_end: recording.end.quiet,
@@ -300,7 +301,7 @@ pub(crate) fn options_for(recording: &Recording) -> Options {
     options
 }
 
-/// Whether any notification carries a zxid.
+/// Whether any watch event carries the zxid of its change, as events do since ZooKeeper 3.9.
 pub fn name_changes(events: &[HistoryEvent]) -> bool {
     let of = |event: &HistoryEvent| match event.kind {
         HistoryKind::Watch { zxid, .. } => Some(zxid),

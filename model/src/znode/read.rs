@@ -5,9 +5,9 @@
 //! - *Own*: the `history.jsonl` that zabsim writes, with one [`HistoryEvent`] per line and times in
 //!   `time_us`.
 //!
-//! Both end with a marker. A file without it is rejected, because the missing part might contain a
-//! violation. Lines of type `nemesis`, and those whose process is a name or negative, are only
-//! counted.
+//! Both formats end with a marker line. A file without the marker is rejected, because the missing
+//! part might contain a violation. Lines that describe injected faults are called *notes*, and are
+//! only counted. A note has the type `nemesis`, or a process that is a name or a negative number.
 //!
 //! A client may have several requests in flight. Responses are matched by `id`, and `xid` gives the
 //! order on a connection.
@@ -60,9 +60,10 @@ pub struct Recording {
     /// Whether clients may have connected without appearing in the history, for example if a
     /// connect reply was lost.
     pub has_strangers: bool,
-    /// The events, with each client's in the order in which it received them.
+    /// The events. Each client's events are in the order in which the client received them.
     pub events: Vec<HistoryEvent>,
-    /// The number of nemesis entries and other notes of each kind.
+    /// The number of notes of each kind. A note is a line that describes no client event, such as
+    /// an injected fault.
     pub notes: BTreeMap<String, u64>,
     /// The number of lines read.
     pub lines: u64,
@@ -76,7 +77,8 @@ pub struct Recording {
     pub settings: Option<Settings>,
     /// The committed log, if the history includes it.
     pub log: Option<CommittedLog>,
-    /// The lines of each call's request and response. The latter is 0 if there is none.
+    /// The line numbers of each call's request and response, by call ID. The response's line is 0
+    /// if there is no response.
     pub(super) lines_of: Lookup<u64, (u64, u64)>,
     /// The line of each event.
     pub(super) line_of_event: Vec<u64>,
@@ -107,7 +109,7 @@ pub fn read_initial_tree(input: impl Read) -> Result<Option<InitialTree>, Fault>
     Ok(reader.initial_tree)
 }
 
-/// Whether `line` can start a ZooKeeper history, judging by its timestamp field.
+/// Whether `line` can be the first line of a ZooKeeper history, based on its timestamp field.
 pub fn begins(line: &str) -> bool {
     let value = json::parse(line.as_bytes()).ok();
     value.is_some_and(|value| {
@@ -152,20 +154,25 @@ struct Invocation {
     op_name: u32,
     /// The line of its completion, or 0 while it is in flight.
     ended: u64,
-    /// Whether an ACL in the request is null or contains null.
+    /// Whether an ACL in the request is null or has a null field.
     has_null_acl: bool,
 }
 
 /// The state of parsing one history.
 #[derive(Default)]
 struct Reader {
+    /// The number of the current line, for error messages.
     line: u64,
+    /// The file's format, or `None` before the first line with a timestamp.
     format: Option<Format>,
     events: Vec<HistoryEvent>,
     /// The `rseq` of each event, or 0 if it has none.
     rseqs: Vec<u64>,
+    /// The number of notes of each kind.
     notes: BTreeMap<String, u64>,
+    /// The number of lines parsed, excluding blank lines and comments.
     lines: u64,
+    /// The recorder's description of the servers, if any.
     server: Option<String>,
     /// Whether there was a single server.
     alone: bool,
@@ -177,6 +184,7 @@ struct Reader {
     metadata: Metadata,
     /// The line of each event.
     line_of_event: Vec<u64>,
+    /// All requests so far, by call ID.
     calls: Lookup<u64, Invocation>,
     /// The distinct operation names so far.
     op_names: Vec<String>,
@@ -184,7 +192,7 @@ struct Reader {
     sessions: LookupSet<(ProcessId, SessionId)>,
     /// The current session and connection of each process.
     conns: Lookup<ProcessId, (SessionId, u32)>,
-    /// The `i` field of the last line that had one.
+    /// The last value of the optional line index `i`, which must increase.
     index: Option<u64>,
     /// The first and latest timestamps, in the format's unit.
     clock: Option<(u64, u64)>,
@@ -196,6 +204,7 @@ struct Reader {
 }
 
 impl Reader {
+    /// Returns an error at the current line.
     fn fault<T>(&self, what: impl Into<String>) -> Result<T, Fault> {
         Err(Fault::new(self.line, what))
     }
@@ -228,8 +237,8 @@ impl Reader {
                 return self.fault(format!("incomplete JSON object: {what}"));
             }
         };
-        // Re-serialize the line if `json::parse` may have repaired it, for example 3.0 or curly
-        // quotes.
+        // `json::parse` tolerates input that serde rejects, such as 3.0 for an integer or curly
+        // quotes. Serialize such a line again, so that serde can parse the repaired text.
         let whole = (text.contains(".0") || !text.is_ascii()).then(|| value.to_string());
         let text = whole.as_deref().unwrap_or(text);
         let fields = Fields::new(&value, self.line)?;
@@ -275,8 +284,8 @@ impl Reader {
     }
 
     /// Advances the clock to the timestamp `at`, and returns the time since the first line. Both
-    /// have `per_ms` units per millisecond. Fails if the clock goes back by more than
-    /// `tolerance_ms`.
+    /// values are in the format's unit, of which a millisecond has `per_ms`. Fails if the clock
+    /// goes back by more than `tolerance_ms`.
     fn advance_clock(&mut self, at: u64, per_ms: u64, tolerance_ms: u64) -> Result<u64, Fault> {
         let (first, latest) = *self.clock.get_or_insert((at, at));
         if at.saturating_add(tolerance_ms * per_ms) < latest {
@@ -294,6 +303,7 @@ impl Reader {
         Ok(latest - first)
     }
 
+    /// Parses a line of zabsim's own format.
     fn parse_native_line(&mut self, text: &str, fields: &Fields<'_>) -> Result<(), Fault> {
         if self.ended {
             return self.fault("unexpected line after the end marker (type `end`)");
@@ -332,8 +342,10 @@ impl Reader {
         }
     }
 
+    /// Validates and appends an event of zabsim's own format.
     fn add_event(&mut self, event: HistoryEvent) -> Result<(), Fault> {
-        // Virtual time starts at zero, so the timestamp is only validated.
+        // Virtual time already starts at zero, so only validate the timestamp and keep it
+        // unchanged.
         let _ = self.advance_clock(event.time.0, 1_000, 0)?;
         match &event.kind {
             HistoryKind::Invoke { id, .. } => {
@@ -358,7 +370,7 @@ impl Reader {
         Ok(())
     }
 
-    /// Counts a nemesis line, and returns whether this is one.
+    /// If the line is a note, counts it and returns true.
     fn count_if_note(&mut self, fields: &Fields<'_>) -> bool {
         let is_not_a_client = match fields.get("process") {
             Some(Value::String(name)) => name.parse::<u64>().is_err(),
@@ -379,12 +391,15 @@ impl Reader {
         is_note
     }
 
+    /// Appends an event from the current line. `number` is its `rseq`, or 0 if it has none.
     fn push(&mut self, event: HistoryEvent, number: u64) {
         self.events.push(event);
         self.rseqs.push(number);
         self.line_of_event.push(self.line);
     }
 
+    /// Registers a call whose invocation is the next event to be appended. Fails if the ID is in
+    /// use.
     fn record_invocation(
         &mut self,
         id: CallId,
@@ -430,6 +445,7 @@ impl Reader {
         }
     }
 
+    /// Checks that the file was complete, and builds the recording.
     fn finish(self) -> Result<Recording, Fault> {
         let Some(format) = self.format else {
             return Err(Fault::new(0, "the file is empty"));

@@ -1,5 +1,5 @@
-//! Tests the history reader. Invalid input is rejected with its line and the actual and expected
-//! values, and no input causes a panic.
+//! Tests the history reader. The reader must reject invalid input with its line number and the
+//! actual and expected values, and must never panic.
 
 use super::*;
 use crate::checks::Staleness;
@@ -8,6 +8,7 @@ use crate::reference::digest;
 use proptest::prelude::*;
 use zabsim_types::{HistoryEvent, Xid, Zxid};
 
+/// A small, legal history in the recorded format, which the tests modify.
 const VALID_LINES: &[&str] = &[
     r#"{"i":0,"type":"meta","nodes":1,"server":"3.9.5","time_ns":1000}"#,
     r#"{"i":1,"type":"session","event":"connected","process":0,"session":"0x7","server":"127.0.0.1:2181","conn":1,"rseq":1,"time_ns":2000}"#,
@@ -395,7 +396,7 @@ fn a_gzip_that_ends_early_is_refused() {
     );
 }
 
-/// Serializes events as a zabsim run does, without the first line.
+/// Serializes events as a zabsim run does, but omits the settings line.
 fn in_native_format(events: &[HistoryEvent]) -> Vec<String> {
     let mut file = Vec::new();
     write(&mut file, &Options::default(), events, None).expect("writing to memory succeeds");
@@ -442,7 +443,8 @@ fn a_truncated_native_history_is_rejected() {
     );
 }
 
-/// In both formats, a nemesis line is only a note, regardless of its content and timestamp.
+/// In both formats, the reader only counts a nemesis (fault) line, regardless of its content and
+/// timestamp.
 #[test]
 fn nemesis_lines_are_never_errors() {
     let recorded = lines();
@@ -542,7 +544,7 @@ fn an_auth_without_a_response_may_apply() {
     assert_eq!(too_late.verdict(), Verdict::Fail);
 }
 
-/// The same function reads the histories that zabsim saves.
+/// `read` also parses the format in which zabsim saves histories.
 #[test]
 fn native_histories_are_parsed() {
     let recording = read_lines(&lines()).expect("the history is valid");
@@ -563,7 +565,8 @@ fn native_histories_are_parsed() {
     );
 }
 
-/// A notification that was recorded after a later reply is reordered by its `rseq`.
+/// A notification that was written after a later reply moves to the position that its receive
+/// sequence number (`rseq`) specifies.
 #[test]
 fn notifications_are_reordered_by_rseq() {
     let mut lines = lines();
@@ -624,7 +627,7 @@ fn server_settings_are_validated() {
             unrest: vec![(Time(1), Time(2))],
         }),
         identities: vec![Id::new("ip", "127.0.0.1")],
-        // No event reveals this setting.
+        // The reader infers this option from the watch events, and the history has none.
         events_name_changes: false,
         ..Options::default()
     };

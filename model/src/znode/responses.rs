@@ -6,7 +6,7 @@
 //! - An update that completed before another was invoked has the smaller zxid
 //!   ([`ConflictContext::find_real_time_violation`]).
 //! - On one connection, a watch event precedes every reply at its zxid or later, and events arrive
-//!   in zxid order. Without persistent watches, none is repeated
+//!   in zxid order. No event is repeated unless the client uses persistent watches
 //!   ([`ConflictContext::find_misordered_event`]).
 //! - A client that resumes a session receives that session ([`ConflictContext::wrong_session`]).
 //!
@@ -20,7 +20,7 @@ use zabsim_types::diagnosis;
 use zabsim_types::{HistoryKind, Op, ProcessId, SessionChange, SessionId, WatchEvent, Zxid};
 
 impl ConflictContext<'_, '_> {
-    /// The first violation that needs no log.
+    /// Finds a violation that holds regardless of the log, if there is one.
     pub fn find_conflict_without_log(self) -> Option<DiagnosedConflict> {
         let updates = self.updates();
         self.wrong_session()
@@ -31,9 +31,10 @@ impl ConflictContext<'_, '_> {
 
     /// Finds a request to resume a session for which the server returned a different session.
     ///
-    /// A history does not record which session was requested. It shows that a client's session
-    /// changed, or that the resumed session was never opened. The latter is a violation because a
-    /// history includes all clients, and its initial tree lists the earlier sessions.
+    /// A history does not record which session a client requested, so this looks for two symptoms:
+    /// a client's session changed on reconnecting, or a client resumed a session that was never
+    /// opened. The second is a violation because a history includes all clients, and its initial
+    /// tree lists all earlier sessions.
     pub fn wrong_session(self) -> Option<DiagnosedConflict> {
         let history = self.history;
         let initial = history
@@ -100,7 +101,7 @@ impl ConflictContext<'_, '_> {
 
     fn find_real_time_violation(self, updates: &[(Zxid, u32)]) -> Option<DiagnosedConflict> {
         let calls = &self.history.calls;
-        // The last-invoked call among the transactions so far.
+        // The zxid and call index of the update that was invoked last, among those scanned so far.
         let mut latest: Option<(Zxid, u32)> = None;
         for (zxid, at) in updates.iter().copied() {
             let call = &calls[at as usize];
@@ -120,6 +121,8 @@ impl ConflictContext<'_, '_> {
         None
     }
 
+    /// Builds a conflict between the two updates whose call indexes are in `pair`. `zxid` is where
+    /// the violation occurs.
     fn describe_update_pair(self, pair: [u32; 2], sentence: String, zxid: Zxid) -> Conflict {
         Conflict {
             check: "linearizable-writes".to_owned(),
@@ -195,6 +198,7 @@ struct Observed<'a> {
     reply: (Zxid, u32),
     /// The highest zxid in a watch event. `events` holds the events with that zxid.
     latest: Zxid,
+    /// The events whose zxid is `latest`, each with its history position.
     events: Vec<(&'a WatchEvent, u32)>,
     /// Whether the client uses persistent watches, which may fire several times for one
     /// transaction.
@@ -219,7 +223,8 @@ impl<'a> Observed<'a> {
         self.events.push((event, now));
     }
 
-    /// The position and description of an earlier message that `event` must not follow.
+    /// Finds an earlier reply or event on this connection that `event`, at `zxid`, must not follow.
+    /// Returns that message's history position and a description of the conflict.
     fn find_conflicting_message(&self, zxid: Zxid, event: &WatchEvent) -> Option<(u32, Diagnosis)> {
         let (state, place) = self.reply;
         if state >= zxid {
@@ -250,11 +255,12 @@ mod tests {
     use crate::znode::{Judged, Settings, check};
     use zabsim_types::run::Verdict;
 
-    /// Two clients, each connected once.
+    /// The start of a history in which two clients connect.
     const BEGIN: &str = r#"{"time_us":1,"process":1,"session":7,"type":"session","change":{"change":"connected","server":1,"conn":1,"timeout_ms":6000,"reattached":false}}
 {"time_us":1,"process":2,"session":8,"type":"session","change":{"change":"connected","server":1,"conn":1,"timeout_ms":6000,"reattached":false}}
 "#;
 
+    /// Checks the history that consists of `BEGIN` and `lines`, with timestamps added.
     fn check_history(lines: &[&str]) -> Judged {
         let mut text = BEGIN.to_owned();
         for (at, line) in lines.iter().enumerate() {
@@ -266,7 +272,8 @@ mod tests {
         check(text.as_bytes(), &Settings::default(), &mut |_| {}).expect("the history is valid")
     }
 
-    /// Asserts that `lines` are legal, then moves one line and returns the resulting violation.
+    /// Asserts that `lines` are legal. Then moves the line at index `moved.0` to index `moved.1`,
+    /// and returns the message of the resulting violation.
     fn violation_after_move(lines: &[&str], moved: (usize, usize)) -> String {
         let right = check_history(lines);
         assert_eq!(right.verdict(), Verdict::Pass, "{:?}", right.conflict);

@@ -1,6 +1,11 @@
-//! The backtracking search for a transaction log.
+//! The backtracking search for a transaction log that explains a history.
 //!
-//! A failure is detected at the transaction that causes it and depends only on the state there
+//! The search replays the answered updates in zxid order on the reference model, and verifies each
+//! read. At each *gap*, a zxid that appears in no update's reply, it chooses a candidate
+//! transaction. It may also extend an epoch with an *unobserved tail*: transactions after the last
+//! zxid that any client saw in that epoch. Its *effort* is the number of transactions replayed.
+//!
+//! Whether the search can succeed from a given point depends only on the state at that point
 //! (`Search::digest`). A state that failed once can therefore be pruned, and an exhaustive search
 //! proves that no log exists.
 
@@ -33,17 +38,17 @@ pub enum SearchResult {
     Whole,
     /// No log explains the observations at some transaction.
     Torn {
-        /// That transaction.
+        /// The zxid at which the furthest attempt failed.
         zxid: Zxid,
     },
-    /// The effort ran out.
+    /// The search reached its effort limit without a result.
     Unknown {
         /// The transaction that the replay had reached.
         zxid: Zxid,
     },
 }
 
-/// The position of the replay.
+/// The position of the replay in the log and in the constraints.
 #[derive(Clone, Copy)]
 pub(super) struct State {
     /// The current zxid.
@@ -54,15 +59,18 @@ pub(super) struct State {
     read: usize,
     /// The number of sessions created.
     pub sessions_created: usize,
-    /// The last zxid at which an empty container existed.
+    /// The zxid of the last answered update after which the leader could have removed a container
+    /// or TTL node.
     pub sweepable: Zxid,
     /// The number of transactions assumed after the last observed zxid of this epoch.
     unobserved_tail: u32,
 }
 
-/// A backtracking point.
+/// A backtracking point, with everything that is needed to restore it.
 struct Choice {
+    /// The position of the replay at this point.
     before: State,
+    /// The position in the model's undo journal at this point.
     model: Mark,
     /// The length of the log at this point.
     txns: usize,
@@ -79,19 +87,23 @@ enum Move {
 }
 
 /// The point in a search step at which a state is memoized. It is part of the memoization key, so
-/// that a state that passes two such points does not appear to have been visited before.
+/// that one state at two such points does not count as a repeated visit.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 enum Place {
+    /// Before replaying an update that has a reply.
     Answered,
+    /// Before choosing among the candidates for a gap.
     Gap,
+    /// Before deciding whether to extend an epoch.
     Tail,
 }
 
 /// The failure furthest into the log, and the choices that led to it.
 struct DeepestFailure {
     failure: Failure,
+    /// The candidates chosen for gaps, each with its index in the log.
     taken: Vec<(usize, Candidate)>,
-    /// The number of unobserved transactions at the end of each epoch.
+    /// The length of each epoch's unobserved tail, by epoch.
     unobserved_tail: BTreeMap<u32, u32>,
 }
 
@@ -104,15 +116,16 @@ pub(super) struct Search<'h, 'a> {
     pub txns: Vec<CommittedTxn>,
     /// The candidates chosen for gaps, each with its index in the log.
     taken: Vec<(usize, Candidate)>,
-    /// The updates of unknown outcome that are in the log.
+    /// The updates with unknown outcome that are in the log, as indexes into
+    /// `Constraints::unanswered`.
     pub used: BTreeSet<u32>,
-    /// The sessions that the servers expired.
+    /// The sessions that expire in the log, as indexes into `Constraints::lifetimes`.
     pub ended: BTreeSet<u32>,
     /// The position of a paused search. `None` before it starts and after it ends.
     state: Option<State>,
     /// The stack of backtracking points.
     choices: Vec<Choice>,
-    /// The number of failures at each node.
+    /// The number of failures that involved each node.
     failures: Lookup<ZPath, u64>,
     /// The memoized states: the place, the zxid, the length of the unobserved tail and the digest.
     seen: LookupSet<(Place, Zxid, u32, u64)>,
@@ -124,26 +137,30 @@ pub(super) struct Search<'h, 'a> {
     deepest: Option<DeepestFailure>,
     /// The choices to repeat when rebuilding the best attempt.
     best_attempt: Option<DeepestFailure>,
-    /// Whether to continue past mismatches, so that the checks have a log to report on.
+    /// Whether to continue past mismatches, so that the checks have a complete log to report on.
     pub lenient: bool,
-    /// The look-ahead index. `None` during the first attempt.
+    /// The index that prunes candidates based on later responses. `None` during the greedy first
+    /// attempt.
     pub lookahead: Option<Lookahead>,
-    /// The intervals in which no watch fired. `None` once lost notifications are allowed.
+    /// The zxid intervals in which a watched node cannot have changed, because no watch fired.
+    /// `None` once the search allows lost notifications.
     pub unchanged: Option<UnchangedSpans>,
     /// Whether `unchanged` has pruned a candidate. This is a `Cell` because candidates are tested
     /// through `&self`.
     pub pruned_by_watches: Cell<bool>,
-    /// The last change that `unchanged` pruned.
+    /// The last change that was pruned because a client would have been notified of it.
     pub unnotified: Cell<Option<ObservedChange>>,
     /// Whether the search has backtracked. Memoization starts only then.
     has_backtracked: bool,
     /// Whether any gap had more than one candidate.
     has_branched: bool,
-    /// Whether the search for a log without lost notifications was cut short.
+    /// Whether the search for a log without lost notifications stopped early, at its share of the
+    /// effort.
     cut_short: bool,
     /// Whether memoization is disabled.
     memo_disabled: bool,
-    /// Whether backtracking may skip the choices that are unrelated to the failing node.
+    /// Whether backtracking may skip the choices that are unrelated to the failing node
+    /// (*backjumping*).
     backjumping_enabled: bool,
     /// Whether backjumping has skipped a choice, which makes the search incomplete.
     has_backjumped: bool,
@@ -157,7 +174,7 @@ pub(super) type Accepts<'f> = &'f mut dyn FnMut(&[CommittedTxn]) -> bool;
 /// The number of transactions between memoized states.
 const MEMO_INTERVAL: u64 = 64;
 
-/// The longest gap that is walked once the log is known to be inconsistent.
+/// The maximum number of consecutive gaps to visit in `lenient` mode. Longer stretches are skipped.
 const LENIENT_GAP_MAX: u64 = 1_000;
 
 impl<'h, 'a> Search<'h, 'a> {
@@ -199,7 +216,7 @@ impl<'h, 'a> Search<'h, 'a> {
         }
     }
 
-    /// The number of transactions without a reply.
+    /// The number of gaps filled in the current log.
     pub fn gaps(&self) -> u64 {
         self.taken.len() as u64
     }
@@ -209,6 +226,7 @@ impl<'h, 'a> Search<'h, 'a> {
         !self.choices.is_empty()
     }
 
+    /// Discards the current log and all choices, and returns the initial position.
     fn start_over(&mut self) -> State {
         self.model = initial_model(self.history, self.constraints, self.settings);
         self.txns.clear();
@@ -231,7 +249,8 @@ impl<'h, 'a> Search<'h, 'a> {
         }
     }
 
-    /// Searches until there is a result. Pauses and returns `None` after `until` transactions.
+    /// Runs or resumes the search. Pauses and returns `None` once the total effort exceeds `until`,
+    /// except during the greedy first attempt.
     pub fn run(&mut self, until: u64) -> Option<SearchResult> {
         let mut state = match self.state.take() {
             Some(state) => state,
@@ -257,7 +276,7 @@ impl<'h, 'a> Search<'h, 'a> {
             };
             let about = self.record_failure(state.at, why);
             let out_of_effort = self.effort > self.limit;
-            // Reserve half of the effort for logs with a lost notification.
+            // Reserve half of the effort for logs in which a notification is lost.
             let pruned_by_watches = self.pruned_by_watches.get() && self.unchanged.is_some();
             let enough = out_of_effort || pruned_by_watches && self.effort > self.limit / 2;
             if self.lookahead.is_none() && self.has_branched && !enough {
@@ -306,8 +325,8 @@ impl<'h, 'a> Search<'h, 'a> {
         }
     }
 
-    /// Whether the number of filled gaps exceeds the effort limit. An outlying zxid creates a huge
-    /// gap, which the search would otherwise keep filling with unobserved sessions.
+    /// Whether the number of filled gaps exceeds the effort limit. One corrupt zxid can create
+    /// billions of gaps, which the search would otherwise keep filling with unobserved sessions.
     fn is_too_long(&self) -> bool {
         let more = self
             .txns
@@ -316,8 +335,8 @@ impl<'h, 'a> Search<'h, 'a> {
         more as u64 > self.limit
     }
 
-    /// Appends the transactions that must exist but were never observed: remaining session
-    /// creations, and expiries if the run ended fault-free.
+    /// Appends the transactions that must exist although no client observed their zxids: the
+    /// remaining session creations and, if `quiet_end` is set, the reported expiries.
     fn append_unobserved_txns(&mut self, state: &mut State) {
         let all = &self.constraints.lifetimes;
         for life in all.iter().skip(state.sessions_created) {
@@ -350,7 +369,8 @@ impl<'h, 'a> Search<'h, 'a> {
         (self.backjumping_enabled, self.has_backjumped) = (true, false);
     }
 
-    /// Rebuilds the best attempt and completes it, ignoring mismatches.
+    /// Rebuilds the attempt that got furthest, and extends it to a complete log, ignoring
+    /// mismatches.
     pub fn finish_best_attempt(&mut self) {
         self.best_attempt = self.deepest.take();
         self.lenient = true;
@@ -358,8 +378,9 @@ impl<'h, 'a> Search<'h, 'a> {
         while self.step(&mut state) == Ok(true) {}
     }
 
-    /// Searches exhaustively. Returns `None` if an accepted log exists, or else the furthest
-    /// failure. The search was incomplete if `effort` then exceeds the limit.
+    /// Searches exhaustively for a log that explains the history and satisfies `accepts`, if given.
+    /// Returns `None` if there is one, and otherwise the furthest failure. The search was
+    /// incomplete if `effort` exceeds the limit afterward.
     pub fn exhaust(&mut self, mut accepts: Option<Accepts<'_>>) -> Option<Failure> {
         let first = self.settings.first_sequence;
         self.lookahead = Some(Lookahead::new(
@@ -396,6 +417,7 @@ impl<'h, 'a> Search<'h, 'a> {
         }
     }
 
+    /// Combines `failure` with the current choices, so that this attempt can be rebuilt later.
     fn snapshot_failure(&self, failure: Failure) -> DeepestFailure {
         let mut unobserved_tail: BTreeMap<u32, u32> = BTreeMap::new();
         for (at, _) in &self.taken {
@@ -435,7 +457,8 @@ impl<'h, 'a> Search<'h, 'a> {
         state
     }
 
-    /// Records a backtracking point.
+    /// Records a backtracking point with the alternatives `rest`. The greedy first attempt and
+    /// `lenient` mode do not backtrack, so they record none.
     fn push_choice(&mut self, state: &State, rest: Vec<Move>) {
         self.has_branched = true;
         if self.lookahead.is_none() || self.lenient {
@@ -533,7 +556,7 @@ impl<'h, 'a> Search<'h, 'a> {
         if counter <= end {
             state.at = Zxid::new(epoch, counter as u32);
             if self.lenient {
-                // Skip over a huge gap that cannot be explained.
+                // Jump to the next known zxid if too many gaps precede it.
                 let update = self
                     .constraints
                     .updates
@@ -572,6 +595,8 @@ impl<'h, 'a> Search<'h, 'a> {
         !self.candidates(&next, true).is_empty()
     }
 
+    /// Verifies the unchecked reads with a zxid below `at` against the model. On a mismatch, sets
+    /// `state.at` to the read's zxid.
     fn check_reads_before(&mut self, state: &mut State, at: Zxid) -> Result<(), Reason> {
         while let Some((zxid, read)) = self.constraints.reads.get(state.read) {
             if *zxid >= at {
@@ -599,7 +624,8 @@ impl<'h, 'a> Search<'h, 'a> {
         Ok(())
     }
 
-    /// Replays an update that has a reply.
+    /// Replays the answered update with call index `at`, and fails if its reply or its watch events
+    /// contradict the model.
     fn replay_answered(&mut self, state: &mut State, at: u32) -> Result<(), Reason> {
         let call = &self.history.calls[at as usize];
         let zxid = state.at;
@@ -653,6 +679,8 @@ impl<'h, 'a> Search<'h, 'a> {
         Err(wrong)
     }
 
+    /// The header for a transaction at `zxid`. Its time is the one that clients observed, or 0 if
+    /// they observed none.
     pub(super) fn stamp(&self, session: SessionId, zxid: Zxid) -> Stamp {
         Stamp {
             session,
@@ -661,6 +689,7 @@ impl<'h, 'a> Search<'h, 'a> {
         }
     }
 
+    /// Appends a transaction to the log.
     pub(super) fn push(&mut self, stamp: Stamp, cxid: Xid, what: TxnKind) {
         self.txns.push(CommittedTxn {
             zxid: stamp.zxid,
@@ -671,7 +700,7 @@ impl<'h, 'a> Search<'h, 'a> {
         });
     }
 
-    /// Fills a zxid that has no reply.
+    /// Fills the current gap with its most likely candidate, and saves the others for backtracking.
     fn fill_gap(&mut self, state: &mut State) -> Result<(), Reason> {
         if let Some(deepest) = &self.best_attempt
             && let Some((at, candidate)) = deepest.taken.get(self.taken.len())

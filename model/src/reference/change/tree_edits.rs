@@ -1,4 +1,6 @@
-//! Inserts and removes nodes, records their watch triggers, and rolls changes back.
+//! Low-level edits of the reference model's tree. Inserts and removes nodes, records the watch
+//! triggers and undo entries of those changes, and rolls changes back. The caller must have
+//! validated the request.
 
 use super::split;
 use crate::reference::model::{Model, Stamp, Trigger, Undo, WatchList};
@@ -6,6 +8,7 @@ use crate::reference::tree::{Life, Node};
 use zabsim_types::{Acl, SessionId, WatchKind, ZPath, Zxid};
 
 impl Model {
+    /// Adds `node` in the transaction `zxid` and updates its parent, which must exist.
     pub(super) fn insert(&mut self, path: ZPath, node: Node, zxid: Zxid) {
         let (parent_path, name) = split(&path);
         let (parent_path, parent) = self
@@ -33,7 +36,8 @@ impl Model {
         );
     }
 
-    /// Inserts a node and indexes it by owner and lifetime.
+    /// Adds a node to the table of nodes, to its owner's ephemerals if it is ephemeral, and to the
+    /// removal candidates if it is a container or TTL node. Does not update the parent.
     pub(in crate::reference) fn insert_indexed(&mut self, path: ZPath, node: Node) {
         if node.owner != SessionId::NONE {
             let ephemerals = self.sessions.entry(node.owner).or_default();
@@ -45,7 +49,7 @@ impl Model {
         self.nodes.insert(path, node);
     }
 
-    /// Removes a node and its index entries.
+    /// Reverses `insert_indexed`, and returns the node.
     fn remove_indexed(&mut self, path: &ZPath) -> Node {
         let node = self.nodes.remove(path).expect("the node was looked up");
         if let Some(ephemerals) = self.sessions.get_mut(&node.owner) {
@@ -57,6 +61,7 @@ impl Model {
         node
     }
 
+    /// Deletes an existing, childless node, and updates its parent and its quota.
     pub(super) fn remove(&mut self, path: &ZPath, stamp: Stamp) {
         let node = self.remove_indexed(path);
         let (parent_path, name) = split(path);
@@ -89,6 +94,8 @@ impl Model {
         );
     }
 
+    /// Records that the current transaction fires the watches in `list` at `path`. `acl` determines
+    /// which watchers may receive the event.
     pub(super) fn trigger(&mut self, list: WatchList, kind: WatchKind, path: ZPath, acl: Acl) {
         self.triggers.push(Trigger {
             list,

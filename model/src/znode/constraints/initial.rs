@@ -1,7 +1,8 @@
-//! Limits the search to the part of an initial tree that the history can observe.
+//! Limits the search for a log to the part of the initial tree that the history can observe.
 //!
-//! Any gap in the log could be the end of an initial session or the removal of an initial
-//! container. A production tree has thousands of both, and most are unrelated to the history.
+//! Any zxid that no reply explains could be the end of an initial session or the removal of an
+//! initial container. A production tree has thousands of both, and most are unrelated to the
+//! history.
 
 use super::{Constraints, SessionLifetime};
 use crate::checks::replay::history::History;
@@ -9,18 +10,20 @@ use std::collections::BTreeSet;
 use zabsim_collections::LookupSet;
 use zabsim_types::{Op, SessionId, ZPath, Zxid, parent_of};
 
-/// The nodes whose removal could affect a response or a watch event.
+/// The set of nodes whose removal could affect a response or a watch event in the history.
 #[derive(Default)]
 pub(crate) struct Reach {
-    /// The paths in requests. A request can observe the node and its children.
+    /// The paths in requests. A request can observe the node at its path and that node's children.
     named: LookupSet<ZPath>,
-    /// The ancestors of those paths. A create fails if one of them is removed.
+    /// The ancestors of the paths in `named`. A create fails if one of its ancestors is removed.
     ancestors: LookupSet<ZPath>,
-    /// The paths of requests that observe all descendants.
+    /// The paths of requests that may observe all descendants: `addWatch` and
+    /// `getAllChildrenNumber`.
     subtrees: LookupSet<ZPath>,
 }
 
 impl Reach {
+    /// Collects the paths of all requests. The result is empty if the history has no initial tree.
     pub fn of(history: &History<'_>) -> Reach {
         let mut reach = Reach::default();
         if history.initial.is_some() {
@@ -47,8 +50,11 @@ impl Reach {
         }
     }
 
-    /// Whether the removal of `path` could be observed. That includes the removal of its ancestors
-    /// that it permits, so only the root's observers are limited to its children.
+    /// Whether a client could observe the removal of `path`.
+    ///
+    /// Removing a node may empty a container above it, which the leader then removes too. A node
+    /// therefore counts if a request uses any of its ancestors. The root is the exception: it
+    /// cannot be removed, so a request on the root observes only the root's children.
     pub fn contains(&self, path: &str) -> bool {
         let is_used = |path: &str| self.named.contains(path) || self.ancestors.contains(path);
         is_used(path)
@@ -62,8 +68,8 @@ fn ancestors(path: &str) -> impl Iterator<Item = &str> {
     std::iter::successors(parent_of(path), |path| parent_of(path))
 }
 
-/// Moves the initial sessions that matter to the start of `lifetimes`: those that a client resumes,
-/// and those with an observable ephemeral node.
+/// Puts the relevant sessions of the initial tree at the start of `lifetimes`. A session is
+/// relevant if a client resumes it, or if it owns an observable ephemeral node.
 pub(super) fn add_sessions(constraints: &mut Constraints, history: &History<'_>) {
     let Some(tree) = history.initial else { return };
     let is_initial = |life: &SessionLifetime| tree.sessions().contains_key(&life.session);

@@ -1,8 +1,9 @@
-//! Handles local sessions (`localSessionsEnabled`), which only their server knows.
+//! Determines which sessions are in the log when the servers use local sessions
+//! (`localSessionsEnabled`). Only its own server knows a local session.
 //!
-//! A local session is absent from the log until its first ephemeral create upgrades it, in a
-//! transaction just before that create. Closing a session that was never upgraded is not a
-//! transaction either.
+//! A local session is absent from the log until it first creates an ephemeral node. The server then
+//! *upgrades* the session with a createSession transaction before that create. Closing a session
+//! that was never upgraded is not a transaction.
 
 use crate::checks::replay::history::{Call, History};
 use crate::reference::makes_ephemeral;
@@ -14,25 +15,27 @@ use zabsim_types::{Op, SessionId, Zxid};
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SessionLifetime {
     pub session: SessionId,
-    /// An inclusive upper bound on the zxid that created the session.
+    /// An inclusive upper bound on the zxid that created the session, or `NO_STATE` if there is no
+    /// bound.
     pub created_by: Zxid,
     /// The highest zxid in a response to the session.
     pub last: Zxid,
-    /// The highest zxid in its watch events. The session ends at that zxid or later.
+    /// The highest zxid in the session's watch events. The session ends at that zxid or later.
     pub notified: Zxid,
-    /// Whether the client was notified of its expiry.
+    /// Whether the client was notified that the session expired.
     pub expired: bool,
-    /// Whether the client closed it and received a reply.
+    /// Whether the client closed the session and received a reply.
     pub closes: bool,
-    /// The position of its first connection, which breaks ties in the creation order.
+    /// The history position of the session's first connection, or `u32::MAX` if it has none. This
+    /// breaks ties in the order of creation.
     pub connected: u32,
     /// The negotiated timeout, or 0 if it is unknown.
     pub timeout_ms: u32,
 }
 
-/// The deadline for each session's upgrade: the zxid before its first ephemeral create that got a
-/// reply. It is `NO_STATE` if no such create got a reply, because the session may then still be
-/// local.
+/// The latest possible zxid of each session's upgrade, for the sessions that tried to create an
+/// ephemeral node. It is the zxid before the first such create that got a reply. If none got a
+/// reply, it is `NO_STATE`, because the session may still be local.
 fn upgrade_deadlines(history: &History<'_>) -> BTreeMap<SessionId, Zxid> {
     let mut upgrades = BTreeMap::new();
     for call in history.calls.iter().filter(|call| requires_upgrade(call)) {
@@ -50,8 +53,9 @@ fn requires_upgrade(call: &Call<'_>) -> bool {
     makes_ephemeral(call.op()) && call.session != SessionId::NONE
 }
 
-/// Marks the session closes that were transactions. If the upgrade is uncertain, a close counts as
-/// one if no other response shares its zxid.
+/// Marks the session closes that were not transactions, because their session was still local. If
+/// it is uncertain whether a session was upgraded, its close counts as a transaction only if no
+/// other response has the same zxid.
 pub(crate) fn mark_closes(history: &mut History<'_>) {
     let upgrades = upgrade_deadlines(history);
     let answered = history
@@ -77,7 +81,8 @@ pub(crate) fn mark_closes(history: &mut History<'_>) {
     history.mark_closes(|session| logged.contains(&session));
 }
 
-/// Keeps the sessions that were or may have been upgraded.
+/// Keeps the sessions in `all` that were or may have been upgraded, and sets their `created_by` to
+/// the latest possible zxid of the upgrade.
 pub(crate) fn lifetimes(history: &History<'_>, all: Vec<SessionLifetime>) -> Vec<SessionLifetime> {
     let upgrades = upgrade_deadlines(history);
     let upgraded = |life: SessionLifetime| {

@@ -1,8 +1,9 @@
-//! Pins updates with unknown outcome to the only zxid that they can have.
+//! Pins an update with an unknown outcome to a zxid, if no other update can explain that zxid.
 //!
-//! A later response may show that a node was created or set at a zxid without a reply. Usually only
-//! one update can have done that. Without pinning, the search would place it at the first gap where
-//! it fits, and backtrack much later.
+//! A response may show that a node was created or set at a *gap*: a zxid that appears in no
+//! update's reply. Usually only one unanswered update can have made that change. Without pinning,
+//! the search for a log would place that update at the first gap where it fits, and would backtrack
+//! only much later.
 
 use super::{Constraints, UnansweredUpdate};
 use crate::checks::replay::history::{History, Outcome};
@@ -12,7 +13,8 @@ use zabsim_types::{Data, Op, Reply, WatchKind, ZPath, Zxid};
 /// The data that reads returned, by path and `mzxid`.
 type Contents<'a> = Lookup<(&'a ZPath, Zxid), &'a Data>;
 
-/// Narrows the bounds of each update that is the only possible cause of an observed change.
+/// If only one update can have caused an observed change, narrows that update's bounds to the
+/// change's zxid.
 pub(super) fn pin(constraints: &mut Constraints, history: &History<'_>) {
     let contents = observed_contents(history);
     let is_made = |kind| matches!(kind, WatchKind::NodeCreated | WatchKind::NodeDataChanged);

@@ -1,4 +1,5 @@
-//! Typed access to the fields of a JSON line, with errors that state the actual and expected value.
+//! Typed access to the fields of one JSON line of a history. Each accessor fails with a `Fault`
+//! that states the line number, the field's actual value and the expected type.
 
 use crate::intake::Fault;
 use serde_json::{Map, Value};
@@ -37,6 +38,8 @@ impl<'a> Fields<'a> {
         self.map.get(name).is_some_and(Value::is_null)
     }
 
+    /// Returns an error that the field `name` is missing or invalid. `allowed` describes the
+    /// expected values.
     fn type_error<T>(&self, name: &str, allowed: &str) -> Result<T, Fault> {
         let found = match self.map.get(name) {
             None => "is missing".to_owned(),
@@ -106,7 +109,7 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// Wraps an object that is nested in this line.
+    /// Wraps `value`, an object nested in this line, so that its errors have the same line number.
     pub fn element(&self, value: &'a Value) -> Result<Fields<'a>, Fault> {
         Fields::new(value, self.line)
     }
@@ -115,7 +118,7 @@ impl<'a> Fields<'a> {
         Ok(self.text(name)?.into())
     }
 
-    /// A path for which servers accept null, which means the empty string.
+    /// A path field in which null means the empty string, as it does for servers.
     pub fn path_or_null(&self, name: &str) -> Result<ZPath, Fault> {
         match self.is_null(name) {
             true => Ok("".into()),
@@ -139,7 +142,8 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// An error name. If there is a `code` field, it must match.
+    /// The error code whose name is in the field `name`. If there is a `code` field, it must hold
+    /// the same error's number.
     pub fn error(&self, name: &str) -> Result<ErrorCode, Fault> {
         let text = self.text(name)?;
         let named = (-200..=0).find_map(|number| {

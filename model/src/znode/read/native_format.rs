@@ -1,9 +1,11 @@
-//! Reads and writes the lines of a zabsim history other than events. A file contains the settings,
-//! the initial tree if there is one, the events, the committed log if it is known, and an end
-//! marker. The marker counts the events and transactions.
+//! Writes histories in zabsim's own format, and parses the lines of that format that are not
+//! events.
 //!
-//! `zabsim record` uses the same format and says so in the settings line. Without that line,
-//! defaults apply. Without the end marker, the file is truncated.
+//! A file contains the settings, the initial tree if there is one, the events, the committed log if
+//! it is known, and an end marker. The marker counts the events and transactions.
+//!
+//! `zabsim record` uses the same format, and sets `recorded` in the settings line. If a file has no
+//! settings line, defaults apply. A file without the end marker is rejected as truncated.
 
 use crate::checks::{Options, Staleness};
 use crate::committed_log::{CommittedLog, CommittedTxn};
@@ -15,7 +17,7 @@ use std::io::{self, Write};
 use std::net::Ipv4Addr;
 use zabsim_types::{HistoryEvent, ProcessId, Time, Unaware};
 
-/// Metadata about how a simulated run ended.
+/// The check options from the settings line, other than the servers' configuration.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(crate) struct End {
     /// See [`Options::quiet_end`].
@@ -33,7 +35,8 @@ pub(crate) struct End {
 /// The `type` of the settings line.
 pub(crate) const SETTINGS: &str = "settings";
 
-/// The first line of a zabsim history.
+/// The first line of a zabsim history. Fields that share a name with a field of `Options` have the
+/// same meaning.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SettingsLine {
@@ -48,8 +51,10 @@ pub(crate) struct SettingsLine {
     pub unaware: Vec<Unaware>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub leader_may_lag: bool,
+    /// The real servers that the history was recorded from, or `None` for a simulated run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recorded: Option<Recorded>,
+    /// The clients that have their own IP address.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub addresses: Vec<(ProcessId, Ipv4Addr)>,
 }
@@ -96,7 +101,7 @@ pub(crate) struct EndLine {
 pub(crate) struct Metadata {
     /// The servers' configuration.
     pub settings: Option<Settings>,
-    /// How the run ended.
+    /// The remaining check options.
     pub end: End,
     /// The real servers. `None` for a simulated run.
     pub recorded: Option<Recorded>,
@@ -110,7 +115,7 @@ impl Metadata {
         self.log.is_some()
     }
 
-    /// Parses the settings line.
+    /// Parses the settings line. `is_first` is whether it is the file's first line, as it must be.
     pub fn read_settings(&mut self, text: &str, is_first: bool) -> Result<(), String> {
         if self.settings.is_some() {
             return Err(
@@ -150,7 +155,7 @@ impl Metadata {
         Ok(())
     }
 
-    /// Parses the end marker and verifies its counts.
+    /// Parses the end marker and verifies its counts. `events` is the number of events read.
     pub fn read_end_marker(&mut self, text: &str, events: u64) -> Result<(), String> {
         let line: EndLine = parse_json(text, "invalid end marker")?;
         let transactions = self.log.as_ref().map_or(0, |log| log.txns.len() as u64);
@@ -167,13 +172,14 @@ impl Metadata {
             }
         }
         if line.transactions.is_some() {
-            // An empty log differs from an unknown one.
+            // A count of 0 means that the log is known and empty.
             self.log.get_or_insert_default();
         }
         Ok(())
     }
 }
 
+/// Parses a line. An error message starts with `otherwise`.
 fn parse_json<'t, T: Deserialize<'t>>(text: &'t str, otherwise: &str) -> Result<T, String> {
     serde_json::from_str(text).map_err(|error| format!("{otherwise}: {}", said_of_json(&error)))
 }
@@ -223,12 +229,15 @@ pub fn write_from(
 /// Writes a history incrementally. The file is incomplete until [`end`](Self::end) is called.
 pub struct Writer<W> {
     out: W,
+    /// The number of events written.
     events: u64,
+    /// The time of the last event.
     last: Time,
 }
 
 impl<W: Write> Writer<W> {
-    /// Writes the first line.
+    /// Writes the settings line. `recorded` describes the real servers, and is `None` for a
+    /// simulated run.
     pub fn begin(
         mut out: W,
         options: &Options,
@@ -253,8 +262,8 @@ impl<W: Write> Writer<W> {
         })
     }
 
-    /// Writes the nodes and sessions that exist before the history. Call this at most once, and
-    /// before any other line is written.
+    /// Writes the nodes and sessions that exist before the history. Call this at most once,
+    /// directly after `begin`.
     pub fn initial_tree(&mut self, tree: &InitialTree) -> io::Result<()> {
         super::tree_lines::write(&mut self.out, tree)
     }
@@ -266,7 +275,7 @@ impl<W: Write> Writer<W> {
         self.out.write_all(&event_line(event)?)
     }
 
-    /// Writes a nemesis line that names a fault.
+    /// Writes a `nemesis` line, which records that the fault `what` was injected.
     pub fn note(&mut self, time: Time, what: &str) -> io::Result<()> {
         let line = serde_json::json!({ "time_us": time, "type": "nemesis", "op": what });
         self.out.write_all(&line_of(&line)?)
@@ -274,7 +283,7 @@ impl<W: Write> Writer<W> {
 
     /// Writes the log, if it is known, and the last line.
     pub fn end(mut self, log: Option<&CommittedLog>) -> io::Result<()> {
-        // The line has the time of the last event. The leader's timestamp is inside the
+        // Log lines carry the time of the last event. The leader's own timestamp is inside each
         // transaction.
         let time_us = self.last.0;
         for txn in log.iter().flat_map(|log| &log.txns) {
@@ -291,7 +300,8 @@ impl<W: Write> Writer<W> {
     }
 }
 
-// These two produce nearly all lines. They are not generic, so they are compiled only once.
+// `event_line` and `txn_line` produce nearly all lines. They are not generic, so they are compiled
+// only once.
 fn event_line(event: &HistoryEvent) -> io::Result<Vec<u8>> {
     line_of(event)
 }
@@ -304,6 +314,7 @@ fn txn_line(time_us: u64, txn: &CommittedTxn) -> io::Result<Vec<u8>> {
     })
 }
 
+/// Serializes `value` as one JSON line, including the newline.
 fn line_of(value: &impl Serialize) -> io::Result<Vec<u8>> {
     let mut line = serde_json::to_vec(value)?;
     line.push(b'\n');

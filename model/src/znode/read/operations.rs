@@ -1,4 +1,5 @@
-//! Parses the operations and results of the recorded format.
+//! Parses the requests, replies and claims in a history that a third-party recorder wrote alongside
+//! real ZooKeeper clients.
 
 use super::fields::{Fields, brief};
 use crate::intake::Fault;
@@ -15,7 +16,7 @@ const OPERATIONS: &str = "create, create2, createContainer, createTTL, delete, d
      getChildren, getChildren2, getAllChildrenNumber, getEphemerals, sync, check, multi, multiRead, closeSession, getACL, \
      setACL, addWatch, removeWatches, checkWatches, auth, whoAmI, reconfig";
 
-/// Parses the start or end of a claim.
+/// Parses a line in which a process claims or releases a resource.
 pub(crate) fn parse_claim(fields: &Fields<'_>, process: ProcessId) -> Result<ClaimEvent, Fault> {
     if fields.get("held").is_none() {
         return fields.fault("`held` is missing; expected true (acquired) or false (released)");
@@ -176,6 +177,7 @@ fn parse_op_or_part(fields: &Fields<'_>, is_part: bool) -> Result<Op, Fault> {
     })
 }
 
+/// Parses the operations of a multi or multiRead.
 fn parse_ops(fields: &Fields<'_>) -> Result<Vec<Op>, Fault> {
     let parts = fields.list("ops")?.iter();
     parts
@@ -243,6 +245,8 @@ fn parse_create_mode(fields: &Fields<'_>, name: &str, is_part: bool) -> Result<C
     })
 }
 
+/// Parses `acl`, a list of `[permissions, scheme, id]`. Returns `None` if the field is absent or
+/// null. A null scheme or ID becomes an empty string.
 fn parse_acl(fields: &Fields<'_>) -> Result<Option<Acl>, Fault> {
     if fields.get("acl").is_none() {
         return Ok(None);
@@ -352,6 +356,7 @@ pub(crate) fn parse_reply(op: &Op, result: &Fields<'_>) -> Result<Reply, Fault> 
     })
 }
 
+/// Parses the reply to a whoAmI.
 fn parse_identities(result: &Fields<'_>) -> Result<Vec<Id>, Fault> {
     let one = |value: &Value| match (value[0].as_str(), value[1].as_str()) {
         (Some(scheme), Some(id)) => Ok(Id::new(scheme, id)),
@@ -378,7 +383,8 @@ fn parse_multi_read(ops: &[Op], result: &Fields<'_>) -> Result<Vec<OpResult>, Fa
     results.iter().enumerate().map(part).collect()
 }
 
-/// Parses one result of a multi or multiRead. Without a matching operation, infers its type.
+/// Parses one result of a multi or multiRead. `op` is `None` if the reply has more results than the
+/// request has operations, and the result's type is then inferred from its fields.
 fn parse_part_reply(op: Option<&Op>, part: &Fields<'_>) -> Result<Reply, Fault> {
     match op {
         Some(op) => parse_reply(op, part),
@@ -398,8 +404,8 @@ fn parse_error_code(part: &Fields<'_>) -> Result<ErrorCode, Fault> {
     }
 }
 
-/// Checks that a result's `err`, `hdr_err`, `name` and `type` fields agree, as far as they are
-/// present.
+/// Checks that the `err`, `hdr_err`, `name` and `type` fields of one multi result agree with each
+/// other and with `op`. Absent fields are not checked.
 fn check_result_fields(op: Option<&Op>, part: &Fields<'_>) -> Result<(), Fault> {
     let has_error = part.get("err").is_some();
     let error = match has_error {
@@ -458,8 +464,8 @@ fn check_result_fields(op: Option<&Op>, part: &Fields<'_>) -> Result<(), Fault> 
     }
 }
 
-/// Before 3.9, servers reply to a create2 inside a multi as to a create, without a stat. Rewrites
-/// the request to match.
+/// Clears `with_stat` in each create of a multi whose result has no stat. Before 3.9, servers reply
+/// to a create2 inside a multi as if it were a plain create.
 pub(crate) fn omit_stats_missing_in_json(ops: &mut [Op], result: &Fields<'_>) {
     let results = result.get("results").and_then(Value::as_array);
     for (op, part) in ops.iter_mut().zip(results.into_iter().flatten()) {
@@ -478,6 +484,7 @@ pub(crate) fn omit_stats_missing_in_replies(ops: &mut [Op], results: &[Reply]) {
     }
 }
 
+/// Turns a create2 into a plain create, unless its mode always returns a stat.
 fn omit_stat(op: &mut Op) {
     if let Op::Create {
         with_stat, mode, ..
@@ -488,8 +495,8 @@ fn omit_stat(op: &mut Op) {
     }
 }
 
-/// Parses the reply to a multi. From a malformed result list, keeps only the successful results, so
-/// that the checks report a partial multi.
+/// Parses the reply to a multi. If the list mixes successes with errors or has empty results, keeps
+/// only the successes, so that the checks report a partial multi.
 fn parse_multi_reply(ops: &[Op], result: &Fields<'_>) -> Result<Reply, Fault> {
     let results = result.list("results")?.iter().enumerate();
     let shown = results.filter(|(_, part)| !part.is_null());
@@ -558,7 +565,8 @@ fn parse_stat(result: &Fields<'_>) -> Result<Stat, Fault> {
     })
 }
 
-/// The state that servers put in every notification. Client libraries synthesize the others.
+/// The connection state that servers put in every notification. Events with other states come from
+/// client libraries.
 pub(crate) const WATCH_STATE: &str = "SyncConnected";
 
 /// Parses the type of a watch event.

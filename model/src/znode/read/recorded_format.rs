@@ -1,4 +1,6 @@
-//! Parses the lines of a history that was recorded from real servers.
+//! Parses the lines of a history that a third-party recorder wrote alongside real ZooKeeper
+//! clients. Each line has a `type` and a timestamp in `time_ns`, and the first and last lines have
+//! the type `meta`.
 
 use super::fields::Fields;
 use super::{CLOCK_SLACK_MS, Reader, operations};
@@ -10,6 +12,7 @@ use zabsim_types::{
 };
 
 impl Reader {
+    /// Parses one line, and appends the event that it describes, if any.
     pub(super) fn parse_recorded_line(&mut self, fields: &Fields<'_>) -> Result<(), Fault> {
         if self.ended {
             return self.fault("unexpected line after the end marker (`meta` with `event: end`)");
@@ -77,7 +80,7 @@ impl Reader {
         Ok(())
     }
 
-    /// Interns an operation name.
+    /// Returns the index of `op_name` in `op_names`, and adds the name if it is new.
     fn intern_op_name(&mut self, op_name: &str) -> u32 {
         let known = self.op_names.iter().position(|known| known == op_name);
         let place = known.unwrap_or_else(|| {
@@ -131,6 +134,8 @@ impl Reader {
         })
     }
 
+    /// Parses a `meta` line: the description of the servers on the first line, or the end marker.
+    /// Other `meta` lines are only counted.
     fn parse_meta(&mut self, fields: &Fields<'_>) -> Result<(), Fault> {
         if fields.get("event").and_then(Value::as_str) == Some("end") {
             self.ended = true;
@@ -154,6 +159,8 @@ impl Reader {
         Ok(())
     }
 
+    /// Parses a line that completes a call. `kind` is the line's type: `ok`, `fail`, or `info` for
+    /// an unknown outcome.
     fn parse_completion(
         &mut self,
         kind: &str,
@@ -175,7 +182,8 @@ impl Reader {
             "fail" => fields.object("result")?.error("error").ok(),
             _ => None,
         };
-        // A null ACL may have been sent or merely omitted by the recorder. The error shows which.
+        // A null ACL in the invocation may mean that the client sent null, or that the recorder
+        // omitted the ACL. These errors show that the client sent null.
         let has_null_acl = self.calls.get(&id.0).is_some_and(|open| open.has_null_acl);
         match (refused, &mut *request) {
             (Some(ErrorCode::InvalidACL), Op::Create { acl, .. }) if has_null_acl => {
@@ -246,6 +254,7 @@ impl Reader {
         })
     }
 
+    /// Parses a `session` line. Returns `None` for a refused connection, which is only counted.
     fn parse_session_change(
         &mut self,
         fields: &Fields<'_>,

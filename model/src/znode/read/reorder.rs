@@ -1,17 +1,19 @@
 //! Restores the order in which each client received its messages.
 //!
 //! A recorder receives notifications and replies by different paths, so it may write them out of
-//! order. Each message has a sequence number (`rseq`). Notifications are moved to their place among
-//! the client's replies, and a reply that was written too early is moved later. This is sound: a
-//! later completion only weakens real-time checks, and a notification that moves earlier was
-//! received earlier.
+//! order. Each message therefore has a per-client sequence number, `rseq`. This module moves each
+//! notification to its place among the client's replies, and moves a reply that was written too
+//! early to a later position.
+//!
+//! Reordering cannot cause a false violation. A later completion only weakens the real-time checks,
+//! and a notification moves earlier only if the client received it earlier.
 
 use crate::intake::Fault;
 use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::{HistoryEvent, HistoryKind, ProcessId, SessionChange};
 
-/// Reorders the events and their lines. `numbers` has each event's `rseq`, or 0, and must have no
-/// duplicates within a client.
+/// Reorders `events` and their line numbers. `numbers` has each event's `rseq`, or 0 if it has
+/// none. Fails if a client has a duplicate `rseq`.
 pub(crate) fn restore_receive_order(
     events: Vec<HistoryEvent>,
     lines: Vec<u64>,
@@ -70,7 +72,8 @@ pub(crate) fn restore_receive_order(
     Ok(in_time.unzip())
 }
 
-/// Computes the sort keys of one client's events. `list` is sorted by `rseq`.
+/// Updates the sort keys in `places` for one client's events. `list` holds the indexes of those
+/// events, sorted by `rseq`.
 fn assign_sort_keys(
     events: &[HistoryEvent],
     numbers: &[u64],
@@ -78,7 +81,8 @@ fn assign_sort_keys(
     places: &mut [(u32, i8, u64)],
 ) {
     let is_watch = |at: u32| matches!(events[at as usize].kind, HistoryKind::Watch { .. });
-    // A reply stays in place, or moves after its predecessors.
+    // A reply keeps its position, unless a reply with a lower `rseq` comes later. It then moves
+    // directly after that reply.
     let mut last = 0;
     for at in list.iter().filter(|at| !is_watch(**at)) {
         let side = i8::from(*at < last);
@@ -113,7 +117,8 @@ fn assign_sort_keys(
     }
 }
 
-/// Moves a `closed` event after the reply to the close request. Returns whether any moved.
+/// Moves each `closed` session event after its client's remaining completions, such as the reply to
+/// the close request. Returns whether any event moved.
 fn move_closed_events(events: &[HistoryEvent], places: &mut [(u32, i8, u64)]) -> bool {
     let mut waiting: Vec<(ProcessId, usize)> = Vec::new();
     let mut moved = false;

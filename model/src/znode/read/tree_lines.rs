@@ -12,11 +12,13 @@ use zabsim_types::{Acl, SessionId, Stat, Zxid};
 /// The `type` of the line that announces the nodes.
 pub(super) const TREE: &str = "tree";
 
+/// The line that starts the initial tree.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct TreeLine {
     time_us: u64,
     r#type: String,
+    /// The last transaction that the tree reflects.
     zxid: Zxid,
     /// Each open session with its timeout in milliseconds.
     sessions: Vec<(SessionId, u32)>,
@@ -28,6 +30,7 @@ struct TreeLine {
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct NodeLine<'a> {
+    /// The node's path.
     #[serde(borrow)]
     node: Cow<'a, str>,
     /// The data in Base64, or `None` for null data.
@@ -40,12 +43,15 @@ struct NodeLine<'a> {
     counters: [i32; 3],
     #[serde(default, skip_serializing_if = "Acl::is_open")]
     acl: Acl,
+    /// The session that owns an ephemeral node, or `None` for other nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     owner: Option<SessionId>,
+    /// Whether the node is a container or a TTL node, or `None` if it is neither.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     life: Option<Life>,
 }
 
+/// Writes the `tree` line and all node lines.
 pub(super) fn write(out: &mut dyn Write, tree: &InitialTree) -> io::Result<()> {
     let sessions = tree.sessions().iter();
     let mut line = serde_json::to_vec(&TreeLine {
@@ -121,6 +127,7 @@ impl PartialTree {
         self.nodes.len() == self.header.nodes
     }
 
+    /// Validates the nodes and builds the tree.
     pub fn finish(self) -> Result<InitialTree, String> {
         let sessions = self.header.sessions.into_iter().collect();
         InitialTree::new(self.header.zxid, sessions, self.nodes)

@@ -1,4 +1,5 @@
-//! Generates and ranks the candidates for a zxid that has no reply.
+//! Generates and ranks the candidate transactions for a *gap*: a zxid that appears in no update's
+//! reply. A candidate is kept only if applying it to the model agrees with what clients observed.
 
 use super::{Search, State};
 use crate::committed_log::{TxnKind, life_of};
@@ -12,14 +13,15 @@ use zabsim_types::{CONFIG_NODE, ErrorCode, Op, OpResult, Reply, SessionId, Xid, 
 /// A possible transaction in a gap.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Candidate {
-    /// An update with unknown outcome, with the result that the model gives it.
+    /// The update with this index in `Constraints::unanswered` executes, with the result that the
+    /// model gives it.
     UnansweredUpdate(u32),
-    /// An update with unknown outcome that the leader rejected because its session had moved or
-    /// expired.
+    /// The leader rejects the update with this index in `Constraints::unanswered`, because its
+    /// session had moved or expired.
     RejectedUpdate(u32),
-    /// The creation of the next session.
+    /// The creation of the next session in `Constraints::lifetimes`.
     SessionCreated,
-    /// The expiry of a session.
+    /// The expiry of the session with this index in `Constraints::lifetimes`.
     SessionExpired(u32),
     /// The removal of an empty container or expired TTL node.
     Swept(ZPath),
@@ -36,11 +38,12 @@ pub(super) enum Candidate {
 struct Priority {
     /// Whether the same change is observed at a later gap, where the candidate more likely belongs.
     is_observed_later: bool,
-    /// The deadline for the candidate.
+    /// The latest zxid at which the candidate can still take effect, or `NO_STATE` for no deadline.
     by: Zxid,
 }
 
 impl Priority {
+    /// The priority of a candidate with the deadline `by`, whose change is not observed later.
     fn by(by: Zxid) -> Priority {
         Priority {
             is_observed_later: false,
@@ -49,12 +52,14 @@ impl Priority {
     }
 }
 
-/// The maximum number of transactions between a container being empty and a failed removal.
+/// The maximum number of transactions between the leader finding a container empty and its removal
+/// failing because of a concurrent change.
 pub(super) const SWEEP_RACE: u64 = 64;
 
 impl<'h, 'a> Search<'h, 'a> {
-    /// The candidates for the current zxid, most likely first. If the transaction is optional
-    /// (`is_optional`), a candidate must either change the tree or unblock a later update.
+    /// The candidates for the current zxid, most likely first. `is_optional` means that no
+    /// observation shows that this zxid exists. A candidate must then either change the tree or
+    /// allow a later update on its connection to execute.
     pub(super) fn candidates(&mut self, state: &State, is_optional: bool) -> Vec<Candidate> {
         let (constraints, at) = (self.constraints, state.at);
         let mut all = Vec::new();
@@ -70,10 +75,11 @@ impl<'h, 'a> Search<'h, 'a> {
             let session = self.history.calls[unanswered.call as usize].session;
             let local = self.model.settings().local_sessions;
             let may_be_rejected = match constraints.is_subtree {
-                // In a subtree, a rejected update matters only if it unblocks a later one.
+                // In a subtree search, a rejected update matters only if it allows a later update
+                // on its connection to execute.
                 true => self.has_next(place as u32),
                 false if unanswered.refused || unanswered.moved || local => true,
-                // The updates of ended sessions are interchangeable, so offer only one.
+                // Rejections of updates from ended sessions are interchangeable, so offer only one.
                 false if self.model.has_session(session) => false,
                 false if (unanswered.life as usize) < state.sessions_created => {
                     !std::mem::replace(&mut offered_for_ended_session, true)
@@ -87,7 +93,8 @@ impl<'h, 'a> Search<'h, 'a> {
                 all.push(Candidate::UnansweredUpdate(place as u32));
             }
         }
-        // An unobserved end of an epoch may create sessions that are used in a later epoch.
+        // The transactions after an epoch's last observed zxid may create sessions that are used in
+        // a later epoch.
         let is_shown_later = |life: &SessionLifetime| {
             life.created_by != Zxid::NO_STATE && life.created_by.epoch() > at.epoch()
         };
@@ -160,7 +167,8 @@ impl<'h, 'a> Search<'h, 'a> {
             .collect()
     }
 
-    /// Whether the pending session creations need all remaining gaps before their deadlines.
+    /// Whether the sessions that are still to be created need every remaining gap before one of
+    /// their deadlines, so that the current gap must create one.
     fn is_session_creation_urgent(&self, state: &State) -> bool {
         let upto = |zxid: Zxid| {
             self.constraints
@@ -190,8 +198,9 @@ impl<'h, 'a> Search<'h, 'a> {
         spans.any(|(start, end)| from <= *end && *start <= to)
     }
 
-    /// Whether update `at` is the next to execute on its connection. The log must contain the
-    /// previous update, and must not contain update `at` or any later update.
+    /// Whether the unanswered update with index `at` is the next to execute on its connection. The
+    /// log must contain the previous update on that connection, and must contain neither this
+    /// update nor a later one of its session.
     fn is_next(&self, at: u32) -> bool {
         let unanswered = &self.constraints.unanswered[at as usize];
         let is_used = |other| self.used.contains(&other);
@@ -204,7 +213,8 @@ impl<'h, 'a> Search<'h, 'a> {
                 .is_none()
     }
 
-    /// Whether a later update was sent on the same connection.
+    /// Whether the unanswered update with index `at` has a successor on its connection that may
+    /// execute.
     fn has_next(&self, at: u32) -> bool {
         let (unanswered, after) = match &self.constraints.unanswered[at as usize..] {
             [unanswered, after @ ..] => (unanswered, after),
@@ -214,8 +224,8 @@ impl<'h, 'a> Search<'h, 'a> {
         own.any(|next| next.conn == unanswered.conn && !next.refused)
     }
 
-    /// Tries a candidate and returns its priority. `None` if it cannot run here or contradicts an
-    /// observation.
+    /// Applies a candidate, rolls it back and returns its priority. Returns `None` if the candidate
+    /// cannot execute here or contradicts an observation.
     fn try_candidate(
         &mut self,
         state: &State,
@@ -265,8 +275,9 @@ impl<'h, 'a> Search<'h, 'a> {
         deadline
     }
 
-    /// The priority of the candidate that was just applied. `None` if it contradicts an
-    /// observation. `is_optional_no_op` means that it was optional and changed nothing.
+    /// The priority of the candidate that was just applied to the model, or `None` if it
+    /// contradicts an observation. `is_optional_no_op` means that the candidate changed nothing and
+    /// no observation requires it.
     fn priority_of_applied(
         &self,
         at: Zxid,
@@ -274,7 +285,8 @@ impl<'h, 'a> Search<'h, 'a> {
         is_optional_no_op: bool,
     ) -> Option<Priority> {
         if is_optional_no_op {
-            // Such a transaction is useful only to unblock a later update on its connection.
+            // Such a transaction is useful only if it allows a later update on its connection to
+            // execute.
             let Candidate::UnansweredUpdate(unanswered) = candidate else {
                 return None;
             };
@@ -323,7 +335,8 @@ impl<'h, 'a> Search<'h, 'a> {
         })
     }
 
-    /// The stamp, xid and operation of a candidate.
+    /// The header, xid and request of a candidate. The request is `None` if the candidate executes
+    /// no operation on the tree.
     fn candidate_request(
         &self,
         state: &State,
@@ -368,6 +381,7 @@ impl<'h, 'a> Search<'h, 'a> {
         }
     }
 
+    /// Applies a candidate to the model and appends its transaction to the log.
     pub(super) fn apply_candidate(&mut self, state: &mut State, candidate: &Candidate) {
         self.taken.push((self.txns.len(), candidate.clone()));
         let (stamp, xid, op) = self.candidate_request(state, candidate);
@@ -415,7 +429,8 @@ impl<'h, 'a> Search<'h, 'a> {
         self.push(stamp, xid, what);
     }
 
-    /// Undoes the choices after the first `txns` transactions.
+    /// Forgets the candidates chosen after the first `txns` transactions. The caller rolls back the
+    /// model and the log.
     pub(super) fn undo_choices(&mut self, txns: usize) {
         while let Some((_, candidate)) = self.taken.pop_if(|(at, _)| *at >= txns) {
             match candidate {

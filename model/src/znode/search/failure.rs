@@ -1,4 +1,9 @@
-//! Records failures of the log search, and selects the choice to backtrack to.
+//! Records the failures of the search for a transaction log, and selects the choice to backtrack
+//! to.
+//!
+//! A *gap* is a zxid that appears in no update's reply, and a *choice* is a point where the search
+//! had several options, such as several candidate transactions for a gap. The *deepest* failure is
+//! the one furthest into the log.
 
 use super::candidates::Candidate;
 use super::{Choice, Move, Search};
@@ -16,8 +21,8 @@ pub(in crate::znode) struct Failure {
 
 #[derive(Clone, PartialEq, Debug)]
 pub(in crate::znode) enum Reason {
-    /// The call's response differs from the model's. `expected` may be omitted unless this is the
-    /// furthest failure.
+    /// The response to the call with this index differs from the model's result. `expected` is that
+    /// result, and may be `None` unless this is the deepest failure.
     WrongResponse {
         call: u32,
         expected: Option<OpResult>,
@@ -30,14 +35,15 @@ pub(in crate::znode) enum Reason {
     SpuriousEvent(ObservedChange),
     /// The transaction made a change, but a watching client saw later states without an event.
     MissingEvent(ObservedChange),
-    /// A check rejects the log.
+    /// The caller's acceptance test rejects the log, or the log exceeds the length limit.
     Refused,
     /// The same state has already failed.
     AlreadyVisited,
 }
 
 impl Failure {
-    /// The call with the impossible response, if that is the reason.
+    /// The index of the call with the impossible response, or `None` if the failure has another
+    /// reason.
     pub fn call(&self) -> Option<u32> {
         match self.why {
             Reason::WrongResponse { call, .. } => Some(call),
@@ -47,8 +53,9 @@ impl Failure {
 }
 
 impl Search<'_, '_> {
-    /// Pops the choice to resume from. With backjumping, skips choices unrelated to the failing
-    /// node, which makes the search incomplete.
+    /// Pops the choice to resume from. `about` is the node involved in the failure, if any. With
+    /// backjumping enabled, skips the choices that are unrelated to that node, which makes the
+    /// search incomplete.
     pub(super) fn pop_choice(&mut self, about: Option<&ZPath>) -> Option<Choice> {
         let Some(path) = about.filter(|_| self.backjumping_enabled) else {
             return self.choices.pop();
@@ -91,7 +98,7 @@ impl Search<'_, '_> {
         }
     }
 
-    /// Records a failure, and returns the node involved.
+    /// Records a failure, and returns the node involved, if any.
     pub(super) fn record_failure(&mut self, zxid: Zxid, why: Reason) -> Option<ZPath> {
         if why == Reason::AlreadyVisited {
             return None;
@@ -155,7 +162,7 @@ impl Search<'_, '_> {
         self.has_branched
     }
 
-    /// Whether every possible log is proven to lose a notification.
+    /// Whether the search has proved that every possible log implies a lost watch notification.
     pub fn all_logs_lose_an_event(&self) -> bool {
         self.unchanged.is_none() && !self.cut_short
     }

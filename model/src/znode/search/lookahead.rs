@@ -1,12 +1,15 @@
-//! Look-ahead for the log search: prunes candidates that later responses rule out.
+//! Look-ahead for the search for a transaction log: prunes the candidate transactions that later
+//! responses rule out.
 //!
 //! A sequential node's number and a parent's `cversion` count child creations, and `version` counts
-//! data updates. Subtracting the known transactions gives the exact number of hidden ones before
-//! such a response. Responses also show whether a node exists. Together these rule out many
-//! candidates and give deadlines for the others.
+//! data updates. Subtracting the answered updates from such a count gives the exact number of
+//! unanswered updates that took effect before the response. Responses also show whether a node
+//! exists. These facts rule out many candidates, and give the others a *deadline*: the latest zxid
+//! by which they must take effect.
 //!
-//! The pruning is sound. A count applies only to one incarnation of a node, and existence is
-//! ignored if an update with unknown outcome could change it.
+//! The pruning never discards a valid log. A count applies only to one *incarnation* of a node,
+//! from its creation to its deletion. An observation of existence is ignored if an update with
+//! unknown outcome could change the node's existence again first.
 
 use crate::checks::replay::history::{Call, History, Outcome};
 use crate::checks::stat_of;
@@ -19,15 +22,15 @@ use zabsim_types::{ErrorCode, Op, Reply, SessionId, Stat, WatchKind, ZPath, Zxid
 /// The observations of one path.
 #[derive(Default)]
 struct PathObservations {
-    /// The zxid of each child creation.
+    /// The zxid of each answered update that created a child.
     child_creates: Vec<Zxid>,
-    /// The zxid of each data update.
+    /// The zxid of each answered update that set the data.
     data_updates: Vec<Zxid>,
-    /// The observed totals of child creations.
+    /// The observed numbers of children ever created, in zxid order.
     counts: Vec<Count>,
     /// The observed data versions.
     versions: Vec<Count>,
-    /// Whether the node exists after each of these zxids.
+    /// Observations of whether the node exists in the state at a zxid, in zxid order.
     existence: Vec<(Zxid, bool)>,
     /// Whether any update may delete the node.
     may_be_deleted: bool,
@@ -35,7 +38,7 @@ struct PathObservations {
     may_be_created: bool,
 }
 
-/// An observed counter value, up to and including `zxid`.
+/// The value of a counter in the state at `zxid`, as a response revealed it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 struct Count {
     zxid: Zxid,
@@ -44,7 +47,7 @@ struct Count {
     count: i32,
 }
 
-/// The look-ahead index.
+/// What the responses reveal about each path, indexed by zxid.
 pub(crate) struct Lookahead {
     by_path: Lookup<ZPath, PathObservations>,
     /// The number of a node's first sequential child.
@@ -109,6 +112,7 @@ impl Lookahead {
         ahead
     }
 
+    /// The observations of `path`. Inserts an empty entry if there is none.
     fn observations(&mut self, path: &ZPath) -> &mut PathObservations {
         self.by_path.entry(path.clone()).or_default()
     }
@@ -173,6 +177,7 @@ impl Lookahead {
         }
     }
 
+    /// Records the existence, version and child count that `stat` shows at `zxid`.
     fn index_stat(&mut self, path: &ZPath, stat: &Stat, zxid: Zxid) {
         let created_by = Some(stat.czxid);
         let observations = self.observations(path);
@@ -190,7 +195,8 @@ impl Lookahead {
         });
     }
 
-    /// Records the ephemeral children that appeared or disappeared between two listings.
+    /// Records the existence of the ephemeral children that appeared or disappeared between two
+    /// sorted listings of `parent`. Each listing is given with its zxid.
     fn diff_listings(
         &mut self,
         parent: &str,
@@ -226,6 +232,7 @@ impl Lookahead {
         }
     }
 
+    /// Records which nodes the unanswered update `op` may create or delete.
     fn index_unanswered(&mut self, op: &Op) {
         match op {
             Op::Multi { ops } => ops.iter().for_each(|op| self.index_unanswered(op)),
@@ -239,9 +246,9 @@ impl Lookahead {
         }
     }
 
-    /// The latest zxid by which the changes `fired` must happen. Returns `NO_STATE` if there is no
-    /// deadline, and `None` if later responses rule the changes out. `model` is the state after
-    /// transaction `at`.
+    /// The latest zxid by which the changes `fired` must happen. Returns `Some(NO_STATE)` if there
+    /// is no deadline, and `None` if later responses rule the changes out. `model` is the state
+    /// after a candidate has made those changes at zxid `at`.
     pub fn deadline(&self, model: &Model, at: Zxid, fired: &[Trigger]) -> Option<Zxid> {
         let mut deadline = Zxid::NO_STATE;
         for trigger in fired {
@@ -266,6 +273,7 @@ impl Lookahead {
         Some(deadline)
     }
 
+    /// Like `deadline`, for the creation of a child of `path`.
     fn child_count_deadline(&self, model: &Model, path: &str, at: Zxid) -> Option<Zxid> {
         let (Some(observations), Some((created_by, creates))) =
             (self.by_path.get(path), model.creates(path))
@@ -287,6 +295,7 @@ impl Lookahead {
         )
     }
 
+    /// Like `deadline`, for a change of the data of `path`.
     fn version_deadline(&self, model: &Model, path: &str, at: Zxid) -> Option<Zxid> {
         let (Some(observations), Some((created_by, version))) =
             (self.by_path.get(path), model.version(path))
@@ -303,6 +312,7 @@ impl Lookahead {
         )
     }
 
+    /// Like `deadline`, for the creation (if `exists_now`) or deletion of `path`.
     fn existence_deadline(
         &self,
         model: &Model,
@@ -333,7 +343,9 @@ impl Lookahead {
     }
 }
 
-/// The zxid of the next observed count, or `None` if `so_far` already makes that count impossible.
+/// The zxid of the first observation in `counts` at or after `at`, or `NO_STATE` if no observation
+/// applies. `so_far` is the counter's value at `at`, and `known` lists the answered updates that
+/// increment the counter. Returns `None` if those increments would exceed the observed value.
 fn next_count_deadline(
     counts: &[Count],
     known: &[Zxid],
