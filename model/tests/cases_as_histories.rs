@@ -1,5 +1,5 @@
-//! Converts the conformance cases of a real server into client histories, which the history checker
-//! must parse and accept.
+//! Tests the history checker on the conformance cases, which were recorded from a real server.
+//! Converts each case into a client history, which the checker must parse and accept.
 
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -12,8 +12,8 @@ const FILES: [&str; 3] = [
     include_str!("../../tests/data/conformance/gaps.jsonl"),
 ];
 
-/// A lower bound on the number of cases that a history can express. The others restart the server
-/// or re-register watches explicitly, for example.
+/// A lower bound on the number of cases that can be converted. A history cannot express the other
+/// cases, for example because they restart the server or re-register watches explicitly.
 const WRITTEN_MIN: usize = 190;
 
 /// The first session ID to assign, because cases refer to sessions only by name.
@@ -23,7 +23,9 @@ const FIRST_SESSION: i64 = 0x100;
 struct Conn {
     process: usize,
     session: i64,
+    /// The number of this connection within its session, counting from 1.
     number: u32,
+    /// The xid of the last request.
     xid: u32,
     open: bool,
 }
@@ -33,23 +35,25 @@ struct Conn {
 struct Recorder {
     lines: Vec<Value>,
     time_ns: u64,
+    /// The last call ID assigned.
     calls: u64,
     conns: BTreeMap<String, Conn>,
     /// The ID assigned to each session name in the case.
     sessions: BTreeMap<String, i64>,
-    /// The number of frames that each process has received.
+    /// The number of messages that each process has received, which numbers the next one (`rseq`).
     received: BTreeMap<usize, u64>,
 }
 
 impl Recorder {
+    /// Appends a line, with a timestamp 1 ms after the previous line's.
     fn write_line(&mut self, mut line: Value) {
         self.time_ns += 1_000_000;
         line["time_ns"] = self.time_ns.into();
         self.lines.push(line);
     }
 
-    /// Writes an event on the named connection. `is_received` marks a frame that the client
-    /// received.
+    /// Writes an event on the connection `name`. Set `is_received` for a message from the server,
+    /// which gets a receive sequence number.
     fn write_conn_line(&mut self, name: &str, mut line: Value, is_received: bool) {
         let conn = &self.conns[name];
         line["process"] = conn.process.into();
@@ -103,6 +107,7 @@ impl Recorder {
         Some(())
     }
 
+    /// Converts a connect step. Returns `None` if a history cannot express it.
     fn connect(&mut self, name: &str, args: &Value, reply: &Value) -> Option<()> {
         let known = ["timeout", "resume", "late", "readOnly"];
         if !args.as_object()?.keys().all(|key| known.contains(&&**key)) {
@@ -133,12 +138,14 @@ impl Recorder {
         Some(())
     }
 
+    /// Writes the session event `event`, unless the connection is already closed.
     fn close_connection(&mut self, name: &str, event: &str) {
         if std::mem::take(&mut self.conns.get_mut(name).expect("the client connected").open) {
             self.write_conn_line(name, json!({"type": "session", "event": event}), false);
         }
     }
 
+    /// Writes a watch event, or a disconnect if the server closed the connection.
     fn write_event(&mut self, name: &str, event: &Value) {
         if event["kind"] == "closed" {
             return self.close_connection(name, "disconnected");
@@ -147,7 +154,8 @@ impl Recorder {
         self.write_conn_line(name, line, true);
     }
 
-    /// Writes an invocation, and returns its call ID, xid and operation.
+    /// Writes an invocation, and returns its call ID, xid and operation name. Returns `None` if a
+    /// history cannot express the request.
     fn write_invocation(
         &mut self,
         name: &str,
@@ -155,7 +163,7 @@ impl Recorder {
         args: &Value,
     ) -> Option<(u64, u32, String)> {
         let is_recorded = !["ping", "setWatches", "setWatches2"].contains(&op);
-        // The recorded server's super user is unknown to a history.
+        // A history cannot specify the super user that the recorded server was configured with.
         let is_known = args["auth"] != "super:test";
         let mut line = (is_recorded && is_known).then(|| request_fields(args))??;
         self.calls += 1;
@@ -168,6 +176,8 @@ impl Recorder {
         Some((self.calls, conn.xid, op.to_owned()))
     }
 
+    /// Writes the completion of the call that `write_invocation` returned as `invoked`. Returns
+    /// `None` if a history cannot express the reply.
     fn write_response(
         &mut self,
         name: &str,
@@ -254,6 +264,7 @@ fn request_fields(args: &Value) -> Option<Value> {
     Some(entries.into())
 }
 
+/// Converts a case to a history in JSON Lines. Returns `None` if a history cannot express it.
 fn case_to_history(case: &Value) -> Option<String> {
     let mut recorder = Recorder::default();
     recorder.write_line(json!({"type": "meta", "nodes": 1, "server": "3.9.5"}));

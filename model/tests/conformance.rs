@@ -5,7 +5,7 @@ use zabsim_model::conformance::{parse, run_on_model};
 use zabsim_model::znode::{self, Settings};
 use zabsim_types::run::Verdict;
 
-/// The recorded files, and how many cases each has.
+/// The name, content and number of cases of each recorded file.
 const FILES: [(&str, &str, usize); 3] = [
     (
         "cases",
@@ -41,8 +41,8 @@ fn the_model_matches_every_recorded_case() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-/// A parent is deleted just after its child's session is closed. Until the leader has applied the
-/// close, the delete fails with `NotEmpty`.
+/// A client deletes a node just after the session that owns the node's ephemeral child is closed.
+/// The delete may fail with `NotEmpty` if the leader has not applied the close yet.
 #[test]
 fn a_parent_may_be_nonempty_just_after_its_childs_session_closes() {
     let data = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/histories-close-delete");

@@ -29,7 +29,8 @@ fn runner(cases: u32) -> TestRunner {
     TestRunner::new_with_rng(Config::with_cases(cases), rng)
 }
 
-/// One action of a process: it invokes an operation, or completes the one that is pending.
+/// One step of a generated history: the process invokes an operation, or completes its pending
+/// operation if it has one.
 #[derive(Clone, Debug)]
 struct ProcessStep {
     process: i64,
@@ -44,6 +45,7 @@ struct ProcessStep {
 #[derive(Clone, Debug)]
 struct Line {
     process: i64,
+    /// The entry type: `invoke`, `ok`, `fail` or `info`.
     kind: &'static str,
     f: &'static str,
     value: Value,
@@ -78,6 +80,7 @@ fn any_steps() -> impl Strategy<Value = Vec<ProcessStep>> {
     objects.prop_flat_map(|object| prop::collection::vec(any_step(object.operations()), 1..14))
 }
 
+/// Converts steps to entries, so that each process alternates between invocations and completions.
 fn to_lines(steps: &[ProcessStep]) -> Vec<Line> {
     let mut open: [Option<&'static str>; 4] = [None; 4];
     let line = |step: &ProcessStep| {
@@ -99,11 +102,15 @@ fn to_lines(steps: &[ProcessStep]) -> Vec<Line> {
 /// A file format for histories.
 #[derive(Clone, Copy, PartialEq, Debug)]
 enum Format {
+    /// One EDN map per line.
     Edn,
     EdnVector,
+    /// One JSON object per line.
     Json,
     JsonArray,
+    /// The text of a Jepsen log.
     Log,
+    /// Like `Edn`, compressed with gzip.
     Gzip,
 }
 
@@ -256,14 +263,16 @@ fn a_history_is_read_as_it_was_written() {
         .expect("the histories are equal");
 }
 
-/// One corruption of a file.
+/// One corruption of a file, applied at a random byte.
 #[derive(Clone, Copy, Debug)]
 enum Damage {
     Truncate,
+    /// XORs the byte with this mask.
     Flip(u8),
     Insert(u8),
     RemoveLine,
     RepeatLine,
+    /// Swaps the byte with the first byte of its line.
     Swap,
 }
 
@@ -279,6 +288,7 @@ fn any_damage() -> impl Strategy<Value = (Damage, Index)> {
     (damage, any::<Index>())
 }
 
+/// Applies each corruption at the byte that its `Index` selects.
 fn damaged(mut bytes: Vec<u8>, damages: &[(Damage, Index)]) -> Vec<u8> {
     for (damage, index) in damages {
         if bytes.is_empty() {
@@ -354,7 +364,7 @@ fn damaged_histories_are_read_or_refused_with_their_line() {
     assert!((300..1_000).contains(&refused), "{refused} were rejected");
 }
 
-/// The lines of a recorded history with real faults.
+/// The first 200 lines of a history recorded from real servers.
 fn recorded_lines() -> Vec<String> {
     let data = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/histories");
     let file =
@@ -420,14 +430,17 @@ fn damaged_histories_of_znodes_are_read_or_refused_with_their_line() {
         .expect("nothing panics, and errors have lines");
 }
 
-/// One corruption of a committed log.
+/// One corruption of a committed log, applied to a random transaction.
 #[derive(Clone, Debug)]
 enum Forgery {
     Remove,
     /// Gives the transaction the effect of another one.
     Swap(Index),
+    /// Replaces the transaction's path. A transaction without a path becomes a delete.
     Path(&'static str),
+    /// Replaces the transaction's session ID.
     Session(i64),
+    /// Replaces the transaction's timestamp.
     Time(i64),
     /// Adds this amount to the zxid of the transaction and all later ones.
     Zxid(u64),
@@ -459,6 +472,7 @@ fn any_forgery() -> impl Strategy<Value = (Forgery, Index)> {
     (forgery, any::<Index>())
 }
 
+/// Applies `forgery` to the transaction that `index` selects.
 fn forge(log: &mut CommittedLog, (forgery, index): &(Forgery, Index)) {
     if log.txns.is_empty() {
         return;

@@ -1,5 +1,5 @@
-//! Tests that operations and replies round-trip through JSON, and that JSON from before ACLs
-//! existed still parses.
+//! Tests that operations and replies round-trip through JSON, and that a create without an `acl`
+//! field, as older releases wrote it, still parses.
 
 use zabsim_types::{
     Acl, AddWatchMode, CreateMode, ErrorCode, Id, Op, Perms, Reply, Stat, WatcherType,

@@ -1,4 +1,5 @@
-//! Projects a history onto one subtree, so that it can be searched exhaustively.
+//! Projects a history onto one subtree. The projection has far fewer unknown outcomes, so the
+//! search for a transaction log can be exhaustive and prove a violation.
 //!
 //! Linearizability is local (Herlihy and Wing, TOPLAS 1990, theorem 1). A subtree shares only
 //! zxids, sessions and ancestors with the rest of the tree, so the projection keeps:
@@ -9,9 +10,10 @@
 //! - The sessions and their ends, because of ephemeral nodes.
 //! - The zxid of every other response, as a `sync`.
 //!
-//! Any log of the whole history also explains the projection, given that a gap may be an update
-//! elsewhere (`Candidate::Elsewhere`). If the projection has no log, neither does the whole. See
-//! Horn and Kroening, "Faster linearizability checking via P-compositionality", FORTE 2015.
+//! Any log of the whole history also explains the projection, because the search may treat an
+//! unexplained zxid as an update outside the subtree (`Candidate::Elsewhere`). If the projection
+//! has no log, the whole history therefore has none. See Horn and Kroening, "Faster linearizability
+//! checking via P-compositionality", FORTE 2015.
 
 use super::constraints::{Constraints, ObservedChange, UnansweredUpdate, sessions};
 use super::search::{Failure, Search};
@@ -41,7 +43,7 @@ pub(super) enum SubtreeResult {
     Contradicted(Box<Contradiction>),
     /// A log explains the subtree, which proves nothing about the whole history.
     Explained,
-    /// The effort ran out, or the subtree cannot be isolated.
+    /// The search reached its effort limit, or the subtree cannot be isolated from the rest.
     Unknown,
 }
 
@@ -66,13 +68,13 @@ pub(super) struct WholeHistory<'w, 'a> {
 }
 
 impl WholeHistory<'_, '_> {
-    /// Searches the subtree at `root`, replaying at most `limit` transactions. Also returns the
-    /// effort used.
+    /// Searches for a log that explains the subtree at `root`, replaying at most `limit`
+    /// transactions. Also returns the number of transactions replayed.
     pub fn explain(self, root: &ZPath, limit: u64) -> (SubtreeResult, u64) {
         self.search_subtree(root, limit, None)
     }
 
-    /// Like `explain`, and the log must also pass `check`.
+    /// Like `explain`, but the log must also pass `check`, given as a check's name and its options.
     pub fn explain_checked(
         self,
         root: &ZPath,
@@ -102,7 +104,7 @@ impl WholeHistory<'_, '_> {
         else {
             return (SubtreeResult::Unknown, 0);
         };
-        // Only the ends of sessions matter in a subtree.
+        // A subtree search starts with all sessions open, so local sessions need no upgrades.
         let settings = Settings {
             local_sessions: false,
             ..self.settings.clone()
@@ -226,12 +228,13 @@ impl Subtree {
         is_within(path, &self.root)
     }
 
+    /// Whether `path` is a proper ancestor of the subtree's root.
     fn is_ancestor(&self, path: &str) -> bool {
         path != &*self.root && is_within(&self.root, path)
     }
 
-    /// Whether `op` couples the subtree to its siblings, through a container or a recursive watch
-    /// on an ancestor.
+    /// Whether `op` makes the subtree depend on nodes outside it, by creating an ancestor as a
+    /// container or by setting a recursive watch on an ancestor.
     fn couples_to_siblings(&self, op: &Op) -> bool {
         match op {
             Op::Multi { ops } => ops.iter().any(|op| self.couples_to_siblings(op)),
@@ -248,8 +251,9 @@ impl Subtree {
         }
     }
 
-    /// Projects a call's request and response. Both are `None` if the call is dropped. The outer
-    /// `None` means that the subtree cannot be isolated.
+    /// Projects a call's request and response. Both are `None` if the call is dropped, and only the
+    /// response is `None` if the outcome is unknown. The outer `None` means that the subtree cannot
+    /// be isolated.
     #[expect(
         clippy::type_complexity,
         reason = "a multi is split into its operations first"
@@ -307,6 +311,7 @@ impl Subtree {
         }
     }
 
+    /// Whether `op` depends only on nodes in the subtree.
     fn is_all_inside(&self, op: &Op) -> bool {
         match op {
             Op::Multi { ops } => ops.iter().all(|op| self.is_all_inside(op)),
@@ -319,7 +324,9 @@ impl Subtree {
         }
     }
 
-    /// Projects a successful update.
+    /// Projects a successful update and its reply. Returns `None` if the update does not affect the
+    /// subtree. The creation of the root or an ancestor becomes non-sequential, and an ancestor
+    /// gets the open ACL.
     fn project_update<'a>(
         &self,
         op: &'a Op,
@@ -377,7 +384,7 @@ impl Subtree {
         }
     }
 
-    /// Projects a read.
+    /// Projects a successful read and its reply. Returns `None` if it reads nothing in the subtree.
     fn project_read<'a>(
         &self,
         op: &'a Op,
@@ -484,7 +491,8 @@ fn is_within(path: &str, above: &str) -> bool {
 }
 
 impl Constraints {
-    /// Copies the tighter constraints of the whole history into those of a subtree.
+    /// Copies the constraints of the whole history into these constraints of the subtree `part`,
+    /// because the whole history gives tighter bounds. `history` is the projected history.
     fn narrow(
         &mut self,
         whole: &Constraints,

@@ -1,5 +1,5 @@
-//! Tests on histories recorded from real servers. They must be accepted, yield the servers' own
-//! logs, and be rejected once corrupted.
+//! Tests the history checker on recordings of real servers. The checker must accept the recordings,
+//! reconstruct the servers' own logs, and reject corrupted copies.
 
 use super::recorded::{NAMES, file, recording};
 use super::*;
@@ -15,8 +15,8 @@ fn check_history(recording: &Recording) -> Judged {
 
 #[test]
 fn recorded_histories_are_accepted() {
-    // The counts of operations, updates with unknown outcomes, those of them that took effect, and
-    // transactions without a reply.
+    // For each history: the number of operations, of updates with unknown outcomes, of those
+    // updates that took effect, and of transactions without a reply.
     let expected = [
         (3_376, 0, 0, 2),
         (5_758, 0, 0, 6),
@@ -51,7 +51,7 @@ fn recorded_histories_are_accepted() {
             .map(|report| report.name)
             .collect();
         let all_answered = filled.unknown == 0;
-        // The remaining checks cover application behavior, not calls to the service.
+        // The checks from `timeliness` on need options or recipe steps that these recordings lack.
         let all = crate::checks::ALL.iter().map(|check| check.name);
         let of_programs: Vec<&str> = all.skip_while(|name| *name != "timeliness").collect();
         for name in idle {
@@ -98,7 +98,8 @@ fn describe(what: &TxnKind) -> String {
     }
 }
 
-/// The reconstructed log equals the servers' log, except for the unobserved tail of an epoch.
+/// The reconstructed log equals the servers' log, except for transactions at the end of an epoch
+/// that no client observed.
 #[test]
 fn the_reconstructed_log_matches_the_servers_log() {
     for name in NAMES {
@@ -169,7 +170,8 @@ fn the_reconstructed_log_matches_the_servers_log() {
     }
 }
 
-/// Removes the replies of the given number of updates, selected at a fixed stride.
+/// Turns the replies of about `wanted` updates into connection losses. The updates are evenly
+/// spaced, and `seed` selects the first.
 fn remove_replies(recording: &Recording, wanted: usize, seed: usize) -> Recording {
     let mut without_replies = recording.clone();
     let mut updates = BTreeMap::new();
@@ -237,8 +239,8 @@ fn updates_without_replies_are_recovered() {
     }
 }
 
-/// An exhausted budget yields "undecided", never a wrong verdict. A sufficient budget decides every
-/// history.
+/// A search that reaches its effort limit yields "undecided", never a wrong verdict. The default
+/// limit decides both the legal and the corrupted history.
 #[test]
 fn an_exhausted_budget_is_undecided() {
     let recording = recording(NAMES[1]);
@@ -291,7 +293,8 @@ fn an_exhausted_budget_is_undecided() {
     }
 }
 
-/// Two requests were lost, and one took effect. It cannot be the one whose watch never fired.
+/// Two setData requests lose their responses, and exactly one takes effect. A client watches the
+/// first one's node and receives no event, so the search must choose the second.
 #[test]
 fn the_search_avoids_logs_that_lose_a_watch_event() {
     let event = |process: u32, kind: &str| {

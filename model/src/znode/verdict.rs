@@ -1,4 +1,8 @@
-//! Produces the verdict on a history, from its saved log or a reconstructed one.
+//! Produces the verdict on a ZooKeeper history, from its saved transaction log or a reconstructed
+//! one.
+//!
+//! The verdict is a failure only if the violation holds for every possible log. A violation that
+//! depends on a guess in the reconstructed log leaves the verdict undecided.
 
 use super::conflict::{ConflictContext, DiagnosedConflict};
 use super::fill::{self, Filled, OtherLogs, Proof, SearchOptions, SearchResult};
@@ -15,14 +19,16 @@ pub(super) struct Case<'c, 'a> {
     pub context: ConflictContext<'c, 'a>,
     /// The options for the checks.
     pub options: &'c Options,
+    /// The summary of the history, to include in the result.
     pub understood: &'c Understood,
-    /// The maximum number of transactions to replay.
+    /// The maximum number of transactions that a search for the log may replay.
     pub effort: u64,
 }
 
 impl Case<'_, '_> {
-    /// Checks the history against its saved log. After a violation, also searches with a tenth of
-    /// the effort, because proving that no log exists gives a smaller and stronger counterexample.
+    /// Checks the history against its saved log. After a violation, also searches for another log
+    /// with a tenth of the effort, because proving that no log exists gives a smaller and stronger
+    /// counterexample.
     pub fn check_with_saved_log(&self, log: &CommittedLog) -> Judged {
         let filled = Filled::given(self.context.history, log.clone());
         let reports = self.run_checks(&filled);
@@ -45,7 +51,8 @@ impl Case<'_, '_> {
     pub fn check_with_search(&self) -> Judged {
         let (context, options) = (self.context, self.options);
         let events = &context.recording.events;
-        // The cheap log-independent checks run now. The rest run only if no legal log is found.
+        // Run the cheap checks that need no log now. `has_response_conflict` runs the expensive
+        // ones, and is called only if the first attempt finds no legal log.
         let response_conflict: OnceCell<Option<DiagnosedConflict>> =
             match context.find_conflict_without_log() {
                 Some(conflict) => OnceCell::from(Some(conflict)),
@@ -111,6 +118,7 @@ impl Case<'_, '_> {
         self.build_verdict(filled, reports, conflict)
     }
 
+    /// Runs all checks against the log in `filled`. The first report describes the log itself.
     fn run_checks(&self, filled: &Filled) -> Vec<Diagnosed> {
         let mut reports = vec![Diagnosed {
             report: write_order_report(filled),
@@ -169,7 +177,8 @@ impl Case<'_, '_> {
 }
 
 impl Judged {
-    /// The code and fields of the conflict, or else of the doubt; `None` if the history is legal.
+    /// The code and fields of the proven violation, or of the suspected one if the verdict is
+    /// undecided. `None` if the history is legal.
     pub fn cause(&self) -> Option<&Cause> {
         self.filled.cause.as_ref()
     }
@@ -187,7 +196,7 @@ fn first_report(reports: &[Diagnosed]) -> Option<&Diagnosed> {
     })
 }
 
-/// The nodes involved in a violation, as far as its check reports them.
+/// The paths in the events that `report` cites for its violation.
 fn involved_nodes(events: &[HistoryEvent], report: &Report) -> Vec<ZPath> {
     let mut nodes: Vec<ZPath> = Vec::new();
     for at in &report.about {
@@ -210,6 +219,8 @@ fn involved_nodes(events: &[HistoryEvent], report: &Report) -> Vec<ZPath> {
 /// The name of the report on the log itself.
 pub(super) const WRITE_ORDER: &str = "write-order";
 
+/// Describes the log and how it was found. The report never has a violation, because the absence of
+/// a log is reported as a conflict instead.
 fn write_order_report(filled: &Filled) -> Report {
     let detail = match &filled.fill {
         SearchResult::Whole if filled.is_given => format!(

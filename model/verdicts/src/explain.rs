@@ -1,8 +1,12 @@
-//! Explains a violation in terms of the model, such as two lock holders or a reordered queue.
+//! Explains a linearizability violation in terms of the checked object, for example as two lock
+//! holders or a reordered queue. This file has the dispatch, the shared helpers, and the
+//! explanations for queues and etcd.
 //!
-//! The search has already found the conflicting operations, called the core. Each explanation
-//! states a fact about the whole history. If no pattern matches, the caller uses a generic
-//! explanation.
+//! The search has already found a small set of conflicting calls, the *core*. Each explanation
+//! looks for a known pattern in or near the core, and states a fact that holds for the whole
+//! history. If no pattern matches, the caller uses a generic explanation.
+//!
+//! A call's `call` and `ret` fields are the history positions of its invocation and completion.
 
 use serde_json::Value;
 use zabsim_collections::{CompactSort, LookupSet};
@@ -29,6 +33,7 @@ mod transactions;
 
 /// The core of a violation, and all calls on the same object.
 pub(super) struct Violation<'a> {
+    /// All calls on the object, each with its index in the history.
     group: Group<'a>,
     /// The conflicting calls, in completion order.
     core: Vec<CallInput<'a>>,
@@ -39,12 +44,13 @@ pub(super) struct Violation<'a> {
     initial: &'a Value,
 }
 
-/// The maximum history length for which patterns are also sought outside the core, which takes
-/// quadratic time.
+/// The maximum number of calls for which explanations also look for patterns outside the core,
+/// because that takes quadratic time.
 const PATTERN_SEARCH_CALLS_MAX: usize = 2_000;
 
 /// The explanation of a violation.
 pub(super) struct Explanation<'a> {
+    /// The violation, in one sentence.
     pub reason: String,
     /// The steps that lead to the reason. Empty if it needs none.
     pub steps: Vec<String>,
@@ -52,9 +58,11 @@ pub(super) struct Explanation<'a> {
     pub shown: Vec<CallInput<'a>>,
     /// Calls outside the core that the reason mentions.
     pub named: Vec<CallInput<'a>>,
-    /// Whether the reason is specific to the model, so that it needs no further context.
+    /// Whether the reason comes from a pattern for this kind of object. The generic reason is not
+    /// plain, and needs further context.
     pub is_plain: bool,
-    /// A replacement core, if the reason is about other or fewer calls than the search found.
+    /// The calls that replace the core, if the reason is about other or fewer calls than the search
+    /// found. Empty to keep the core.
     pub instead: Vec<CallInput<'a>>,
 }
 
@@ -71,7 +79,9 @@ impl<T: Into<String>> From<T> for Explanation<'_> {
     }
 }
 
-/// Explains the violation among the calls with the indexes `core`. `None` if no pattern matches.
+/// Explains the violation among the calls whose indexes are in `core`. `lock` is the model of a
+/// reentrant mutex or semaphore, and takes precedence over `object`. Returns `None` if no pattern
+/// matches.
 pub(super) fn for_model<'a>(
     calls: &'a Calls,
     object: Object,
@@ -169,7 +179,7 @@ impl<'a> Violation<'a> {
         all.filter(|call| call.fate == Fate::Ok)
     }
 
-    /// A failed call of one of the operations `f` with the argument `value`.
+    /// Finds a failed call with the argument `value` whose operation name is in `f`.
     fn find_failed_call(&self, f: &[&str], value: &Value) -> Option<CallInput<'a>> {
         let mut calls = self.group.iter().map(|(_, call)| *call);
         calls.find(|call| {
@@ -177,8 +187,9 @@ impl<'a> Violation<'a> {
         })
     }
 
-    /// Explains an observed value that no successful operation produced. `saw` describes the
-    /// observation. `did` and `doing` are verb phrases such as `enqueued` and `to enqueue it`.
+    /// Explains an observed `value` that no operation named in `f` produced, and cites a failed
+    /// attempt if there was one. `saw` describes the observation. `did` and `doing` are verb
+    /// phrases such as `enqueued` and `to enqueue it`.
     fn explain_unproduced_value(
         &self,
         saw: String,
@@ -214,7 +225,7 @@ impl<'a> Violation<'a> {
         }
     }
 
-    /// The elements that these calls dequeued, each with its call.
+    /// The elements that the successful dequeues and drains in `known` removed, each with its call.
     fn dequeued_elements(
         &self,
         known: impl Iterator<Item = CallInput<'a>>,
@@ -228,8 +239,8 @@ impl<'a> Violation<'a> {
         each.collect()
     }
 
-    /// A chain of elements whose presence covers the whole interval of `call`. `None` if there is a
-    /// gap.
+    /// Finds a sequence of elements such that at least one of them was certainly in the queue at
+    /// every moment of `call`. Returns `None` if the queue may have been empty at some moment.
     fn covering_elements(&self, call: &CallInput<'a>) -> Option<Vec<&'a Value>> {
         let all_taken = self.dequeued_elements(self.all());
         let puts: Vec<CallInput<'a>> = self.all().filter(|put| put.f == "enqueue").collect();
@@ -262,12 +273,14 @@ impl<'a> Violation<'a> {
         Some(elements)
     }
 
-    /// Explains an empty result when more elements were enqueued than can have been dequeued.
+    /// Explains why `call` cannot have found the queue empty, if more elements were enqueued before
+    /// it than can have been dequeued. `taken` lists all dequeued elements with their calls.
     fn explain_remaining_elements(
         &self,
         call: &CallInput<'a>,
         taken: &[(CallInput<'a>, &'a Value)],
     ) -> Option<Explanation<'a>> {
+        /// The maximum number of remaining elements to name in an explanation.
         const LISTED_MAX: usize = 8;
         let put = self.succeeded();
         let put = put.filter(|put| put.f == "enqueue" && is_before(put, call));
@@ -382,7 +395,7 @@ impl<'a> Violation<'a> {
         if !is_ordered {
             return None;
         }
-        // Look for an element that overtook an earlier one.
+        // Look for an element that was dequeued before another element that was enqueued earlier.
         let may_have_taken = |by: &CallInput<'a>, before: &CallInput<'a>| {
             by.f != "enqueue" && by.fate == Fate::Unknown && by.call < before.ret
         };
@@ -427,6 +440,7 @@ impl<'a> Violation<'a> {
         let mut others: Vec<&Value> = puts().map(|put| put.argument).collect();
         others.retain(|element| *element != by.result);
         let in_front = self.legal_results(Object::Queue, &by, others.into_iter().cloned());
+        /// The maximum number of possible head elements to name in an explanation.
         const LISTED_MAX: usize = 4;
         if !(1..=LISTED_MAX).contains(&in_front.len()) {
             return None;

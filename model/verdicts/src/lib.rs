@@ -1,5 +1,9 @@
-//! Produces the verdict on a history, with an explanation if it is not linearizable.
-//! `zabsim-histories` does the parsing and the search.
+//! Decides whether a history is linearizable, and explains the violation if it is not. The
+//! `zabsim-histories` crate does the parsing and the search.
+//!
+//! The search splits a history into independent *parts*, such as the keys of a map or the elements
+//! of a set. For a part that is not linearizable, it finds a *core*: a small set of calls that
+//! conflict.
 
 mod explain;
 
@@ -25,7 +29,7 @@ pub enum Verdict {
     Illegal(Counterexample),
     /// The search reached its effort or memory limit.
     Unknown {
-        /// The key or element that is undecided.
+        /// The name of the key or element that is undecided.
         part: String,
         /// The number of that part's events that the search could linearize.
         reached: u32,
@@ -39,7 +43,7 @@ pub enum Verdict {
 /// Evidence that a history is not linearizable. Calls are identified by their index in the history.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Counterexample {
-    /// The key or element. Empty if the history has a single object.
+    /// The name of the key or element with the violation. Empty if the history has a single object.
     pub part: String,
     /// The calls that cannot be linearized together.
     pub calls: Vec<u32>,
@@ -47,7 +51,8 @@ pub struct Counterexample {
     pub shown: Vec<u32>,
     /// Other calls that the reason mentions.
     pub named: Vec<u32>,
-    /// Whether the reason is specific to the model, so that it needs no further context.
+    /// Whether the reason comes from a pattern for this kind of object. If not, the reason is
+    /// generic and needs further context.
     pub is_plain: bool,
     /// Whether every one of `calls` is needed for the violation.
     pub is_minimal: bool,
@@ -59,14 +64,15 @@ pub struct Counterexample {
     pub prefix: Prefix,
 }
 
-/// Divides the effort for the first attempt to find a counterexample. That fraction of the effort
+/// The first attempt to find a small counterexample gets the effort divided by this number, which
 /// usually suffices.
 const FIRST_ATTEMPT_DIVISOR: u64 = 20;
 /// The minimum effort per call for the first attempt, because each search visits all calls.
 const FIRST_ATTEMPT_EFFORT_PER_CALL: u64 = 64;
 
-/// Checks a history. At least three quarters of `effort` go to the verdict, and the rest is
-/// reserved for explaining a violation.
+/// Checks whether `calls` are linearizable. `bound` is the same history bound to the model of an
+/// object. At least three quarters of `effort` go to the verdict, and the rest is reserved for
+/// explaining a violation.
 pub fn decide(calls: &Calls, bound: Bound, effort: Effort) -> Verdict {
     verdict_of(calls, decision::decide(calls, bound, effort), None)
 }
@@ -77,7 +83,8 @@ pub fn decide_lock(calls: &Calls, bound: BoundLock, effort: Effort) -> Verdict {
     verdict_of(calls, decision::decide_lock(bound, effort), lock)
 }
 
-/// Adds an explanation to the result of the search. `lock` overrides the model of a mutex.
+/// Adds an explanation to the result of the search. `lock` is the model of a reentrant mutex or
+/// semaphore, or `None` for other objects.
 fn verdict_of(calls: &Calls, decision: Decision, lock: Option<CountingLock>) -> Verdict {
     match decision {
         Decision::Legal { parts } => Verdict::Legal { parts },
@@ -96,7 +103,7 @@ fn verdict_of(calls: &Calls, decision: Decision, lock: Option<CountingLock>) -> 
     }
 }
 
-/// Finds a small counterexample for a refuted part and explains it.
+/// Finds a small counterexample in a part that is not linearizable, and explains it.
 fn explain(calls: &Calls, part: Refuted, lock: Option<CountingLock>) -> Counterexample {
     let Refuted {
         object,
@@ -109,7 +116,7 @@ fn explain(calls: &Calls, part: Refuted, lock: Option<CountingLock>) -> Countere
     let describe = |at: u32| calls.calls[place(at) as usize].to_string();
     let placed = |core: &Core| {
         let mut placed: Vec<u32> = core.calls.iter().copied().map(place).collect();
-        // A drain expands to several actions but is one call.
+        // The search splits a queue's drain into several actions, which all map to one call.
         placed.dedup();
         placed
     };
@@ -174,10 +181,11 @@ fn indexes_of(calls: &Calls, of: &[CallInput<'_>]) -> Vec<u32> {
     }
 }
 
-/// Selects the calls of a counterexample to display.
+/// Selects the calls to display from `contradicting`, unless `explanation` has its own selection.
 fn calls_to_show(calls: &Calls, contradicting: &[u32], explanation: &Explanation<'_>) -> Vec<u32> {
     // For a long counterexample, show only the last calls, where the violation becomes apparent.
     const SHOWN_IN_FULL_MAX: usize = 12;
+    /// The number of calls to display from a counterexample that is too long to show in full.
     const TAIL_LENGTH: usize = 6;
     let call = |at: &u32| &calls.calls[*at as usize];
     if !explanation.shown.is_empty() {
@@ -192,8 +200,9 @@ fn calls_to_show(calls: &Calls, contradicting: &[u32], explanation: &Explanation
     shown
 }
 
-/// A model-independent explanation. It holds for the whole history, whether or not the operations
-/// outside the core took effect.
+/// Explains `core` without knowledge of the object's kind. The explanation holds for the whole
+/// history, whether or not the operations outside the core took effect. `precedes` is the real-time
+/// order of two calls, and `describe` formats a call.
 fn generic_reason(
     core: &Core,
     precedes: impl Fn(u32, u32) -> bool,

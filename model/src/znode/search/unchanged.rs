@@ -1,9 +1,12 @@
 //! Computes the zxid intervals in which a watched node cannot have changed.
 //!
-//! A watch event arrives before any response that reflects its change. If a client sees later
-//! states without an event, the node did not change. A guessed transaction that implies a lost
-//! notification proves nothing about the servers, so the search first looks for a log without one.
-//! Only if that fails does it allow them, and the watch check then reports the loss.
+//! A watch event arrives before any response that reflects its change. If a watching client sees
+//! later states without an event, the node therefore did not change, unless the servers lost the
+//! event.
+//!
+//! The search for a transaction log uses these intervals to prune its guesses, because a guess that
+//! implies a lost event proves nothing about the servers. The search allows lost events only if it
+//! finds no other log, and the `watches` check then reports the loss.
 
 use crate::checks::replay::history::{Call, History, Step};
 use crate::reference::{Trigger, WatchList, grants, watch_of};
@@ -26,7 +29,8 @@ enum Kind {
 /// A registered watch.
 #[derive(Clone, Copy)]
 struct Watch {
-    /// The zxid after which the watch has not fired.
+    /// The start of the current interval: the watch has not fired for any change after this zxid.
+    /// It is `NO_STATE` after an event without a zxid, until the next response.
     since: Zxid,
     /// Whether the node existed when the watch was set.
     present: bool,
@@ -35,12 +39,15 @@ struct Watch {
 /// One client's watches.
 #[derive(Default)]
 struct Client<'a> {
+    /// The active watches, by type and path.
     set: BTreeMap<(Kind, &'a str), Watch>,
     /// The highest zxid seen on the current connection.
     highest_seen: Zxid,
-    /// Whether no server has the watches, because the connection is new or closed.
+    /// Whether the watches are not registered on any server, because the connection is new or
+    /// closed.
     detached: bool,
-    /// Whether a persistent watch fired without a zxid, which the next response will bound.
+    /// Whether an event without a zxid has arrived since the last response. The next response's
+    /// zxid then starts the new interval of the persistent watches that fired.
     awaits_zxid_bound: bool,
 }
 
@@ -48,9 +55,10 @@ struct Client<'a> {
 #[derive(Default)]
 pub(crate) struct UnchangedSpans {
     spans: Lookup<ZPath, Vec<(Kind, Zxid, Zxid)>>,
-    /// Paths and prefixes with restrictive ACLs. Their watches may be consumed without a
-    /// notification, so they prove nothing.
+    /// The nodes whose ACL may deny reading. A server may consume a one-shot watch on such a node
+    /// without an event, so the absence of an event proves nothing.
     restricted_paths: LookupSet<ZPath>,
+    /// Like `restricted_paths`, for sequential nodes, of which only the requested prefix is known.
     restricted_prefixes: Vec<ZPath>,
 }
 
@@ -82,7 +90,8 @@ impl UnchangedSpans {
                         quiet.detach(client);
                     }
                     SessionChange::WatchesSet { zxid, .. } => quiet.on_watches_set(client, *zxid),
-                    // The client re-registers watches itself, so discard what is known about them.
+                    // An external client re-registers its watches itself, so discard what is known
+                    // about them.
                     SessionChange::WatchesNamed(_) => {
                         quiet.detach(client);
                         client.set.clear();
@@ -112,8 +121,8 @@ impl UnchangedSpans {
         quiet
     }
 
-    /// Whether this change would have notified a client that received no event. Unreadable nodes
-    /// produce no events.
+    /// Whether `trigger` cannot have happened at zxid `at`, because a watching client would have
+    /// received an event and did not. Always false for nodes that clients may be unable to read.
     pub fn forbids(&self, at: Zxid, trigger: &Trigger, history: &History<'_>) -> bool {
         let list = match trigger.list {
             WatchList::Data => Kind::Data,
@@ -132,6 +141,7 @@ impl UnchangedSpans {
         forbidden && grants(&trigger.acl, Perms::READ, history.common())
     }
 
+    /// Whether `at` is in an interval in which a watch of this `kind` on `path` did not fire.
     fn is_unchanged(&self, path: &str, kind: Kind, at: Zxid) -> bool {
         let Some(spans) = self.spans.get(path) else {
             return false;
@@ -171,6 +181,7 @@ impl UnchangedSpans {
                     .any(|begin| path.starts_with(&**begin)))
     }
 
+    /// Records that a watch did not fire after `from`, up to and including `to`.
     fn record_span(&mut self, (kind, path): (Kind, &str), from: Zxid, to: Zxid) {
         if from < to && !self.may_be_consumed_silently(kind, path) {
             let spans = self.spans.entry(path.into()).or_default();
@@ -196,6 +207,7 @@ impl UnchangedSpans {
         }
     }
 
+    /// Sets or removes the watches that `op` specifies, unless its result prevents that.
     fn apply_watch_request<'a>(
         &mut self,
         client: &mut Client<'a>,
@@ -229,7 +241,7 @@ impl UnchangedSpans {
         client.set.entry(key).or_insert(Watch { since, present });
     }
 
-    /// Removes a watch that did not fire up to `upto`.
+    /// Removes a watch, and records that it did not fire up to and including `upto`.
     fn remove_watch<'a>(&mut self, client: &mut Client<'a>, key: (Kind, &'a str), upto: Zxid) {
         if let Some(watch) = client.set.remove(&key).filter(|_| !client.detached) {
             self.record_span(key, watch.since, upto);
@@ -243,7 +255,8 @@ impl UnchangedSpans {
         event: &'a WatchEvent,
     ) {
         let path: &'a str = &event.path;
-        // An event that is replayed after a reconnect has no zxid.
+        // The last zxid before the change. An event that reports a change missed during a
+        // disconnect has no zxid, so it yields no interval.
         let before = zxid.map_or(Zxid::ZERO, |zxid| Zxid(zxid.0.saturating_sub(1)));
         client.highest_seen = client.highest_seen.max(before);
         if event.kind != WatchKind::NodeChildrenChanged {
@@ -255,8 +268,8 @@ impl UnchangedSpans {
         ) {
             self.remove_watch(client, (Kind::Child, path), before);
         }
-        // Before ZooKeeper 3.9 no event has a zxid. The change is then after everything that the
-        // client has seen.
+        // Before ZooKeeper 3.9, no event has a zxid. All that is known then is that the change
+        // follows everything that the client has seen.
         let (before, zxid) = match zxid {
             Some(zxid) => (before, zxid),
             None => (client.highest_seen, Zxid::NO_STATE),
@@ -300,7 +313,8 @@ impl UnchangedSpans {
         (client.detached, client.highest_seen) = (true, Zxid::ZERO);
     }
 
-    /// Handles a `setWatches` reply: a node without an event is unchanged up to `zxid`.
+    /// Handles a `setWatches` reply at `zxid`. The server sent an event for each watched node that
+    /// had changed, so the remaining nodes are unchanged up to `zxid`.
     fn on_watches_set(&mut self, client: &mut Client<'_>, zxid: Zxid) {
         for (key, watch) in &mut client.set {
             // An absent node may have been created and deleted, and persistent watches do not
@@ -319,6 +333,7 @@ impl UnchangedSpans {
     }
 }
 
+/// The watch types that a removeWatches request of this `kind` removes.
 fn removed_kinds(kind: WatcherType) -> &'static [Kind] {
     match kind {
         WatcherType::Children => &[Kind::Child],

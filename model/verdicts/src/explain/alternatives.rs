@@ -1,5 +1,5 @@
-//! Finds results that a call could legally have returned, by running the search with each
-//! candidate.
+//! Finds the results that a call could legally have returned, so that an explanation can list them.
+//! Each candidate result is tested by running the linearizability search on a modified history.
 
 use super::Violation;
 use serde_json::Value;
@@ -11,12 +11,12 @@ use zabsim_histories::linear::{Effort, NEVER};
 
 /// The search effort for one candidate.
 const CANDIDATE_EFFORT: Effort = Effort(200_000);
-/// The maximum number of candidates.
+/// The maximum number of candidate results to test for one call.
 const CANDIDATES_MAX: usize = 24;
 
 impl<'a> Violation<'a> {
-    /// The candidates that `call` could have returned. Calls that completed after it count as in
-    /// flight.
+    /// Returns the `candidates` that `call` could legally have returned. Calls that completed after
+    /// `call` count as in flight. The result is empty if the actual result is legal too.
     pub(super) fn legal_results(
         &self,
         object: Object,
@@ -53,7 +53,7 @@ impl<'a> Violation<'a> {
             calls.calls[at].result = candidate.clone();
             bind(&calls, object, initial).is_ok_and(|bound| is_legal(bound, CANDIDATE_EFFORT))
         };
-        // If the actual result is possible, the violation lies elsewhere.
+        // If the actual result is legal, this call is not the cause of the violation.
         if is_legal_result(call.result) {
             return Vec::new();
         }

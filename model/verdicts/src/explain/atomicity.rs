@@ -32,7 +32,8 @@ fn read_modify_writes<'a>(call: &CallInput<'a>) -> Vec<(&'a Value, &'a Value, &'
 }
 
 impl<'a> Violation<'a> {
-    /// Explains a violation by naming the intervening value. `None` if there is none.
+    /// Finds a read-modify-write from one value to another, where a third value was observed
+    /// between the two. Returns `None` if there is none, or if the history is too long to search.
     pub(super) fn intervening_value(&self) -> Option<Explanation<'a>> {
         if self.group.len() > PATTERN_SEARCH_CALLS_MAX {
             return None;
@@ -59,7 +60,8 @@ impl<'a> Violation<'a> {
                 observations.extend(reads.map(|seen| observation((seen.register, seen.value))));
             }
         }
-        // A value that is written once is present for one contiguous interval.
+        // The argument needs the old and the new value to be written only once, so that the
+        // register holds each of them for one contiguous interval.
         let is_written_once = |register: &Value, value: &Value| {
             let count = written
                 .iter()

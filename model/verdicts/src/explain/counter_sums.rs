@@ -1,4 +1,5 @@
-//! Explains a counter read by listing the values that were possible.
+//! Explains an impossible read of a counter by listing the values that the read could have
+//! returned. Those values are sums of an earlier known value and the updates since then.
 
 use super::{Explanation, Violation, is_before, join_with_or, who};
 use serde_json::Value;
@@ -9,7 +10,8 @@ use zabsim_histories::intake::bind::Object;
 use zabsim_histories::intake::calls::Fate;
 use zabsim_histories::intake::json::integer;
 
-/// The maximum number of possible values to list. Beyond it, only the nearest are named.
+/// The maximum number of possible values to list. If there are more, only the values nearest to the
+/// actual result are named.
 const NAMED_MAX: usize = 4;
 /// The maximum number of counter updates to sum in an explanation.
 const ADDED_MAX: usize = 8;
@@ -19,10 +21,11 @@ const ADDED_MAX: usize = 8;
 pub(super) struct KnownValue<'a> {
     /// The read that returned the value. `None` for the initial value 0.
     pub by: Option<CallInput<'a>>,
+    /// The counter's value.
     pub amount: i64,
 }
 
-/// The updates between a known value and a later read.
+/// The updates between a known value and a later read, each with the amount that it adds.
 pub(super) struct Changes<'a> {
     /// Updates that certainly took effect in that interval.
     pub certain_updates: Vec<(CallInput<'a>, i64)>,
@@ -30,8 +33,8 @@ pub(super) struct Changes<'a> {
     pub possible_updates: Vec<(CallInput<'a>, i64)>,
 }
 
-/// The values that result from adding any subset of `possible_updates` to `certain_updates`.
-/// Returns `None` if there are too many.
+/// All values that result from adding any subset of the amounts in `possible_updates` to the total
+/// `certain_updates`. Returns `None` if there are too many values.
 pub(super) fn sums(
     certain_updates: i64,
     possible_updates: impl Iterator<Item = i64>,
@@ -49,7 +52,8 @@ pub(super) fn sums(
     Some(sums)
 }
 
-/// Describes the possible values, or the gap around `read` if there are many.
+/// Describes the possible values `sums`, as in `only 5 or 10`. If there are many, describes the
+/// range of impossible values around the actual result `read`.
 fn describe_possible(sums: &BTreeSet<i64>, read: i64) -> String {
     if sums.len() <= NAMED_MAX {
         let names: Vec<String> = sums.iter().map(i64::to_string).collect();
@@ -95,7 +99,8 @@ impl<'a> Violation<'a> {
         }
     }
 
-    /// Explains a read that no subset of the updates produces from an earlier value.
+    /// Explains why `read` cannot have returned `amount`, if no subset of the updates produces that
+    /// amount from an earlier known value.
     pub(super) fn impossible_sum(
         &self,
         read: &CallInput<'a>,
@@ -159,7 +164,7 @@ impl<'a> Violation<'a> {
             explanation.named.extend(of(possible_updates));
             return Some(explanation);
         }
-        // No single earlier read rules out the result, so run the search on candidate values.
+        // No single earlier read rules out the result, so test nearby values with the full search.
         let (.., sums) = known_values.iter().find_map(changes)?;
         let mut near: Vec<i64> = sums.into_iter().filter(|sum| *sum != amount).collect();
         near.compact_sort_by_key(|sum| sum.abs_diff(amount));
@@ -170,7 +175,7 @@ impl<'a> Violation<'a> {
             let possible = describe_possible(&legal_results, amount);
             let reason =
                 format!("{by} read {amount}, but the earlier reads and updates allow {possible}");
-            // Show the whole core only if it is small enough to sum by hand.
+            // Show all conflicting calls only if there are few enough to sum by hand.
             let before = known_values.iter().find_map(|baseline| baseline.by);
             let shown = match self.core.len() {
                 ..=ADDED_MAX => Vec::new(),

@@ -1,4 +1,8 @@
-//! Explains impossible reads of counters and bank balances.
+//! Explains impossible reads of counters and of bank balances. A bank has accounts and transfers
+//! between them, and a read returns all balances.
+//!
+//! The *core* is the set of conflicting calls that the linearizability search found. Each
+//! explanation returns `None` if its pattern does not match.
 
 use super::counter_sums::{Changes, KnownValue};
 use super::{Explanation, Violation, format_value, is_before, who};
@@ -13,10 +17,12 @@ use zabsim_histories::intake::name;
 
 /// The number of earlier reads that a bank read is compared with.
 const READS_BEFORE: usize = 8;
-/// The maximum number of calls to display. Beyond it, only those named in the reason are shown.
+/// The maximum number of calls to display. If more are involved, only those that the reason names
+/// are shown.
 const SHOWN_CALLS_MAX: usize = 10;
 
 impl<'a> Violation<'a> {
+    /// Explains a counter read that is out of range, or that no subset of the updates produces.
     pub(super) fn explain_counter(&self) -> Option<Explanation<'a>> {
         let read = |call: &CallInput<'_>| integer(call.result).filter(|_| call.f == "read");
         for call in self.observers() {
@@ -44,7 +50,8 @@ impl<'a> Violation<'a> {
         last.and_then(|(call, amount)| self.impossible_sum(&call, amount))
     }
 
-    /// Explains a read outside the range that the updates since `earlier` allow.
+    /// Explains why `call` cannot have returned `read`, if that value is outside the range that the
+    /// updates since `earlier` allow.
     fn out_of_bounds(
         &self,
         call: &CallInput<'a>,
@@ -144,6 +151,8 @@ impl<'a> Violation<'a> {
         Some(explanation)
     }
 
+    /// Explains a read whose total has changed, or whose balances no subset of the transfers
+    /// produces.
     pub(super) fn explain_bank(&self) -> Option<Explanation<'a>> {
         let total = |call: &CallInput<'_>| {
             let balances = call.result.as_object().filter(|_| call.f == "read")?;
@@ -156,7 +165,8 @@ impl<'a> Violation<'a> {
             .collect::<Vec<_>>();
         first.compact_sort_by_key(|call| call.ret);
         let (before, first_total) = first.iter().find_map(|call| Some((*call, total(call)?)))?;
-        // The total is invariant in every order. Compare only reads that cover the same accounts.
+        // Transfers preserve the total in any order, so all reads of the same accounts must agree
+        // on it.
         let accounts = |call: &CallInput<'a>| {
             let balances = call.result.as_object();
             balances.map(|balances| balances.keys().collect::<Vec<_>>())
@@ -183,7 +193,8 @@ impl<'a> Violation<'a> {
         if let Some((true, explanation)) = unexplained {
             return Some(explanation);
         }
-        // A core of two calls is easier to understand than alternative balances.
+        // If the core has only two calls, citing them is clearer than listing the possible
+        // balances.
         let last = self.observers().find(|call| call.result.is_object());
         let last = last.filter(|_| self.core.len() != 2);
         if let Some(held) = last.and_then(|read| self.explain_with_possible_balances(&read)) {
@@ -247,6 +258,7 @@ type Balances = Vec<i64>;
 
 /// The transfers between two reads.
 struct Transfers<'a> {
+    /// The account names, in the order that each `Balances` uses.
     accounts: Vec<&'a String>,
     /// The balances of the earlier read, after applying the certain transfers.
     expected: Balances,
@@ -256,8 +268,8 @@ struct Transfers<'a> {
     possible_updates: Vec<Balances>,
 }
 
-/// The balances reachable through any subset of the optional transfers. `None` if there are too
-/// many.
+/// The balances that result from applying any subset of `possible_updates` to `from`. Returns
+/// `None` if there are too many.
 fn reachable_balances(
     from: &Balances,
     possible_updates: &[Balances],
@@ -277,7 +289,8 @@ fn reachable_balances(
     Some(candidates)
 }
 
-/// Whether `to` is reachable from `from`. True if there are too many subsets to try.
+/// Whether some subset of `possible_updates` turns `from` into `to`. Also returns true if there are
+/// too many subsets to try.
 fn is_reachable(from: &Balances, to: &Balances, possible_updates: &[Balances]) -> bool {
     reachable_balances(from, possible_updates).is_none_or(|candidates| candidates.contains(to))
 }
@@ -290,8 +303,8 @@ fn add_scaled(one: &Balances, other: &Balances, times: i64) -> Balances {
 }
 
 impl<'a> Violation<'a> {
-    /// Explains balances that are unreachable from an earlier read. The flag is true if the
-    /// explanation identifies a missing transfer.
+    /// Explains a read whose balances no transfers can produce from an earlier read. The flag is
+    /// true if the explanation names a completed transfer that the read omits.
     fn find_unreachable_read(&self) -> Option<(bool, Explanation<'a>)> {
         let is_read = |call: &CallInput<'a>| call.f == "read" && call.result.is_object();
         let mut reads: Vec<CallInput<'a>> = self.succeeded().filter(is_read).collect();
@@ -299,8 +312,8 @@ impl<'a> Violation<'a> {
         reads.compact_sort_by_key(|read| read.ret);
         let mut found = None;
         for read in &reads {
-            // Try the latest read first, because it leaves the fewest transfers to consider. Try
-            // earlier reads too, because a transfer may be missing from both of the later reads.
+            // Compare with the latest earlier read first, because that leaves the fewest transfers
+            // to consider. Also try older reads, because the latest one may omit the same transfer.
             let before = reads.iter().rev().filter(|other| is_before(other, read));
             for before in before.take(READS_BEFORE) {
                 match self.explain_unreachable_balances(before, read) {
@@ -314,6 +327,8 @@ impl<'a> Violation<'a> {
 
     /// Explains a read by listing the balances that it could have returned.
     fn explain_with_possible_balances(&self, read: &CallInput<'a>) -> Option<Explanation<'a>> {
+        /// The maximum number of possible results to list. If there are more, only the closest is
+        /// named.
         const LISTED_MAX: usize = 2;
         let reads = self
             .succeeded()
@@ -363,8 +378,8 @@ impl<'a> Violation<'a> {
         Some(self.explanation_for(reason, &[before, *read]))
     }
 
-    /// The transfers that certainly or possibly occurred between two reads, and the balances after
-    /// the certain ones.
+    /// The transfers that certainly or possibly took effect between two reads, and the balances
+    /// after the certain transfers. Returns `None` if a read or transfer is malformed.
     fn transfers_between(
         &self,
         before: &CallInput<'a>,
@@ -403,8 +418,9 @@ impl<'a> Violation<'a> {
         })
     }
 
-    /// Explains why no transfers lead from the balances of `before` to those of `read`. The flag is
-    /// true if the explanation identifies a missing transfer.
+    /// Explains why no transfers lead from the balances of `before` to those of `read`, or returns
+    /// `None` if some do. The flag is true if the explanation names a completed transfer that
+    /// `read` omits.
     fn explain_unreachable_balances(
         &self,
         before: &CallInput<'a>,

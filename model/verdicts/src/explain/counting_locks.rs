@@ -14,7 +14,7 @@ use zabsim_histories::linear::Position;
 /// The maximum number of operations that an explanation lists.
 const SHOWN_MAX: usize = 12;
 
-/// The acquisitions and releases of one owner so far. A semaphore counts permits.
+/// The acquisitions and releases of one owner so far. For a semaphore, the counts are permits.
 #[derive(Default)]
 struct Tally<'a> {
     acquired: u64,
@@ -23,6 +23,7 @@ struct Tally<'a> {
 }
 
 impl<'a> Tally<'a> {
+    /// Counts an acquire or release.
     fn add(&mut self, call: CallInput<'a>, lock: CountingLock) {
         let count = u64::from(lock.count(&call));
         if call.f == "acquire" {
@@ -33,6 +34,7 @@ impl<'a> Tally<'a> {
         }
     }
 
+    /// The owner's hold count, or its number of permits.
     fn held(&self) -> u64 {
         self.acquired.saturating_sub(self.released)
     }
@@ -43,15 +45,18 @@ fn format_permits(count: u64) -> String {
 }
 
 impl<'a> Violation<'a> {
+    /// Explains the violation as too many holders, too many releases or a decreasing fencing token.
+    /// Returns `None` if none of these applies.
     pub(super) fn explain_counting_lock(&self, lock: CountingLock) -> Option<Explanation<'a>> {
         (self.too_many_holders(lock))
             .or_else(|| self.too_many_releases(lock))
             .or_else(|| self.decreasing_token().filter(|_| lock.permits().is_none()))
     }
 
-    /// Orders the calls so that the operation named `early` takes effect as early as possible.
-    /// Those calls count from their invocation, even if their outcome is unknown. Other calls count
-    /// from their successful completion.
+    /// Orders the calls so that the operation named `early` takes effect as early as possible, and
+    /// the other operation as late as possible. An `early` call is placed at its invocation, even
+    /// if its outcome is unknown. Any other call is placed at its completion, and omitted unless it
+    /// succeeded.
     fn biased_toward(&self, early: &str) -> Vec<CallInput<'a>> {
         let counted = |call: &CallInput<'a>| call.f == early || call.fate == Fate::Ok;
         let mut calls: Vec<CallInput<'a>> = self.all().filter(counted).collect();
@@ -62,7 +67,7 @@ impl<'a> Violation<'a> {
         calls
     }
 
-    /// The first acquisition after which the lock is certainly held beyond its capacity.
+    /// Explains the first acquisition after which the lock is certainly held beyond its capacity.
     fn too_many_holders(&self, lock: CountingLock) -> Option<Explanation<'a>> {
         let capacity = u64::from(lock.permits().unwrap_or(1));
         // The holder of a reentrant mutex counts once, however often it acquired the lock.
@@ -116,7 +121,7 @@ impl<'a> Violation<'a> {
         })
     }
 
-    /// The first release that exceeds everything its owner can have acquired.
+    /// Explains the first release after which an owner has released more than it can have acquired.
     fn too_many_releases(&self, lock: CountingLock) -> Option<Explanation<'a>> {
         let mut owners: BTreeMap<Option<i64>, Tally<'a>> = BTreeMap::new();
         let last = self.biased_toward("acquire").into_iter().find(|call| {
@@ -149,7 +154,8 @@ impl<'a> Violation<'a> {
         })
     }
 
-    /// A fencing token that is smaller than an earlier one, or equal to that of another process.
+    /// Explains a fencing token that is smaller than an earlier token, or equal to an earlier token
+    /// of another process.
     fn decreasing_token(&self) -> Option<Explanation<'a>> {
         let is_acquired = |call: &CallInput<'a>| call.f == "acquire" && call.fate == Fate::Ok;
         let last = self.observers().find(is_acquired)?;

@@ -1,9 +1,14 @@
-//! Explains a violation as a cycle in the dependency graph of transactions.
+//! Explains a violation as a cycle in the dependency graph of transactions. An edge means that one
+//! transaction must precede another, so a cycle shows that no valid order exists.
 //!
-//! The graph starts with real-time and write-read edges. Two rules add more. If R reads a value
-//! that W wrote, R precedes every write to that register that follows W. Any other write to it that
-//! precedes R also precedes W. See Biswas and Enea, "On the Complexity of Checking Transactional
-//! Consistency", OOPSLA 2019.
+//! The graph starts with real-time edges, and with edges from each write to its readers. If R reads
+//! a value that W wrote to a register, two rules add more edges:
+//!
+//! - R precedes every other write to that register that follows W.
+//!
+//! - Every other write to that register that precedes R also precedes W.
+//!
+//! See Biswas and Enea, "On the Complexity of Checking Transactional Consistency", OOPSLA 2019.
 
 use super::transactions::{ExternalRead, external_reads, list, micro_operations, place};
 use super::{Explanation, Violation, format_value, is_before, who};
@@ -17,8 +22,9 @@ use zabsim_histories::intake::name;
 
 /// A bit set of the transactions in the graph.
 type TransactionSet = u128;
+/// The maximum number of transactions in the graph, limited by the size of the bit set.
 const TRANSACTIONS_MAX: usize = TransactionSet::BITS as usize;
-/// The maximum number of edges in an explanation. Longer ones are too hard to follow.
+/// The maximum number of edges in an explanation. A longer explanation is too hard to follow.
 const EDGES_MAX: usize = 6;
 
 /// The reason why one transaction precedes another.
@@ -31,12 +37,16 @@ enum Dependency<'a> {
     /// The first transaction read a value that is older than the second transaction's write.
     Overwritten {
         register: &'a Value,
+        /// The value that the first transaction read.
         read: &'a Value,
+        /// The transaction that wrote the value read, or `None` for the initial value.
         writer: Option<usize>,
     },
-    /// `reader` follows the first transaction, but saw the second transaction's write instead.
+    /// Both transactions wrote `register`. `reader` follows the first transaction but read the
+    /// second transaction's value, so that value must be newer.
     Replaced { register: &'a Value, reader: usize },
-    /// The first transaction read a list that lacks an element appended by the second.
+    /// The first transaction read a list that lacks an element appended by the second. Holds the
+    /// list's register and that element.
     Without(&'a Value, &'a Value),
     /// `reader` saw the first transaction's element before the second transaction's in a list.
     ListOrder { register: &'a Value, reader: usize },
@@ -69,9 +79,10 @@ type Edge = (usize, usize);
 
 /// The dependency graph with its transitive closure.
 struct Graph<'a> {
+    /// The transactions. Edges and bit sets refer to them by their index in this list.
     all: Vec<Transaction<'a>>,
     writers: Writers<'a>,
-    /// The initial values of the registers that have one.
+    /// The initial values of the registers that have one, keyed by the register's JSON text.
     first: BTreeMap<String, Value>,
     /// The reason for each edge, and the number of edges that existed when it was added.
     why: Lookup<Edge, (Dependency<'a>, usize)>,
@@ -110,6 +121,7 @@ impl<'a> Graph<'a> {
         true
     }
 
+    /// Whether the graph has a path from `first` to `second`.
     fn is_after(&self, first: usize, second: usize) -> bool {
         self.after[first] >> second & 1 == 1
     }
@@ -122,7 +134,8 @@ impl<'a> Graph<'a> {
         }
     }
 
-    /// Adds the edges implied by a read of a register, and returns whether any is new.
+    /// Adds the edges implied by transaction `reader` reading the value `read` from `register`.
+    /// Returns whether any edge is new.
     fn add_value_read_edges(
         &mut self,
         reader: usize,
@@ -137,7 +150,8 @@ impl<'a> Graph<'a> {
             None => read.is_null(),
         };
         let writer = self.writer(register, read);
-        // If the initial value is also written later, the source of the read is ambiguous.
+        // Add edges only if the read has exactly one possible source: the initial value or one
+        // write.
         if is_initial == is_written || !is_initial && writer.is_none() {
             return false;
         }
@@ -185,7 +199,7 @@ impl<'a> Graph<'a> {
         }
     }
 
-    /// The shortest path that uses only the first `known` edges.
+    /// The shortest path from `from` to `to` that uses only the first `known` edges added, if any.
     fn shortest_path(&self, from: usize, to: usize, known: usize) -> Option<Vec<Edge>> {
         let mut before = vec![None; self.all.len()];
         let mut next = VecDeque::from([from]);
@@ -214,7 +228,9 @@ impl<'a> Graph<'a> {
         None
     }
 
-    /// Describes a cycle of one anti-dependency and one real-time edge as a stale read.
+    /// Describes a cycle of two edges as a stale read. `read` must be an edge for a read that
+    /// missed a write, and `real_time` a real-time edge. Returns the description with the writing
+    /// and the reading call, or `None` if the edges have other kinds.
     fn explain_stale_read(
         &self,
         read: Edge,
@@ -249,7 +265,7 @@ impl<'a> Graph<'a> {
         is_before(&change.call, &reader.call).then_some((reason, [change.call, reader.call]))
     }
 
-    /// Appends the edges that justify `edge` to `facts`, followed by `edge` itself.
+    /// Appends to `facts` the edges from which `edge` was derived, followed by `edge` itself.
     fn collect_justification(&self, edge: Edge, facts: &mut Vec<Edge>) {
         let (why, known) = self.why[&edge];
         let from = match why {
@@ -275,7 +291,8 @@ impl<'a> Graph<'a> {
         }
     }
 
-    /// The cycle with the shortest explanation: its edges, and the edges that justify them.
+    /// The cycle with the shortest explanation: its edges, and the edges from which they were
+    /// derived. Returns `None` if no cycle can be explained in `EDGES_MAX` edges.
     fn cycle(&self) -> Option<(Vec<Edge>, Vec<Edge>)> {
         let cycles = (0..self.all.len()).filter(|at| self.is_after(*at, *at));
         let explanation = cycles.filter_map(|at| {
@@ -358,7 +375,7 @@ impl EdgeFormatter<'_, '_> {
 }
 
 impl<'a> Violation<'a> {
-    /// Explains the violation as a dependency cycle. `None` if there is no short one.
+    /// Explains the violation as a dependency cycle. Returns `None` if there is no short cycle.
     pub(super) fn cycle(&self) -> Option<Explanation<'a>> {
         let graph = self.dependency_graph()?;
         let (mut cycle, facts) = graph.cycle()?;
@@ -399,7 +416,8 @@ impl<'a> Violation<'a> {
         })
     }
 
-    /// Builds the dependency graph of the transactions nearest to the core.
+    /// Builds the dependency graph of the conflicting calls and the transactions nearest to them.
+    /// Returns `None` if a transaction is malformed.
     fn dependency_graph(&self) -> Option<Graph<'a>> {
         let last = self.core.last()?.call;
         let mut calls: Vec<CallInput<'a>> = self.all().collect();

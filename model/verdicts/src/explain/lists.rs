@@ -1,4 +1,5 @@
-//! Explains anomalies in reads of append-only lists and strings.
+//! Explains anomalies in reads of append-only lists. A string that is built by appends is treated
+//! as a list of the appended pieces.
 
 use super::{is_before, times, who};
 use std::collections::BTreeSet;
@@ -11,7 +12,8 @@ pub(super) struct ListRead<'a> {
     pub by: CallInput<'a>,
     /// The whole list, formatted for a message.
     pub shown: String,
-    /// The location, such as ` in x`. Empty if there is only one list.
+    /// The list's location as a suffix for messages, such as ` in x`. Empty if there is only one
+    /// list.
     pub place: String,
     /// The formatted elements.
     pub elements: Vec<String>,
@@ -29,10 +31,12 @@ fn writers<'s, 'a>(
     matching.map(|(by, _)| by)
 }
 
-/// Splits `text` into pieces from `known`. `None` if the split is ambiguous.
+/// Splits `text` into a sequence of pieces from `known`. Returns `Ok(None)` if there is more than
+/// one way to do so.
 ///
 /// # Errors
-/// No split exists. Returns the longest prefix that has one.
+///
+/// If `text` cannot be split, returns its longest prefix that can.
 pub(super) fn pieces<'t>(
     text: &'t str,
     known: &BTreeSet<&str>,
@@ -74,6 +78,7 @@ pub(super) fn pieces<'t>(
 
 impl<'a> ListRead<'a> {
     /// Finds an element that was never appended, or is duplicated, missing or out of order.
+    /// `appended` lists each call that may have appended to this list, with its formatted element.
     pub fn find_anomaly(&self, appended: &[(CallInput<'a>, String)]) -> Option<Anomaly<'a>> {
         let (by, shown, place) = (who(&self.by), &self.shown, &self.place);
         let alone = |reason: String| Some((reason, vec![self.by]));
@@ -114,7 +119,7 @@ impl<'a> ListRead<'a> {
         if let Some(why) = self.find_missing_predecessor(appended) {
             return Some(why);
         }
-        // The last-invoked append among the elements so far.
+        // The element whose append was invoked last, among those scanned so far, with that call.
         let mut latest: Option<(&CallInput<'_>, &String)> = None;
         for element in &self.elements {
             let mut writers = of(element);
@@ -170,8 +175,8 @@ impl<'a> ListRead<'a> {
         })
     }
 
-    /// Compares two reads of a list. One must be a prefix of the other, and the later one must not
-    /// be shorter.
+    /// Finds a conflict with another read of the same list. One result must be a prefix of the
+    /// other, and if `other` completed first, its result must be the prefix.
     pub fn find_conflict_with(&self, other: &ListRead<'a>) -> Option<Anomaly<'a>> {
         let (one, two) = (&self.elements, &other.elements);
         let [by, other_reader] = [self, other].map(|listed| who(&listed.by));

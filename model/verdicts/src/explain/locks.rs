@@ -1,5 +1,8 @@
 //! Explains violations of mutexes: two holders, an invalid release, or a non-increasing fencing
 //! token.
+//!
+//! The *core* is the set of conflicting calls that the linearizability search found. Each
+//! explanation returns `None` if its pattern does not match.
 
 use super::{Explanation, PATTERN_SEARCH_CALLS_MAX, Violation, is_before, times, who};
 use zabsim_collections::CompactSort;
@@ -7,7 +10,7 @@ use zabsim_histories::intake::CallInput;
 use zabsim_histories::intake::calls::Fate;
 use zabsim_histories::linear::Position;
 
-/// All pairs of calls, each in its original order.
+/// Every pair of calls, with the one that is earlier in the list first.
 fn pairs_of<'c, 'a>(
     calls: &'c [CallInput<'a>],
 ) -> impl Iterator<Item = (CallInput<'a>, CallInput<'a>)> + 'c {
@@ -16,6 +19,7 @@ fn pairs_of<'c, 'a>(
 }
 
 impl<'a> Violation<'a> {
+    /// The successful calls of the operation `f` in the core, in completion order.
     fn successful_core_calls(&self, f: &'static str) -> Vec<CallInput<'a>> {
         let known = |call: &&CallInput<'a>| call.f == f && call.fate == Fate::Ok;
         self.core.iter().filter(known).copied().collect()
@@ -48,8 +52,8 @@ impl<'a> Violation<'a> {
             return Some(explanation);
         }
         let acquired = self.successful_core_calls("acquire");
-        // A release that was invoked before the second acquire returned may have taken effect in
-        // time.
+        // The first process certainly still held the lock only if it invoked no release between the
+        // completions of the two acquires.
         let is_still_held = |(first, second): &(CallInput<'a>, CallInput<'a>)| {
             let mut releases = of_process("release", first.process);
             releases.all(|release| release.call < first.ret || release.call > second.ret)
@@ -133,7 +137,8 @@ impl<'a> Violation<'a> {
         Some(self.explanation_for(reason, &[first, second]))
     }
 
-    /// Explains a violation of an ownerless mutex, where acquisitions and releases must alternate.
+    /// Explains a violation of a mutex that any process may release. Acquisitions and releases must
+    /// then alternate.
     pub(super) fn explain_ownerless_mutex(&self) -> Option<Explanation<'a>> {
         if let Some(explanation) = self.non_increasing_token() {
             return Some(explanation);
@@ -223,8 +228,9 @@ impl<'a> Violation<'a> {
     }
 }
 
-/// If `all` has exactly two more calls than `between`, returns the two that must follow the last
-/// call of `between`.
+/// Finds two calls of one operation that no call of the opposite operation can separate. `all`
+/// holds the acquires and `between` the releases, or vice versa. If `all` has exactly two more
+/// calls than `between`, returns the two that complete after the last call of `between` is invoked.
 fn last_unmatched_pair<'a>(
     all: &[CallInput<'a>],
     between: &[CallInput<'a>],

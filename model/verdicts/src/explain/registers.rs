@@ -1,4 +1,9 @@
-//! Explains violations of registers and of strings that are appended to.
+//! Explains violations of registers, including registers that hold a string to which clients
+//! append.
+//!
+//! The *core* is the set of conflicting calls that the linearizability search found. Each
+//! explanation returns `None` if its pattern does not match. The parameters `written` and `read`
+//! list the register's writes and reads, each with its value.
 
 use super::lists::{ListRead, pieces};
 use super::transactions::{external_reads, place};
@@ -13,15 +18,15 @@ use zabsim_histories::intake::brief;
 use zabsim_histories::intake::calls::Fate;
 use zabsim_histories::linear::Position;
 
-/// A change of value that the core's calls observed, but that none of them wrote.
+/// A change of the register's value that the core's calls observed, but that none of them made.
 struct Change<'v> {
     from: &'v Value,
     to: &'v Value,
-    /// The interval in which the change must have occurred.
+    /// The range of history positions in which the change must have occurred.
     span: (Position, Position),
 }
 
-/// The expected value of a `cas`. `None` for other operations.
+/// The value that a compare-and-set (`cas`) expects. `None` for other operations.
 fn cas_expected_value<'a>(call: &CallInput<'a>) -> Option<&'a Value> {
     let values = call.argument.as_array().filter(|_| call.f == "cas")?;
     values.iter().nth_back(1)
@@ -37,6 +42,7 @@ fn brief_end(text: &str) -> String {
 }
 
 impl<'a> Violation<'a> {
+    /// Tries each explanation for a register, simplest first.
     pub(super) fn explain_register(&self) -> Option<Explanation<'a>> {
         let writes = |call: &CallInput<'a>| match call.f.as_str() {
             "write" | "put" => Some(call.argument),
@@ -161,7 +167,9 @@ impl<'a> Violation<'a> {
         })
     }
 
-    /// Explains a sequence of observed values that needs more writes than the history has.
+    /// Explains a sequence of observed values that needs more writes than the history has. Applies
+    /// only if the core's calls are successful and do not overlap. `writes` returns the value that
+    /// a call writes, if any.
     fn impossible_value_sequence(
         &self,
         writes: &dyn Fn(&CallInput<'a>) -> Option<&'a Value>,
@@ -209,8 +217,8 @@ impl<'a> Violation<'a> {
             all.filter(|by| changes.iter().any(|change| may_make(by, change)))
                 .collect::<Vec<CallInput<'a>>>()
         };
-        // Try without the first change. Its value may have had many earlier writers, so omitting it
-        // gives a shorter explanation.
+        // First try without a change that the core's first call observes. Any earlier write could
+        // have made that change, so omitting it gives a shorter explanation.
         let since = missing.iter().filter(|change| change.span.0 > 0).count();
         let parts = [
             (&missing[missing.len() - since..], " in between"),
@@ -241,6 +249,8 @@ impl<'a> Violation<'a> {
                 .all()
                 .filter(|by| writes(by).is_some() && by.ret > begin && by.call < end);
             let near: Vec<CallInput<'a>> = near.collect();
+            /// The maximum number of concurrent writes to display. If there are more, none are
+            /// displayed.
             const NEARBY_WRITES_MAX: usize = 12;
             return Some(Explanation {
                 named: if near.len() > NEARBY_WRITES_MAX {
@@ -256,6 +266,7 @@ impl<'a> Violation<'a> {
         if writers.is_empty() {
             return Some(format!("{was}, but no process could have written {to}{when}").into());
         }
+        /// The maximum number of possible writers to name in the reason.
         const NAMED_WRITERS_MAX: usize = 3;
         let mut names = writers
             .iter()
@@ -360,8 +371,9 @@ impl<'a> Violation<'a> {
         })
     }
 
-    /// Explains why `call` cannot have observed `seen`, given all writes and reads of the register.
-    /// `first` is the initial value, and `verb` describes the observation, as in `read`.
+    /// Explains why `call` cannot have observed the value `seen`: the value was never written, was
+    /// written only later, or had been overwritten. `register` is the register's name if there are
+    /// several, and `first` is its initial value. `verb` describes the observation, as in `read`.
     pub(super) fn explain_stale_read(
         &self,
         call: CallInput<'a>,
@@ -388,7 +400,8 @@ impl<'a> Violation<'a> {
         {
             return Some(format!("{who} {verb} {held} before it was written").into());
         }
-        // A write with unknown outcome took effect if its value was observed.
+        // An observation of `seen` proves that its write had taken effect, even if that write's
+        // outcome is unknown.
         let sees = |by: &CallInput<'a>| {
             let register = register.unwrap_or(&Value::Null);
             let mut reads = external_reads(*by).into_iter();
@@ -396,7 +409,8 @@ impl<'a> Violation<'a> {
         };
         let is_once = writers.len() == 1 && !is_initial;
         let witness = LazyCell::new(|| self.succeeded().filter(sees).min_by_key(|by| by.ret));
-        // Whether `by` shows that the value was permanently overwritten before `call` was invoked.
+        // Whether `by`, which wrote or read another value, proves that `seen` was overwritten for
+        // good before `call` was invoked.
         let proves_overwritten = |by: &CallInput<'a>| {
             let is_seen = || sees(by) || witness.is_some_and(|witness| is_before(&witness, by));
             let is_over = |writer: &CallInput<'_>| {

@@ -1,10 +1,15 @@
-//! Explains violations of sets: an element that was never added, or one that is missing.
+//! Explains violations of sets, such as an element that was never added or an element that is
+//! missing.
+//!
+//! The *core* is the set of conflicting calls that the linearizability search found. Each
+//! explanation returns `None` if its pattern does not match.
 
 use super::{Explanation, Violation, format_value, is_before, who};
 use serde_json::Value;
 use zabsim_histories::intake::CallInput;
 
 impl<'a> Violation<'a> {
+    /// Tries each explanation for a set, simplest first.
     pub(super) fn explain_set(&self) -> Option<Explanation<'a>> {
         let wrong = self.observers().find_map(|call| {
             let elements = self.core_elements();
@@ -163,7 +168,7 @@ impl<'a> Violation<'a> {
     }
 }
 
-/// Whether `call` found `element` present. `None` if the call does not observe it.
+/// Whether `call` found `element` in the set. `None` if the call's result does not show that.
 fn observed_membership(call: &CallInput<'_>, element: &Value) -> Option<bool> {
     match (call.f.as_str(), call.result) {
         ("read", Value::Array(all)) => Some(all.contains(element)),

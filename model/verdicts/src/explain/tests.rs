@@ -1,4 +1,4 @@
-//! Tests each explanation with a minimal history.
+//! Tests the explanation of each kind of linearizability violation with a minimal history.
 
 use crate::{Verdict, decide};
 use zabsim_histories::intake::bind::{Object, bind};
@@ -32,7 +32,7 @@ fn reason(object: Object, text: &str) -> String {
     }
 }
 
-/// The value alternates more often than there are writes.
+/// The reads alternate between two values more often than the writes can explain.
 #[test]
 fn impossible_changes_are_explained() {
     let written = "9 :invoke :write 2\n7 :invoke :write 2\n8 :invoke :write 4\n6 :invoke :write 4\n0 :invoke :write 4\n0 :ok :write 4\n";
@@ -67,9 +67,12 @@ fn a_lost_append_is_explained() {
     assert!(why.contains("already appended \"a\""), "{why}");
 }
 
-/// Expands operations separated by semicolons. `3 release` is an invocation, `3. release` its
-/// completion and `3x release` its failure. `3! release` is a complete operation, and `3? write 1`
-/// never completes.
+/// Expands a compact history into Jepsen entries. Entries are separated by semicolons, and each
+/// starts with a process number.
+///
+/// `3 release` is an invocation, `3. release` is its completion and `3x release` is its failure.
+/// `3! release` is an invocation with its completion, and `3? write 1` never completes. In
+/// `3! read nil -> 5`, the arrow separates the argument from the result.
 fn expand_shorthand(text: &str) -> String {
     let each = text.split(';').map(|entry| {
         let words: Vec<&str> = entry.split_whitespace().collect();
@@ -100,6 +103,7 @@ fn expand_shorthand(text: &str) -> String {
     each.collect()
 }
 
+/// Asserts that `history`, in the syntax of `expand_shorthand`, is explained by `sentence`.
 #[track_caller]
 fn assert_explains(object: Object, history: &str, sentence: &str) {
     assert_eq!(
@@ -168,7 +172,7 @@ fn atomicity_and_isolation_anomalies_are_explained() {
     );
 }
 
-/// Write skew: each transaction's read rules out the other one going first.
+/// Write skew: each transaction misses the other's update, so neither can be ordered first.
 #[test]
 fn mutually_missed_updates_are_explained() {
     let crossed = |did: &str, read: &str| {
@@ -201,7 +205,7 @@ fn overlapping_elements_rule_out_an_empty_result() {
     );
 }
 
-/// The counterexample needs every operation, but the explanation names the last holders.
+/// The counterexample may need every operation, but the explanation names only the last holders.
 #[test]
 fn an_ownerless_lock_cites_its_last_holders() {
     let assert_explains =
@@ -281,7 +285,7 @@ fn missing_elements_and_amounts_are_reported() {
             "process 1 read 6, but process 1 had already read 5, and the updates since then allow nothing between 5 and 7",
         ),
         // A transfer overlaps the first read, so there are two candidates for the initial balances.
-        // Neither has this total.
+        // Neither candidate has the last read's total of 23.
         (
             Object::Bank,
             "3 read; 4! transfer {:from 2, :to 1, :amount 3}; 4 read; 3. read {0 10, 1 12, 2 8}; 4. read {0 10, 1 12, 2 8}; \
@@ -358,7 +362,7 @@ fn possible_results_are_listed() {
     );
 }
 
-/// The key is displayed before the operation instead of inside a pair.
+/// In a history with `[key value]` pairs, a call is displayed with its key before the operation.
 #[test]
 fn keys_are_distinguished_from_values() {
     let mut calls = parse_calls(&expand_shorthand(
@@ -392,7 +396,7 @@ fn a_missing_update_is_reported_despite_earlier_reads() {
     }
 }
 
-/// A list without appends can only be read as empty.
+/// A list without appends may be read as `[]` or nil. After a write of `[]`, nil is stale.
 #[test]
 fn a_list_without_appends_is_empty() {
     for seen in ["[]", "nil"] {
@@ -410,7 +414,8 @@ fn a_list_without_appends_is_empty() {
     );
 }
 
-/// A value read before its first write is assumed to be the initial value, and that is reported.
+/// A value that is read before its first write is assumed to be the initial value, and
+/// `held_at_first` reports that assumption.
 #[test]
 fn assumed_initial_values_are_reported() {
     let read_first = "3! txn [[:r :x nil]] -> [[:r :x 7]]; 4! txn [[:w :x 7]]";
@@ -426,7 +431,8 @@ fn assumed_initial_values_are_reported() {
     assert_eq!(held_at_first(&calls), []);
 }
 
-/// The displayed calls are those in the explanation, even if the search found another core.
+/// The displayed calls are those that the explanation mentions, even if the search found a
+/// different set of conflicting calls.
 #[test]
 fn the_calls_in_the_explanation_are_displayed() {
     for (object, history, sentence, shown) in [

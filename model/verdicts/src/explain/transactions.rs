@@ -1,5 +1,9 @@
 //! Explains anomalies of transactions, such as aborted, intermediate and fractured reads, lost
 //! updates and write skew.
+//!
+//! A transaction is a list of *micro-operations*: reads, writes and appends on named registers. The
+//! *core* is the set of conflicting calls that the linearizability search found. Each explanation
+//! returns `None` if its pattern does not match.
 
 use super::lists::{Anomaly, ListRead};
 use super::{Explanation, Violation, format_value, is_before, who};
@@ -11,13 +15,16 @@ use zabsim_histories::intake::calls::steps::{Kind, Step, is_one};
 use zabsim_histories::intake::name;
 use zabsim_histories::intake::{aborted_steps, done, first_values};
 
-/// A read that observes the effects of other transactions.
+/// A read whose result depends on other transactions, because its own transaction has not
+/// overwritten the register.
 #[derive(Clone, Copy)]
 pub(super) struct ExternalRead<'a> {
+    /// The transaction that contains the read.
     pub by: CallInput<'a>,
     pub register: &'a Value,
     pub value: &'a Value,
-    /// The number of elements that the reader itself had appended.
+    /// The number of elements that the same transaction had appended to the register before the
+    /// read.
     own: usize,
 }
 
@@ -35,9 +42,10 @@ pub(super) fn list(value: &Value) -> &[Value] {
 }
 
 impl<'a> Violation<'a> {
+    /// Tries each explanation for transactions, simplest first.
     pub(super) fn explain_transactions(&self) -> Option<Explanation<'a>> {
-        // Prefer a simple anomaly near the core, even if the search found a different violation
-        // first.
+        // Prefer a simple anomaly among this many calls near the core, even if the search found a
+        // different violation first.
         const NEARBY_CALLS_MAX: usize = 200;
         let last = self.core.last()?.call;
         let mut near: Vec<CallInput<'a>> = self.succeeded().collect();
@@ -50,7 +58,7 @@ impl<'a> Violation<'a> {
         .or_else(|| self.cycle())
     }
 
-    /// Finds an anomaly that involves one or two of these transactions.
+    /// Finds an anomaly in the reads of one or two of the transactions in `observers`.
     fn simple_anomaly(
         &self,
         observers: impl Iterator<Item = CallInput<'a>>,
@@ -123,12 +131,13 @@ impl<'a> Violation<'a> {
         first_values(&self.group, initial).ok()
     }
 
+    /// Converts an anomaly in a list read, if there is one, into an explanation.
     fn explain_anomaly(&self, wrong: Option<Anomaly<'a>>) -> Option<Explanation<'a>> {
         wrong.map(|(reason, calls)| self.explanation_for(reason, &calls))
     }
 
-    /// Explains a read of a value that no transaction wrote, an aborted read, or an intermediate
-    /// read.
+    /// Explains a read of a value that no transaction wrote, that only a failed transaction wrote
+    /// (aborted read), or that its writer overwrote in the same transaction (intermediate read).
     fn explain_unwritten_value(&self, seen: &ExternalRead<'a>) -> Option<String> {
         let steps = self.steps_of(seen.register);
         let is_list = self.as_list_read(seen).is_some();
@@ -213,7 +222,8 @@ impl<'a> Violation<'a> {
             .collect()
     }
 
-    /// The read as a list. `None` unless the register is append-only.
+    /// Interprets `seen` as a read of a list. Returns `None` unless the register is an append-only
+    /// list.
     pub(super) fn as_list_read(&self, seen: &ExternalRead<'a>) -> Option<ListRead<'a>> {
         let steps = self.steps_of(seen.register);
         let is = |kind: Kind| steps.iter().any(|(_, step)| step.kind == kind);
@@ -226,7 +236,8 @@ impl<'a> Violation<'a> {
         })
     }
 
-    /// Finds a fractured read, which observes only some of a transaction's updates.
+    /// Finds a fractured read: `seen` observes a transaction's update, but another read of the same
+    /// call in `reads` misses that transaction's update to a different register.
     fn fractured_read(
         &self,
         seen: &ExternalRead<'a>,
@@ -248,7 +259,8 @@ impl<'a> Violation<'a> {
         })
     }
 
-    /// The transactions that are the unique source of the value or of one of its elements.
+    /// The other transactions whose update `seen` certainly observed: the only writer of its value,
+    /// or the only appender of each of its elements.
     fn writers(&self, seen: &ExternalRead<'a>) -> Vec<CallInput<'a>> {
         let alone = |writers: Vec<CallInput<'a>>| match writers[..] {
             [writer] if writer.call != seen.by.call => Some(writer),
@@ -270,7 +282,7 @@ impl<'a> Violation<'a> {
         list(seen.value).iter().filter_map(of).collect()
     }
 
-    /// Whether the read certainly precedes `writer`'s update of the register.
+    /// Whether `seen` certainly does not reflect `writer`'s update of the register.
     fn misses(&self, seen: &ExternalRead<'a>, writer: &CallInput<'a>) -> bool {
         let is_writer = |by: &CallInput<'_>| by.call == writer.call;
         if self.as_list_read(seen).is_some() {
@@ -340,7 +352,8 @@ impl<'a> Violation<'a> {
     }
 }
 
-/// The micro-operations of a call. Operations on a single register use null as its name.
+/// The micro-operations of a call. For a history with a single register, the register's name is
+/// null.
 pub(super) fn micro_operations<'a>(call: &CallInput<'a>) -> Vec<Step<'a>> {
     const NAMELESS: &Value = &Value::Null;
     let step = |kind: Kind, value: &'a Value| Step {
