@@ -4,12 +4,14 @@
 //! Run `cargo bench --profile night -p zabsim-histories --bench linear`. An argument after `--`
 //! selects the rows whose name contains it.
 //!
-//! Histories are generated in memory, in the form that the readers produce. The time is the minimum
-//! CPU time to the verdict over a few repetitions. The memory is the peak, including the calls.
+//! Histories are generated in memory, in the form that the file readers produce. The reported time
+//! is the lowest CPU time of a few repetitions. The reported memory is the peak usage, including
+//! the memory of the calls themselves.
 //!
-//! A row is one shape at 10^4, 10^5 and 10^6 operations. `growth` is the ratio of the last cost to
-//! the first, so 1.0 is linear. `at most` is the shape's budget, and `used` is the fraction of it
-//! consumed at 10^6 operations (10^5 with 30 clients).
+//! Each row measures one shape at 10^4, 10^5 and 10^6 operations. `growth` is the cost per
+//! operation at 10^6 divided by the cost at 10^4, so 1.0 means linear scaling. `at most` is the
+//! row's time budget. The first `used` column is the fraction of that budget consumed at 10^6
+//! operations (10^5 with 30 clients), and the second is the fraction of the memory budget.
 
 use cpu_time::ProcessTime;
 use peak_alloc::PeakAlloc;
@@ -22,11 +24,12 @@ use zabsim_histories::linear::{Call, Effort, History, Outcome, check_parts, orde
 #[global_allocator]
 static ALLOCATOR: PeakAlloc = PeakAlloc;
 
+/// The history sizes to measure, in operations.
 const SIZES: [usize; 3] = [10_000, 100_000, 1_000_000];
 /// The memory budget in bytes per operation, for all shapes.
 const BYTES_AT_MOST: usize = 400;
 
-/// A row of the table.
+/// One benchmark case, which is printed as a row of the result table.
 struct Row {
     name: String,
     shape: Shape,
@@ -164,6 +167,7 @@ struct ParsedHistory {
     calls: Vec<(u32, Call<RegisterAction>)>,
     /// For each key, the position of each call in a known linearization.
     turns: Vec<Vec<Option<u64>>>,
+    /// For each key, the number of distinct values.
     values: Vec<u32>,
 }
 
@@ -198,7 +202,8 @@ fn intern_values(generated: &[Generated], keys: u32, values: u32) -> ParsedHisto
     read
 }
 
-/// Returns nanoseconds and bytes per operation.
+/// Runs `row` on a history of `operations` operations. Returns the nanoseconds and the bytes per
+/// operation.
 fn measure(row: &Row, operations: usize) -> (f64, usize) {
     let shape = Shape {
         operations,
@@ -228,6 +233,8 @@ fn measure(row: &Row, operations: usize) -> (f64, usize) {
     )
 }
 
+/// The measured work: splits `calls` by key, checks each key, and asserts the verdict that `kind`
+/// expects.
 fn check_history(kind: Kind, calls: Vec<(u32, Call<RegisterAction>)>, read: &ParsedHistory) {
     let mut keyed: Vec<Vec<Call<RegisterAction>>> = vec![Vec::new(); read.values.len()];
     for (key, call) in calls {

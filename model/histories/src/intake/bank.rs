@@ -21,7 +21,8 @@ use zabsim_collections::{CompactCollect, CompactSort};
 /// The maximum number of candidates for the initial balances.
 const CANDIDATES_MAX: usize = 4_096;
 
-/// Translates the bank of each key. If `initial` is `None`, the initial balances are inferred.
+/// Translates the calls of each key as a separate bank. `initial` holds the initial balances. If it
+/// is `None`, they are inferred.
 pub(super) fn banks(
     groups: BTreeMap<String, Group<'_>>,
     initial: Option<&Value>,
@@ -30,8 +31,8 @@ pub(super) fn banks(
     banks.collect::<Result<_, _>>().map(Bound::Banks)
 }
 
-/// The balances in a map, or in a list indexed by account. Nil balances are omitted. `None` if the
-/// value has another shape.
+/// Parses a map of balances, or a list indexed by account, into pairs of account number and
+/// balance. Nil balances are omitted. Returns `None` if the value has another shape.
 fn parse_balances(value: &Value, accounts: &mut Interner) -> Option<Vec<(u32, i64)>> {
     let all: Vec<(String, &Value)> = match value {
         Value::Object(map) => map
@@ -111,7 +112,8 @@ fn translate_bank(
 
 type IndexedCall<'a> = super::parts::IndexedCall<'a, BankAction>;
 
-/// All initial balances that are consistent with the first read.
+/// Returns all initial balances that are consistent with the first read to complete. Starts from
+/// the balances that the read returned, and undoes each transfer that may have preceded it.
 fn initial_balance_candidates(
     actions: &[IndexedCall<'_>],
     accounts: usize,

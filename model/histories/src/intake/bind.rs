@@ -1,4 +1,7 @@
-//! Translates the calls of a history into the actions of a model, partitioned by key.
+//! Translates the calls of a history into the actions of a model, such as a register or a queue.
+//!
+//! The result, a `Bound`, is split into parts that the search checks independently, usually one for
+//! each key.
 
 use super::calls::{Calls, Fate, RawCall, invalid_call};
 use super::error::Fault;
@@ -88,7 +91,8 @@ pub fn bind(calls: &Calls, object: Object, initial: Option<&Value>) -> Result<Bo
     }
 }
 
-/// Converts `value` to an integer, or returns an error that states the requirement `what`.
+/// Converts `value` to an integer. On failure, the error says that `call` violates the requirement
+/// `what`, such as "must return an integer".
 fn require_integer(call: &RawCall, value: &Value, what: &str) -> Result<i64, Fault> {
     match integer(value) {
         Some(number) => Ok(number),
@@ -96,7 +100,8 @@ fn require_integer(call: &RawCall, value: &Value, what: &str) -> Result<i64, Fau
     }
 }
 
-/// Translates register histories in one sequential pass, because they tend to be the longest.
+/// Translates a register history into one part for each key. Unlike the other translations, this
+/// one does not group the calls first, because register histories tend to be the longest.
 fn registers(calls: &Calls, object: Object, initial: &Value) -> Result<Vec<Part<Register>>, Fault> {
     let has_initial_value = !initial.is_null();
     let begin = || (Interner::new(initial), Vec::new(), Vec::new());
@@ -256,7 +261,8 @@ fn translate_set(
             _ => match call.result.as_array() {
                 Some(all) => {
                     reads.push(all.iter().map(|element| elements.of(element)).collect());
-                    // The index is a placeholder until all elements have been interned.
+                    // The action holds an index into `reads` for now. That index is replaced below,
+                    // once all elements have been interned.
                     Some((SetAction::Read(reads.len() as u32 - 1), true))
                 }
                 None => return invalid_call(&call, "must return a list of elements", call.result),

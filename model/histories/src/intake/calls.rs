@@ -1,4 +1,7 @@
 //! Pairs the invocations and completions of a history into calls.
+//!
+//! An entry is one record of the history file. A call is one operation, usually made from two
+//! entries. Pass the entries to `Calls::push` in file order, and then call `Calls::finish`.
 
 pub(super) mod etcd;
 mod rounded_times;
@@ -34,7 +37,7 @@ impl From<Kind> for Fate {
     }
 }
 
-/// One operation of a process.
+/// One operation of a client process as it was recorded, before translation for a model.
 #[derive(Clone, PartialEq, Debug)]
 pub struct RawCall {
     /// The line of the invocation, counted from 1.
@@ -43,7 +46,8 @@ pub struct RawCall {
     pub process: i64,
     /// The operation's canonical name, such as `read`.
     pub f: String,
-    /// The key. `None` if the history has a single object or pairs keys with values.
+    /// The key that the operation accesses. `None` if the history has a single object, or if the
+    /// key is still inside a `[key value]` pair in `argument`.
     pub key: Option<Value>,
     /// The value of the invocation.
     pub argument: Value,
@@ -66,7 +70,8 @@ pub struct RawCall {
 pub struct Calls {
     /// The calls in invocation order.
     pub calls: Vec<RawCall>,
-    /// The number of entries that are not client operations, such as those of the nemesis.
+    /// The number of entries that are not client operations, such as those of the nemesis (Jepsen's
+    /// fault injector).
     pub notes: u64,
     /// The line and process of the first entry whose process is neither a client nor Jepsen's
     /// nemesis.
@@ -79,14 +84,17 @@ pub struct Calls {
     pub span: Option<(i64, i64)>,
     /// Whether keys have already been extracted from `[key value]` pairs.
     pub(super) is_unpaired: bool,
-    /// For each process, the index of its in-flight call.
+    /// For each process, the index of its in-flight call in `calls`, or `None` if the process is
+    /// idle.
     open: Lookup<i64, Option<usize>>,
     /// The last positive `index` field in the current file, if any.
     last_index: Option<i64>,
     /// The number of client entries so far, which is also the position of the latest one.
     entries: Position,
-    /// The start and end times of calls that were recorded as a single entry.
+    /// The start and end times of calls that were recorded as a single entry, in billionths of the
+    /// history's time unit. The end time is `None` if the call never completed.
     single_entry_times: Vec<(i128, Option<i128>)>,
+    /// The name of the file being read. `None` if the history is a single file.
     file: Option<Arc<str>>,
 }
 
@@ -137,7 +145,7 @@ impl Calls {
         self.take(&mut entry)
     }
 
-    /// Adds the next entry by moving its fields out, which avoids copying the whole struct.
+    /// Like `push`, but moves the fields out of `entry`, which avoids copying the whole struct.
     pub(super) fn take(&mut self, entry: &mut Entry) -> Result<(), Fault> {
         let line = entry.line;
         let fault = |what: String| Err(Fault::new(line, what));
@@ -230,6 +238,7 @@ impl Calls {
         Ok(())
     }
 
+    /// Adds a call that was recorded as a single entry. `finish` assigns its positions later.
     fn push_single_entry_call(&mut self, process: i64, entry: &mut Entry, whole: Whole) {
         self.single_entry_times.push((whole.call, whole.end));
         self.calls.push(RawCall {
@@ -277,6 +286,7 @@ impl Calls {
             }
         }
         self.calls.compact_sort_by_key(|call| call.call);
+        /// The number of steps into which `single_entry_times` divides the history's time unit.
         const UNIT: i128 = 1_000_000_000;
         let times = || {
             single_entry_times
@@ -295,7 +305,8 @@ impl RawCall {
     pub fn words(&self) -> String {
         let mut text = self.f.clone();
         let mut result_text = (self.result != self.argument).then(|| brief(&self.result));
-        // For a store the key is an argument. For other models it names the object.
+        // In a key-value store, the key is shown as an argument. In other models, the key names the
+        // object and is shown as a prefix.
         let is_store_operation = matches!(self.f.as_str(), "get" | "put" | "append");
         if self.f == fields::ETCD {
             let (request, response) = etcd::describe(&self.argument, &self.result);

@@ -1,4 +1,5 @@
-//! Infers the type of a CSV cell, without making two different texts equal by accident.
+//! Infers the type of a CSV cell. The rules are conservative, so that different texts such as `007`
+//! and `7` do not become the same value by accident.
 //!
 //! | unquoted cell | value |
 //! | --- | --- |
@@ -8,8 +9,9 @@
 //! | `[1 2]`, `{"a": 1}`, `:a` | a JSON or EDN value |
 //! | anything else | a string |
 //!
-//! A quoted cell is a string. There are two exceptions, because quotes do not always indicate a
-//! type: a list or map needs quotes to protect its commas, and some programs quote every cell.
+//! A quoted cell is a string, with two exceptions. A quoted list or map is parsed, because its
+//! quotes only protect its commas. Quotes are also ignored if the exporting program quotes every
+//! cell.
 
 use super::csv::Cell;
 use super::edn::{Reader, foreign_literal};
@@ -25,7 +27,8 @@ pub(super) fn unquoted(text: &str) -> Value {
     if let Some(value) = foreign_literal(text).or_else(|| parse_structured(text)) {
         return value;
     }
-    // The EDN reader accepts more, such as comments and `5M`, and would drop parts of the text.
+    // Pass only numbers and keywords to the EDN reader. It also accepts comments and suffixes such
+    // as `5M`, and would drop those parts of the text.
     let is_number =
         (text.chars()).all(|c| c.is_ascii_digit() || "+-.eE".contains(c) || is_minus(c));
     let is_name = |name: &str| (name.chars()).all(|c| c.is_alphanumeric() || "-_./?!".contains(c));
@@ -44,13 +47,14 @@ pub(super) fn is_null_marker(text: &str) -> bool {
     foreign_literal(text) == Some(Value::Null)
 }
 
-/// The value of a quoted cell, in a row where quotes mark strings.
+/// The value of a quoted cell, in a row whose other cells are not all quoted. It is a string unless
+/// it contains a list, set or map.
 pub(super) fn quoted(text: &str) -> Value {
     parse_structured(text).unwrap_or_else(|| text.into())
 }
 
-/// The value of a cell in a row where all text is quoted, so that quotes do not mark strings.
-/// `null_marker` is the spelling of null that the file is known to use, if any.
+/// The value of a quoted cell from a program that quotes all text, so the quotes do not imply a
+/// string. `null_marker` is the spelling of null that the file is known to use, if any.
 pub(super) fn always_quoted(text: &str, null_marker: Option<&str>) -> Value {
     match unquoted(text) {
         Value::Null if !["", "nil", "null"].contains(&text) && null_marker != Some(text) => {

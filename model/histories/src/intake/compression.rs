@@ -39,7 +39,7 @@ const BINARY_FORMATS: [(&[u8], &str); 8] = [
     (b"SQLite format 3\0", "a SQLite database, not a text file"),
 ];
 
-/// The offset of the magic number in a tar archive.
+/// The byte range of the magic number in a tar archive.
 const TAR_MAGIC_RANGE: std::ops::Range<usize> = 257..262;
 
 /// Fails if `start` is the beginning of a known binary format.

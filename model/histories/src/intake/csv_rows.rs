@@ -14,7 +14,7 @@ use super::source::Source;
 use super::{cell_values, maps, status};
 use serde_json::{Map, Value};
 
-/// The separators that a header is tried with, in this order.
+/// The candidate separators, in the order in which header detection tries them.
 const SEPARATORS: [u8; 4] = *b",;\t|";
 
 /// Columns that hold an operation's argument or result.
@@ -22,11 +22,12 @@ const DATA: &[&[&str]] = &[VALUE, INPUT, OUTPUT, RETURNED];
 
 /// Additional names for the process column.
 const PROCESS_COLUMNS: &[&str] = &["pid", "process_id", "processid", "thread", "worker"];
-/// Columns that may hold the entry type. `OPERATION_COLUMNS` lists those that may hold the
-/// operation. A name such as `type` is in both, and the cell's content decides.
+/// Columns that may hold the entry type (invoke, ok, fail or info).
 const TYPE_COLUMNS: &[&str] = &[
     "type", "kind", "event", "status", "state", "phase", "outcome",
 ];
+/// Columns that may hold the operation's name. A column such as `type` is also in `TYPE_COLUMNS`,
+/// and the cell's content then decides its meaning.
 const OPERATION_COLUMNS: &[&str] = &[
     "f",
     "op",
@@ -47,8 +48,8 @@ pub(super) struct Header {
     columns: Vec<String>,
     /// Whether the file has no header row and these are the columns of `history.txt`.
     is_implied: bool,
-    /// How the file spells null inside quotes, or `None` if that is not known yet. It is learned
-    /// from the argument of a read, which is always null.
+    /// How the file spells null inside quotes, or `None` if the spelling is not known yet. The
+    /// spelling is learned from the argument of a read, because that argument is always null.
     null_marker: Option<String>,
 }
 
@@ -81,13 +82,14 @@ impl<'r> Row<'r> {
         names.filter_map(|name| self.0.iter().find(|(column, _)| column == name).copied())
     }
 
+    /// The cell in the first of the columns `names` that has content in this row.
     fn first(&self, names: &[&[&str]]) -> Option<&'r Cell> {
         self.all(names).next().map(|(_, cell)| cell)
     }
 }
 
 impl Header {
-    /// The header that `line` contains. `None` if it does not name the required columns.
+    /// Parses `line` as a header. Returns `None` if the line does not name the required columns.
     pub fn of(line: &[u8]) -> Option<Header> {
         let line = String::from_utf8_lossy(line);
         let of = |separator: u8| {
@@ -96,8 +98,8 @@ impl Header {
             let name = |cell| word(cell).to_lowercase().replace(' ', "_");
             let columns: Vec<String> = cells.iter().map(name).collect();
             let has = |names: &[&[&str]]| columns.iter().any(|name| is_one_of(names, name));
-            // One column cannot hold both the operation and the entry type. Transactions need no
-            // operation, because their value identifies them.
+            // One column cannot hold both the operation and the entry type, so two are needed. The
+            // exception is a table of transactions, whose value column identifies the operation.
             let type_or_operation = columns
                 .iter()
                 .filter(|name| is_one_of(&[TYPE_COLUMNS, OPERATION, OPERATION_COLUMNS], name));
@@ -120,7 +122,8 @@ impl Header {
     /// saved as CSV.
     pub fn implied_by(line: &[u8]) -> Option<Header> {
         let separator = separator_before_keyword(line)?;
-        // With tabs and without CSV quoting, it is the original format, whose values are EDN.
+        // A line with tabs and without CSV quoting is an unmodified `history.txt`, whose values are
+        // EDN.
         let has_open_cell = || {
             let quotes = line.iter().filter(|byte| **byte == b'"').count();
             let value = line.split(|byte| *byte == b'\t').nth(3);
@@ -178,7 +181,7 @@ impl Header {
         let has_content = |(name, cell): &(&str, &Cell)| match *name {
             // Data frames write their row numbers in a column without a name.
             "" => false,
-            // `NA` may be a key of a store.
+            // Keep a key that looks like a null marker, because `NA` is a valid key in a store.
             "key" => cell.is_quoted || !cell.text.is_empty(),
             name if is_one_of(DATA, name) => !cell_values::is_missing(cell),
             _ => !cell.trimmed().is_empty() && !cell_values::is_null_marker(cell.trimmed()),
@@ -220,7 +223,7 @@ impl Header {
                 Value::Null if is_store && !cell.text.is_empty() => cell.text.as_str().into(),
                 key => key,
             },
-            // Here `return` is a time.
+            // No other column holds the end time, so `return` is that time and not a result.
             "return" if is_single_entry && !self.has_other_end() => {
                 cell_values::unquoted(cell.trimmed())
             }
@@ -252,7 +255,8 @@ impl Header {
         }
         map.extend(f.clone().map(|f| ("f".to_owned(), f.into())));
         let f = f.unwrap_or_default();
-        // Without a recognized type, the first candidate is passed on for the error message.
+        // If no cell holds a recognized entry type, pass on the first candidate so that the error
+        // message can quote it.
         let type_cell = typed.map(|typed| typed.1);
         let type_cell =
             type_cell.or_else(|| row.first(&[TYPE_COLUMNS]).filter(|_| !is_single_entry));
@@ -268,7 +272,8 @@ impl Header {
             let found = rejection.or_else(|| row.first(columns).map(data));
             map.extend(found.map(|found| ("value".to_owned(), found)));
         }
-        // An empty cell is nil, except that a write must spell out nil as its argument.
+        // Treat an empty cell as nil. The exception is the argument of a write, which counts as
+        // missing unless the cell spells out nil.
         let is_written = required_fields::writes(&f) && !self.is_implied;
         for (at, name) in self.columns.iter().enumerate() {
             let is_spelled = cells.get(at).is_some_and(|cell| !cell.text.is_empty());
@@ -328,7 +333,8 @@ impl Header {
         }
     }
 
-    /// Refuses a row whose last value continues in a cell beyond the header, as `1,500` does.
+    /// Rejects a row whose last value spills into cells beyond the header's last column, as an
+    /// unquoted `1,500` does.
     fn check_width(&self, cells: &[Cell], line: u64) -> Result<(), Fault> {
         let ends_with_data = self
             .columns

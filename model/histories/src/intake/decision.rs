@@ -1,4 +1,5 @@
-//! Runs the linearizability search on a translated history.
+//! Runs the linearizability search on a translated history. The history consists of independent
+//! parts, usually one for each key, and is linearizable if every part is.
 //!
 //! The search is monomorphized here for each model, so callers that explain a violation need no
 //! generics.
@@ -53,7 +54,7 @@ pub trait Contradiction {
     /// The interval of call `at`, and whether its outcome is known.
     fn call(&self, at: u32) -> Call<()>;
 
-    /// Finds a small counterexample. See [`linear::core`].
+    /// Finds a small set of calls that is not linearizable by itself. See [`linear::core`].
     fn core(&mut self, effort: Effort) -> Core;
 
     /// Replaces `core` with a counterexample made from `calls`. See [`linear::told_by`].
@@ -81,15 +82,15 @@ impl<S: Spec> Contradiction for RefutedHistory<S> {
     }
 }
 
-/// The maximum effort for an explanation. The verdict is already known then, and the user is
-/// waiting.
+/// The maximum number of search steps for explaining a violation. The limit is low because the
+/// verdict is already known, and the user is waiting for it.
 const EXPLANATION_EFFORT_MAX: u64 = 20_000_000;
 
 /// Checks a history. At least three quarters of `effort` go to the verdict, and the rest is
 /// reserved for explaining a violation.
 pub fn decide(calls: &Calls, bound: Bound, effort: Effort) -> Decision {
     match bound {
-        // A store without appends is also checked as registers.
+        // The parts may come from a key-value store without appends, so recover the original model.
         Bound::Registers(parts) => decide_parts(parts, effort, register_model(calls)),
         Bound::Texts(parts) => decide_parts(parts, effort, Object::Kv),
         Bound::Sets(parts) => decide_parts(parts, effort, Object::Set),
@@ -123,8 +124,8 @@ fn decide_banks(banks: Vec<Vec<Part<Bank>>>, effort: Effort) -> Decision {
     let effort = Effort(effort.0 / banks.iter().map(Vec::len).sum::<usize>().max(1) as u64);
     let verdict_effort = Effort(effort.0 - explanation_effort(effort).0);
     for mut candidates in banks {
-        // Report the candidate that explains the longest prefix. An undecided one takes precedence,
-        // because it may be linearizable.
+        // If no candidate is linearizable, report the one with the longest linearizable prefix. An
+        // undecided candidate takes precedence, because it may be linearizable.
         let mut nearest = None;
         for (at, candidate) in candidates.iter().enumerate() {
             let mut bank = [(candidate.spec.clone(), candidate.history.clone())];
@@ -163,6 +164,8 @@ fn register_model(calls: &Calls) -> Object {
     inferred.unwrap_or(Object::Register)
 }
 
+/// Checks all `parts`, and reports one that is not linearizable or is undecided, if there is any.
+/// `object` is the model to name in the result.
 fn decide_parts<S: Spec + 'static>(
     parts: Vec<Part<S>>,
     effort: Effort,

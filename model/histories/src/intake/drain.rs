@@ -1,4 +1,7 @@
-//! Expands each `drain` of a queue into one action for every element that it returned.
+//! Translates queue histories that contain drains.
+//!
+//! A `drain` is one call that dequeues many elements and returns them as a list. It is expanded
+//! into one action for each returned element.
 
 use super::calls::{Fate, RawCall, invalid_call};
 use super::error::Fault;
@@ -9,11 +12,11 @@ use crate::linear::{Call, History, NEVER, Position, Spec};
 use serde_json::Value;
 use zabsim_collections::CompactSort;
 
-/// A call's index, the call, and the actions that it expands to.
+/// A call's index in the whole history, the call, and the actions that the call expands to.
 type ExpandedCall<'a, A> = (u32, CallInput<'a>, Vec<ModelAction<A>>);
 
-/// Translates the queue of one key. `others` holds the translated calls other than drains, and
-/// `enqueued` is an upper bound on the number of elements.
+/// Translates the queue of one key. `others` holds the translated calls other than drains,
+/// `enqueued` is an upper bound on the number of elements, and `element` interns an element.
 pub(super) fn translate_with_drains<'a>(
     key: String,
     group: &Group<'a>,
@@ -79,7 +82,8 @@ pub(super) fn expanded_part<S: Spec>(
     })
 }
 
-/// Renumbers the events so that all actions of one call get distinct positions.
+/// Builds the history of the expanded actions. Positions are renumbered, because the actions of one
+/// call would otherwise share them.
 fn renumbered_history<A>(all: Vec<ExpandedCall<'_, A>>) -> Result<History<A>, Fault> {
     let ends = |call: &RawCall| [call.call, call.ret];
     let mut widths: Vec<(Position, usize)> = (all.iter())

@@ -55,6 +55,7 @@ fn is_blank(byte: u8) -> bool {
     matches!(byte, b' ' | b'\t' | b'\n' | b'\r' | b',' | 0x0c)
 }
 
+/// The error message for a map without its closing brace.
 const UNCLOSED_MAP: &str = "the file ends before the `}`";
 const KEY_WITHOUT_VALUE: &str = "a map has a key without a value";
 
@@ -118,7 +119,8 @@ impl<'s, 'a> Reader<'s, 'a> {
                     }
                 }
                 Some(b';') if !self.json => self.source.skip_while(|byte| byte != b'\n')?,
-                // No value starts with these: skip a `//` comment or a Markdown code fence.
+                // No value starts with `/` or a backtick, so this is a `//` comment or a Markdown
+                // code fence.
                 Some(b'/' | b'`') => self.source.skip_while(|byte| byte != b'\n')?,
                 other => match self
                     .source
@@ -147,6 +149,7 @@ impl<'s, 'a> Reader<'s, 'a> {
         Ok(Some(value))
     }
 
+    /// Returns an error with the message `what` at the current line.
     fn fault<T>(&self, what: impl Into<String>) -> Result<T, Fault> {
         Err(Fault::new(self.source.line(), what))
     }
@@ -247,8 +250,10 @@ impl<'s, 'a> Reader<'s, 'a> {
         self.parse_items(b']', 0).map(Value::Array)
     }
 
-    /// Parses the rest of a map whose opening brace has been consumed. Returns `None` if one of
-    /// `names` holds the history, after consuming the history's opening bracket.
+    /// Parses the rest of a map whose opening brace has been consumed.
+    ///
+    /// Returns `None` if the map wraps the whole history, which means that one of the keys `names`
+    /// holds a vector. The reader is then positioned after that vector's opening bracket.
     pub(super) fn map_or_history(&mut self, names: &[&str]) -> Result<Option<Value>, Fault> {
         self.value_start = self.source.read();
         let mut map = Map::new();
@@ -435,7 +440,7 @@ impl<'s, 'a> Reader<'s, 'a> {
         let first = token.trim_start_matches(['+', '-']);
         if !first.starts_with(|letter: char| letter.is_ascii_digit()) {
             return match self.json {
-                // Python's `json` module writes these.
+                // Python's `json` module writes `NaN` and `Infinity`, although JSON forbids them.
                 true if first == "NaN" || first == "Infinity" => {
                     let name = token.replace("Infinity", "Inf");
                     Ok(Value::String(format!("##{name}")))

@@ -28,16 +28,17 @@ pub struct Entries<'s, 'a> {
     format: Format,
     /// Whether the reader is inside a vector that holds all entries.
     in_vector: bool,
-    /// Whether that vector is inside a wrapper map.
+    /// Whether the vector of entries is inside a wrapper map, as in `{"history": […]}`.
     in_map: bool,
     /// The first entry and its line, if format detection had to parse it.
     first: Option<(Value, u64)>,
-    /// Whether the format has an end marker.
+    /// Whether the history ends with a closing bracket, which makes truncation detectable.
     marks_end: bool,
     /// Whether a line-based file has yielded an entry yet.
     has_entry: bool,
     /// The CSV header, if there is one.
     header: Option<Header>,
+    /// Detects a required field, such as the value, that is missing from the whole file.
     required_fields: RequiredFields,
     fast_parser: FastEntryParser,
 }
@@ -64,8 +65,8 @@ impl<'s, 'a> Entries<'s, 'a> {
         };
         let mut has_comment = false;
         loop {
-            // Check this first, because the EDN reader would skip a leading separator as
-            // whitespace.
+            // Check for a CSV header that starts with a separator first, because the EDN reader
+            // would skip the separator as whitespace.
             if entries.source.has_line(Header::is_indented)? {
                 break;
             }
@@ -128,8 +129,8 @@ impl<'s, 'a> Entries<'s, 'a> {
         self.format
     }
 
-    /// Whether truncation would be detected. A vector has a closing bracket, but a sequence of maps
-    /// can be cut between any two.
+    /// Whether truncation of the file would be detected. That is true for a vector of entries,
+    /// which has a closing bracket, and false for a plain sequence of entries.
     pub fn marks_end(&self) -> bool {
         self.marks_end
     }
@@ -157,6 +158,7 @@ impl<'s, 'a> Entries<'s, 'a> {
         Ok(entry)
     }
 
+    /// Reads the next entry in any format. This is the slow path of `read_next`.
     fn next_entry(&mut self) -> Result<Option<Entry>, Fault> {
         if matches!(self.format, Format::Log | Format::Text | Format::Table) {
             return self.next_line();
@@ -221,7 +223,8 @@ impl<'s, 'a> Entries<'s, 'a> {
     fn next_line(&mut self) -> Result<Option<Entry>, Fault> {
         loop {
             let line = self.source.line();
-            // The maps may follow a title.
+            // A file of EDN or JSON maps may start with title lines, so switch formats at the first
+            // map.
             if !self.has_entry && line <= TITLE_LINES_MAX && self.source.has_entry_map()? {
                 self.begin_maps()?;
                 return self.next_entry();
@@ -351,6 +354,7 @@ mod tests {
         }
     }
 
+    /// CSV rows in which process 0 writes 1, and process 1 then reads 2.
     const WRITE_THEN_READ: &str = "0,invoke,write,1\n0,ok,write,1\n1,invoke,read,\n1,ok,read,2\n";
 
     #[test]
@@ -448,7 +452,7 @@ mod tests {
             ["1.79523E+18"; 4],
             ["1.79523000012345E+18"; 4],
             ["1.79523E+12"; 4],
-            // Nanoseconds, then microseconds.
+            // Times in nanoseconds. The next case has times in microseconds.
             [
                 "1795230000123450000",
                 "1795230000123460000",

@@ -1,4 +1,5 @@
-//! The format-independent representation of a history entry.
+//! The format-independent representation of a history entry. An entry is one record of a history
+//! file: an invocation, a completion, or a whole operation.
 
 use serde_json::Value;
 
@@ -46,7 +47,8 @@ impl Kind {
 pub struct Entry {
     /// The line on which the entry starts, counted from 1.
     pub line: u64,
-    /// The process: a non-negative integer for a client, anything else for a nemesis.
+    /// The process that logged the entry. A client is a non-negative integer. Any other value is a
+    /// non-client process, such as Jepsen's fault injector `:nemesis`.
     pub process: Value,
     /// The entry type.
     pub kind: Kind,
@@ -116,7 +118,7 @@ impl Format {
     }
 }
 
-/// Formats a key, register or account. A string has no quotes.
+/// Formats a key, register or account for a message. A string is printed without quotes.
 pub fn name(value: &Value) -> String {
     match value {
         Value::String(name) => name.clone(),

@@ -30,6 +30,7 @@ fn translate_call(call: &RawCall) -> Result<Option<ModelAction<EtcdAction>>, Fau
     Ok(Some((EtcdAction { request, answer }, known)))
 }
 
+/// Returns the error for a request or step (`what`) whose `Type` is not among the `known` types.
 fn unknown_type_error<T>(what: &str, value: &Value, known: &str) -> Result<T, String> {
     let found = brief(&value["Type"]);
     Err(format!("invalid {what} `Type` `{found}`; expected {known}"))
@@ -138,6 +139,7 @@ fn parse_response(request: &Request, output: &Value) -> Answer {
     }
 }
 
+/// Parses the result of one range read, put or delete.
 fn parse_step_result(result: &Value) -> StepResult {
     let keys = list(&result["KVs"]).iter().map(|held| {
         let value = held["Value"].to_string().into();

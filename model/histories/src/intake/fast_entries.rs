@@ -1,7 +1,7 @@
 //! A fast path that parses entries with Jepsen's field names without building a map.
 //!
-//! It declines every spelling that [`maps`](super::maps) treats specially, and the general parser
-//! takes over. A property test checks that both agree.
+//! This parser gives up on any spelling that [`maps`](super::maps) treats specially, and the
+//! general parser then reads the entry. A property test checks that both parsers agree.
 
 use super::entry::{Entry, Kind};
 use super::fast_values::{FastParser, Literal};
@@ -79,7 +79,8 @@ impl FastEntryParser {
         })
     }
 
-    /// Parses up to the next value, and caches those bytes as field `at` of the layout.
+    /// Parses the name of the next field, or the closing brace. Caches the consumed bytes as
+    /// element `at` of `layout`.
     #[inline(never)]
     fn learn_field(&mut self, cursor: &mut FastParser<'_>, at: usize) -> Option<Next> {
         let (before, next) = cursor.literal(|cursor| {
@@ -125,7 +126,7 @@ impl FastEntryParser {
     }
 }
 
-/// Whether a field, such as `:node`, has no meaning to any parser.
+/// Whether the general parser would also ignore the field `name`, as it does `:node`.
 fn is_ignored_field(name: &[u8]) -> bool {
     let is_normalized = |byte: &u8| byte.is_ascii() && !byte.is_ascii_uppercase() && *byte != b':';
     let mut known = fields::ALL.iter().copied().flatten();
@@ -141,7 +142,9 @@ mod tests {
     use proptest::prelude::*;
     use proptest::sample::select;
 
+    /// A sample entry in EDN that the fast path accepts.
     const EDN: &str = r#"{:type :ok, :f :read, :value [7 {:a "é"} nil], :process 3, :time -12, :index 5, :node "n1"}"#;
+    /// A sample entry in JSON that the fast path accepts.
     const JSON: &str = r#"{"type": "invoke", "f": "W", "value": [7, null, true], "process": 3, "key": "k", "error": null}"#;
 
     /// Valid and invalid fragments to splice into an entry.

@@ -1,8 +1,8 @@
 //! A fast parser for single-line values made of integers, keywords and strings without escapes.
 //!
-//! Nearly all entries of long histories have this form. On anything else, and at the end of the
-//! slice, it returns `None` and [`edn`](super::edn) parses the same bytes. It therefore reports no
-//! errors, and must produce the same values as that parser.
+//! Nearly all entries of long histories have this form. If this parser meets anything else, or
+//! reaches the end of the slice, it returns `None`, and [`edn`](super::edn) parses the same bytes.
+//! This parser therefore reports no errors. It must produce the same values as the general parser.
 
 use serde_json::{Map, Value};
 
@@ -28,7 +28,9 @@ const IS_IN_NAME: [bool; 256] = {
 /// match.
 #[derive(Clone, Copy)]
 pub(super) struct Literal {
+    /// The string in little-endian order, padded with zeros.
     bytes: u128,
+    /// Selects the bytes of `bytes` that belong to the string.
     mask: u128,
     length: usize,
 }
@@ -71,6 +73,7 @@ pub(super) struct FastParser<'a> {
     rest: &'a [u8],
     /// The length of the original slice.
     length: usize,
+    /// Whether the input is JSON instead of EDN.
     json: bool,
 }
 
@@ -141,7 +144,8 @@ impl<'a> FastParser<'a> {
         rest.map(|rest| self.rest = rest).is_some()
     }
 
-    /// Consumes `length` bytes if a delimiter follows them.
+    /// Consumes and returns `length` bytes. Returns `None` if `length` is 0 or no delimiter
+    /// follows.
     #[inline]
     fn word_of(&mut self, length: usize) -> Option<&'a [u8]> {
         let word;
@@ -216,7 +220,8 @@ impl<'a> FastParser<'a> {
             b'"' | b':' => self.text()?.into(),
             b'[' => {
                 self.rest = &self.rest[1..];
-                // Most vectors are pairs, and millions may be kept in memory.
+                // Reserve only two elements, because most vectors are pairs and millions may be
+                // kept in memory.
                 let mut items = Vec::with_capacity(2);
                 while !self.consume_byte(b']') {
                     items.push(self.parse_nested(depth_left)?);

@@ -1,4 +1,5 @@
-//! The names that recorders use for fields and operations.
+//! The names that history files use for fields and operations. Test tools name the same field
+//! differently, so each list holds the accepted names of one field.
 
 /// The operation name given to all entries of etcd's tests. The request is the argument.
 pub(super) const ETCD: &str = "etcd";
@@ -33,7 +34,9 @@ pub(super) const END: &[&str] = &[
     "stop_time",
     "stop-time",
 ];
+/// Fields that hold the operation's argument.
 pub(super) const INPUT: &[&str] = &["input", "argument", "arg", "args", "arguments"];
+/// Fields that hold the operation's result.
 pub(super) const OUTPUT: &[&str] = &["output", "result", "response"];
 /// Fields that hold a result, unless the entry has a start time and no other end time.
 pub(super) const RETURNED: &[&str] = &["ret", "return"];

@@ -42,7 +42,8 @@ impl Object {
                     None => (Object::Set, "inferred because there are adds and no reads"),
                 }
             }
-            // Reads of a map of numbers that is never written indicate a bank.
+            // If reads return a map of numbers and there are no writes, the history describes a
+            // bank.
             Object::Register
                 if !has("write")
                     && first_read_result(calls, Object::Register).is_some_and(is_balances) =>

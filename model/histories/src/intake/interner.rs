@@ -5,10 +5,12 @@ use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use serde_json::Value;
 
-/// A value interner. For a register, 0 is the initial value.
+/// Maps each distinct value to a number, counted from 0 in order of first use.
 pub(super) struct Interner {
-    /// Most values are integers, which are interned without formatting them.
+    /// The numbers of integer values. Most values are integers, and this table avoids formatting
+    /// them.
     integers: HashMap<i64, u32, FxBuildHasher>,
+    /// The numbers of all other values, by their JSON text.
     texts: HashMap<String, u32, FxBuildHasher>,
 }
 
@@ -33,7 +35,7 @@ impl Interner {
         self.integers.len() + self.texts.len()
     }
 
-    /// Interns `value`.
+    /// Returns the number of `value`, assigning the next one if the value is new.
     pub fn of(&mut self, value: &Value) -> u32 {
         let next = self.count() as u32;
         match value.as_i64() {
@@ -42,7 +44,7 @@ impl Interner {
         }
     }
 
-    /// Interns the value whose JSON text is `text`.
+    /// Like `of`, for the value whose JSON text is `text`.
     pub fn of_text(&mut self, text: &str) -> u32 {
         let next = self.count() as u32;
         match text.parse::<i64>() {

@@ -30,7 +30,7 @@ pub(super) fn entry(bytes: &[u8], line: u64) -> Result<Option<(Entry, Format)>, 
     };
     let text = to_tab_separated(text).map_or(Cow::Borrowed(text), Cow::Owned);
     let mut rest = &*text;
-    // Only the value may contain spaces.
+    // Split off the first three words. The rest of the line is the value, which may contain spaces.
     let [process, kind, f] = [(); 3].map(|()| {
         rest = rest.trim_start();
         let end = rest.find(char::is_whitespace).unwrap_or(rest.len());
@@ -53,7 +53,7 @@ pub(super) fn entry(bytes: &[u8], line: u64) -> Result<Option<(Entry, Format)>, 
     }
     let (value, error) = match parse_value_and_error(rest, kind) {
         Ok(read) => read,
-        // The reason for a failure is free text.
+        // A failure may be followed by free text instead of a value. Keep that text as the error.
         Err(_) if matches!(kind, Kind::Info | Kind::Fail) => {
             (Value::Null, Some(rest.trim().into()))
         }
@@ -102,9 +102,11 @@ fn truncated_entry_error<T>(line: u64) -> Result<T, Fault> {
     Err(Fault::new(line, what))
 }
 
-/// Parses the value and the optional error. A tab precedes the error. In a failed entry, spaces may
-/// precede it instead. A value that is not a single EDN form is taken as a string, because
-/// spreadsheets drop the quotes of `"node a"`.
+/// Parses the value and the optional error at the end of a line.
+///
+/// A tab separates the two. In a `fail` or `info` entry, spaces may separate them instead. A value
+/// that is not a single EDN form is taken as a string, because spreadsheets drop the quotes of
+/// `"node a"`.
 fn parse_value_and_error(text: &str, kind: Kind) -> Result<(Value, Option<Value>), Fault> {
     let text = text.trim();
     let mut source = Source::new(text.as_bytes())?;

@@ -1,12 +1,12 @@
 //! Restores JSON Lines that were saved as one array (`jq -s`) or pretty-printed (`jq .`).
 //!
 //! Each object is emitted on the line where it started, so error messages have the right line
-//! number. Objects that shared a line each get their own. A file that is already JSON Lines passes
-//! through unchanged.
+//! number. Objects that shared a line are put on separate lines. A file that is already JSON Lines
+//! passes through unchanged.
 //!
-//! A malformed object does not affect its neighbors. An object with content on its first line ends
-//! with that line. A pretty-printed object ends where another starts at the same or a smaller
-//! indentation.
+//! A malformed object does not affect its neighbors, because an object also ends without its
+//! closing brace. An object with content on its first line ends with that line. A pretty-printed
+//! object ends where another object starts at the same or a smaller indentation.
 
 use std::borrow::Cow;
 use std::io::{self, BufRead, Read};
@@ -24,6 +24,7 @@ pub struct JsonLines<R> {
     /// Whether the opening bracket of the outer array has been read.
     in_list: bool,
     in_string: bool,
+    /// Whether the previous byte was a backslash that escapes the next byte of a string.
     is_escaped: bool,
     /// Whether the current object spans several lines. `None` until that is known.
     is_multiline: Option<bool>,
@@ -37,7 +38,8 @@ pub struct JsonLines<R> {
     has_object: bool,
 }
 
-/// Whether a line is blank, a comment (`//` or `#`) or a Markdown code fence.
+/// Whether a line is text that may surround the JSON: a blank line, a comment (`//` or `#`) or a
+/// Markdown code fence.
 pub fn is_around(line: &[u8]) -> bool {
     let line = line.trim_ascii();
     line.is_empty()
@@ -247,6 +249,7 @@ mod tests {
         lines.filter(|(_, line)| !line.is_empty()).collect()
     }
 
+    /// The numbers of the non-empty output lines.
     fn numbers(text: &str) -> Vec<usize> {
         lines(text).into_iter().map(|(number, _)| number).collect()
     }

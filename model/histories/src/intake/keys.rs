@@ -1,8 +1,9 @@
 //! Groups calls by key, and extracts each call's argument, result and outcome.
 //!
-//! Each key is an independent object, so a history of ten locks is ten histories. The key is either
-//! the entry's `:key`, or it is paired with every value, as Jepsen's independent generators do: `[7
-//! nil]` reads object 7, and `[7 3]` is the result.
+//! Each key is an independent object, so a history of ten locks is checked as ten histories. The
+//! key is either in the entry's `:key` field, or in a `[key value]` pair, as Jepsen's independent
+//! generators write it. In such a *paired* history, a read of object 7 has the argument `[7 nil]`
+//! and a result such as `[7 3]`.
 
 use super::calls::{Calls, Fate, RawCall, invalid_call, steps};
 use super::error::Fault;
@@ -33,14 +34,15 @@ impl CallInput<'_> {
     pub fn token(&self) -> Option<i64> {
         let named = (self.result.get("token")).or_else(|| self.result.get("fencing-token"));
         match named.unwrap_or(self.result) {
-            // A string that repeats the argument names the lock, unless it is a padded number.
+            // A string result that repeats the argument is the lock's name and not a token, unless
+            // it is a zero-padded number.
             Value::String(text) if self.result == self.argument && !text.starts_with('0') => None,
             token => json::integer(token),
         }
     }
 
-    /// Whether this is a compare-and-set that completed and returned false. Unlike a failure, that
-    /// shows that the register did not hold the expected value.
+    /// Whether this is a compare-and-set that completed and returned false. Unlike a failed call,
+    /// such a call shows that the register did not hold the expected value.
     pub fn is_cas_mismatch(&self) -> bool {
         self.f == "cas" && self.raw.fate == Fate::Ok && status::is_false(self.result)
     }
@@ -82,8 +84,8 @@ pub(super) fn has_keys(calls: &Calls, object: Object) -> bool {
     calls.calls.iter().any(|call| call.key.is_some()) || is_paired(calls, object)
 }
 
-/// Whether values are `[key value]` pairs. Inspects operations that normally take no argument, such
-/// as reads. If there are none, inspects the `cas` arguments.
+/// Whether the history's values are `[key value]` pairs. The answer comes from the operations that
+/// normally take no argument, such as reads. If there are none, it comes from the `cas` arguments.
 pub(super) fn is_paired(calls: &Calls, object: Object) -> bool {
     if calls.is_unpaired {
         return false;
@@ -128,7 +130,8 @@ fn as_pair(value: &Value) -> Option<[&Value; 2]> {
     }
 }
 
-/// The key of `[:a [1 2]]` or `[:a 1 2]`.
+/// Returns the key of a compare-and-set argument such as `[:a [1 2]]` or `[:a 1 2]`. `None` if the
+/// argument has no key.
 fn cas_with_key(value: &Value) -> Option<&Value> {
     match value.as_array()?.as_slice() {
         [key, _, _] => Some(key),
@@ -159,7 +162,8 @@ fn split_key(raw: &RawCall, object: Object) -> Result<(&Value, CallInput<'_>), F
         }
     };
     let result = match as_pair(&raw.result) {
-        // A set of two elements may happen to start with the key.
+        // Strip the key from the result. For a set, check the shape too, because the result may be
+        // a two-element set whose first element equals the key.
         Some([other, result])
             if other == key && (object != Object::Set || result.is_array() || result.is_null()) =>
         {
@@ -215,7 +219,9 @@ pub fn by_key(calls: &Calls, object: Object) -> Result<BTreeMap<String, Group<'_
     })
 }
 
-/// Folds the calls of each key with `add`, which receives them in history order with their indexes.
+/// Folds the calls of each key into a value, and returns the values by the JSON text of their key.
+/// `begin` creates a key's initial value. `add` receives each call in history order, with its index
+/// in the history.
 pub(super) fn fold_by_key<'a, T>(
     calls: &'a Calls,
     object: Object,

@@ -1,10 +1,11 @@
 //! Finds queue elements that were never dequeued.
 //!
-//! A drain does not assert that the queue became empty, so leftover elements do not violate
-//! linearizability. However, Jepsen's clients drain until the queue is empty, and its `total-queue`
-//! checker reports such elements as lost. They are therefore reported next to the verdict. An
-//! element is a leftover if it was never dequeued, although its enqueue was acknowledged before a
-//! successful drain started.
+//! An element is a *leftover* if it was never dequeued, although its enqueue was acknowledged
+//! before a successful drain started. (A drain dequeues many elements in one call.)
+//!
+//! Leftovers do not violate linearizability, because a drain does not assert that the queue became
+//! empty. They are still reported alongside the verdict, because Jepsen's clients drain until the
+//! queue is empty, and Jepsen's `total-queue` checker reports such elements as lost.
 
 use super::calls::{Calls, Fate};
 use super::error::Fault;
@@ -18,7 +19,7 @@ use zabsim_collections::Lookup;
 pub struct Left {
     /// The queue's key. Empty if the history has a single queue.
     pub part: String,
-    /// The index of the last-invoked drain that completed.
+    /// The index in the history of the successful drain that was invoked last.
     pub drain: u32,
     /// The elements in enqueue order, including duplicates.
     pub elements: Vec<Value>,

@@ -73,8 +73,8 @@ impl CountingLock {
         (!matches!(self, CountingLock::OwnerlessSemaphore(_))).then_some(call.process)
     }
 
-    /// The number of acquisitions that a call makes or releases. A semaphore takes it from an
-    /// argument such as `2` or `{:permits 2}`. The default is 1.
+    /// The number of acquisitions that a call makes or releases. For a semaphore, the number comes
+    /// from an argument such as `2` or `{:permits 2}`. Otherwise it is 1.
     pub fn count(self, call: &CallInput<'_>) -> u32 {
         let argument = call.argument.get("permits").unwrap_or(call.argument);
         let count = argument.as_u64().filter(|count| *count > 0);
@@ -150,8 +150,8 @@ pub(super) fn is_fenced<'g, 'a: 'g>(groups: impl Iterator<Item = &'g Group<'a>>)
     acquired.peek().is_some() && acquired.all(|(_, call)| call.token().is_some())
 }
 
-/// Translates the calls of one key. `spec` receives the number of clients, and `action` receives
-/// the number of the call's client.
+/// Translates the calls of one key. `spec` builds the model from the number of clients. `action`
+/// translates one call, given the index of its client.
 fn bind_key<S: Spec>(
     (key, group): (String, Group<'_>),
     model: CountingLock,

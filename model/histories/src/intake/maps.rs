@@ -40,7 +40,8 @@ impl Fields {
         names.iter().any(|name| self.0.contains_key(*name))
     }
 
-    /// The fields among `ret` and `return` that hold a result in this entry.
+    /// The fields among `ret` and `return` that hold a result in this entry. `return` may hold the
+    /// end time instead.
     fn return_fields(&self) -> &'static [&'static str] {
         let is_other_end = |name: &&str| *name != "return" && self.0.contains_key(*name);
         match self.has(CALL) {
@@ -98,8 +99,9 @@ impl Fields {
         })
     }
 
-    /// The outcome according to fields such as `ok` and `status`; `None` if they report none. An
-    /// unrecognized value is an error if `is_strict`, because it might mean failure.
+    /// Removes fields such as `ok` and `status`, and returns the outcome that they report, or
+    /// `None` if they report none. If `is_strict` is set, an unrecognized value is an error,
+    /// because it might mean failure.
     fn take_outcome(&mut self, is_strict: bool, line: u64) -> Result<Option<Kind>, Fault> {
         let mut outcome = None;
         for name in KIND.iter().chain(SUCCESS) {
@@ -112,7 +114,8 @@ impl Fields {
                 false => status::of_status(&value),
             };
             let reported = match (reported, self.error()) {
-                // `"ok": false` with a timeout does not say that nothing happened.
+                // The error decides the outcome. For example, `"ok": false` after a timeout does
+                // not mean that the operation had no effect.
                 (Some(Kind::Fail), Some(error)) if is_flag || value == false => {
                     status::of_error(error)
                 }
@@ -165,6 +168,7 @@ fn without_colon(text: String) -> String {
     }
 }
 
+/// Strips the leading colon from every string and map key in `value`, recursively.
 fn without_colons(value: Value) -> Value {
     match value {
         Value::String(text) => Value::String(without_colon(text)),
@@ -306,7 +310,8 @@ fn single_entry_operation(mut fields: Fields, process: Value, line: u64) -> Resu
         time: None,
         whole: None,
     };
-    // Computed now, because a missing output is replaced by the argument below.
+    // Read the outcome from the output now, because the code below replaces a missing output with
+    // the argument.
     let in_output = output.as_ref().and_then(status::of_result_map);
     let mut f = fields.take(OPERATION);
     match input {
@@ -367,6 +372,7 @@ fn is_etcd(input: &Map<String, Value>) -> bool {
 
 /// Converts a time to billionths of its unit, so that fractional seconds keep nanosecond precision.
 fn parse_time(value: &Value) -> Option<i128> {
+    /// The number of billionths in one unit.
     const UNIT: i128 = 1_000_000_000;
     let of_number = |number: &Number| match number.as_i64() {
         Some(whole) => Some(i128::from(whole) * UNIT),

@@ -1,6 +1,7 @@
-//! Reads histories that other tools wrote.
+//! Reads history files that other tools wrote, such as Jepsen and Porcupine.
 //!
-//! The stages stream their input, so memory is bounded by the longest entry plus the calls kept:
+//! Reading has four stages. They stream their input, so memory use is bounded by the longest entry
+//! plus the resulting calls.
 //!
 //! 1. [`source`] decompresses and decodes bytes, and counts lines.
 //! 2. [`entries`] parses EDN, JSON, CSV and Jepsen's logs into [`Entry`](entries::Entry) values.
@@ -51,7 +52,7 @@ pub use error::{Fault, said_of_json};
 pub use keys::part_keys;
 pub use pairs::Pairs;
 pub use transactions::{held_at_first, inferred_initial_values};
-// For `zabsim-verdicts`.
+// Internals that `zabsim-verdicts` uses to explain violations.
 #[doc(hidden)]
 pub use {
     entry::{brief, name},
@@ -59,6 +60,6 @@ pub use {
     transactions::{aborted_steps, done, first_values},
 };
 
-// The paths under which these modules were released.
+// Aliases that keep the module paths of earlier releases working.
 #[doc(hidden)]
 pub use {compression as packed, leftovers as left};

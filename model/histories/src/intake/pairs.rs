@@ -1,8 +1,9 @@
 //! Splits `[key value]` pairs eagerly while a register history is read.
 //!
-//! Whether values are such pairs is certain only at the end ([`part_keys`](super::part_keys)), but
-//! the pairs would take nearly half of the history's memory until then. They are therefore split
-//! speculatively, and restored as soon as an entry does not fit.
+//! Only the whole history shows whether its values are such pairs (see
+//! [`part_keys`](super::part_keys)). Keeping the pairs until then would take nearly half of the
+//! history's memory. They are therefore split speculatively, and restored as soon as an entry shows
+//! that the guess was wrong.
 
 use super::calls::Calls;
 use super::entries::Entries;
@@ -11,7 +12,7 @@ use super::error::Fault;
 use super::object::Object;
 use serde_json::Value;
 
-/// Preprocesses every entry on its way into [`Calls`].
+/// Splits the `[key value]` pair of each entry before adding the entry to [`Calls`].
 pub struct Pairs {
     /// For each call, whether its result was also a pair. `None` once speculation has stopped.
     results: Option<Vec<bool>>,
@@ -31,6 +32,7 @@ impl Pairs {
         self.take(calls, &mut entry)
     }
 
+    /// Like `push`, but moves the fields out of `entry` to avoid copying it.
     #[inline]
     fn take(&mut self, calls: &mut Calls, entry: &mut Entry) -> Result<(), Fault> {
         if let Some(process) = entry.client()
@@ -65,7 +67,8 @@ impl Pairs {
     /// Confirms or undoes the splitting after the last entry. Use this instead of
     /// [`Calls::finish`].
     pub fn finish(mut self, calls: &mut Calls) -> Result<(), Fault> {
-        // Without reads, the pairs may be values. With only reads, the model may not be a register.
+        // Keep the split only if the history has both reads and other operations. Without reads,
+        // the pairs may be ordinary values. With only reads, the model may not be a register.
         let has = |reads: bool| calls.calls.iter().any(|call| (call.f == "read") == reads);
         match self.results.is_some() && has(true) && has(false) {
             true => calls.is_unpaired = true,
@@ -74,7 +77,9 @@ impl Pairs {
         calls.finish()
     }
 
-    /// Splits the entry's pair. Returns `None` and leaves the entry unchanged if it does not fit.
+    /// Moves the key out of the entry's `[key value]` pair. Returns `None` and leaves the entry
+    /// unchanged if speculation has stopped, or if the entry is not a register operation on such a
+    /// pair.
     fn split_pair(&mut self, calls: &Calls, process: i64, entry: &mut Entry) -> Option<()> {
         let results = self.results.as_mut().filter(|_| entry.whole.is_none())?;
         if entry.kind != Kind::Invoke && entry.value.is_null() {
@@ -83,7 +88,8 @@ impl Pairs {
         let [key, value] = entry.value.as_array_mut()?.as_mut_slice() else {
             return None;
         };
-        // These values would have a different meaning outside the pair.
+        // Do not split a value that later stages would misread without its pair: `timed-out` would
+        // count as an error, and a three-element `cas` argument as having a key.
         if *value == "timed-out" || entry.f == "cas" && value.get(2).is_some() {
             return None;
         }
@@ -140,6 +146,7 @@ mod tests {
         Ok((calls, object))
     }
 
+    /// Generates the two EDN entries of one operation, mostly with well-formed pairs as values.
     fn operation() -> impl Strategy<Value = String> {
         let odd =
             "nil|3|[2 3]|[1 2 3]|[1 [2 3 4]]|:timed-out|[1 :timed-out]|[1 {0 5}]|[1 2], :key 1";

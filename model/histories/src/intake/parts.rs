@@ -1,4 +1,7 @@
-//! The independent parts of a translated history.
+//! The result of translating a history for a model, and helpers that all translations share.
+//!
+//! A translated history is split into parts, usually one for each key. It is linearizable if every
+//! part is.
 
 use super::calls::{Fate, RawCall};
 use super::error::Fault;
@@ -21,18 +24,19 @@ pub struct Part<S: Spec> {
     pub places: Vec<u32>,
 }
 
-/// A history translated into the actions of a model.
+/// A history translated into the actions of a model. The variant identifies the model, and holds
+/// the history's independent parts.
 #[derive(Clone, Debug)]
 pub enum Bound {
-    /// Registers.
+    /// Registers, including those with compare-and-set and the keys of a store without appends.
     Registers(Vec<Part<Register>>),
-    /// Strings that are appended to.
+    /// The keys of a key-value store whose history has appends.
     Texts(Vec<Part<Text>>),
     /// Counters.
     Counter(Vec<Part<Counter>>),
     /// Sets, either whole or split into single elements.
     Sets(Vec<Part<Set>>),
-    /// Queues.
+    /// FIFO queues without drains.
     Queue(Vec<Part<Queue>>),
     /// Queues whose histories contain drains.
     Drained(Vec<Part<Drained>>),

@@ -49,8 +49,8 @@ pub(super) fn queues(groups: BTreeMap<String, Group<'_>>) -> Result<Bound, Fault
     })
 }
 
-/// Translates unordered queues. Each element is a separate part, unless the queue was observed
-/// empty.
+/// Translates unordered queues (bags). Each element is a separate part, unless a dequeue found the
+/// queue empty.
 pub(super) fn bags(groups: BTreeMap<String, Group<'_>>) -> Result<Bound, Fault> {
     let mut parts = Vec::new();
     for (key, group) in groups {
@@ -59,7 +59,7 @@ pub(super) fn bags(groups: BTreeMap<String, Group<'_>>) -> Result<Bound, Fault> 
     Ok(Bound::Bags(parts))
 }
 
-/// A call's index, the call, and the actions that it expands to.
+/// A call's index in the whole history, the call, and the actions that the call expands to.
 type ExpandedCall<'a> = (u32, CallInput<'a>, Vec<ModelAction<BagAction>>);
 
 /// Translates the unordered queue of one key, and appends its parts to `parts`.
@@ -119,8 +119,8 @@ fn translate_bag(key: String, group: &Group<'_>, parts: &mut Vec<Part<Bag>>) -> 
         return Ok(());
     }
     if saw_empty {
-        // A dequeue with unknown outcome may have removed any element that was never dequeued.
-        // Those elements are interchangeable, so they are merged.
+        // A dequeue with unknown outcome may have removed any element that no successful call
+        // returned. Those elements are interchangeable, so give them all the same number.
         let left: Vec<u32> = (0u32..)
             .zip(&counts)
             .filter(|(_, [put, taken])| put > taken)
@@ -160,7 +160,8 @@ fn translate_bag(key: String, group: &Group<'_>, parts: &mut Vec<Part<Bag>>) -> 
         parts.push(expanded_part(key, Bag::new(counts.len()), all)?);
         return Ok(());
     }
-    // An element that no successful operation dequeued cannot cause a violation.
+    // No dequeue found the queue empty, so each element is an independent part. Skip the elements
+    // that no successful call dequeued, because they cannot cause a violation.
     let mut by_element: BTreeMap<u32, Vec<ExpandedCall<'_>>> = BTreeMap::new();
     for (place, call, acts) in all {
         for (action, known) in acts {

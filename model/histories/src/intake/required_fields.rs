@@ -1,8 +1,8 @@
 //! Rejects histories that lack a required field.
 //!
-//! Unknown fields are ignored, because recorders add many. If the values or end times were under an
-//! unknown name, the history would contain nothing to check and would pass. A file is therefore
-//! rejected if no entry has a field that its operations require.
+//! Unknown fields are ignored, because test tools add many of their own. If the values or end times
+//! were under an unknown name, the history would contain nothing to check and would pass. A file is
+//! therefore rejected if its operations require a field that no entry has.
 
 use super::entry::{Entry, Kind};
 use super::error::Fault;
@@ -74,6 +74,7 @@ enum Requirement {
 }
 
 impl Requirement {
+    /// Records an entry that requires the field. `is_present` is whether the entry has the field.
     #[inline]
     fn record(&mut self, is_present: bool, entry: &Entry, has: &PresentFields) {
         match self {
@@ -102,7 +103,9 @@ impl Requirement {
 #[derive(Default)]
 pub(super) struct RequiredFields {
     end: Requirement,
+    /// The state of the argument field for each operation in `WRITES`.
     arguments: [Requirement; WRITES.len()],
+    /// The state of the result field for each operation in `READS`.
     results: [Requirement; READS.len()],
 }
 

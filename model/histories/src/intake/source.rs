@@ -136,7 +136,8 @@ impl<'a> Source<'a> {
 
     /// Whether the first key is quoted, as in JSON.
     pub fn looks_like_json(&mut self) -> Result<bool, Fault> {
-        // A vector entry starts with its process number.
+        // Skip digits as well as brackets, because an entry in vector form starts with its process
+        // number.
         let lookahead = String::from_utf8_lossy(self.lookahead()?);
         let is_before = |letter: char| letter.is_whitespace() || "{[-0123456789,".contains(letter);
         let rest = lookahead.trim_start_matches(is_before);
@@ -158,7 +159,7 @@ impl<'a> Source<'a> {
         Ok(text.chars().next())
     }
 
-    /// Consumes a character that was peeked.
+    /// Consumes `letter`, which `peek_non_ascii` has just returned.
     pub(super) fn consume_char(&mut self, letter: char) {
         self.consume_within_line(letter.len_utf8());
     }

@@ -1,6 +1,6 @@
-//! Recognizes the ways in which recorders report that an operation did not succeed.
+//! Recognizes the ways in which history files report the outcome of an operation.
 //!
-//! Jepsen uses the entry type. Other recorders use a flag (`"ok": false`), a status word
+//! Jepsen uses the entry type. Other test tools use a flag (`"ok": false`), a status word
 //! (`"status": "aborted"`) or the return value (`tryLock` returns false).
 
 use super::entry::Kind;
@@ -20,6 +20,7 @@ const INDETERMINATE: &str = "info unknown indeterminate timeout timed-out timedo
 
 /// Whether `value` is one of the space-separated `words`, ignoring case and word separators.
 fn is_one_of(words: &str, value: &Value) -> bool {
+    /// Longer strings cannot be status words, so they are not compared.
     const WORD_BYTES_MAX: usize = 24;
     let Some(text) = value.as_str().filter(|text| text.len() <= WORD_BYTES_MAX) else {
         return false;
@@ -86,7 +87,7 @@ pub(super) fn is_false(result: &Value) -> bool {
 
 /// Whether `result`, returned by operation `f`, means that the operation had no effect.
 pub(super) fn is_rejection(f: &str, result: &Value) -> bool {
-    // These may return the previous value, which can be any string or map.
+    // These operations may return the previous value, which can be any string or map.
     let may_return_data = matches!(f, "write" | "put" | "append");
     match result {
         Value::Bool(succeeded) => !succeeded,

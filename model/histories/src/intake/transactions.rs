@@ -17,6 +17,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
 
+/// Parses `value`, the argument or result of `call`, as a list of micro-operations.
 fn parse_steps<'a>(call: &RawCall, value: &'a Value) -> Result<Vec<Step<'a>>, Fault> {
     let steps = value.as_array().map(Vec::as_slice).unwrap_or_default();
     let read: Option<Vec<Step<'a>>> = steps.iter().map(read_step).collect();
@@ -66,7 +67,8 @@ pub(super) fn registers(
     };
     let mut parts = Vec::new();
     for (key, group) in groups {
-        // Inferred from the whole group, because its parts omit the failed transactions.
+        // Infer the initial values from all calls of the key, because the components below omit
+        // failed transactions.
         let first = first_values(&group, initial)?;
         for (name, component) in connected_components(&group)? {
             let name = match (key.is_empty(), component.len() == group.len()) {
@@ -81,8 +83,8 @@ pub(super) fn registers(
     Ok(Bound::Transactions(parts))
 }
 
-/// Partitions the calls into connected components of registers, each named after its first
-/// register.
+/// Groups the calls so that calls in different groups share no register. Each group is named after
+/// its first register.
 fn connected_components<'a>(group: &Group<'a>) -> Result<Vec<(String, Group<'a>)>, Fault> {
     let mut names = Interner::empty();
     // The parent of each register in a union-find forest.
@@ -141,7 +143,7 @@ fn translate_component(
     // An empty list is equivalent to nil, unless a transaction writes one.
     let writes_empty_list =
         any(&|step| step.kind == Kind::Write && step.value.as_array().is_some_and(Vec::is_empty));
-    // Lists are numbered above all scalar values.
+    // The first number given to a list, chosen to be above the numbers of all scalar values.
     const FIRST_LIST_ID: u32 = 1 << 30;
     let mut lists = Lists::new(FIRST_LIST_ID);
     let mut number = |value: &Value| match value {
@@ -190,8 +192,9 @@ fn translate_component(
     Ok(part(name, spec, actions))
 }
 
-/// The inferred initial values that a later transaction also writes. Each could instead be a read
-/// from the future.
+/// Returns each register whose inferred initial value is also written by a transaction, with that
+/// value. The inference is doubtful for these registers, because the read behind it could instead
+/// be a read of a future write.
 pub fn held_at_first(calls: &Calls) -> Vec<(String, Value)> {
     let Ok(groups) = keys::by_key(calls, Object::MultiRegister) else {
         return Vec::new();
@@ -220,8 +223,9 @@ pub fn inferred_initial_values(calls: &Calls) -> Vec<(String, Value)> {
     groups.values().flat_map(inferred).collect()
 }
 
-/// The initial value of each register, by its JSON text. It comes from `initial`, or else from the
-/// first read of a value that no transaction had started to write.
+/// Returns the initial value of each register, keyed by the register's JSON text. The value comes
+/// from `initial` if that lists the register. Otherwise it is the first value that a read returned
+/// before any transaction had started to write that value.
 pub fn first_values(
     group: &Group<'_>,
     initial: &Map<String, Value>,
@@ -230,13 +234,13 @@ pub fn first_values(
         Value::String(name) => name.clone(),
         other => other.to_string(),
     };
-    // When the first write of each register and value was invoked.
+    // For each register and value, the position at which the first write of that value was invoked.
     let mut written: Lookup<(String, String), u32> = Lookup::new();
     let mut reads = Vec::new();
     let mut first = BTreeMap::new();
     for (_, call) in group {
-        // A value that a failed transaction tried to write is an aborted read, not an initial
-        // value.
+        // Count the writes of failed transactions too. Reading such a value is an anomaly (an
+        // aborted read), so the value must not be taken for the initial one.
         for step in done(call)?.into_iter().chain(aborted_steps(call)) {
             let register = step.register.to_string();
             if let Some(value) = initial

@@ -1,6 +1,7 @@
 //! Normalizes the curly quotes, non-breaking spaces and minus signs that word processors insert.
 //!
-//! They are normalized only between values. Inside a string they may be intentional.
+//! These characters are normalized only between values, because inside a string they may be
+//! intentional. The module also has a reader that never splits a character across two buffers.
 
 use super::text::read_buffered;
 use std::io::{self, BufRead, Read};

@@ -1,9 +1,9 @@
 //! Limits on the steps and memory of a search. Both are counted instead of measured, so a verdict
 //! is the same on every machine.
 
-/// The maximum number of search steps. A step places one operation, even if it is later undone.
-/// Other work, such as scanning long lists and building smaller histories, is also charged in
-/// steps.
+/// The maximum number of search steps. Adding one operation to the candidate order costs one step,
+/// even if the search later backtracks. Other work, such as scanning long lists and building
+/// smaller histories, is also charged in steps.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Effort(pub u64);
 
@@ -23,11 +23,11 @@ pub enum Limit {
     Memory,
 }
 
-/// The maximum bytes for a search's cache of failed configurations and its states. The history and
-/// the current order take less than 100 more bytes per operation.
+/// The maximum memory in bytes for a search's model states and its cache of failed configurations.
+/// The history and the candidate order are not counted, and take less than 100 bytes per operation.
 pub const MEMORY_MAX: usize = 1 << 30;
 
-/// The remaining effort, shared by several searches.
+/// The steps that remain for a series of searches, and the memory limit of each search.
 #[derive(Clone, Debug)]
 pub struct Budget {
     steps: u64,
@@ -58,7 +58,8 @@ impl Budget {
         self.steps = self.steps.saturating_sub(steps);
     }
 
-    /// Runs `to` with a budget of at most `steps`, and deducts what it used.
+    /// Runs the closure `to` with a separate budget of at most `steps`, and deducts the steps that
+    /// the closure used.
     pub fn lend<R>(&mut self, steps: u64, to: impl FnOnce(&mut Budget) -> R) -> R {
         let mut part = Budget {
             steps: steps.min(self.steps),
@@ -70,7 +71,8 @@ impl Budget {
         result
     }
 
-    /// The limit that this usage exceeds. `None` if the search may continue.
+    /// The limit that a search exceeds after using `steps` steps and `bytes` of memory. `None` if
+    /// the search may continue.
     pub(super) fn exceeded_limit(&self, steps: u64, bytes: usize) -> Option<Limit> {
         if bytes > self.bytes_max {
             Some(Limit::Memory)

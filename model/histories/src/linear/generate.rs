@@ -33,7 +33,8 @@ pub struct Generated {
     pub key: u32,
     /// The operation and its interval.
     pub call: Call<RegisterAction>,
-    /// The number of updates up to its linearization point. `None` if it never took effect.
+    /// The number of updates, on all keys, up to and including this operation's linearization
+    /// point. `None` if the operation never took effect.
     pub turn: Option<u64>,
 }
 
@@ -91,12 +92,17 @@ fn written_value(action: &RegisterAction) -> Option<u32> {
 /// An event in the generator's discrete-event simulation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Event {
+    /// The client invokes its next operation.
     Call { client: usize },
+    /// The operation reaches its linearization point.
     Effect { call: usize },
+    /// The client receives the result.
     Return { client: usize, call: usize },
+    /// The client stops waiting, and the outcome stays unknown.
     Timeout { client: usize },
 }
 
+/// Simulates concurrent clients on atomic registers, and records their history.
 struct Generator<'a> {
     shape: &'a Shape,
     random: ChaCha8Rng,
@@ -145,11 +151,13 @@ impl<'a> Generator<'a> {
         generator
     }
 
+    /// Schedules `event` for time `at`.
     fn push(&mut self, at: u64, event: Event) {
         self.queued += 1;
         self.queue.push(Reverse((at, self.queued, event)));
     }
 
+    /// Simulates all operations, and returns the history with its number of distinct values.
     fn run(mut self) -> (Vec<Generated>, u32) {
         while let Some(Reverse((now, _, event))) = self.queue.pop() {
             match event {
@@ -242,6 +250,7 @@ impl<'a> Generator<'a> {
         }
     }
 
+    /// Executes the operation at index `call` on its register, and records its result.
     fn apply_effect(&mut self, call: usize) {
         let done = &mut self.history[call];
         let value = &mut self.values[done.key as usize];

@@ -35,7 +35,7 @@ impl<A> Call<A> {
     }
 }
 
-/// Calls in invocation order, with the sequence of all events.
+/// Calls in invocation order, with the sequence of their events (invocations and completions).
 #[derive(Clone, Debug, Default)]
 pub struct History<A> {
     calls: Vec<Call<A>>,
@@ -108,8 +108,10 @@ impl<A> History<A> {
     }
 }
 
-/// Sorts the events by position, using a counting sort if the positions are dense.
+/// Returns the events of `calls` in position order, encoded as in `History::events`. Uses a
+/// counting sort if the positions are dense.
 fn sorted_events<A>(calls: &[Call<A>]) -> Vec<u32> {
+    /// Marks a position that has no event.
     const EMPTY: u32 = u32::MAX;
     let last = calls.iter().flat_map(|call| [call.call, call.ret]);
     let last = last.filter(|position| *position != NEVER).max();

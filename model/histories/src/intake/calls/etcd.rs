@@ -1,4 +1,4 @@
-//! Formats the operations of etcd's robustness tests for messages.
+//! Reads and describes the JSON operations that etcd's robustness tests record.
 
 use crate::intake::entry::brief;
 use crate::intake::json::integer;
@@ -20,7 +20,7 @@ pub(in crate::intake) fn number(value: &Value) -> i64 {
     integer(value).unwrap_or(0)
 }
 
-/// Describes a request and its response.
+/// Returns short descriptions of the request `input` and the response `output`, for messages.
 pub(in crate::intake) fn describe(input: &Value, output: &Value) -> (String, String) {
     let value = |value: &Value| match value["Value"].as_str() {
         Some(text) if !text.is_empty() => format!("{text:?}"),

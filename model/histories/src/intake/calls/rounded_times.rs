@@ -6,7 +6,8 @@
 use crate::intake::error::Fault;
 use zabsim_collections::Lookup;
 
-/// The start and end time of an operation, in billionths of the history's time unit.
+/// The start and end time of an operation, in billionths of the history's time unit. The end is
+/// `None` if the operation never completed.
 type Interval = (i128, Option<i128>);
 
 const BILLIONTHS_PER_UNIT: i128 = 1_000_000_000;
@@ -17,7 +18,8 @@ const DISPLAYED_DIGITS: u32 = 6;
 /// The number of digits in a Unix time in milliseconds.
 const UNIX_MS_DIGITS: u32 = 13;
 
-/// The total and the significant digits of an integer time. `None` for a fraction or zero.
+/// Returns the number of digits of a time, with and without its trailing zeros. `None` if the time
+/// is zero or not a whole number of units.
 fn digits(time: i128) -> Option<(u32, u32)> {
     let mut time =
         (time % BILLIONTHS_PER_UNIT == 0).then_some((time / BILLIONTHS_PER_UNIT).unsigned_abs())?;

@@ -1,4 +1,7 @@
-//! The micro-operations of a transaction, such as `[:r :x nil]` and `[:w :y 2]`.
+//! Parses and describes the micro-operations of a transaction.
+//!
+//! A micro-operation is one read, write or append of a register, such as `[:r :x nil]` or
+//! `[:w :y 2]`. Jepsen records a transaction as a list of them.
 
 use crate::intake::fields::operation;
 use serde_json::Value;
@@ -7,6 +10,7 @@ use serde_json::Value;
 pub struct Step<'a> {
     pub kind: Kind,
     pub register: &'a Value,
+    /// The value that is read, written or appended.
     pub value: &'a Value,
 }
 
@@ -26,6 +30,7 @@ pub fn is_one(value: &Value) -> bool {
 /// Describes a transaction, as in `read x → 1, append y 2`. `result` is `None` unless the
 /// call succeeded. Returns `None` for other operations.
 pub(in crate::intake) fn describe(argument: &Value, result: Option<&Value>) -> Option<String> {
+    /// The length at which the description is truncated.
     const CHARS_MAX: usize = 100;
     let done = result
         .filter(|result| !result.is_null())
