@@ -1,7 +1,7 @@
 //! Reads and checks the JSON lines that the Antithesis SDKs write to their local output file.
 //!
-//! An SDK may declare its assertions at startup (`hit` is false). It then reports at least the
-//! first pass and the first failure of each one in each process.
+//! An SDK may declare its assertions at startup, in records whose `hit` field is false. Each
+//! process then reports at least the first pass and the first failure of each assertion.
 
 use crate::evaluation::{EXCERPT_CHARS_MAX, Evaluation, excerpt};
 use crate::observed::Observed;
@@ -21,28 +21,33 @@ const ASSERTIONS_MAX: usize = 5_000;
 /// Maximum number of characters of an assertion's details or location in a message.
 const DETAILS_MAX: usize = 500;
 
-/// The Go SDK's assertion about its own build. Only the Antithesis platform needs cgo.
+/// The message of an assertion that the Go SDK makes about its own build. It is ignored, because
+/// only the Antithesis platform needs cgo.
 const GO_BUILD_CHECK: &str = "Go application under test compiled with CGO enabled";
 
-/// A line of output. Version records, guidance and custom events have neither field.
+/// One line of SDK output. Both fields are `None` for the records that this check ignores, such as
+/// version records and custom events.
 #[derive(Deserialize)]
 struct Record {
     antithesis_assert: Option<Assertion>,
     antithesis_setup: Option<Setup>,
 }
 
+/// The record that an SDK's `setup_complete` writes.
 #[derive(Deserialize)]
 struct Setup {
     status: String,
 }
 
+/// The declaration or one evaluation of an assertion.
 #[derive(Deserialize)]
 struct Assertion {
     assert_type: AssertType,
     message: String,
     /// Whether the assertion was evaluated, as opposed to only declared.
     hit: bool,
-    /// Whether some run should evaluate it. False for `unreachable` and `always_or_unreachable`.
+    /// Whether some run should evaluate the assertion. False for `unreachable` and
+    /// `always_or_unreachable`.
     must_hit: bool,
     condition: bool,
 }
@@ -55,7 +60,7 @@ enum AssertType {
     Reachability,
 }
 
-/// Parses a line of JSON. It also accepts the bare `NaN` and `Infinity` that Python writes.
+/// Parses a line of JSON, also accepting the bare `NaN` and `Infinity` that Python writes.
 fn parse<T: DeserializeOwned>(line: &str) -> serde_json::Result<T> {
     static STRING_OR_NON_FINITE: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r#""(?:[^"\\]|\\.)*"?|(-?Infinity|NaN)"#).expect("the pattern is valid")
@@ -70,7 +75,8 @@ fn parse<T: DeserializeOwned>(line: &str) -> serde_json::Result<T> {
     })
 }
 
-/// Names an assertion. A digest distinguishes long messages that have the same beginning.
+/// Builds an assertion's name from its kind and message. A long message is truncated, and a digest
+/// then distinguishes messages that have the same beginning.
 fn assertion_name(kind: &str, message: &str) -> String {
     let name = format!("{kind} {}", excerpt(message));
     match message.chars().count() > EXCERPT_CHARS_MAX {
@@ -87,8 +93,8 @@ pub fn is_setup_complete(line: &str) -> bool {
     setup.is_some_and(|setup| setup.status == "complete")
 }
 
-/// Checks all assertions. Also returns the number of hits of each coverage mark, including the
-/// marks that were never hit.
+/// Checks all assertions. Also returns the coverage marks: for each assertion that some run should
+/// reach, the number of times that this run covered it, which may be zero.
 pub fn check(run: &Observed<'_>) -> (Evaluation, BTreeMap<String, u64>) {
     let (mut marks, mut failed) = (BTreeMap::new(), BTreeMap::new());
     let (mut examined, mut invalid) = (0, None);
@@ -146,7 +152,8 @@ pub fn check(run: &Observed<'_>) -> (Evaluation, BTreeMap<String, u64>) {
     )
 }
 
-/// Describes a failed assertion. The fingerprint omits its location, which changes with the code.
+/// Describes a failed assertion. The source location appears only in the message, because it
+/// changes with the code and would make the failure's fingerprint unstable.
 fn describe_failure(who: &str, name: &str, line: &str) -> Diagnosis {
     let record: Value = parse(line).unwrap_or_default();
     let assertion = &record["antithesis_assert"];

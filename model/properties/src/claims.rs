@@ -1,5 +1,8 @@
-//! Checks the claims that `one-holder` cannot: counted, shared and polled claims, and fencing
-//! tokens. As in that check, a holder does not count while it cannot know that it lost its claim.
+//! Checks counted, shared and polled claims, and fencing tokens.
+//!
+//! A *claim* is a program's statement that it holds a resource, such as a lock. The `one-holder`
+//! check covers plain exclusive claims, and this module covers the rest. In both, a holder is not
+//! counted while it cannot know that it has lost its claim, for example during a pause.
 
 use crate::evaluation::{Evaluation, excerpt};
 use crate::spec::ClaimOptions;
@@ -8,15 +11,17 @@ use zabsim_model::holders::calm;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::{Time, Unaware, diagnosis};
 
-/// The periods in which copies held claims. Add the events of a run in order.
+/// The periods in which program copies held claims. The caller must add a run's acquisitions and
+/// releases in time order.
 #[derive(Debug, Default)]
 pub struct Claims<'a> {
     periods: Vec<Period<'a>>,
-    /// The index of the unreleased period of each holder, rule and resource.
+    /// The index in `periods` of each unreleased claim, by holder name, rule index and resource.
     open: BTreeMap<(&'a str, usize, String), usize>,
 }
 
-/// One copy's use of one entry in its program's `claims`.
+/// A running copy of a program, together with the rule by which it claims resources. A rule is one
+/// entry in the program's `claims` setting.
 #[derive(Clone, Copy, Debug)]
 pub struct Holder<'a> {
     name: &'a str,
@@ -26,7 +31,8 @@ pub struct Holder<'a> {
 }
 
 impl<'a> Holder<'a> {
-    /// `rule` is the entry's index, and `grace_us` the time allowed to react after a pause.
+    /// Creates a holder for the copy `name`. `rule` is the index of the rule, and `grace_us` is the
+    /// time in microseconds that the copy has to react after a pause.
     pub fn new(name: &'a str, rule: usize, options: &'a ClaimOptions, grace_us: u64) -> Self {
         Holder {
             name,
@@ -52,18 +58,21 @@ struct Period<'a> {
     holder: Holder<'a>,
     /// The resource's name.
     what: String,
+    /// The fencing token as it was printed. `None` if the claim has no token.
     token: Option<String>,
     from: Time,
     until: Time,
-    /// The time of the last line or poll result that matched.
+    /// The time of the last output line or poll result that started or renewed the claim.
     renewed: Time,
-    /// For a polled claim, the start of the last query that matched. The claim is certain only
-    /// until then, because a result can be stale when it arrives.
+    /// For a polled claim, the start of the last query that confirmed the claim. The claim is
+    /// certain only until then, because a result can be stale when it arrives. `None` for other
+    /// claims.
     confirmed: Option<Time>,
 }
 
 impl<'a> Claims<'a> {
-    /// Starts or renews a claim at `at`. It lasts until `until` unless it is released.
+    /// Starts or renews a claim on the resource `what` at time `at`. The claim lasts until `until`
+    /// unless it is released earlier.
     pub fn acquire(
         &mut self,
         holder: Holder<'a>,
@@ -103,7 +112,9 @@ impl<'a> Claims<'a> {
         }
     }
 
-    /// Checks the number and the modes of each resource's concurrent holders.
+    /// Checks that no resource has too many concurrent holders, or both shared and exclusive
+    /// holders. `unaware` lists the periods in which holders could not know that they had lost a
+    /// claim.
     pub fn check_holders(&self, unaware: &[Unaware]) -> Evaluation {
         let (mut edges, mut examined) = (Vec::new(), 0);
         for (index, period) in self.periods.iter().enumerate() {
@@ -188,7 +199,8 @@ impl<'a> Claims<'a> {
     }
 }
 
-/// Returns the violation that `new` causes among the concurrent periods `all`, which include it.
+/// Returns the violation, if any, that the period `new` causes. `all` holds the concurrent periods
+/// on the same resource, including `new`.
 fn find_conflict(new: &Period<'_>, all: &[&Period<'_>]) -> Option<Diagnosis> {
     let is_shared = |period: &Period<'_>| period.holder.options.shared;
     let since = |period: &Period<'_>| format!("{} (since {})", period.holder.name, period.from);

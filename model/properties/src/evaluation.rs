@@ -8,11 +8,13 @@ use zabsim_types::text::{quoted, short};
 /// Maximum number of characters of a program's text in a message.
 pub(crate) const EXCERPT_CHARS_MAX: usize = 200;
 
-/// How much a property examined, and what it found.
+/// The result of checking one property: how much evidence the check examined, and which failures it
+/// found.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Evaluation {
-    /// The number of things examined. Zero means that the run verified nothing.
+    /// The number of items that the check examined, such as lines or operations. Zero means that
+    /// the run verified nothing.
     pub examined: u64,
     /// What `examined` counts, as a plural noun phrase.
     pub detail: String,

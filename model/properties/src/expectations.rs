@@ -1,4 +1,6 @@
-//! Checks the expectations of a program against its output.
+//! Checks a program's declared expectations against its output and ZooKeeper's tree.
+//!
+//! A scenario can run several instances of a program, which are called *copies*.
 
 use crate::evaluation::{Evaluation, excerpt};
 use crate::observed::{Line, Observed};
@@ -9,7 +11,8 @@ use std::collections::BTreeMap;
 use zabsim_types::text::duration;
 use zabsim_types::{Time, diagnosis};
 
-/// Checks one expectation of `program`. `compile` compiles its patterns.
+/// Checks one expectation of `program`. `compile` turns the expectation's patterns into regular
+/// expressions.
 pub fn check(
     run: &Observed<'_>,
     program: &str,
@@ -99,15 +102,16 @@ fn check_never_printed(run: &Observed<'_>, program: &str, pattern: &Regex) -> Ev
 /// A program, or one of its copies, that must print a matching line.
 struct Printer<'a> {
     name: &'a str,
-    /// The times of its matching lines.
+    /// The times at which the printer printed a matching line, in ascending order.
     times: Vec<Time>,
-    /// When it exited, or `None` if it ran until the end.
+    /// When the printer exited, or `None` if it ran until the end.
     exited_at: Option<Time>,
     /// Whether its exit ends the requirement to keep printing.
     may_exit: bool,
 }
 
-/// Returns the copies of `program` if `each` is set, followed by the program as a whole.
+/// Returns the printers that must print `pattern`: each copy of `program` if `each` is set, and
+/// always the program as a whole, which comes last.
 fn required_printers<'a>(
     run: &'a Observed<'_>,
     program: &'a str,
@@ -144,6 +148,7 @@ fn required_printers<'a>(
     copies.chain([whole_program]).collect()
 }
 
+/// Checks that every printer printed a matching line at least once.
 fn check_printed(run: &Observed<'_>, printers: &[Printer<'_>], pattern: &str) -> Evaluation {
     let shown = excerpt(pattern);
     let silent = printers.iter().find(|printer| printer.times.is_empty());
@@ -159,7 +164,7 @@ fn check_printed(run: &Observed<'_>, printers: &[Printer<'_>], pattern: &str) ->
 }
 
 impl Printer<'_> {
-    /// Returns the times of its matching lines in a period.
+    /// Returns the times of the matching lines from `from` to `until`, inclusive.
     fn times_in(&self, (from, until): (Time, Time)) -> impl Iterator<Item = Time> {
         let first = self.times.partition_point(|at| *at < from);
         self.times[first..]
@@ -183,6 +188,8 @@ impl Printer<'_> {
     }
 }
 
+/// Checks that, while no fault is active, every printer prints a matching line at least once every
+/// `every_us` microseconds.
 fn check_recurring(
     run: &Observed<'_>,
     printers: &[Printer<'_>],
@@ -203,7 +210,8 @@ fn check_recurring(
             );
         }
     }
-    // The run stops early once all programs have exited, but their silence would have continued.
+    // The run stops early once all programs have exited. A program that must keep printing would
+    // have stayed silent, so count the end of the run as a gap.
     if run.have_all_exited() {
         let required = printers.iter().filter(|printer| !printer.may_exit);
         gaps.extend(required.map(|printer| (run.end, printer)));
@@ -221,7 +229,8 @@ fn check_recurring(
             "{} printed no line that matches {shown} from {start} to {due}, {reason}",
             printer.name
         );
-        // Without this field, shrinking could turn a stall into a program that never started.
+        // `printed` becomes part of the failure's fingerprint. Without it, shrinking could turn a
+        // stall into a program that never started.
         let has_printed = printer.times.first().is_some_and(|first| *first <= start);
         let printed = if has_printed { "before" } else { "never" };
         (
@@ -239,6 +248,7 @@ fn check_recurring(
 /// The lines that mention each item.
 type Items<'a> = BTreeMap<&'a str, Vec<&'a Line>>;
 
+/// Groups the lines of `program` that match `pattern` by the text of the capture group `item`.
 fn lines_by_item<'a>(run: &'a Observed<'_>, program: &'a str, pattern: &Regex) -> Items<'a> {
     let mut items = Items::new();
     for line in run.output_of(program) {
@@ -249,6 +259,8 @@ fn lines_by_item<'a>(run: &'a Observed<'_>, program: &'a str, pattern: &Regex) -
     items
 }
 
+/// Checks that every submitted item was processed, and only once if `exactly_once` is set. An item
+/// submitted in the last `within_us` of the run may still be pending.
 fn check_processed(
     run: &Observed<'_>,
     submitted: &Items<'_>,

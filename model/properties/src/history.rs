@@ -25,7 +25,8 @@ use zabsim_model::linear::Effort;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
 
-/// The search limit: a tenth of that of `zabsim check`, because a campaign checks many histories.
+/// The step limit of the linearizability search. It is a tenth of the default of `zabsim check`,
+/// because a campaign checks many histories.
 const EFFORT: Effort = Effort(20_000_000);
 
 /// The operations whose success reveals nothing about the state.
@@ -33,11 +34,13 @@ const BLIND_UPDATES: [&str; 8] = [
     "write", "put", "append", "add", "inc", "dec", "enqueue", "transfer",
 ];
 
-/// A validated [`HistorySpec`].
+/// The model that a history is checked against: a validated [`HistorySpec`].
 #[derive(Debug)]
 pub struct Model {
     object: Object,
+    /// The model of a reentrant mutex or semaphore, which then replaces `object` in the search.
     lock: Option<CountingLock>,
+    /// The initial state, or `None` for the model's default.
     initial: Option<Value>,
 }
 
@@ -78,7 +81,7 @@ impl Model {
         })
     }
 
-    /// Checks the merged history of all copies of `programs`.
+    /// Checks the merged history of all running copies of `programs`.
     pub fn check(&self, run: &Observed<'_>, programs: &[&str]) -> Evaluation {
         let checked = read_records(run, programs).and_then(|records| {
             self.check_records(run, programs, &records)
@@ -95,15 +98,16 @@ impl Model {
             .unwrap_or_else(|error| Evaluation::new(0, "operations").failing([error.describe(run)]))
     }
 
-    /// Checks the entries of all clients. An error's line is a position in `records`, from 1.
+    /// Checks the entries of all clients. In an error, `line` is the position of the invalid entry
+    /// in `records`, counted from 1.
     fn check_records(
         &self,
         run: &Observed<'_>,
         programs: &[&str],
         records: &[Record<'_>],
     ) -> Result<Evaluation, Fault> {
-        // With one entry per operation, the times come from the clients' clocks, and a client that
-        // is stopped leaves no trace of its pending operations.
+        // A history that writes one entry per operation has two weaknesses. Its times come from the
+        // clients' clocks, and a stopped client leaves no record of its pending operations.
         let is_single_entry = records.iter().any(|record| record.entry.whole.is_some());
         let mut single_entry_clients = (run.instances.iter())
             .filter(|copy| is_single_entry && programs.contains(&&*copy.program));
@@ -162,8 +166,8 @@ impl Model {
     }
 }
 
-/// Counts the successful operations. A history counts as empty if no successful operation reveals
-/// the object's state.
+/// Returns an evaluation that counts the successful operations. The count is zero if none of them
+/// reveals the object's state, because the history then verifies nothing.
 fn count_operations(calls: &Calls) -> Evaluation {
     let [ok, failed, unknown] = calls.counts();
     let reveals_state =
@@ -177,8 +181,9 @@ fn count_operations(calls: &Calls) -> Evaluation {
     }
 }
 
-/// Reports a queue whose last drain misses more elements than indeterminate operations can have
-/// removed. A dequeue removes at most one element, and a drain any number.
+/// Finds a queue that lost elements: its last drain missed more acknowledged elements than
+/// operations with unknown outcome could have removed. Such a dequeue removes at most one element,
+/// and such a drain any number.
 fn find_lost_elements(calls: &Calls, object: Object) -> Result<Option<Diagnosis>, Fault> {
     if !matches!(object, Object::Queue | Object::UnorderedQueue) {
         return Ok(None);
@@ -207,6 +212,7 @@ fn find_lost_elements(calls: &Calls, object: Object) -> Result<Option<Diagnosis>
     }))
 }
 
+/// Parses a model's initial state from JSON or EDN.
 fn parse_initial(text: &str) -> Result<Value, Fault> {
     if let Ok(value) = serde_json::from_str(text) {
         return Ok(value);

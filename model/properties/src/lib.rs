@@ -1,4 +1,4 @@
-//! Checks what an application promises, from what its programs wrote during a run.
+//! Checks an application's own properties against what its programs wrote during a run.
 //!
 //! Every check is a pure function of an [`Observed`] run and returns an [`Evaluation`]. The
 //! simulator builds the observations from a run's recorded inputs, so a saved run gets the same

@@ -1,4 +1,7 @@
-//! The observations of a run that properties are checked against.
+//! The observations of a run that application properties are checked against.
+//!
+//! A scenario runs one or more *copies* of each program, and a copy may restart. A line is *cut* if
+//! a crash or the end of the run may have interrupted it.
 
 use regex::Regex;
 use std::collections::BTreeSet;
@@ -9,7 +12,8 @@ use zabsim_types::{Time, Zxid};
 /// this many microseconds.
 pub const LINE_IDLE_US: u64 = 1_000_000;
 
-/// Sample continuations of a cut line. A match counts only if none of them changes it.
+/// Characters that might have followed a cut line. A pattern matches such a line only if appending
+/// any one of them does not change the match.
 const CONTINUATIONS: [char; 4] = ['0', 'a', ' ', '\0'];
 
 /// The observations of one run. Each list of events is in the order of virtual time.
@@ -18,7 +22,8 @@ const CONTINUATIONS: [char; 4] = ['0', 'a', ' ', '\0'];
 pub struct Observed<'a> {
     /// The copies of all programs.
     pub instances: Vec<Instance>,
-    /// The names of the programs that are meant to finish.
+    /// The names of the programs that are meant to finish, as opposed to running until they are
+    /// stopped.
     pub jobs: BTreeSet<String>,
     /// The Unix time at virtual time zero, in microseconds.
     pub wall_clock_start_us: u64,
@@ -30,13 +35,15 @@ pub struct Observed<'a> {
     pub operations: Vec<Line>,
     /// The periods after startup in which no fault was active.
     pub fault_free: Vec<(Time, Time)>,
-    /// When all faults ended. `None` if the run was cut short, so that liveness cannot be checked.
+    /// When all faults ended. `None` if the run failed or ended early, in which case liveness
+    /// cannot be checked.
     pub healed: Option<Time>,
     /// When the programs were stopped.
     pub end: Time,
     /// ZooKeeper's committed transactions, if they are known.
     pub log: Option<&'a CommittedLog>,
-    /// The last committed zxid when the faults ended, and at each later change.
+    /// The last committed zxid over time. The first entry is for the time when the faults ended,
+    /// and each later entry is a change.
     pub commits: Vec<(Time, Zxid)>,
 }
 
@@ -48,15 +55,15 @@ pub struct Instance {
     pub name: String,
     /// The name of its program.
     pub program: String,
-    /// The number of times that it has started.
+    /// The number of times that the copy has started.
     pub starts: u32,
     /// The time of its last start, or `None` if it is not running.
     pub running_since: Option<Time>,
-    /// When it exited, or `None` if it is running or will start.
+    /// When the copy exited, or `None` if it is running or will start.
     pub exited_at: Option<Time>,
     /// The starts, counted from 1, that ended with a fault or a failure.
     pub interrupted_starts: BTreeSet<u32>,
-    /// Whether it writes a history and a fault changed its clock.
+    /// Whether the copy writes a history and a fault changed its clock.
     pub has_clock_fault: bool,
 }
 
@@ -74,10 +81,11 @@ impl Instance {
 /// A line that a program wrote.
 #[derive(Clone, Debug)]
 pub struct Line {
+    /// The virtual time of the write.
     pub(crate) at: Time,
     /// The author's index in [`Observed::instances`].
     pub(crate) instance: usize,
-    /// The value of [`Instance::starts`] when it was written.
+    /// The author's [`Instance::starts`] at the time of the write, which identifies the process.
     pub(crate) start: u32,
     pub(crate) text: String,
     /// Whether `text` may be only the beginning of the line that the program meant to write.
@@ -106,6 +114,7 @@ impl Line {
         is_complete.then(|| &self.text[range])
     }
 
+    /// The text with each of `CONTINUATIONS` appended. Yields nothing unless the line is cut.
     fn continuations(&self) -> impl Iterator<Item = String> {
         let endings = CONTINUATIONS.iter().filter(|_| self.is_cut);
         endings.map(|ending| format!("{}{ending}", self.text))
@@ -113,7 +122,7 @@ impl Line {
 }
 
 impl Observed<'_> {
-    /// Attributes `text` to the current process of the copy with the index `instance`.
+    /// Creates a line that the current process of copy number `instance` wrote at time `at`.
     pub fn line(&self, at: Time, instance: usize, text: String) -> Line {
         Line {
             at,
@@ -129,7 +138,7 @@ impl Observed<'_> {
         &self.instances[line.instance]
     }
 
-    /// Whether a process may have been stopped before it could continue its `last_write`.
+    /// Whether the process that made `last_write` may have been stopped before it finished writing.
     pub(crate) fn was_stopped_after(&self, last_write: &Line) -> bool {
         let copy = self.author(last_write);
         let is_running = copy.running_since.is_some() && copy.starts == last_write.start;

@@ -4,11 +4,15 @@ use serde::{Deserialize, Serialize};
 
 /// The name of the capture group that contains a fencing token.
 pub const TOKEN: &str = "token";
+/// The name of the capture group that contains a program's view of a node.
 pub(crate) const VIEW: &str = "view";
+/// The name of the capture group that identifies a work item.
 pub(crate) const ITEM: &str = "item";
 
-/// A requirement on a program's output or on ZooKeeper's tree. Patterns are regular expressions.
-/// Paths can contain `{name}` and `{host.index}`, and then apply to each copy.
+/// A requirement on a program's output or on ZooKeeper's tree.
+///
+/// Patterns are regular expressions. A path can contain `{name}` and `{host.index}`, and is then
+/// expanded for each running copy of the program.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Expectation {
@@ -16,9 +20,10 @@ pub enum Expectation {
     Prints {
         /// The pattern of the line.
         pattern: String,
-        /// Whether every copy must print it, rather than any.
+        /// Whether every copy must print the line. Otherwise one copy is enough.
         each: bool,
-        /// The longest fault-free time without it, in microseconds. With `None`, once is enough.
+        /// The longest allowed gap between matching lines while no fault is active, in
+        /// microseconds. With `None`, one matching line is enough.
         every_us: Option<u64>,
     },
     /// No line matches this pattern.
@@ -27,12 +32,14 @@ pub enum Expectation {
     Znode {
         /// The node's path.
         path: String,
-        /// Its exact number of children, or `None` for any number.
+        /// The node's exact number of children, or `None` for any number.
         children: Option<u32>,
-        /// The longest time for which it may be missing after the faults end, in microseconds.
+        /// The longest time for which the node may be missing after the faults end, in
+        /// microseconds.
         within_us: u64,
     },
-    /// The last view that each running copy printed agrees with the tree.
+    /// Each running copy prints what it has read from a node (its *view*), and its last view agrees
+    /// with the tree.
     View {
         /// A pattern with a group named `view`.
         pattern: String,
@@ -80,7 +87,8 @@ impl Expectation {
         }
     }
 
-    /// Returns its patterns, each with the capture group that it must have, if any.
+    /// Returns the expectation's patterns, each with the name of its required capture group, if
+    /// any.
     pub fn patterns(&self) -> Vec<(&str, Option<&'static str>)> {
         match self {
             Expectation::Prints { pattern, .. } | Expectation::NeverPrints(pattern) => {
@@ -96,7 +104,8 @@ impl Expectation {
         }
     }
 
-    /// Returns the path of its node, or `None` if it does not depend on the tree.
+    /// Returns the path of the expected node, or `None` if the expectation does not involve the
+    /// tree.
     pub fn path(&self) -> Option<&str> {
         match self {
             Expectation::Znode { path, .. } | Expectation::View { path, .. } => Some(path),
@@ -104,7 +113,7 @@ impl Expectation {
         }
     }
 
-    /// Returns its `within` or `every` in microseconds, or `None` if it has neither.
+    /// Returns the expectation's `within_us` or `every_us`, or `None` if it has neither.
     pub fn deadline_us(&self) -> Option<u64> {
         match self {
             Expectation::Prints { every_us, .. } => *every_us,
@@ -139,19 +148,22 @@ impl HistorySpec {
     }
 }
 
-/// The options of a claim. By default, a claim is exclusive and comes from the program's output.
+/// The options of a claim, which is a program's statement that it holds a resource such as a lock.
+/// By default, a claim is exclusive and is detected in the program's output.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ClaimOptions {
     /// The maximum number of concurrent holders. `None` means one, or any number if `shared`.
     pub holders: Option<u32>,
-    /// Whether it may overlap other shared claims, and no others.
+    /// Whether the claim is shared. A shared claim may overlap other shared claims, but no
+    /// exclusive one.
     pub shared: bool,
     /// Whether each acquisition needs its own release.
     pub reentrant: bool,
-    /// Whether the integer in the group `token` must increase with each acquisition.
+    /// Whether the integer in the capture group `token` must increase with each acquisition.
     pub fencing: bool,
-    /// The source of the lines to match, or `None` for the program's output.
+    /// A periodic query whose results are matched instead of the program's output. `None` matches
+    /// the output.
     pub poll: Option<Poll>,
 }
 
@@ -162,7 +174,7 @@ impl ClaimOptions {
     }
 }
 
-/// A periodic query for a program's role, which runs on the program's host.
+/// A periodic query for a program's role, such as leader. The query runs on the program's host.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Poll {

@@ -1,5 +1,5 @@
-//! Tests the boundaries that depend on exact times, and the limits. The acceptance tests run each
-//! property with real programs.
+//! Unit tests for the property checks' exact deadlines and size limits. The acceptance tests cover
+//! each property with real programs.
 
 use crate::claims::{Claims, Holder};
 use crate::{ClaimOptions, Evaluation, Expectation, Instance, Observed, Poll, PollSource, ViewOf};

@@ -10,6 +10,7 @@ use zabsim_types::cause::Diagnosis;
 use zabsim_types::text::duration;
 use zabsim_types::{SessionId, Time, diagnosis, parent_of};
 
+/// The explanation to report if a check is skipped because the log is missing.
 const NO_LOG: &str = "not checked: ZooKeeper's committed log is not available";
 
 /// The state of one node and its children.
@@ -41,6 +42,8 @@ impl<'a> Node<'a> {
         node
     }
 
+    /// Updates the node with a transaction of `session`. Transactions on unrelated paths have no
+    /// effect.
     fn apply(&mut self, session: SessionId, txn: &'a TxnKind) {
         let own = self.path;
         let child = |path: &'a str| {
@@ -90,7 +93,8 @@ impl<'a> Node<'a> {
         self.data.is_some() && children.is_none_or(|count| count as usize == self.children.len())
     }
 
-    /// Returns the correct view, in the form of [`normalized`]. A missing node has an empty view.
+    /// Returns what a program should print for this node, in the form that [`normalized`] produces.
+    /// The result is empty for a missing node.
     fn view(&self, of: ViewOf) -> String {
         match of {
             ViewOf::Data => String::from_utf8_lossy(self.data.unwrap_or_default())
@@ -101,7 +105,8 @@ impl<'a> Node<'a> {
     }
 }
 
-/// Trims data, and sorts child names. It accepts lists as Python, Java, Go and Rust print them.
+/// Converts a view that a program printed to a canonical form: trimmed data, or sorted child names.
+/// Accepts lists as Python, Java, Go and Rust print them.
 fn normalized(view: &str, of: ViewOf) -> String {
     match of {
         ViewOf::Data => view.trim().to_string(),
@@ -117,13 +122,15 @@ fn normalized(view: &str, of: ViewOf) -> String {
     }
 }
 
-/// Returns the transactions that were committed by `at`, or by the end of the faults if later.
+/// Returns the transactions that were committed by time `at`, or by the end of the faults if that
+/// is later. `None` if the log is not available.
 fn committed<'a>(run: &Observed<'a>, at: Time) -> Option<&'a [CommittedTxn]> {
     let known = run.commits.partition_point(|(time, _)| *time <= at);
     let (log, (_, zxid)) = (run.log?, run.commits.get(known.saturating_sub(1))?);
     Some(&log.txns[..log.count_upto(*zxid)])
 }
 
+/// Fills in a path template with a program copy's name and its number, counted from 1.
 fn expand_path(template: &str, name: &str, number: u32) -> String {
     template
         .replace("{name}", name)
@@ -143,7 +150,8 @@ pub(crate) fn check_exists(
         return Evaluation::new(0, NO_LOG);
     };
     let first_deadline = healed.plus(within_us);
-    // A copy that exits may remove its node, so that node is required only at the first deadline.
+    // A program copy that exits may remove its node, so that node is checked only until the first
+    // deadline.
     let mut required_until = BTreeMap::new();
     for ((_, copy), number) in run.copies_of(program).zip(1..) {
         let until = required_until
@@ -199,7 +207,8 @@ fn describe_missing(node: &Node<'_>, children: Option<u32>, when: &str) -> Diagn
     )
 }
 
-/// Checks that each running copy's last view was correct at some time in the last `within_us`.
+/// Checks that the last view that each running copy of `program` printed was correct at some time
+/// in the last `within_us` of the run. A view is the node's data or children, as the copy saw them.
 pub(crate) fn check_views(
     run: &Observed<'_>,
     program: &str,

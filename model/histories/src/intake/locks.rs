@@ -97,7 +97,7 @@ impl BoundLock {
     }
 }
 
-/// One part for each key.
+/// The independent parts of a translated lock history, one for each key.
 #[derive(Clone, Debug)]
 pub(super) enum LockParts {
     Reentrant(Vec<Part<ReentrantMutex>>),

@@ -45,7 +45,7 @@ pub enum Outcome {
     Illegal(Refutation),
     /// The search reached its effort or memory limit.
     Unknown {
-        /// The furthest event that any partial order reached.
+        /// The position of the furthest event (invocation or completion) that the search reached.
         reached: u32,
         /// The total number of events.
         of: u32,
@@ -59,11 +59,11 @@ pub enum Outcome {
 pub enum Refutation {
     /// A few operations that conflict regardless of all others.
     Certificate(refute::Certificate),
-    /// The search tried every order, and none got past the completion of `call`.
+    /// The search tried every order, and none could be extended past the completion of `call`.
     Exhausted {
-        /// The furthest event that any partial order reached.
+        /// The position of the furthest event (invocation or completion) that the search reached.
         reached: u32,
-        /// The index of the call that could not be placed.
+        /// The index of the call that could not be linearized.
         call: u32,
     },
 }
@@ -99,9 +99,11 @@ fn prove<S: Spec>(spec: &mut S, history: &History<S::Action>, budget: &mut Budge
     outcome
 }
 
-/// Checks independent parts with a shared effort. The effort is granted in rounds, so that a hard
-/// part cannot hide an obvious violation in another. Returns the first illegal part, or else an
-/// undecided one, or `None` if all are linearizable.
+/// Checks independent parts within a total of `effort` steps. The steps are granted in rounds, so
+/// that a hard part cannot hide an obvious violation in another part.
+///
+/// Returns the index and outcome of the first illegal part, or else of an undecided part. Returns
+/// `None` if all parts are linearizable.
 pub fn check_parts<S: Spec>(
     parts: &mut [(S, History<S::Action>)],
     effort: Effort,
@@ -127,7 +129,8 @@ fn check_parts_within<S: Spec>(
 }
 
 /// Retries the undecided parts with a growing budget until all are decided or one is illegal.
-/// `longest` is the number of calls in the longest part.
+/// `longest` is the number of calls in the longest part, and `prove` checks the part with the given
+/// index. The result is as for `check_parts`.
 fn check_in_rounds(
     parts: usize,
     longest: u64,

@@ -1,9 +1,9 @@
 //! Verifies a proposed linearization by replaying it.
 //!
 //! An order is a linearization if it contains every call with known outcome exactly once, respects
-//! real time, and produces every observed result (Herlihy and Wing, TOPLAS 1990, section 2). The
-//! real-time check compares each completion with the latest earlier invocation, so a replay takes
-//! O(n log n) at most.
+//! real time, and produces every observed result (Herlihy and Wing, TOPLAS 1990, section 2). To
+//! check real time, the replay compares each call's completion with the latest invocation among the
+//! calls ordered before it. A replay therefore takes O(n log n) at most.
 //!
 //! Success proves linearizability. Failure rejects only this order. [`check`](super::check)
 //! verifies every order that the search finds.
@@ -28,13 +28,13 @@ pub enum Misfit {
     RealTime {
         /// The call that completed first.
         earlier: u32,
-        /// The call that was invoked afterward but is ordered before it.
+        /// A call that was invoked after `earlier` completed, but is ordered before `earlier`.
         later: u32,
     },
 }
 
-/// Replays the order given by `turns`. It holds a sequence number for each call, or `None` for a
-/// call that had no effect. Among calls with the same number, updates come first, and ties follow
+/// Verifies the order given by `turns`, which holds a sequence number for each call, or `None` for
+/// a call that had no effect. Among calls with the same number, updates come first, and ties follow
 /// invocation order.
 pub fn replay<S: Spec>(
     spec: &mut S,
@@ -77,6 +77,7 @@ pub fn replay_order<S: Spec>(
     replay_calls(spec, history, order.iter().copied())
 }
 
+/// Applies the calls in `order`, checking real time and each result.
 fn replay_calls<S: Spec>(
     spec: &mut S,
     history: &History<S::Action>,
@@ -99,7 +100,8 @@ fn replay_calls<S: Spec>(
         }
         match spec.step(state, &call.action, call.known) {
             Some(after) => state = after,
-            // `step` also returns `None` for an uncertain operation that changes nothing.
+            // A call with unknown outcome cannot have a wrong result. `step` also returns `None` if
+            // such a call changes nothing.
             None if !call.known => {}
             None => return Err(Misfit::Answer { call: at }),
         }

@@ -1,14 +1,16 @@
 //! Finds short proofs of non-linearizability without a search.
 //!
-//! A certificate is a few operations that conflict regardless of all others. A history without one
-//! may still be illegal. The checks apply to objects with a single visible value ([`Spec::sight`]).
-//! A *cluster* is the writers and readers of one value. A cluster with a single writer is
-//! contiguous in every linearization. Each check takes O(n log n) at most:
+//! The proof is a *certificate*: a few operations that conflict regardless of all others. A history
+//! without a certificate may still be non-linearizable.
+//!
+//! The checks apply to objects whose state is a single value, such as a register ([`Spec::sight`]).
+//! The writers and readers of one value form a *cluster*. If a cluster has a single writer, its
+//! calls are contiguous in every linearization. Each of these checks takes O(n log n) at most:
 //!
 //! - A value is observed but never written.
 //! - A value is observed before any write of it is invoked.
-//! - A read is stale: another write started after all writes of the value completed, and completed
-//!   before the read was invoked.
+//! - A read is stale. A write of another value started after all writes of the returned value had
+//!   completed, and it completed before the read was invoked.
 //! - Two clusters interleave, so neither can precede the other (the zones of Gibbons and Korach,
 //!   "Testing Shared Memories", SIAM J. Comput. 1997, section 4). A compare-and-set belongs to two
 //!   clusters.
@@ -39,13 +41,13 @@ pub enum Certificate {
     Stale {
         /// The last write of the value to complete. `None` for the initial value.
         maker: Option<u32>,
-        /// The write of another value in between.
+        /// A write of another value, which ran entirely between `maker` and `observer`.
         change: u32,
         /// The stale read.
         observer: u32,
     },
-    /// A read returned the initial value, which is never rewritten, after another value was read or
-    /// written.
+    /// A read returned the initial value after another value had been read or written, and no call
+    /// writes the initial value again.
     Overtaken {
         /// The earlier call that read or wrote another value.
         other: u32,
@@ -66,7 +68,7 @@ pub enum Certificate {
 }
 
 impl Certificate {
-    /// Renumbers the calls with `place`.
+    /// Replaces each call index with the result of `place`.
     pub fn map(self, place: impl Fn(u32) -> u32) -> Certificate {
         match self {
             Certificate::NeverMade { observer } => Certificate::NeverMade {
@@ -103,8 +105,9 @@ impl Certificate {
         }
     }
 
-    /// The calls with known outcome that the proof depends on, without duplicates. For a stale read
-    /// these include all writes of the value, because any of them could have restored it.
+    /// The calls with known outcome that the proof depends on, without duplicates. For a stale
+    /// read, they include all writes of the stale value, because any of those writes could have
+    /// restored it.
     pub fn support<S: Spec>(&self, spec: &S, history: &History<S::Action>) -> Vec<u32> {
         let calls = history.calls();
         let mut support = self.calls();
@@ -140,9 +143,10 @@ impl Certificate {
     }
 }
 
+/// Stands for a missing call where a call index is expected.
 const NO_CALL: u32 = u32::MAX;
 
-/// The writers and readers of one value.
+/// The writers and readers of one value. Calls are identified by index, or are `NO_CALL` if absent.
 #[derive(Clone)]
 struct Cluster {
     /// The number of writers. The initial value counts as one write.
@@ -151,7 +155,7 @@ struct Cluster {
     first_writer: u32,
     /// The last writer to complete.
     last_writer: u32,
-    /// The completion of `last_writer`, or [`NEVER`] if it has no deadline.
+    /// The completion position of `last_writer`, or [`NEVER`] if a writer never completes.
     written_until: Position,
     /// The last reader to be invoked.
     last_observer: u32,
@@ -226,11 +230,12 @@ fn clusters<S: Spec>(spec: &S, history: &History<S::Action>, start: Value) -> Ve
 }
 
 impl Cluster {
+    /// Adds the call with index `at`, invoked at `call` and completed at `ret`, to the cluster.
     fn add_call(&mut self, at: u32, call: Position, ret: Position, known: bool) {
         if known && ret < self.returned_at {
             (self.returned_at, self.returned) = (ret, at);
         }
-        // Calls are visited in invocation order.
+        // Calls are added in invocation order, so this one is the last so far.
         (self.called_at, self.called) = (call, at);
     }
 
@@ -241,6 +246,8 @@ impl Cluster {
     }
 }
 
+/// Finds a read of a value that is never written, not yet written, or permanently overwritten.
+/// `start` is the initial value.
 fn find_stale_or_future_read<S: Spec>(
     spec: &S,
     history: &History<S::Action>,
@@ -328,8 +335,8 @@ fn find_stale_initial_read<S: Spec>(
 
 /// Finds two contiguous clusters that must each precede the other.
 fn find_interleaved_clusters(clusters: &[Cluster], start: Value) -> Option<Certificate> {
-    // A cluster's zone runs from its first completion to its last invocation. Its value is
-    // certainly visible throughout.
+    // A cluster's *zone* runs from its first completion to its last invocation. The object
+    // certainly holds the cluster's value throughout the zone, so no other cluster fits inside.
     let made =
         |(value, cluster): &(usize, &Cluster)| *value as Value != start && cluster.is_contiguous();
     let contiguous = || {

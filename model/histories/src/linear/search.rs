@@ -1,26 +1,27 @@
-//! Just-in-time linearization with memoization.
+//! The search for a linearization: just-in-time linearization with memoization.
 //!
-//! The algorithm is Lowe's ("Testing for Linearizability", 2017), based on Wing and Gong's. It
-//! walks the events in order and places an operation only when it reaches its completion. Other
+//! The algorithm is Lowe's ("Testing for Linearizability", 2017), based on Wing and Gong's. The
+//! search walks the events (invocations and completions) in order. It *places* an operation, which
+//! means appending it to the linearization, only on reaching the operation's completion. Other
 //! in-flight operations may be placed first, which makes that event a *branch*. A *configuration*
-//! is the event, the set of placed in-flight operations and the state. A configuration that failed
-//! is never entered again.
+//! consists of the event, the set of placed in-flight operations and the object's state. A
+//! configuration that failed is never entered again.
 //!
 //! These rules keep the search nearly linear:
 //!
 //! 1. A legal read-only operation is placed immediately, without branching. A write of the current
-//!    value does not qualify, because it may be needed later.
+//!    value does not count as read-only, because that write may be needed later.
 //! 2. The operation that completes first is tried first. Of two identical operations, only the
 //!    first to complete is tried.
-//! 3. A value is not overwritten while an unplaced operation needs it and nothing can restore it. A
-//!    value needed later is not written while another write must come in between.
-//! 4. A value that must stay visible until a later call is written after the in-flight writes that
-//!    complete before then.
+//! 3. A value is not overwritten if an unplaced operation needs it and no write can restore it. A
+//!    value that is needed later is not written yet if another write must come in between.
+//! 4. If a value must stay visible until a later call, its write is placed after the in-flight
+//!    writes that complete before that call.
 //! 5. *Uncertain* operations, whose outcome is unknown, are tried last, and only if an in-flight
 //!    operation needs their value. Of the writes whose values are never needed, only the first is
 //!    tried.
-//! 6. A configuration fails if it already failed after using only a subset of the uncertain
-//!    operations that are used now.
+//! 6. A configuration is skipped if it has already failed with a subset of the uncertain operations
+//!    that are placed now.
 //! 7. Uncertain operations are resolved in advance where other results determine them (`settle`),
 //!    and the specification may fix the order of pairs ([`Spec::comes_before`]).
 //!
@@ -57,8 +58,8 @@ fn search_all<S: Spec>(spec: &mut S, history: &History<S::Action>, budget: &mut 
         return Outcome::Illegal(Refutation::Exhausted { reached: 0, call });
     }
     let plan = Plan::new(spec, history);
-    // The mask has one bit per concurrent operation and nearly always fits in a `u64`. The search
-    // is monomorphized for each mask type and specification.
+    // The bit set of placed operations has one bit per concurrent operation, and nearly always fits
+    // in a `u64`. The search is monomorphized for each bit set type and specification.
     match plan.slots {
         0..=64 => Search::<S, u64>::new(spec, history, plan, 0).run(budget),
         _ => {
@@ -67,10 +68,11 @@ fn search_all<S: Spec>(spec: &mut S, history: &History<S::Action>, budget: &mut 
         }
     }
 }
-/// The absence of a call index.
+/// Stands for a missing call where a call index is expected.
 const NO_CALL: u32 = u32::MAX;
 
-/// A branch on the backtracking stack: the state to restore and the remaining candidates.
+/// A branch on the backtracking stack. `event`, `path`, `state` and `placed` save the `Search`
+/// fields of the same names.
 struct Frame<T, M> {
     event: Position,
     /// The length of `Search::trail` when the branch was entered.
@@ -80,7 +82,7 @@ struct Frame<T, M> {
     path: Path,
     state: T,
     placed: M,
-    /// Whether operations with unknown outcome have already been offered.
+    /// Whether the operations with unknown outcome have already been added to the candidates.
     exhausted: bool,
 }
 
@@ -88,31 +90,36 @@ struct Frame<T, M> {
 struct Search<'a, S: Spec, M> {
     spec: &'a mut S,
     calls: &'a [Call<S::Action>],
+    /// The events in order. Each is twice the call's index, plus one for a completion.
     events: &'a [u32],
+    /// Precomputed indexes, and counters of the unplaced calls.
     plan: Plan,
-    /// The next event.
+    /// The position of the next event to process.
     event: Position,
+    /// The object's state after the placed calls.
     state: S::State,
-    /// The in-flight call in each slot, or [`NO_CALL`] if the slot is free.
+    /// The in-flight call in each slot, or [`NO_CALL`] if the slot is free. A call occupies one
+    /// slot from its invocation to its completion.
     open: Vec<u32>,
     /// The slots whose call has been placed.
     placed: M,
     /// The placed calls, in order.
     trail: Vec<u32>,
+    /// The backtracking stack, with one frame for each open branch.
     frames: Vec<Frame<S::State, M>>,
     /// The remaining candidates of all frames, best last.
     candidates: Vec<u32>,
     /// For each call with unknown outcome, whether it has been placed.
     used: Vec<bool>,
-    /// The failed configurations.
+    /// The cache of failed configurations.
     memory: FailureCache<S::State, M>,
-    /// Identifies the uncertain operations placed so far.
+    /// Identifies the sequence of placed operations that never complete, for use in `memory`.
     path: Path,
     /// The number of candidates tried.
     steps: u64,
     /// The number of operations and cache nodes that were examined.
     scanned: u64,
-    /// The furthest event that any partial order reached.
+    /// The position of the furthest event that the search has reached.
     reached: Position,
     /// Scratch buffer of candidates, each as its priority class, tie-breaker and call index.
     ranked: Vec<(u8, Position, u32)>,
@@ -130,10 +137,12 @@ enum Next {
     Branch,
 }
 
-/// The candidate that lets an uncertain operation expire without taking effect.
+/// A pseudo call index for the choice to let an uncertain operation pass its deadline without
+/// taking effect.
 const EXPIRE: u32 = u32::MAX;
 
 impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
+    /// Creates a search at the first event. `none` is an empty bit set of the required size.
     fn new(spec: &'a mut S, history: &'a History<S::Action>, plan: Plan, none: M) -> Self {
         let state = spec.initial();
         Search {
@@ -164,6 +173,7 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
         }
     }
 
+    /// Runs the search, and deducts its cost from `budget`.
     fn run(mut self, budget: &mut Budget) -> Outcome {
         let outcome = self.decide(budget);
         budget.spend(self.cost());
@@ -175,6 +185,8 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
         self.steps + self.scanned / 8
     }
 
+    /// The main loop: advances, branches and backtracks until there is a verdict or a limit is
+    /// exceeded.
     fn decide(&mut self, budget: &Budget) -> Outcome {
         loop {
             let next = self.advance();
@@ -303,8 +315,8 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
         }
     }
 
-    /// Enters a branch at the current event and places its best candidate. Returns false if it has
-    /// none.
+    /// Enters a branch at the current event and places its best candidate. Returns false if there
+    /// is no candidate, or the configuration has already failed.
     fn enter_branch(&mut self) -> bool {
         if self.is_refuted() {
             return false;
@@ -336,8 +348,8 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
         !self.ranked.is_empty()
     }
 
-    /// Offers the uncertain operations to the top frame, once all others have failed. Returns false
-    /// if there are none.
+    /// Adds the uncertain operations to the top frame's candidates, after its other candidates have
+    /// failed. Returns false if there are none to add.
     fn offer_unknown(&mut self) -> bool {
         let frame = self
             .frames
@@ -346,7 +358,8 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
         if std::mem::replace(&mut frame.exhausted, true) || !self.plan.has_unknown {
             return false;
         }
-        // The uncertain operations that `rank` already offered are now cached as failures.
+        // This may repeat uncertain operations that `rank` has already offered. Repeating them is
+        // cheap, because their failures are cached.
         self.rank_unknown();
         self.offer_ranked()
     }
@@ -416,7 +429,7 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
             let holder = if returns { at } else { NO_CALL };
             self.open[self.plan.slot[at as usize] as usize] = holder;
             if returns && !call.known && !self.used[at as usize] {
-                // Undo its expiry.
+                // The uncertain call had expired unplaced, so count it as a possible writer again.
                 let makes = self.spec.makes(&call.action);
                 if makes != NONE {
                     self.plan.writers_left[makes as usize] += 1;

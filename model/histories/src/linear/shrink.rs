@@ -1,21 +1,25 @@
 //! Shrinks a non-linearizable history to a small counterexample, and finds its longest linearizable
 //! prefix.
 //!
-//! Deleting operations is unsound, because a read without its write is always illegal. Instead, an
-//! operation is *relaxed*: a read-only one is dropped, and any other gets an unknown outcome.
-//! Relaxing preserves linearizability, so if the relaxed history is illegal, so is the original.
+//! Deleting operations is unsound, because a read without its write is always illegal (not
+//! linearizable). Instead, an operation is *relaxed*: a read-only operation is dropped, and any
+//! other gets an unknown outcome. Relaxing preserves linearizability, so if the relaxed history is
+//! illegal, so is the original.
 //!
-//! A *core* is a set of operations that is illegal even if all others are relaxed. It is minimal if
-//! relaxing any one of them makes it legal. [`Others`] says when the relaxed operations may take
-//! effect. "At any time" is the stronger claim. With repeated values, however, it would pull every
-//! earlier write into the core, so in that case the relaxed operations keep their intervals.
+//! A *core* is a set of operations that is illegal even if all others are relaxed. A core is
+//! minimal if relaxing any one of its operations makes it legal. [`Others`] specifies when the
+//! relaxed operations may take effect. Allowing any time makes the core a stronger proof. If values
+//! repeat, however, every earlier write would then have to join the core, so in that case the
+//! relaxed operations keep their intervals.
 //!
-//! A *prefix* keeps the operations that complete first, relaxes the other in-flight ones and drops
-//! the rest. Legality is monotonic in its length, so bisection finds the longest.
+//! A *prefix* keeps the operations that complete first, relaxes the operations that are still in
+//! flight, and drops the rest. Every prefix of a legal prefix is legal, so bisection finds the
+//! longest legal one.
 //!
-//! Each candidate is checked separately, because look-ahead makes the original search fail before
-//! the violation is complete. The result says what remained undecided. The reduction follows Zeller
-//! and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", 2002.
+//! Each candidate core or prefix needs its own search. The point where the original search stopped
+//! is not enough, because that search looks ahead and can fail before the violation is complete. If
+//! the effort runs out, `is_minimal` or `is_longest` is false in the result. The reduction follows
+//! Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", 2002.
 
 use super::budget::{Budget, Effort};
 use super::history::{Call, History, NEVER, Position};
@@ -31,7 +35,8 @@ pub struct Core {
     pub is_minimal: bool,
     /// When the relaxed calls may take effect.
     pub others: Others,
-    /// A short proof, if there is one. It may also name relaxed calls that were invoked too late.
+    /// A short proof of the violation, if there is one. The proof may also name a relaxed call,
+    /// such as a write that was invoked after the read of its value.
     pub certificate: Option<Certificate>,
     /// The longest linearizable prefix that was found.
     pub prefix: Prefix,
@@ -63,7 +68,7 @@ pub struct Prefix {
 }
 
 impl Prefix {
-    /// Renumbers the calls with `place`.
+    /// Replaces each call index with the result of `place`.
     pub fn told(self, place: impl Fn(u32) -> u32) -> Prefix {
         Prefix {
             last: self.last.map(&place),
@@ -107,9 +112,8 @@ pub fn core<S: Spec>(
     shrinker.core(prefix, &mut budget)
 }
 
-/// Replaces `core` with one made from `calls`, which the caller can explain better. The caller
-/// expects `calls` to conflict. Keeps `core` if the search finds that `calls` are linearizable
-/// after all.
+/// Replaces `core` with a core made from `calls`, a set that the caller expects to conflict and can
+/// explain better. Returns `core` unchanged if `calls` turn out to be linearizable.
 pub fn told_by<S: Spec>(
     spec: &mut S,
     history: &History<S::Action>,
@@ -120,6 +124,7 @@ pub fn told_by<S: Spec>(
     core_from_calls(&mut FullHistory { spec, history }, core, calls, effort)
 }
 
+/// The non-generic body of `told_by`.
 fn core_from_calls(
     full_history: &mut dyn Relax,
     core: Core,
@@ -157,13 +162,14 @@ struct Shrinker<'a> {
     full_history: &'a mut dyn Relax,
     /// The calls with known outcome, in completion order.
     returned: Vec<u32>,
-    /// The calls that the certificate depends on. Empty if there is no certificate.
+    /// The calls that the short proof of the violation depends on. Empty if there is no such proof.
     support: Vec<u32>,
     /// The length of the shortest prefix that is known to be illegal.
     refuted: usize,
 }
 
 impl Shrinker<'_> {
+    /// The completion position of call `at`.
     fn ret(&self, at: u32) -> Position {
         self.full_history.ret(at)
     }
@@ -186,7 +192,8 @@ impl Shrinker<'_> {
             // The search linearized everything before this event.
             Refutation::Exhausted { reached, .. } => low = self.returned_before(*reached),
         }
-        // The boundary is usually next to one of the bounds, so gallop from there before bisecting.
+        // The boundary is usually near one of the bounds, so probe from there with doubling strides
+        // before bisecting.
         let from_below = matches!(refutation, Refutation::Exhausted { .. });
         let (first_low, first_high) = (low, high);
         let mut stride = 1;
@@ -241,7 +248,7 @@ impl Shrinker<'_> {
     fn core(&mut self, prefix: Prefix, budget: &mut Budget) -> Core {
         // A core of this size is small enough to read.
         const READABLE_CORE_CALLS: usize = 4;
-        // The effort for finding a smaller core once one is known.
+        // The number of search steps to spend on finding a smaller core once one is known.
         const RETRY_EFFORT: u64 = 200_000;
         let (mut calls, mut others) = match self.core_from_certificate(budget) {
             Some(support) => (support, Others::AtAnyTime),
@@ -249,8 +256,9 @@ impl Shrinker<'_> {
         };
         let mut is_minimal = self.minimize(&mut calls, others, budget);
         if others == Others::AtAnyTime && calls.len() > READABLE_CORE_CALLS {
-            // Unbounded relaxed calls can inflate a core: two consecutive releases may need seven
-            // earlier acquisitions. Try with their original intervals.
+            // Letting relaxed calls take effect at any time can inflate a core. For example, two
+            // consecutive releases of a lock may need seven earlier acquisitions. Try again with
+            // the original intervals.
             let (bounded_core, is_bounded_minimal) = budget.lend(RETRY_EFFORT, |budget| {
                 let mut bounded_core = self.initial_core(budget);
                 let is_bounded_minimal =
@@ -280,6 +288,7 @@ impl Shrinker<'_> {
     /// A small core from a certificate against the shortest illegal prefix. `None` if there is
     /// none.
     fn core_from_certificate(&mut self, budget: &mut Budget) -> Option<Vec<u32>> {
+        /// The size above which a certificate's supporting calls are too many to serve as the core.
         const SUPPORT_CALLS_MAX: usize = 8;
         let mut known = self.returned[..self.refuted].to_vec();
         let until = self.ret(known[known.len() - 1]);
@@ -290,10 +299,12 @@ impl Shrinker<'_> {
         .then_some(support)
     }
 
-    /// An initial core for relaxed calls that keep their intervals, in completion order.
+    /// Returns a core to start minimizing from, in completion order. It is illegal if the relaxed
+    /// calls keep their intervals.
     fn initial_core(&mut self, budget: &mut Budget) -> Vec<u32> {
         let mut base = self.returned[..self.refuted].to_vec();
-        // A short suffix usually suffices.
+        // The last few calls of the illegal prefix usually suffice, so try suffixes of doubling
+        // length.
         let mut count = 4;
         while count < base.len() {
             let last = &base[base.len() - count..];
@@ -325,8 +336,8 @@ impl Shrinker<'_> {
                 let rest = [&core[..from], &core[to..]].concat();
                 match self.is_illegal(&rest, others, budget) {
                     Some(true) => *core = rest,
-                    // Relaxing more calls cannot make this chunk removable, so one attempt
-                    // suffices.
+                    // This chunk is needed. Removing other calls later cannot change that, so one
+                    // attempt suffices.
                     Some(false) => from = to,
                     None => (from, is_minimal) = (to, false),
                 }
@@ -347,8 +358,8 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Checks the history with all but the sorted `known` relaxed. Also returns the original index
-    /// of each call.
+    /// Checks the history in which all calls except `known` are relaxed. `known` must be sorted.
+    /// Also returns the original index of each call in that history.
     fn decide(
         &mut self,
         known: &[u32],
@@ -360,8 +371,8 @@ impl Shrinker<'_> {
     }
 }
 
-/// A type-erased history, so that shrinking is compiled once. The arguments are those of
-/// [`relaxed`].
+/// Checks relaxed versions of a history. The trait hides the model's type, so that the shrinker is
+/// compiled only once. The parameters have the same meaning as in [`relaxed`].
 trait Relax {
     /// The completion position of call `at`.
     fn ret(&self, at: u32) -> Position;
@@ -384,6 +395,7 @@ trait Relax {
     ) -> (Outcome, Vec<u32>);
 }
 
+/// The original history and its specification.
 struct FullHistory<'a, S: Spec> {
     spec: &'a mut S,
     history: &'a History<S::Action>,
@@ -426,6 +438,8 @@ impl<S: Spec> Relax for FullHistory<'_, S> {
     }
 }
 
+/// Converts a certificate and its supporting calls from the indexes of a relaxed history to the
+/// original indexes, which `places` holds.
 fn with_original_indexes(
     certificate: Certificate,
     support: &[u32],
@@ -438,8 +452,8 @@ fn with_original_indexes(
     )
 }
 
-/// Relaxes all calls except the sorted `known`, and drops those invoked after `until`. Also returns
-/// the original index of each call.
+/// Relaxes all calls except `known`, which must be sorted, and drops the calls invoked after
+/// position `until`. Also returns the original index of each remaining call.
 fn relaxed<S: Spec>(
     spec: &S,
     history: &History<S::Action>,

@@ -1,4 +1,7 @@
-//! The interface between the search and an object's sequential specification.
+//! The interface between the linearizability search and an object's sequential specification.
+//!
+//! The search builds a linearization by *placing* one action after another. A *successful* action
+//! is one whose outcome is known.
 
 use super::history::{Call, Position};
 use std::hash::Hash;
@@ -18,7 +21,7 @@ pub enum Became {
     Seen {
         /// The index of the observing call.
         by: u32,
-        /// The operation can be delayed until this event without losing a linearization. 0 means
+        /// The operation can be delayed until this position without losing a linearization. 0 means
         /// that no delay is known to be safe.
         from: Position,
     },
@@ -46,8 +49,9 @@ pub trait Spec {
     /// The state before the first operation.
     fn initial(&mut self) -> Self::State;
 
-    /// The state after `action`, or `None` if it is illegal. If the outcome is not `known`, may
-    /// also return `None` when the action would change nothing.
+    /// The state after `action`, or `None` if the action is illegal in `state`. `known` is whether
+    /// the action's outcome is known. If it is not, this method may also return `None` for an
+    /// action that would change nothing.
     fn step(
         &mut self,
         state: Self::State,
@@ -58,12 +62,14 @@ pub trait Spec {
     /// Whether the action is read-only in every state in which it is legal.
     fn is_pure(&self, action: &Self::Action, known: bool) -> bool;
 
-    /// The bytes used to intern the states reached so far.
+    /// The memory in bytes that stores the states reached so far. It counts toward the search's
+    /// limit.
     fn bytes(&self) -> usize {
         0
     }
 
-    /// Resolves calls with unknown outcome from the results of the other calls.
+    /// Resolves calls with unknown outcome from the results of the other calls. Returns the index
+    /// and the resolution of each call that could be resolved.
     fn settle(&self, _calls: &[Call<Self::Action>]) -> Vec<(u32, Became)> {
         Vec::new()
     }
@@ -88,13 +94,14 @@ pub trait Spec {
         false
     }
 
-    /// Whether placing an action with unknown outcome in this state would make a successful one
-    /// impossible.
+    /// Whether placing this action, whose outcome is unknown, in this state would make a successful
+    /// action impossible.
     fn is_futile(&self, _state: Self::State, _action: &Self::Action) -> bool {
         false
     }
 
-    /// A heuristic priority. Lower ranks are tried first.
+    /// A heuristic priority, as a class and a tie-breaker. Lower ranks are tried first. `None`
+    /// leaves the ranking to the search.
     fn rank(&self, _action: &Self::Action) -> Option<(u8, Position)> {
         None
     }

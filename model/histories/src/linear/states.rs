@@ -4,11 +4,13 @@ use std::hash::Hash;
 use std::rc::Rc;
 use zabsim_collections::Lookup;
 
-/// The distinct states reached so far.
+/// The distinct states that the search has reached, numbered from 0.
 #[derive(Clone, Debug)]
 pub(super) struct States<T> {
+    /// The states, indexed by their number.
     all: Vec<Rc<T>>,
     ids: Lookup<Rc<T>, u32>,
+    /// The approximate memory use of all states, in bytes.
     bytes: usize,
 }
 
@@ -22,7 +24,8 @@ impl<T: Eq + Hash> States<T> {
         }
     }
 
-    /// Interns `state`, whose approximate heap size is `bytes`.
+    /// Returns the number of `state`, storing the state if it is new. `bytes` is its approximate
+    /// heap size.
     pub fn intern(&mut self, state: T, bytes: usize) -> u32 {
         if let Some(id) = self.ids.get(&state) {
             return *id;

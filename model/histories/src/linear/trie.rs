@@ -1,7 +1,8 @@
-//! Hash-consed persistent arrays of integers.
+//! Immutable arrays of integers that share structure and are compared by identifier (hash consing).
 //!
-//! An array is a 4-ary trie whose nodes are interned. An update takes O(log n), and two arrays are
-//! equal exactly if their roots are, so the search can treat a large state as one integer.
+//! An array is a 4-ary trie whose nodes are interned. An update takes O(log n) and returns a new
+//! array. Two arrays are equal exactly if their roots are the same node, so the linearizability
+//! search can treat a large state as one integer.
 
 use hashbrown::HashTable;
 use rustc_hash::FxBuildHasher;
@@ -44,7 +45,7 @@ impl Arrays {
         EMPTY
     }
 
-    /// The element at index `at`.
+    /// The element at index `at` of the array `name`.
     pub fn get(&self, mut name: Name, at: u32) -> u32 {
         for level in (0..self.levels).rev() {
             if name == EMPTY {
@@ -55,11 +56,13 @@ impl Arrays {
         name
     }
 
-    /// Calls `visit` with the index of every set element, in ascending order.
+    /// Calls `visit` with the index of every element of the array `name` that is not `EMPTY`, in
+    /// ascending order.
     pub fn each(&self, name: Name, visit: &mut impl FnMut(u32)) {
         self.visit_subtree(name, 0, self.levels, visit);
     }
 
+    /// The recursive part of `each`, for a subtree of height `levels` whose first index is `from`.
     fn visit_subtree(&self, name: Name, from: u32, levels: u32, visit: &mut impl FnMut(u32)) {
         if name == EMPTY {
             return;
@@ -72,11 +75,12 @@ impl Arrays {
         }
     }
 
-    /// The array with element `at` replaced by `value`.
+    /// Returns a copy of the array `name` in which element `at` is `value`.
     pub fn with(&mut self, name: Name, at: u32, value: u32) -> Name {
         self.update_subtree(name, at, value, self.levels)
     }
 
+    /// The recursive part of `with`, for a subtree of height `levels`. Returns the new subtree.
     fn update_subtree(&mut self, name: Name, at: u32, value: u32, levels: u32) -> u32 {
         let Some(below) = levels.checked_sub(1) else {
             return value;

@@ -1,8 +1,12 @@
-//! Tests reported cores and prefixes against the definition of linearizability.
+//! Tests the explanation of a violation against the definition of linearizability.
+//!
+//! An explanation has a *core*, which is a minimal set of conflicting calls, and the longest
+//! linearizable *prefix*. Calls outside the core are *relaxed*: a read-only call is dropped, and
+//! any other call gets an unknown outcome.
 
 use super::*;
 
-/// Keeps only the given calls and relaxes all others, one at a time as in the definition.
+/// Relaxes all calls except `kept`. This is an independent implementation of the definition.
 pub(super) fn relax_except<S: Spec>(
     spec: &S,
     history: &History<S::Action>,
@@ -27,7 +31,7 @@ pub(super) fn relax_except<S: Spec>(
     History::new(relaxed.collect())
 }
 
-/// Verifies every property of a core against the definition.
+/// Finds the core and the prefix of an illegal history, and verifies both by brute force.
 pub(super) fn verify_core<S: Spec>(
     spec: &mut S,
     history: &History<S::Action>,
@@ -88,7 +92,7 @@ where
     });
     let open = History::new(calls.collect());
     let _ = spec.foresee(open.calls());
-    // Only the returns of in-flight calls change. Invocations keep their positions.
+    // Only completions have changed, so the calls keep their indexes and `order` still applies.
     prop_assert_eq!(order::replay_order(spec, &open, order), Ok(()));
     Ok(())
 }
@@ -148,7 +152,7 @@ fn a_core_may_include_calls_that_the_search_never_reached() {
         call(0, 1, Write(1)),
         call(2, 3, Swap(1, 2)),
         call(4, 5, Read(2)),
-        // This needs the value 1 again, but no remaining call writes it.
+        // This swap needs the value 1 again, but no remaining call writes that value.
         call(6, 7, Swap(1, 3)),
         call(8, 9, Read(3)),
     ];
@@ -166,7 +170,7 @@ fn a_core_may_include_calls_that_the_search_never_reached() {
     assert_eq!(found.calls, [1, 3]);
 }
 
-/// When the budget is exhausted, the core is still a contradiction and claims nothing unverified.
+/// If the budget runs out, the core is still not linearizable, and it is not reported as minimal.
 #[test]
 fn an_exhausted_budget_claims_nothing_unverified() {
     let (mut generated, values) = generate::generate(&generate::Shape {

@@ -5,7 +5,7 @@ use super::*;
 use std::cell::Cell;
 use std::rc::Rc;
 
-/// A counter model that counts its evaluations.
+/// A counter model that counts the calls to its `step` method.
 #[derive(Clone, Default)]
 struct CountingModel(Rc<Cell<u64>>);
 
@@ -41,6 +41,7 @@ fn exponential_history(additions: u32) -> History<CounterAction> {
     History::new(calls)
 }
 
+/// Enough concurrent additions that `exponential_history` exceeds every limit in these tests.
 const ADDITIONS: u32 = 24;
 
 #[test]
@@ -66,7 +67,8 @@ fn the_memory_limit_is_enforced_and_reported() {
     assert!(matches!(outcome, Outcome::Illegal(_)), "{outcome:?}");
 }
 
-/// The client counts cover in-flight masks of one, two and more machine words.
+/// The client counts are chosen so that the bit set of in-flight operations takes one, two and more
+/// machine words.
 #[test]
 fn many_operations_may_be_in_flight() {
     for clients in [40, 100, 200] {

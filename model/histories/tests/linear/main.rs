@@ -13,6 +13,7 @@ use zabsim_histories::linear::*;
 /// Decides linearizability by brute force: whether some order of the effective calls respects both
 /// real time and the object's specification (Herlihy and Wing, "Linearizability", 1990, section 2).
 fn brute_force<S: Spec>(spec: &mut S, history: &History<S::Action>) -> bool {
+    /// Whether the calls with the indexes `left` can be linearized, starting from `state`.
     fn can_linearize<S: Spec>(
         spec: &mut S,
         calls: &[Call<S::Action>],
@@ -34,7 +35,8 @@ fn brute_force<S: Spec>(spec: &mut S, history: &History<S::Action>) -> bool {
             if calls[at].call > first_return {
                 continue;
             }
-            // A call with an unknown outcome cannot follow a call that was invoked after its bound.
+            // Placing this call drops each call with an unknown outcome whose deadline has already
+            // passed.
             if let Some(after) = spec.step(state, &calls[at].action, calls[at].known) {
                 let now = calls[at].call;
                 let mut rest: Vec<usize> = left.to_vec();
@@ -65,7 +67,7 @@ fn schedule<A>(samples: Vec<Generated<A>>, clients: usize) -> History<A> {
     let mut calls = Vec::new();
     for (index, (action, length, fate)) in samples.into_iter().enumerate() {
         let client = index % clients;
-        // Positions are made distinct by the index in the low digits.
+        // Add the operation's index in the low bits, so that all positions are distinct.
         let call = free_at[client] * 64 + 2 * index as u32;
         let end = free_at[client] + 1 + u32::from(length);
         let ret = end * 64 + 2 * index as u32 + 1;
@@ -86,6 +88,7 @@ fn schedule<A>(samples: Vec<Generated<A>>, clients: usize) -> History<A> {
 }
 
 /// Checks that the optimized checkers agree with brute force, and that their linearizations replay.
+/// Returns whether the history is linearizable.
 fn check_against_brute_force<S: Spec>(
     spec: &mut S,
     history: &History<S::Action>,
@@ -118,6 +121,7 @@ where
     Ok(legal)
 }
 
+/// Generates up to eight operations, a fifth of which have an unknown outcome.
 fn operations<A: std::fmt::Debug + Clone>(
     action: impl Strategy<Value = A>,
 ) -> impl Strategy<Value = Vec<Generated<A>>> {
@@ -150,7 +154,7 @@ fn with_distinct_elements(actions: Vec<Generated<QueueAction>>) -> Vec<Generated
         .collect()
 }
 
-/// Some dequeues with an unknown outcome also have an unknown element.
+/// Replaces the element of some dequeues that have an unknown outcome with the wildcard `ANY`.
 fn with_wildcard_dequeues(mut actions: Vec<Generated<QueueAction>>) -> Vec<Generated<QueueAction>> {
     for (action, length, fate) in &mut actions {
         if *fate < 2 && *length < 2 && matches!(action, QueueAction::Dequeue(_)) {
@@ -191,8 +195,8 @@ proptest! {
 
     #[test]
     fn registers_of_different_values(actions in operations(register_action(6)), clients in 2usize..5) {
-        // Each write has a distinct value, so clusters are contiguous and their certificates are
-        // exercised.
+        // Give each write a distinct value, because the proofs of interleaved values apply only to
+        // values with a single writer.
         let mut next = 0;
         let actions = actions.into_iter().map(|(action, length, fate)| {
             next += 1;

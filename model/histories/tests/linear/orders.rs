@@ -49,6 +49,7 @@ fn allows_linearization<S: Spec>(
         spec.is_pure(&call.action, call.known)
     };
     order.sort_by_key(|at| (turns[*at as usize], is_pure(spec, *at), *at));
+    /// Whether some permutation of `order[from..]` that `may_swap` allows gives a linearization.
     fn permute<S: Spec>(
         spec: &mut S,
         history: &History<S::Action>,
@@ -78,7 +79,7 @@ fn allows_linearization<S: Spec>(
     permute(spec, history, &mut order, 0, &may_swap)
 }
 
-/// Checks that a rejection identifies a real violation.
+/// Whether `misfit`, the reason given for rejecting `order`, is true.
 fn is_real_violation<S: Spec>(
     spec: &mut S,
     history: &History<S::Action>,
@@ -109,6 +110,8 @@ fn is_real_violation<S: Spec>(
     }
 }
 
+/// Builds an order from `samples`, and checks that `replay` and `replay_order` accept it exactly if
+/// it is a linearization.
 fn check_replay<S: Spec>(
     spec: &mut S,
     history: &History<S::Action>,
@@ -147,6 +150,7 @@ fn check_replay<S: Spec>(
     Ok(())
 }
 
+/// Generates one random number for each call, from which `check_replay` derives the call's turn.
 fn turn_samples() -> impl Strategy<Value = Vec<u8>> {
     proptest::collection::vec(0u8..20, 8)
 }

@@ -1,8 +1,9 @@
 //! Merges the entries of all clients into one history, and describes its violations.
 //!
-//! Invocations and completions are ordered by the virtual time of their writes. An operation that
-//! is a single entry is written after it ends, so it is ordered by its own start and end times.
-//! Each start of a copy has its own process numbers, so an interrupted operation stays pending.
+//! Invocations and completions are ordered by the virtual time at which the client wrote them. An
+//! operation that is recorded as a single entry is written only after it ends, so it is ordered by
+//! its own start and end times. A client gets new process numbers each time it restarts, so an
+//! operation that a crash interrupted stays pending.
 
 use super::parse::Record;
 use crate::observed::Observed;
@@ -21,10 +22,12 @@ const SHOWN_MAX: usize = 16;
 
 const SECOND_NS: i128 = 1_000_000_000;
 
-/// The start and end of an operation in nanoseconds of virtual time. A pending one has no end.
+/// The start and end of an operation in nanoseconds of virtual time. The end is `None` if the
+/// operation is pending.
 type IntervalNs = (i128, Option<i128>);
 
-/// The history of all clients. A line number in it is a position among the records, from 1.
+/// The history of all clients. The `line` of a call is the position of its entry among all clients'
+/// records, counted from 1.
 #[derive(Default)]
 pub(super) struct Merged {
     pub(super) calls: Calls,
@@ -32,14 +35,15 @@ pub(super) struct Merged {
     clients: Vec<String>,
     /// The virtual time at which each entry was written.
     written_at: Vec<Time>,
-    /// The start and end of each single-entry operation in a diagram, by line.
+    /// The start and end to show in a diagram for each single-entry operation, by line.
     single_entry_times: BTreeMap<u64, (Time, Time)>,
 }
 
-/// Converts an operation's Unix times, in seconds, milliseconds, microseconds or nanoseconds.
-/// Returns `None` if no unit puts them between the start of the run and `written_at`.
+/// Converts an operation's Unix times to virtual time. The unit may be seconds, milliseconds,
+/// microseconds or nanoseconds. Returns `None` if no unit puts the times between the start of the
+/// run and `written_at`.
 fn virtual_interval(run: &Observed<'_>, operation: &Whole, written_at: Time) -> Option<IntervalNs> {
-    // A client may round a time up.
+    // Allow one extra second, because a client may round a time up.
     let plausible_ns = 0..=i128::from(written_at.0) * 1_000 + SECOND_NS;
     let convert = |time: i128| {
         [1, 1_000, 1_000_000, SECOND_NS]
@@ -57,9 +61,9 @@ fn virtual_interval(run: &Observed<'_>, operation: &Whole, written_at: Time) -> 
     Some((convert(operation.call)?, end))
 }
 
-/// Returns the intervals of the single-entry operations, by line. The result is empty if a single
-/// process wrote all operations and did not use Unix time. Times from a single clock can be
-/// compared without conversion.
+/// Returns the intervals of the single-entry operations in virtual time, by line. The result is
+/// empty if a single process wrote all operations and did not use Unix time, because times from one
+/// clock can be compared without conversion.
 fn virtual_intervals(
     run: &Observed<'_>,
     records: &[Record<'_>],
@@ -87,7 +91,8 @@ fn virtual_intervals(
         }
         intervals.push((line, program, start, end));
     }
-    // A clock reading is truncated, so the operation may have ended at any time in that tick.
+    // A clock truncates the time to its resolution, so extend each operation to the end of its last
+    // tick.
     let widened = intervals.into_iter().map(|(line, program, start, end)| {
         (
             line,
@@ -101,6 +106,7 @@ fn virtual_intervals(
 }
 
 impl Merged {
+    /// Merges `records`, which must be in the order of their writes, into a history of `object`.
     pub(super) fn new(
         run: &Observed<'_>,
         records: &[Record<'_>],
@@ -110,7 +116,8 @@ impl Merged {
         let (mut merged, mut pairs) = (Merged::default(), Pairs::new(Some(object)));
         let mut process_numbers = BTreeMap::new();
         for (line, Record { entry, write }) in (1..).zip(records) {
-            // The reader validates only the entries of numbered processes.
+            // Reject non-client processes, because the history reader would skip their entries
+            // without validating them.
             let Some(process @ 0..) = entry.process.as_i64() else {
                 return Err(Fault::new(line, "`process` must be a non-negative integer"));
             };
@@ -152,7 +159,7 @@ impl Merged {
         }
     }
 
-    /// Describes a counterexample, and returns the time at which its last operation ended.
+    /// Returns the time at which the counterexample's last operation ended, and its description.
     pub(super) fn explain(&self, example: &Counterexample) -> (Time, Diagnosis) {
         let indices: BTreeSet<&u32> = example
             .shown

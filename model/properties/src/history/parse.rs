@@ -1,4 +1,7 @@
-//! Parses the history that each process wrote, and finds the write that completed each entry.
+//! Parses the history file that each client process wrote.
+//!
+//! The simulator records every write to such a file with its virtual time. Each entry is paired
+//! with the write that completed its text, which gives the entry its time.
 
 use crate::evaluation::excerpt;
 use crate::observed::{Line, Observed};
@@ -23,12 +26,14 @@ pub(super) struct Record<'a> {
 
 /// The reason why a history cannot be checked.
 pub(super) struct Unreadable<'a> {
-    /// The invalid text, or `None` if the problem concerns the whole history.
+    /// The write that contains the invalid text, or `None` if the problem concerns the whole
+    /// history.
     pub(super) write: Option<&'a Line>,
     pub(super) reason: String,
 }
 
 impl Unreadable<'_> {
+    /// Returns the time and the description of the failure to report.
     pub(super) fn describe(&self, run: &Observed<'_>) -> (Time, Diagnosis) {
         let place = self.write.map_or(String::new(), |write| {
             let (who, text) = (&run.author(write).name, excerpt(write.text.trim_end()));
@@ -40,7 +45,7 @@ impl Unreadable<'_> {
     }
 }
 
-/// The history of one process.
+/// The history file of one process, reassembled from its writes.
 #[derive(Default)]
 struct File {
     text: String,
@@ -103,16 +108,18 @@ pub(super) fn read_records<'a>(
 /// Entries, each with the offset at which its text ends.
 type LocatedEntries = Vec<(usize, Entry)>;
 
-/// Parses a file whose enclosing list may still be open. If `may_be_cut` is set, it ignores an
-/// incomplete last entry.
+/// Parses a history file, even if the list around its entries has no closing bracket. `may_be_cut`
+/// means that the writer may have been stopped mid-entry, and an incomplete last entry is then
+/// ignored.
 fn parse_file(text: &str, may_be_cut: bool) -> Result<LocatedEntries, Fault> {
-    // The reader would decode UTF-16, and its offsets would then not match the writes.
+    // Reject UTF-16. The reader would decode it, and the reader's offsets would then not match the
+    // writes.
     if text.contains('\0') {
         return Err(Fault::new(1, "expected uncompressed UTF-8 text"));
     }
     let parsed = Parsed::new(text);
     if parsed.is_line_based && may_be_cut && !text.ends_with('\n') {
-        // A cut row can look valid, as when the value 12 is cut to 1.
+        // Drop the unfinished line, because a truncated row can look valid, as when 12 becomes 1.
         let complete_lines = &text[..text.rfind('\n').map_or(0, |newline| newline + 1)];
         return Parsed::new(complete_lines).into_result();
     }
@@ -125,7 +132,8 @@ fn parse_file(text: &str, may_be_cut: bool) -> Result<LocatedEntries, Fault> {
         Some((entries, rest)) if may_be_cut && is_cut_entry(rest) => entries,
         _ => text,
     };
-    // Closing the list must not complete an entry that the client left unfinished.
+    // Try each way to close the enclosing list. Reject a result with a different number of entries,
+    // because the bracket then completed an entry that the client left unfinished.
     ["", "]", ")", "}", "]}"]
         .into_iter()
         .filter_map(|closing| {
@@ -137,10 +145,11 @@ fn parse_file(text: &str, may_be_cut: bool) -> Result<LocatedEntries, Fault> {
         .ok_or(error)
 }
 
-/// Whether `text` is the beginning of a single JSON or EDN entry. An unclosed entry that is
-/// followed by other entries is malformed, not cut.
+/// Whether `text` is a single JSON or EDN entry whose end is missing. An unclosed entry that is
+/// followed by other entries is malformed instead.
 fn is_cut_entry(text: &str) -> bool {
-    // Matches the opening of a list of maps, and strings, whose brackets do not count.
+    // Matches text whose brackets must not be counted: strings, and the bracket that opens a list
+    // of maps.
     static IGNORED: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r#"^\s*[\[(]\s*(\{)|"(?:[^"\\\n]|\\.)*"?"#).expect("the pattern is valid")
     });

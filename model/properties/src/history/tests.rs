@@ -1,4 +1,5 @@
-//! Tests the formats of histories, cut and malformed input, and lost queue elements.
+//! Tests the check of client histories: file formats, truncated and malformed input, and lost queue
+//! elements.
 
 use super::Model;
 use crate::tests::{failure_code, one_program};
@@ -6,10 +7,13 @@ use crate::{HistorySpec, Observed};
 use serde_json::json;
 use zabsim_types::Time;
 
+/// The failure code that a stale read causes.
 const STALE: Option<&str> = Some("not-linearizable");
+/// The failure code of a malformed history.
 const UNREADABLE: Option<&str> = Some("unreadable");
 
-/// Returns a run in which two copies wrote these texts, ten seconds apart, and then exited.
+/// Returns a run of two program copies that have exited. `writes` holds the index of the writing
+/// copy and the text of each write. The writes are ten seconds apart.
 fn run_with_writes(writes: &[(usize, &str)]) -> Observed<'static> {
     let mut run = one_program();
     run.wall_clock_start_us = 1_700_000_000_000_000;
@@ -27,6 +31,8 @@ fn crash_first_copy(mut run: Observed<'_>) -> Observed<'_> {
     run
 }
 
+/// Asserts that checking `run` against `model` fails with the code `expected`, or passes if that is
+/// `None`.
 #[track_caller]
 fn assert_failure(model: &str, run: &Observed<'_>, expected: Option<&str>) {
     let result = Model::new(&HistorySpec::new(model))
@@ -45,7 +51,8 @@ fn edn_operation(f: &str, argument: &str, outcome: &str, result: &str) -> String
     entry("invoke", argument) + &entry(outcome, result)
 }
 
-/// Returns a write of 12 and a read of `read`, in each layout of a history.
+/// Returns one history in each supported file format. The history writes 12 and then reads the
+/// value `read`.
 fn layouts(read: u32) -> Vec<String> {
     let rows = [
         ("invoke", "write", 12),

@@ -1,7 +1,7 @@
 //! Sequential specification of an unordered queue, as in Knossos.
 //!
-//! The state is a multiset, initially empty. `Put(x)` adds an element. `Take(x)` requires and
-//! removes one. `Empty` requires an empty queue.
+//! The state is a multiset, initially empty. `Put(x)` adds `x`. `Take(x)` requires that `x` is
+//! present, and removes one copy. `Empty` requires an empty queue.
 
 use crate::linear::trie::{Arrays, EMPTY, Name};
 use crate::linear::{Became, Call, Spec};
@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 /// An unordered queue of numbered elements.
 #[derive(Clone, Debug)]
 pub struct Bag {
+    /// The arena of states. Each state is an array that holds the count of each element.
     counts: Arrays,
 }
 
@@ -42,7 +43,7 @@ impl Spec for Bag {
     }
 
     fn step(&mut self, state: Name, action: &BagAction, known: bool) -> Option<Name> {
-        // Counts are stored minus one, so that `EMPTY` means zero.
+        // Each count is stored minus one, wrapping, so that an unset entry (`EMPTY`) means zero.
         match *action {
             BagAction::Put(element) => {
                 let more = self.counts.get(state, element).wrapping_add(1);
@@ -60,8 +61,8 @@ impl Spec for Bag {
         *action == BagAction::Empty
     }
 
-    /// A put with unknown outcome matters only if its element was dequeued. A take with unknown
-    /// outcome matters only if the queue was observed empty.
+    /// Drops calls with unknown outcome that cannot matter. Such a put matters only if its element
+    /// was dequeued, and such a take only if a dequeue found the queue empty.
     fn settle(&self, calls: &[Call<BagAction>]) -> Vec<(u32, Became)> {
         let (mut put, mut taken, mut found_empty) = (BTreeSet::new(), BTreeSet::new(), false);
         for call in calls.iter().filter(|call| call.known) {

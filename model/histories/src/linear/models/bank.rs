@@ -11,7 +11,9 @@ use std::rc::Rc;
 /// A bank with numbered accounts.
 #[derive(Clone, Debug)]
 pub struct Bank {
+    /// The initial balance of each account.
     initial: Vec<i64>,
+    /// The distinct sets of balances that the search has reached.
     states: States<Vec<i64>>,
 }
 
@@ -40,6 +42,7 @@ impl Bank {
         }
     }
 
+    /// Returns the state number that stands for `balances`.
     fn intern(&mut self, balances: Vec<i64>) -> u32 {
         let bytes = size_of_val(balances.as_slice());
         self.states.intern(balances, bytes)

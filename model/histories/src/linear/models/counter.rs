@@ -14,7 +14,7 @@ pub struct Counter;
 pub enum CounterAction {
     /// This amount, which may be negative, was added.
     Add(i64),
-    /// The first amount was added, and the second was returned as the new value.
+    /// The first field was added to the counter, and the call returned the second as the new value.
     AddAndGet(i64, i64),
     /// A read returned this value.
     Read(i64),

@@ -1,8 +1,9 @@
 //! Sequential specification of a FIFO queue with a `drain` operation.
 //!
-//! A drain is not atomic. As in Jepsen's clients, it is a sequence of dequeues within its interval,
-//! and other operations may interleave. Jepsen's `expand-queue-drain-ops` instead places all of
-//! them at the completion, which rejects legal histories with concurrent dequeues.
+//! A drain is one call that returns a list of dequeued elements. It is not atomic. As in Jepsen's
+//! clients, it is a sequence of dequeues within its interval, and other operations may interleave.
+//! Jepsen's `expand-queue-drain-ops` instead places all those dequeues at the drain's completion,
+//! which rejects legal histories with concurrent dequeues.
 //!
 //! As in Jepsen, a drain does not assert that the queue became empty.
 //! [`leftovers`](crate::intake::leftovers) reports the elements that remained.
@@ -24,7 +25,7 @@ pub struct Drained {
 pub enum DrainAction {
     /// An ordinary queue operation.
     Queue(QueueAction),
-    /// A drain dequeued an element, after the earlier elements in its result.
+    /// A drain dequeued an element. The actions of one drain must take effect in `place` order.
     Taken {
         /// The number of the drain, counted from 0.
         drain: u32,
@@ -35,10 +36,11 @@ pub enum DrainAction {
     },
 }
 
-/// The queue's state, and the last index that each drain has dequeued.
+/// The state of a `Drained` queue.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct DrainState {
     queue: QueueState,
+    /// For each drain, the `place` of the last element that it has dequeued.
     progress: Name,
 }
 
@@ -146,6 +148,7 @@ mod tests {
     use super::*;
     use crate::linear::{Call, Effort, History, Outcome, check};
 
+    /// Whether the calls, each given as invocation, completion and action, are linearizable.
     fn is_legal(calls: &[(u32, u32, DrainAction)]) -> bool {
         let calls = calls.iter().map(|(call, ret, action)| Call {
             call: *call,

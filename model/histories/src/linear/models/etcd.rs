@@ -2,7 +2,7 @@
 //!
 //! The state is the store's revision, initially 1, and each key's value, modification revision,
 //! version and lease. A request that modifies anything increments the revision once. Every response
-//! includes the revision, so only requests with unknown outcome leave the order of updates open.
+//! includes the revision, which fixes the order of all updates except those with unknown outcome.
 
 use crate::linear::Spec;
 use crate::linear::states::States;
@@ -28,10 +28,12 @@ pub struct Held {
     lease: i64,
 }
 
+/// One state of the whole store.
 #[derive(Clone, PartialEq, Eq, Hash, Default, Debug)]
 struct Store {
     revision: i64,
     keys: BTreeMap<Rc<str>, Held>,
+    /// The IDs of the leases that are granted and not revoked.
     leases: BTreeSet<i64>,
 }
 
@@ -53,7 +55,7 @@ pub enum Request {
     Transaction {
         /// The conditions, all of which must hold.
         conditions: Vec<Condition>,
-        /// The steps to run if they hold.
+        /// The steps to run if all conditions hold.
         then: Vec<Step>,
         /// The steps to run otherwise.
         otherwise: Vec<Step>,
@@ -233,6 +235,8 @@ impl Store {
 }
 
 impl Answer {
+    /// Whether this response agrees with the model's result. Fields that the response omits are not
+    /// compared.
     fn matches_model(&self, revision: i64, failed: Option<bool>, results: &[StepResult]) -> bool {
         self.revision == revision
             && (self.failed.is_none() || self.failed == failed)
@@ -254,7 +258,8 @@ impl Spec for Etcd {
 
     fn step(&mut self, state: u32, action: &EtcdAction, known: bool) -> Option<u32> {
         let before = self.states.get(state);
-        // Most candidates fail on the revision alone, which avoids cloning the store.
+        // A request raises the revision by at most one. Checking that first rejects most candidates
+        // without cloning the store.
         if let Some(answer) = &action.answer
             && known
             && !(before.revision..=before.revision + 1).contains(&answer.revision)

@@ -27,6 +27,7 @@ pub enum MutexAction {
     Refused,
 }
 
+/// The state of a lock that no client holds.
 const FREE: Value = 0;
 
 impl Spec for Mutex {
@@ -112,7 +113,8 @@ impl Spec for Fenced {
         known: bool,
     ) -> Option<(Value, i64)> {
         match *action {
-            // If the outcome is unknown, so is the token, and the last known one stays in force.
+            // If the outcome is unknown, the token is also unknown, so the state keeps the last
+            // known token.
             FencedAction::Acquire(client, token) => {
                 let token = if known { token } else { last };
                 (holder == FREE && (token > last || !known)).then_some((client, token))

@@ -15,7 +15,9 @@ pub const ANY: u32 = u32::MAX;
 /// A FIFO queue of numbered elements.
 #[derive(Clone, Debug)]
 pub struct Queue {
+    /// The arena for the `content` arrays of all states.
     contents: Arrays,
+    /// Ordering constraints that are derived from the history to prune the search.
     constraints: QueueConstraints,
 }
 
@@ -30,9 +32,10 @@ pub enum QueueAction {
     Empty,
 }
 
-/// The contents of a queue, indexed by enqueue order, and the range that is still present.
+/// The state of a `Queue`. The queue holds the elements of `content` at the indexes `first..end`.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct QueueState {
+    /// The elements, indexed by enqueue order.
     content: Name,
     first: u32,
     end: u32,

@@ -14,21 +14,24 @@ use std::rc::Rc;
 /// The value of a register that is unset.
 pub const NOTHING: u32 = EMPTY;
 
-/// Replaces every value that no read observes, because such values are interchangeable.
+/// A placeholder for every written value that no read observes. Such values are interchangeable,
+/// and merging them reduces the number of states.
 const UNSEEN: u32 = EMPTY - 1;
 
 /// Numbered registers that hold interned values.
 #[derive(Clone, Debug)]
 pub struct Registers {
+    /// The arena of states. Each state is an array that holds the value of each register.
     contents: Arrays,
     initial: Name,
     lists: Lists,
-    /// The observed pairs of register and value, including all prefixes of observed lists. `None`
-    /// before [`Spec::foresee`].
+    /// The pairs of register and value that reads observed, including all prefixes of observed
+    /// lists. `None` until [`Spec::foresee`] has analyzed the history.
     seen: Option<HashSet<(u32, u32), FxBuildHasher>>,
 }
 
-/// Interns lists as a prefix and a last element.
+/// Assigns a number to each list of values. A list is stored as its prefix (the list without the
+/// last element) and its last element.
 #[derive(Clone, Debug)]
 pub struct Lists {
     /// Maps a prefix and a last element to the list's number.
@@ -39,7 +42,7 @@ pub struct Lists {
     first: u32,
 }
 
-/// A micro-operation: a register and a value.
+/// One step of a transaction. The first field is the register, and the second is the value.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Access {
     /// A read returned this value.
@@ -51,7 +54,8 @@ pub enum Access {
 }
 
 impl Lists {
-    /// Creates an interner that numbers lists from `next`, which must exceed all other values.
+    /// Creates an interner that numbers lists from `next`, which must exceed the number of every
+    /// value that is not a list.
     pub fn new(next: u32) -> Lists {
         Lists {
             names: HashMap::with_hasher(FxBuildHasher),
@@ -78,8 +82,8 @@ impl Lists {
 }
 
 impl Registers {
-    /// Creates `registers` registers. `initial` yields a pair of register and value for each
-    /// register that is initially set.
+    /// Creates a model with the given number of registers. `initial` yields a pair of register and
+    /// value for each register that is initially set.
     pub fn new(
         registers: usize,
         initial: impl IntoIterator<Item = (u32, u32)>,
@@ -97,7 +101,7 @@ impl Registers {
         }
     }
 
-    /// Returns `value`, or `UNSEEN` if no read observes it in this register.
+    /// Returns `value`, or `UNSEEN` if no read observes that value in register `at`.
     fn value_or_unseen(&self, at: u32, value: u32) -> u32 {
         match &self.seen {
             Some(seen) if !seen.contains(&(at, value)) => UNSEEN,

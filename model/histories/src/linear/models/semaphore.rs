@@ -14,7 +14,8 @@ use crate::linear::trie::{Arrays, Name};
 #[derive(Clone, Debug)]
 pub struct Semaphore {
     permits: u32,
-    /// The number of permits that each client holds, minus one, so that an empty slot means none.
+    /// The arena of arrays that hold each client's number of permits. Each number is stored minus
+    /// one, wrapping, so that an unset entry means zero.
     held: Arrays,
 }
 

@@ -13,16 +13,20 @@ use constraints::SetConstraints;
 /// A set of numbered elements.
 #[derive(Clone, Debug)]
 pub struct Set {
+    /// The arena of states. Each state is an array with an entry for each present element.
     contents: Arrays,
+    /// Constraints that are derived from the history to prune the search.
     constraints: SetConstraints,
 }
 
 /// An operation on a [`Set`] with its result.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum SetAction {
-    /// The element was added. The flag says whether it was new, if that was reported.
+    /// The element was added. The flag is whether it was new, or `None` if the call did not report
+    /// that.
     Add(u32, Option<bool>),
-    /// The element was removed. The flag says whether it was present, if that was reported.
+    /// The element was removed. The flag is whether it was present, or `None` if the call did not
+    /// report that.
     Remove(u32, Option<bool>),
     /// A membership test and its result.
     Contains(u32, bool),
@@ -39,7 +43,7 @@ impl Set {
         }
     }
 
-    /// Interns a set of elements.
+    /// Returns the identifier of the set that contains exactly `elements`.
     pub fn content(&mut self, elements: impl IntoIterator<Item = u32>) -> Name {
         let none = self.contents.empty();
         (elements.into_iter()).fold(none, |name, element| self.contents.with(name, element, 1))

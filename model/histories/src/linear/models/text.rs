@@ -1,8 +1,8 @@
 //! Sequential specification of a string with put, append and get: one key of a key-value store.
 //!
-//! The string is initially empty. Without puts it only grows, so a state that diverges from the
-//! longest observed string is pruned. Source: the key-value model in Porcupine's tests (Athalye,
-//! 2017), whose logs come from MIT's course 6.824.
+//! The string is initially empty. In a history without puts, the string only grows, so the search
+//! prunes any state that diverges from the longest observed string. Source: the key-value model in
+//! Porcupine's tests (Athalye, 2017), whose logs come from MIT's course 6.824.
 
 use crate::linear::{Call, Spec};
 use hashbrown::HashMap;
@@ -13,12 +13,12 @@ use rustc_hash::FxBuildHasher;
 pub struct Text {
     /// The interned arguments and results.
     strings: Vec<Box<str>>,
-    /// The states reached so far, each a previous state plus a piece.
+    /// The states reached so far, indexed by state number.
     nodes: Vec<Node>,
-    /// Maps a previous state and a piece to the resulting state.
+    /// Maps a state and the index of an appended string to the resulting state.
     names: HashMap<(u32, u32), u32, FxBuildHasher>,
-    /// The longest observed string, which every state must agree with. `None` if there are puts or
-    /// no reads.
+    /// The index of the longest observed string, which every state must agree with. `None` if the
+    /// history has puts or has no reads.
     longest: Option<u32>,
 }
 
@@ -60,6 +60,7 @@ impl Text {
         text
     }
 
+    /// Sets `longest` from the results of the gets in `actions`.
     fn find_longest<'a>(&mut self, actions: impl IntoIterator<Item = &'a TextAction>) {
         self.longest = None;
         let length = |at: u32| self.strings[at as usize].len();
@@ -84,6 +85,7 @@ impl Text {
         self.strings.len() as u32
     }
 
+    /// The length of the string in `state`, in bytes.
     fn length(&self, state: u32) -> usize {
         match state {
             START => 0,
@@ -158,7 +160,8 @@ impl Spec for Text {
         matches!(action, TextAction::Get(_))
     }
 
-    /// Recomputes the longest string, because a relaxed history may have fewer observations.
+    /// Recomputes the longest observed string, because shrinking a counterexample removes reads
+    /// from the history.
     fn foresee(&mut self, calls: &[Call<TextAction>]) -> Result<(), u32> {
         let known = calls
             .iter()

@@ -1,8 +1,10 @@
-//! Bit sets of in-flight operations, indexed by slot.
+//! Bit sets that record which in-flight operations the search has added to the linearization.
+//!
+//! Each in-flight operation occupies one *slot*, which is its index in the bit set.
 
 use std::hash::Hash;
 
-/// The set of in-flight operations that have been placed.
+/// A set of slots. A `u64` holds up to 64 slots, and a boxed slice holds any number.
 pub(super) trait Mask: Clone + Eq + Hash {
     fn has(&self, slot: u32) -> bool;
     fn set(&mut self, slot: u32);

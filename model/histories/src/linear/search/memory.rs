@@ -1,9 +1,13 @@
-//! The search's cache of failed configurations.
+//! The linearizability search's cache of failed configurations. A configuration is a point in the
+//! search, and it has failed if no linearization continues from there.
 //!
 //! Each failure is stored with the set of uncertain operations (those with unknown outcome) that
-//! had been used. The configuration also fails with any superset, which leaves fewer options. The
-//! sets are stored as paths in a tree. Nothing is evicted, although that would be sound. The search
-//! stops when the cache exceeds its memory limit.
+//! had been used to reach the configuration. The configuration also fails with any superset of
+//! those operations, because fewer operations then remain available. The sets are stored as paths
+//! in a tree.
+//!
+//! Nothing is evicted, although eviction would be sound. Instead, the search stops when the cache
+//! exceeds its memory limit.
 
 use super::super::history::Position;
 use super::mask::Mask;
@@ -20,28 +24,35 @@ pub(super) const NO_PATH: Path = u32::MAX;
 /// The end of a list of failures.
 const NO_FAILURE: u32 = u32::MAX;
 
-/// A node of the path tree: a used operation and its parent.
+/// A node of the path tree, which appends one used operation to a shorter path.
 #[derive(Clone, Copy)]
 struct Used {
+    /// The index of the operation.
     call: u32,
+    /// The parent node, or `NO_PATH` at the first level.
     before: Path,
     depth: u32,
 }
 
-/// A linked list of the paths on which a configuration failed.
+/// A node in the linked list of the paths on which one configuration failed.
 struct Failure {
     path: Path,
+    /// The index of the next node in `FailureCache::failures`, or `NO_FAILURE`.
     next: u32,
 }
 
-/// The event, the state, and the placed in-flight operations.
+/// A point in the search: the next event, the object's state, and the bit set of in-flight
+/// operations that are already linearized.
 pub(super) type Configuration<T, M> = (Position, T, M);
 
+/// The failed configurations. `T` is the type of the object's state, and `M` is the bit set type.
 pub(super) struct FailureCache<T, M> {
     /// The head of each configuration's failure list, or [`NO_FAILURE`] if it failed on the empty
     /// path.
     failed: HashMap<Configuration<T, M>, u32, FxBuildHasher>,
+    /// The nodes of all failure lists.
     failures: Vec<Failure>,
+    /// The nodes of the path tree, indexed by `Path`.
     paths: Vec<Used>,
     /// The heap bytes of the masks in `failed`.
     mask_heap_bytes: usize,
@@ -99,8 +110,8 @@ impl<T: Copy + Eq + Hash, M: Mask> FailureCache<T, M> {
         }
     }
 
-    /// Whether `configuration` already failed with a subset of the operations `used`. Also returns
-    /// the number of nodes examined.
+    /// Whether `configuration` has already failed with a subset of the operations on `path`. `used`
+    /// marks those operations by call index. Also returns the number of nodes examined.
     pub fn failed(
         &self,
         configuration: &Configuration<T, M>,
@@ -133,13 +144,13 @@ impl<T: Copy + Eq + Hash, M: Mask> FailureCache<T, M> {
         }
     }
 
-    /// Whether path `current` contains all operations of `other`, and the number of nodes examined.
-    /// Conservatively returns false if the paths diverged long ago.
+    /// Returns whether path `current` contains all operations of path `other`, and the number of
+    /// nodes examined. Conservatively returns false if the common ancestor is too far up the tree.
     fn uses_all_of(&self, current: Path, other: Path, used: &[bool]) -> (bool, u64) {
         const SCANNED_NODES_MAX: u64 = 64;
         let (mut current, mut other_ancestor) = (current, other);
         let mut scanned = 1;
-        // Find the common ancestor. The operations before it are shared.
+        // Find the common ancestor. Both paths contain all operations up to that node.
         while current != other_ancestor {
             if scanned > SCANNED_NODES_MAX {
                 return (false, scanned);

@@ -1,4 +1,8 @@
-//! Indexes that are computed from a history before the search.
+//! Indexes that are computed from a history before the linearizability search.
+//!
+//! A call *needs* a value if it is legal only while the object holds that value, as a read does. A
+//! call is *unplaced* until the search adds it to the linearization, and *uncertain* if its outcome
+//! is unknown. The per-value tables are empty unless the object's state is a single value.
 
 use super::super::history::{Call, History, NEVER, Position};
 use super::super::spec::{NONE, Spec, Value};
@@ -6,16 +10,16 @@ use zabsim_collections::CompactSort;
 
 /// Precomputed indexes, and counters that the search maintains.
 pub(super) struct Plan {
-    /// The maximum number of concurrent operations that complete.
+    /// The number of slots, which is the maximum number of concurrent calls that have a completion.
     pub slots: usize,
-    /// The slot that each completing call occupies while it is in flight.
+    /// For each call that has a completion, the slot (bit index) that it occupies while in flight.
     pub slot: Vec<u32>,
-    /// For each value, the earliest completion of a successful call that writes or needs it.
+    /// For each value, the earliest completion of a successful call that writes or needs the value.
     pub due: Vec<Position>,
-    /// For each value, the last invocation of a successful call that needs it, directly or through
-    /// a chain of compare-and-sets.
+    /// For each value, the last invocation of a successful call that needs the value, directly or
+    /// through a chain of compare-and-sets.
     pub visible_until: Vec<Position>,
-    /// For each value, the last invocation of a successful call that needs it directly.
+    /// For each value, the last invocation of a successful call that needs the value directly.
     pub need_until: Vec<Position>,
     /// For each value, the number of unplaced successful calls that need it.
     pub needs_left: Vec<u32>,
@@ -30,8 +34,8 @@ pub(super) struct Plan {
     /// The calls that never complete and may take effect at any time, except those in
     /// `unobserved_writes`.
     pub unbounded: Vec<u32>,
-    /// Unconditional writes that never complete and whose values no call examines. They are
-    /// interchangeable.
+    /// Unconditional writes that never complete, and whose values no call needs or excludes. These
+    /// writes are interchangeable.
     pub unobserved_writes: Vec<u32>,
     /// Whether any call has an unknown outcome.
     pub has_unknown: bool,
@@ -71,8 +75,8 @@ impl Plan {
             }
         }
         plan.visible_until = plan.need_until.clone();
-        // Chains of compare-and-sets run forward in time, so one backward pass finds nearly all of
-        // them. Missing a chain only weakens a heuristic.
+        // Propagate the bounds along chains of compare-and-sets. The chains run forward in time, so
+        // one backward pass finds nearly all of them. Missing a chain only weakens a heuristic.
         for call in calls.iter().rev().filter(|call| call.known) {
             let (from, to) = (spec.needs(&call.action), spec.makes(&call.action));
             if from != NONE && to != NONE {
@@ -111,7 +115,8 @@ impl Plan {
         plan
     }
 
-    /// The counter of unplaced calls that need `value`, for known or for unknown outcomes.
+    /// The entry for `value` in `needs_left` if `known` is set, and otherwise in
+    /// `uncertain_needs_left`.
     pub fn needs_counter(&mut self, known: bool, value: Value) -> &mut u32 {
         let left = match known {
             true => &mut self.needs_left,
@@ -120,6 +125,7 @@ impl Plan {
         &mut left[value as usize]
     }
 
+    /// Adds `call` to the per-value counters and bounds.
     fn count_call<S: Spec>(&mut self, spec: &S, call: &Call<S::Action>) {
         let (needs, makes) = (spec.needs(&call.action), spec.makes(&call.action));
         if makes != NONE {
@@ -147,7 +153,8 @@ impl Plan {
     }
 }
 
-/// Assigns slots to the calls that complete, and returns the number of slots and the assignment.
+/// Assigns a slot to each call that has a completion, so that concurrent calls have different
+/// slots. Returns the number of slots and the slot of each call.
 fn assign_slots<A>(history: &History<A>) -> (usize, Vec<u32>) {
     let mut slot = vec![0; history.len()];
     let (mut free, mut slots) = (Vec::new(), 0);

@@ -1,4 +1,9 @@
-//! Orders and prunes the candidates at a branch of the search.
+//! Chooses which operations the linearizability search tries next, and in what order.
+//!
+//! At a completion event, the search must *place* an in-flight operation, which means appending it
+//! to the linearization. The methods here put the candidates into `Search::ranked`, and omit those
+//! that cannot succeed. An operation is *uncertain* if its outcome is unknown. A parameter named
+//! `changes` lists the unplaced, successful in-flight updates in completion order.
 
 use super::super::history::{Call, NEVER, Position};
 use super::super::spec::{NONE, Spec, Value};
@@ -6,8 +11,9 @@ use super::mask::Mask;
 use super::{EXPIRE, NO_CALL, Search};
 
 impl<S: Spec, M: Mask> Search<'_, S, M> {
-    /// Ranks the operations that can be placed now: prerequisites first, then those that the
-    /// current event needs, then the rest.
+    /// Ranks the operations that can be placed now. Operations that must precede the completing
+    /// call come first (class 0), then that call and the writes of its value (class 1), then the
+    /// rest.
     pub(super) fn rank(&mut self) {
         let event = self.events[self.event as usize];
         let due = event >> 1;
@@ -81,7 +87,8 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
             && self.plan.writers_left[needs as usize] == 0
     }
 
-    /// Whether placing the call now would make another call impossible.
+    /// Whether placing `call` now, which leads to the state `after`, would make another call
+    /// impossible.
     pub(super) fn is_dead_end(
         &self,
         call: &Call<S::Action>,
@@ -137,7 +144,8 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
     pub(super) fn rank_of(&self, at: u32, due: u32, goal: Value) -> (u8, Position) {
         let call = &self.calls[at as usize];
         if at == due {
-            // An action that nothing depends on is best placed last, even at its own completion.
+            // The completing call normally has class 1. The specification may rank it lower if no
+            // later call depends on it, because such a call is best placed last.
             let rank = self.spec.rank(&call.action);
             return rank.filter(|(_, by)| *by == NEVER).unwrap_or((1, 0));
         }
@@ -162,7 +170,8 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
     }
 
     /// Ranks the uncertain operations that an in-flight call needs, directly or through other
-    /// uncertain ones.
+    /// uncertain operations. If the object's state is not a single value, ranks all uncertain
+    /// operations.
     pub(super) fn rank_unknown(&mut self) {
         let mut changes = std::mem::take(&mut self.changes);
         self.collect_in_flight_updates(&mut changes);
@@ -199,7 +208,8 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
             goals.push(self.spec.makes(&ending.action));
         }
         if needs_other_value {
-            // A call requires a different value, so any write is a candidate.
+            // An in-flight call requires any value but the current one, so every write is a
+            // candidate.
             self.rank_all_unknown(changes);
         } else {
             let mut next = 0;
@@ -220,8 +230,8 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
         self.goals = goals;
     }
 
-    /// Ranks an uncertain write of a wanted value. If it needs another value first, adds that to
-    /// `goals`.
+    /// Ranks the uncertain write `at`, whose value is in `goals`. If the write is a compare-and-set
+    /// that needs another value first, adds that value to `goals` instead.
     fn rank_or_add_goal(&mut self, at: u32, goals: &mut Vec<Value>, changes: &[u32]) {
         self.scanned += 1;
         let needs = self.spec.needs(&self.calls[at as usize].action);
@@ -234,7 +244,7 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
 
     /// Ranks every available uncertain operation, but only one of the interchangeable writes.
     fn rank_all_unknown(&mut self, changes: &[u32]) {
-        // These are in invocation order, so stop at the first that has not been invoked.
+        // `unbounded` is in invocation order, so stop at the first call that has not been invoked.
         for next in 0..self.plan.unbounded.len() {
             let at = self.plan.unbounded[next];
             if self.calls[at as usize].call >= self.event {
@@ -256,7 +266,7 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
         }
     }
 
-    /// The range of `plan.unbounded_writers` that writes `value`.
+    /// The index range in `plan.unbounded_writers` of the calls that write `value`.
     fn unbounded_writers(&self, value: Value) -> std::ops::Range<usize> {
         match self.plan.unbounded_writer_offsets.as_slice() {
             _ if value == NONE => 0..0,
@@ -271,8 +281,8 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
         !call.known && call.call < self.event && call.ret >= self.event && !self.used[at as usize]
     }
 
-    /// Ranks uncertain call `at` in priority class `class`, if it can be placed now. Skips it if an
-    /// identical call with the same or an earlier deadline is already ranked.
+    /// Ranks the uncertain call `at` in priority class `class`, if the call can be placed now.
+    /// Skips the call if an identical one with the same or an earlier deadline is already ranked.
     pub(super) fn rank_if_available(&mut self, at: u32, class: u8, changes: &[u32]) {
         self.scanned += 1;
         if !self.is_available(at) {

@@ -10,13 +10,15 @@ use super::super::spec::{Became, Spec};
 use super::super::{Outcome, Refutation};
 use zabsim_collections::CompactSort;
 
-/// A history with some uncertain operations resolved, and its mapping to the original.
+/// A history in which some unknown outcomes have been resolved, with a mapping back to the original
+/// history.
 pub(super) struct Settled<'a, A> {
     pub history: History<A>,
     original: &'a History<A>,
     /// For each call, its original index and the observer that resolved it, if any.
     places: Vec<(u32, Option<u32>)>,
-    /// For each event, its original position. A synthetic event maps to the event that it precedes.
+    /// For each event, its position in the original history. An invocation or completion that was
+    /// moved maps to the original event that it now precedes.
     events: Vec<Position>,
 }
 
@@ -24,7 +26,7 @@ pub(super) struct Settled<'a, A> {
 struct Kept {
     /// The call's index in the original history.
     at: u32,
-    /// The call that observed its effect, if that resolved its outcome.
+    /// The call that observed this call's effect. `None` if the outcome was not resolved.
     by: Option<u32>,
     /// The invocation and the completion, each as an original position and a tie-breaker.
     ends: [(Position, u32); 2],
@@ -52,7 +54,8 @@ impl<'a, A: Clone + PartialEq> Settled<'a, A> {
         for (at, what) in resolutions {
             became[at as usize] = Some(what);
         }
-        // The tie-breaker of original events, so that synthetic ones sort just before them.
+        // The tie-breaker of events that keep their position. It is the maximum, so an event that
+        // is moved to the same position sorts first.
         const ORIGINAL: u32 = u32::MAX;
         let mut kept: Vec<Kept> = Vec::new();
         let mut places: Vec<(Position, u32)> = Vec::new();

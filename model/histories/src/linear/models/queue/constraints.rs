@@ -1,11 +1,14 @@
-//! Derives constraints on the order of a queue's elements before the search.
+//! Derives constraints on the order of a FIFO queue's elements, to prune the linearizability
+//! search.
 //!
-//! A unique element A precedes a unique element B in three cases: A's enqueue completed before B's
-//! was invoked, A's dequeue completed before B's was invoked, or A was dequeued and B was not. The
-//! history is linearizable exactly if this relation is acyclic, no element is dequeued before it is
-//! enqueued, and each empty result has an instant at which no element is certainly present
-//! (Henzinger, Sezgin and Vafeiadis, "Aspect-oriented linearizability proofs", CONCUR 2013, section
-//! 4).
+//! An element is *unique* if it is certainly enqueued exactly once. A unique element A precedes a
+//! unique element B in three cases: A's enqueue completed before B's was invoked, A's dequeue
+//! completed before B's was invoked, or A was dequeued and B was not.
+//!
+//! A history of unique elements is linearizable exactly if three conditions hold (Henzinger, Sezgin
+//! and Vafeiadis, "Aspect-oriented linearizability proofs", CONCUR 2013, section 4). The precedence
+//! relation is acyclic. No element is dequeued before it is enqueued. Each dequeue that found the
+//! queue empty overlaps an instant at which no element is certainly present.
 //!
 //! Any order that satisfies these constraints works, so the search need not backtrack. Duplicate
 //! elements and dequeues with unknown outcome yield fewer constraints and are left to the search.
@@ -25,15 +28,18 @@ struct Element {
     takes: u32,
     /// The call index of the last successful dequeue.
     take: u32,
-    /// The first invocation of an uncertain dequeue of this element, or [`NEVER`].
+    /// The earliest invocation of a dequeue of this element with unknown outcome, or [`NEVER`].
     uncertain_take_from: Position,
-    /// The position from which the element is certainly present, or [`NEVER`] if there is none.
+    /// The position from which the element is certainly in the queue, or [`NEVER`] if the element
+    /// is not unique.
     present_from: Position,
     /// The earliest position at which the element may be dequeued, or 0 if there is no bound.
     taken_from: Position,
-    /// The deadline for its dequeue, including the one implied by later elements, or [`NEVER`].
+    /// The position by which the element must be dequeued, or [`NEVER`]. Dequeues of elements that
+    /// were enqueued later also set this deadline.
     taken_by: Position,
-    /// The earliest position for its enqueue: the last invocation among its predecessors.
+    /// The earliest position at which the element's enqueue can take effect. This is the latest
+    /// enqueue invocation among the elements that must precede it.
     opens: Position,
 }
 
@@ -112,6 +118,8 @@ impl QueueConstraints {
     }
 
     /// Computes when each unique element is certainly present, and the deadline for its dequeue.
+    /// `has_wildcard_dequeue` is whether a dequeue with unknown outcome may have removed any
+    /// element.
     fn compute_dequeue_bounds(
         &mut self,
         calls: &[Call<QueueAction>],
@@ -190,7 +198,8 @@ impl QueueConstraints {
         Ok(())
     }
 
-    /// Checks that each empty result overlaps an instant at which the queue may be empty.
+    /// Checks that each dequeue that found the queue empty overlaps an instant at which no element
+    /// is certainly present.
     fn check_empty_results(&self, calls: &[Call<QueueAction>]) -> Result<(), u32> {
         let is_empty = |call: &Call<QueueAction>| call.action == QueueAction::Empty && call.known;
         if !calls.iter().any(is_empty) {
@@ -198,8 +207,8 @@ impl QueueConstraints {
         }
         let ends = calls.iter().flat_map(|call| [call.call, call.ret]);
         let last = ends.filter(|end| *end != NEVER).max().unwrap_or(0) as usize;
-        // A difference array of the number of present elements, followed by a prefix count of the
-        // instants with none.
+        // `change` holds the change in the number of certainly present elements at each position.
+        // `free_before` then counts the earlier positions at which that number is zero.
         let mut change = vec![0i32; last + 2];
         for element in self
             .unique_elements()
@@ -237,7 +246,7 @@ impl QueueConstraints {
         }
     }
 
-    /// The earliest event at which `action` can be placed.
+    /// The earliest position at which `action` can take effect.
     pub fn opens(&self, action: &QueueAction) -> Position {
         self.unique_enqueued(action)
             .map_or(0, |element| element.opens)
@@ -251,7 +260,8 @@ impl QueueConstraints {
         }
     }
 
-    /// The search priority: dequeues first, then enqueues by the deadline of their element.
+    /// The search priority of `action`, lowest first. Dequeues come first, and then enqueues in
+    /// order of their element's dequeue deadline. `None` for any other action.
     pub fn rank(&self, action: &QueueAction) -> Option<(u8, Position)> {
         match action {
             QueueAction::Dequeue(_) => Some((0, 0)),

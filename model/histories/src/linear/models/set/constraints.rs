@@ -1,8 +1,9 @@
-//! Derives constraints on each element of a set before the search.
+//! Derives constraints on each element of a set, to prune the linearizability search.
 //!
 //! An element that is added once and never removed is absent before the add and present after it. A
-//! read that misses it must precede the add. No read can see it before the add is invoked, or miss
-//! it after it was added or seen. Jepsen's `set-full` checker reports the same anomalies.
+//! read that misses the element must therefore precede the add. It is a violation if a read sees
+//! the element before the add is invoked, or misses the element after it was added or seen.
+//! Jepsen's `set-full` checker reports the same anomalies.
 
 use super::SetAction;
 use crate::linear::trie::Arrays;
@@ -16,6 +17,7 @@ struct Element {
     adds: u32,
     /// The call index of the last add.
     add: u32,
+    /// Whether any call removes the element.
     is_removed: bool,
     /// The earliest completion of a call that observed the element, or [`NEVER`].
     seen: Position,
@@ -32,6 +34,7 @@ pub(super) struct SetConstraints {
 }
 
 impl SetConstraints {
+    /// Collects the adds, removals and observations of each element.
     fn from_calls(calls: &[Call<SetAction>], contents: &Arrays) -> SetConstraints {
         let mut constraints = SetConstraints::default();
         for (at, call) in (0u32..).zip(calls) {
@@ -64,6 +67,7 @@ impl SetConstraints {
     }
 
     fn element_mut(&mut self, element: u32) -> &mut Element {
+        /// An element that no call has mentioned yet.
         const NOTHING: Element = Element {
             adds: 0,
             add: 0,
@@ -79,6 +83,8 @@ impl SetConstraints {
         &mut self.elements[at]
     }
 
+    /// Records that `call`, whose index is `at`, found `element` present. Ignores a call with
+    /// unknown outcome.
     fn record_observation(&mut self, element: u32, at: u32, call: &Call<SetAction>) {
         let element = self.element_mut(element);
         if call.known {
