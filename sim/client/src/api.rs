@@ -1,4 +1,8 @@
 //! The types that a driver exchanges with a session and a port.
+//!
+//! The *driver*, usually the simulator, performs all I/O for a client. It takes the program's
+//! `Command`s from the `Port` (the program's mailbox), passes `Input`s to the `Session` (the
+//! protocol state machine), and performs the resulting `Effect`s.
 
 use std::sync::Arc;
 use zabsim_bugs::InjectedBugs;
@@ -34,8 +38,8 @@ pub enum Input {
         /// The operation to perform.
         op: Op,
     },
-    /// Disconnect and reattach the session to another server, at the request of a fault or the
-    /// program.
+    /// Disconnect and reattach the session to another server. An injected fault or the program can
+    /// request this.
     Move {
         /// The server to connect to, or `None` for the next in the list.
         to: Option<ServerId>,
@@ -78,11 +82,12 @@ pub enum Effect {
         /// The reply, or the reason why there is none.
         outcome: Outcome,
     },
-    /// Deliver a watch event to the program, in order with `Complete`. Either the watch fired, or
-    /// it was removed and the event's kind [is local](zabsim_types::WatchKind::is_local).
+    /// Deliver a watch event to the program, in order with `Complete`. The event reports that the
+    /// watch fired or, if its kind [is local](zabsim_types::WatchKind::is_local), that the watch
+    /// was removed.
     Event {
-        /// The transaction that fired the watch. `None` for a removal, and for a catch-up event
-        /// after reconnecting.
+        /// The transaction that fired the watch. `None` if the watch was removed, or if it fired on
+        /// reconnection because of a change that the client missed.
         zxid: Option<Zxid>,
         /// The number of the connection that carried the event.
         conn: u32,
@@ -155,7 +160,7 @@ pub enum Command {
     },
     /// Record a recipe step in the history, at this point in the program's order.
     Record(RecipeEvent),
-    /// Start, renew or end a claim.
+    /// Start, renew or end a claim: the program's statement that it holds a resource exclusively.
     Claim {
         /// The name of the claimed resource.
         what: Arc<str>,

@@ -1,7 +1,11 @@
 //! The rules of the client and its recipes that an injected bug can break.
 //!
-//! The code that implements a rule first checks here whether the rule is enabled. All rules are
-//! enabled unless a bug is injected.
+//! Each entry `rule unless Bug;` defines a method `rule()` that returns true unless `Bug` is
+//! injected. The code that implements a rule calls that method, and behaves incorrectly if it
+//! returns false.
+//!
+//! A *contender* is a client that is queued for a lock or an election. A *hold* is one period of
+//! owning the lock or the leadership.
 
 zabsim_bugs::breakable_rules! {
     // The session
@@ -15,7 +19,7 @@ zabsim_bugs::breakable_rules! {
     // Locks and elections
     /// After a create's reply is lost, a contender adopts only a node of the current session.
     adopts_only_own_node unless AdoptFoundNode;
-    /// Cleanup searches for and deletes the node of a create whose reply was lost.
+    /// If a create's reply is lost, the cleanup searches for the node and deletes it.
     deletes_node_of_lost_create unless NoBackgroundDelete;
     /// The deletion of a contender's node is retried until it gets a reply.
     retries_lost_delete unless NoRetryOnCleanup;

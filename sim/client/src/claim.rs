@@ -1,8 +1,8 @@
 //! Claims: a program's declaration that it holds a resource exclusively.
 //!
 //! The `one-holder` check verifies that no two claims on a resource overlap in virtual time. Use
-//! claims to test your own lock or election. The recipes in this crate need no claims, because they
-//! have their own checks.
+//! claims to test your own lock or election. The recipes in this crate need no claims, because
+//! dedicated checks cover them.
 
 use crate::{Client, Command, Port};
 use std::sync::Arc;
@@ -40,6 +40,7 @@ impl Client {
         }
     }
 
+    /// Starts a claim on `what` that lasts until it is dropped, or until `end` at the latest.
     fn claim_until(&self, what: &str, end: ClaimEnd) -> Claim {
         let (port, what) = (self.port().clone(), Arc::from(what));
         let claim = Claim { port, what };

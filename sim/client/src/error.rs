@@ -11,8 +11,8 @@ pub enum ClientError {
     /// A multi failed and had no effect.
     #[error("the multi failed and had no effect: {errors:?}")]
     MultiFailed {
-        /// One code for each operation: `Ok` (0) before the failed operation, then its error, then
-        /// `RuntimeInconsistency` (−2).
+        /// One code for each operation. The failed operation has its own error. Earlier operations
+        /// have `Ok` (0), and later ones have `RuntimeInconsistency` (−2).
         errors: Vec<ErrorCode>,
     },
     /// The connection broke. The session may still be alive.
@@ -39,7 +39,7 @@ pub enum ClientError {
         /// The type of the request.
         asked: OpKind,
     },
-    /// Another client deleted this contender's node in a lock or an election.
+    /// Another client deleted the node with which this client had queued for a lock or an election.
     #[error("another client deleted the contender's node {path}")]
     ContenderDeleted {
         /// The deleted node.

@@ -11,8 +11,8 @@ use zabsim_types::{Acl, Data, OpResult, Reply, Stat};
 /// The size of a `ReplyHeader` (xid, zxid, error) in bytes.
 const REPLY_HEADER_BYTES: usize = 16;
 const STAT_BYTES: usize = 68;
-/// The size of a `MultiHeader` (type, done, error) in bytes. One precedes each result and one ends
-/// the list.
+/// The size of a `MultiHeader` (type, done, error) in bytes. A multi's reply has one before each
+/// result, and one more at the end.
 const MULTI_HEADER_BYTES: usize = 9;
 
 /// Returns the size of the reply's frame in bytes, excluding its length prefix.

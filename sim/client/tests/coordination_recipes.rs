@@ -24,7 +24,8 @@ fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)
 }
 
-/// Yields 300 seeded labs, in which each client loses up to five requests, replies or sessions.
+/// Yields 300 simulated services (`Lab`), each with its seed. In each, every client loses up to
+/// five requests, replies or sessions.
 fn faulty_labs() -> impl Iterator<Item = (u64, Lab)> {
     let kinds = [
         "mkdir", "other", "watch", "list", "getData", "setData", "sync", "delete",
@@ -181,7 +182,7 @@ fn ambiguous_addition_stays_ambiguous_after_expiry() {
     assert_eq!(lab.unfired_faults(), 0);
 }
 
-/// When two tasks acquire a shared lock concurrently, one queues on behalf of both.
+/// When two tasks acquire the same reentrant lock concurrently, one queues on behalf of both.
 #[test]
 fn concurrent_acquisitions_share_one_reentrant_hold() {
     let mut lab = Lab::new();

@@ -1,5 +1,5 @@
-//! Tests exactly when a hold starts and ends. Each test drives the port directly, and injects an
-//! event between a reply and the program's next poll.
+//! Tests exactly when a client starts and stops holding a lock. Each test plays the driver's role,
+//! and injects an event between a reply and the program's next poll.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -11,8 +11,10 @@ use zabsim_types::{
     ZPath, Zxid,
 };
 
+/// The zxid of every reply, and therefore the fencing token of every acquisition.
 const TOKEN: Zxid = Zxid(7);
 
+/// A driver that a test operates step by step, in place of the simulator and the server.
 struct ManualDriver {
     port: Port,
     client: Client,
@@ -21,6 +23,7 @@ struct ManualDriver {
 type Acquisition = Pin<Box<dyn Future<Output = Result<Guard, ClientError>>>>;
 
 impl ManualDriver {
+    /// Returns a driver whose client is connected with session 1.
     fn attached() -> ManualDriver {
         let port = Port::new(1);
         let driver = ManualDriver {
@@ -31,6 +34,7 @@ impl ManualDriver {
         driver
     }
 
+    /// Reports to the client that `session` is connected.
     fn attach(&self, session: i64, reattached: bool) {
         let change = SessionChange::Connected {
             server: ServerId(1),
@@ -73,6 +77,7 @@ impl ManualDriver {
         requests.remove(0)
     }
 
+    /// Returns the history steps among the pending commands, and discards the other commands.
     fn take_steps(&self) -> Vec<RecipeStep> {
         let recorded = |command| match command {
             Command::Record(event) => Some(event.step),
@@ -84,8 +89,8 @@ impl ManualDriver {
             .collect()
     }
 
-    /// Starts an acquisition and runs it until its listing is in flight. Returns the acquisition,
-    /// the listing's call ID, and a reply that shows the contender first.
+    /// Starts an acquisition and runs it until its `getChildren` is in flight. Returns the
+    /// acquisition, that request's ID, and a reply that shows the client first in the queue.
     fn run_until_listing(&self) -> (Acquisition, CallId, OpResult) {
         let lock = Lock::new(&self.client, "/lock");
         let mut acquisition: Acquisition = Box::pin(async move { lock.acquire().await });

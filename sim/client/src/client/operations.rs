@@ -93,7 +93,7 @@ impl Client {
         }
     }
 
-    /// Deletes a childless node if it has `version`. A version of −1 matches any.
+    /// Deletes a childless node if its version is `version`. A `version` of −1 matches any.
     pub async fn delete(&self, path: impl Into<ZPath>, version: i32) -> Result<(), ClientError> {
         let op = Op::Delete {
             path: path.into(),
@@ -105,8 +105,8 @@ impl Client {
         }
     }
 
-    /// Replaces a node's data if it has `version`, and returns the new stat. A version of −1
-    /// matches any.
+    /// Replaces a node's data if its version is `version`, and returns the new stat. A `version` of
+    /// −1 matches any.
     pub async fn set_data(
         &self,
         path: impl Into<ZPath>,
@@ -222,9 +222,9 @@ impl Client {
         Ok((names, state, self.watch_future(watch, OpKind::GetChildren)?))
     }
 
-    /// Waits until this client's server has caught up with the leader. Later reads see at least
-    /// what that leader had proposed. With [`SyncMode::Quorum`] they see every write committed
-    /// before the call.
+    /// Waits until this client's server has caught up with its leader. Later reads see at least the
+    /// writes that this leader had proposed. With [`SyncMode::Quorum`], later reads see every write
+    /// that was committed before the call.
     pub async fn sync(&self, path: impl Into<ZPath>, mode: SyncMode) -> Result<(), ClientError> {
         let op = Op::Sync {
             path: path.into(),
@@ -264,8 +264,8 @@ impl Client {
         }
     }
 
-    /// Replaces a node's ACL if the ACL has `version` (`Stat::aversion`). A version of −1 matches
-    /// any.
+    /// Replaces a node's ACL if the ACL's version (`Stat::aversion`) is `version`. A `version` of
+    /// −1 matches any.
     pub async fn set_acl(
         &self,
         path: impl Into<ZPath>,
@@ -416,7 +416,8 @@ impl Client {
         }
     }
 
-    /// Returns the future for the watch `id`. Fails if the reply to `asked` set no watch.
+    /// Returns the future for the watch `id`. If `id` is `None`, fails with `WrongReply` for the
+    /// operation `asked`.
     fn watch_future(&self, id: Option<u64>, asked: OpKind) -> Result<Watch, ClientError> {
         let port = self.port.clone();
         let id = Some(id.ok_or(wrong_reply(asked))?);
@@ -435,6 +436,7 @@ fn data_and_stat(reply: Reply) -> Result<(Data, Stat), ClientError> {
     }
 }
 
+/// Converts the response to an `exists` request. A `NoNode` error becomes `None`.
 fn optional_stat(response: Result<Reply, ClientError>) -> Result<Option<Stat>, ClientError> {
     match response {
         Ok(Reply::Exists { stat }) => Ok(Some(stat)),

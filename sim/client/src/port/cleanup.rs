@@ -1,5 +1,8 @@
-//! Deletes abandoned contender nodes: those of released locks, and of acquisitions that failed,
-//! timed out or were dropped.
+//! Deletes abandoned contender nodes.
+//!
+//! A client queues for a lock or an election by creating a *contender node*, whose name starts with
+//! a GUID. The node is abandoned when the lock is released, or when the acquisition fails, times
+//! out or is dropped.
 //!
 //! A leftover node would block every later contender until its session ends (CURATOR-45,
 //! CURATOR-79, CURATOR-18; kazoo #732 and a96b1e4).
@@ -37,6 +40,7 @@ pub(super) type CleanupResult = Result<bool, ClientError>;
 /// A contender node that must be deleted.
 pub(crate) struct AbandonedNode {
     parent: ZPath,
+    /// The prefix of the node's name, which identifies the node if its full path is unknown.
     guid: Arc<str>,
     step: Step,
     /// The ID of the waiter to notify when the cleanup ends, if any.
@@ -47,8 +51,11 @@ pub(crate) struct AbandonedNode {
 enum Step {
     /// The create is in flight.
     Create,
+    /// A `sync` is in flight, so that the following listing includes the result of the lost create.
     Sync,
+    /// A `getChildren` of the parent is in flight, to search for the GUID.
     List,
+    /// The delete of `path` is in flight.
     Delete {
         path: ZPath,
         /// Other nodes with the same GUID, to delete next.
@@ -98,15 +105,18 @@ impl Inner {
         ticket
     }
 
+    /// Polls for the result of the cleanup that `ticket` identifies.
     pub(crate) fn poll_discard(&mut self, ticket: u64, cx: &Context<'_>) -> Poll<CleanupResult> {
         super::poll_by_id(&mut self.discards, ticket, cx)
     }
 
+    /// Stops waiting for a cleanup's result. The cleanup itself continues.
     pub(crate) fn forget_discard(&mut self, ticket: u64) {
         self.discards.remove(&ticket);
     }
 
-    /// Advances a cleanup with the outcome of its last request.
+    /// Advances a cleanup with the outcome of its last request. If the cleanup ends, returns the
+    /// task that waits for it.
     pub(super) fn advance_cleanup(
         &mut self,
         abandoned: AbandonedNode,
@@ -184,8 +194,9 @@ impl Inner {
         }
     }
 
-    /// Resumes the cleanups that a read-only server rejected. Called when the session reaches a
-    /// read-write server or, with `session_ended`, when it ends.
+    /// Resumes the cleanups that a read-only server rejected. Call this when the session reaches a
+    /// read-write server. When the session ends, call it with `session_ended` set, which finishes
+    /// the cleanups instead.
     pub(super) fn resume_cleanups(&mut self, session_ended: bool) -> Vec<Waker> {
         let mut wakers = Vec::new();
         for abandoned in std::mem::take(&mut self.parked) {
@@ -198,6 +209,7 @@ impl Inner {
         wakers
     }
 
+    /// Starts the search for a node whose create may or may not have taken effect.
     fn sync_for_abandoned(&mut self, abandoned: AbandonedNode) {
         let op = Op::Sync {
             path: abandoned.parent.clone(),
@@ -224,6 +236,7 @@ impl Inner {
         self.finish_cleanup(abandoned, Ok(true))
     }
 
+    /// Submits the delete of `path`. The nodes in `rest` are deleted afterward.
     fn delete_abandoned(&mut self, abandoned: AbandonedNode, path: ZPath, rest: Vec<ZPath>) {
         let op = Op::Delete {
             path: path.clone(),
@@ -232,11 +245,14 @@ impl Inner {
         self.submit_for_abandoned(abandoned, op, Step::Delete { path, rest });
     }
 
+    /// Submits `op` as the cleanup's next `step`.
     fn submit_for_abandoned(&mut self, mut abandoned: AbandonedNode, op: Op, step: Step) {
         abandoned.step = step;
         self.submit(op, Caller::Cleanup(abandoned));
     }
 
+    /// Passes `result` to the task that waits for the cleanup, if any, and returns that task's
+    /// waker.
     fn finish_cleanup(&mut self, abandoned: AbandonedNode, result: CleanupResult) -> Option<Waker> {
         let wait = self.discards.get_mut(&abandoned.ticket?)?;
         wait.fulfill(result)

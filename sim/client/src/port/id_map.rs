@@ -1,7 +1,8 @@
-//! A small map for calls and timers, whose IDs increase and which mostly complete in order.
+//! A small map for in-flight requests and timers. Their IDs increase and they mostly complete in
+//! order, so most operations touch only the ends of a deque.
 //!
-//! A B-tree would move these large values around, and would free and reallocate its only node each
-//! time it became empty.
+//! A `BTreeMap` would be slower. It would move the large values between slots, and would free and
+//! reallocate its only node each time it became empty.
 
 use std::collections::VecDeque;
 

@@ -20,6 +20,7 @@ pub(super) struct Persistent {
 }
 
 impl Persistent {
+    /// Queues an event, unless the watch has ended. Returns the waker of the task that awaits it.
     fn push(&mut self, watched: Watched) -> Option<Waker> {
         if self.ended {
             return None;
@@ -44,7 +45,8 @@ impl Inner {
         id
     }
 
-    /// Queues a server's event for every matching watch as the returned iterator is consumed.
+    /// Queues a server's event for every matching watch, and yields the tasks to wake. The iterator
+    /// is lazy, so the caller must consume it.
     pub(super) fn notify_persistent(
         &mut self,
         zxid: Option<Zxid>,
@@ -61,8 +63,8 @@ impl Inner {
             })
     }
 
-    /// Queues `watched` for every persistent watch. If `ended` is true, the watches end after this
-    /// event.
+    /// Queues `watched` for every persistent watch, and yields the tasks to wake. If `ended` is
+    /// true, the watches end after this event. The caller must consume the iterator.
     pub(super) fn notify_all_persistent(
         &mut self,
         watched: &Watched,
@@ -99,6 +101,8 @@ impl Inner {
         wakers
     }
 
+    /// Polls for the next event of watch `id`. Returns `None` once the watch has ended and its
+    /// queue is empty.
     pub(crate) fn poll_persistent(&mut self, id: u64, cx: &Context<'_>) -> Poll<Option<Watched>> {
         let Some(persistent) = self.persistent.get_mut(&id) else {
             return Poll::Ready(None);

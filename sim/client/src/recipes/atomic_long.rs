@@ -4,15 +4,15 @@
 //!
 //! - **No lost updates.** Each update is a `setData` conditional on the version that was read. A
 //!   client that loses the race reads again.
-//! - **No duplicate updates.** Each value carries its writer's GUID. After a lost reply, the client
-//!   reads the next version. If that version carries the client's GUID, the update took effect.
-//!   Otherwise the client retries.
-//! - **Unknown outcomes are reported.** If the next version has already been overwritten,
-//!   [`DistributedAtomicLong::add`] fails with [`ClientError::ConnectionLoss`]. The update then
-//!   took effect once or not at all.
+//! - **No duplicate updates.** Each write stores a new GUID along with the value. After a lost
+//!   reply, the client reads the node again. If the node is one version ahead and has that GUID,
+//!   the update took effect. Otherwise the client retries.
+//! - **Unknown outcomes are reported.** If the node is more than one version ahead after a lost
+//!   reply, [`DistributedAtomicLong::add`] fails with [`ClientError::ConnectionLoss`]. The update
+//!   then took effect once or not at all.
 //!
-//! Under contention, all writers but one must retry in each round. With many writers, the sequence
-//! numbers of sequential nodes scale better.
+//! Under contention, all writers but one must retry in each round. With many writers, counting with
+//! the sequence numbers of sequential nodes scales better.
 //!
 //! ```
 //! # zabsim::check([1], |sim| async move {

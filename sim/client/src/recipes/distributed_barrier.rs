@@ -7,15 +7,15 @@
 //!   uses.
 //! - **Every waiting client passes when the barrier is removed,** even if it is set again
 //!   immediately.
-//! - **`set` and `remove` change the barrier at most once.** When they return, it has been in the
-//!   requested state at some point during the call. A retry after a lost reply never undoes another
-//!   client's later change.
+//! - **`set` and `remove` change the barrier at most once.** When they return, the barrier has been
+//!   in the requested state at some point during the call. A retry after a lost reply never undoes
+//!   another client's later change.
 //!
 //! # Limitations
 //!
-//! The barrier stays set if the client that set it crashes, so any client may remove it. No other
-//! code may write to its node, because a waiter that sees a new write assumes that the barrier was
-//! removed and set again.
+//! The barrier stays set if the client that set it crashes. Any client may remove it. No other code
+//! may write to the barrier's node, because a waiter that sees a new write assumes that the barrier
+//! was removed and set again.
 //!
 //! ```
 //! # zabsim::check([1], |sim| async move {
@@ -118,7 +118,7 @@ impl DistributedBarrier {
         Ok(())
     }
 
-    /// Ensures that the barrier is in the requested state at some point during this call.
+    /// Ensures that the barrier is set (if `closed`) or removed at some point during this call.
     async fn set_state(&self, closed: bool) -> Result<(), ClientError> {
         let visit = self.client.port().lock().next_id();
         self.client
@@ -196,8 +196,8 @@ impl DistributedBarrier {
         }
     }
 
-    /// Fails if the session has changed, because a new session may start on a server that lags
-    /// behind earlier reads.
+    /// Fails if the current session is no longer `session`, because a new session may start on a
+    /// server that lags behind earlier reads.
     fn check_session(&self, session: SessionId) -> Result<(), ClientError> {
         match self.client.session() == session {
             true => Ok(()),

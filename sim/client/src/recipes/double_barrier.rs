@@ -6,8 +6,8 @@
 //! - **No client enters early.** One multi admits all waiting clients, and succeeds only if all
 //!   their nodes exist and there are at least `size` of them. A woken client checks that it was
 //!   admitted (Curator #1290).
-//! - **No client leaves early.** It waits until every client of its round has finished or crashed
-//!   (CURATOR-233).
+//! - **No client leaves early.** A client waits until every client of its round has finished or
+//!   crashed (CURATOR-233). A *round* is a group of clients that were admitted together.
 //! - **The barrier is reusable.** Clients that are still inside do not count as waiting. A late
 //!   client waits for the next round and does not delay the current one.
 //! - **A client that gives up does not count,** because its node is deleted (CURATOR-80,
@@ -101,7 +101,7 @@ impl DistributedDoubleBarrier {
                 continue;
             }
             if !self.client.bugs().rechecks_when_woken() {
-                // As in Curator, any session event counts as a wakeup.
+                // This injected bug imitates Curator, where any session event counts as a wakeup.
                 select(changed, self.client.notices().next()).await;
                 woken = true;
             } else if let Watched::SessionEnded = changed.await {
@@ -164,6 +164,8 @@ impl DistributedDoubleBarrier {
         Ok(true)
     }
 
+    /// Records in the history that the client with node `own` entered in `round`, and returns its
+    /// handle.
     fn record_entry(&self, own: EphemeralNode, admitted: &Admitted, round: u32) -> Entered {
         let same_round = admitted
             .rounds

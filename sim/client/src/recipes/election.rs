@@ -137,13 +137,14 @@ impl Leadership {
     }
 
     /// Resolves when the leadership becomes uncertain, at which point the caller must stop leading.
-    /// [`Leadership::is_certain`] and [`Leadership::is_over`] report whether it recovers.
+    /// [`Leadership::is_certain`] and [`Leadership::is_over`] report whether the leadership
+    /// recovers.
     pub fn lost(&self) -> Loss {
         self.holder.lost()
     }
 
-    /// Runs `work` while the leadership is certain. If it becomes uncertain first, drops `work` and
-    /// returns `None`.
+    /// Runs `work` while the leadership is certain. If the leadership becomes uncertain first,
+    /// drops `work` and returns `None`.
     ///
     /// Calling this method and campaigning again in a loop is equivalent to Curator's
     /// `LeaderSelector`. Keeping the leadership is equivalent to Curator's `LeaderLatch`.

@@ -1,8 +1,8 @@
 //! An ephemeral node that exists while the program keeps its handle and the session is alive.
 //!
 //! - **A create whose reply is lost may have succeeded.** The name starts with a GUID, so retrying
-//!   is safe: an existing node must be this client's. A node of an expired session is about to be
-//!   deleted and is never adopted (CURATOR-498).
+//!   is safe: a node that already has this name must be this client's. If the node belongs to an
+//!   expired session, it is about to be deleted, and the creation fails (CURATOR-498).
 //! - **Dropping the handle deletes the node,** even while the create is in flight, because the
 //!   delete is ordered after it (CURATOR-80).
 
@@ -21,7 +21,9 @@ pub(super) struct EphemeralNode {
     path: ZPath,
     /// The zxid that created the node, or 0 until the node is known to exist.
     token: Zxid,
+    /// The session that owns the node.
     session: SessionId,
+    /// Whether the node's deletion has been started.
     is_discarded: bool,
 }
 
@@ -51,7 +53,7 @@ impl EphemeralNode {
         }
     }
 
-    /// Returns a handle to an existing node.
+    /// Returns a handle to the existing node at `path`, which the zxid `token` created.
     pub(super) fn adopt(
         client: &Client,
         parent: &ZPath,
@@ -132,8 +134,8 @@ impl EphemeralNode {
         self.client.session() != self.session
     }
 
-    /// Deletes the node and waits for the result. Returns false if it will instead be deleted with
-    /// its session, which has ended or is about to.
+    /// Deletes the node and waits for the result. Returns false if the node will instead be deleted
+    /// with its session, which has ended or is about to end.
     pub(super) async fn leave(mut self) -> Result<bool, ClientError> {
         match self.discard(true) {
             Some(ticket) => Discarded::new(self.client.port().clone(), ticket).await,
@@ -141,8 +143,8 @@ impl EphemeralNode {
         }
     }
 
-    /// Starts deleting the node, at most once. With `wants_ticket`, returns a ticket to await the
-    /// result, or `None` if there is nothing to delete.
+    /// Starts deleting the node, at most once. If `wants_ticket` is set and a deletion was started,
+    /// returns an ID with which to await the result.
     fn discard(&mut self, wants_ticket: bool) -> Option<u64> {
         if std::mem::replace(&mut self.is_discarded, true) || self.is_over() {
             return None;

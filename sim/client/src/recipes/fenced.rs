@@ -35,14 +35,18 @@ pub struct StaleToken {
 /// ```
 #[derive(Clone, Debug)]
 pub struct FencedResource {
+    /// The path of the lock or election that guards the resource.
     object: ZPath,
     state: Arc<Mutex<State>>,
 }
 
 #[derive(Debug, Default)]
 struct State {
+    /// The highest token accepted so far.
     newest: Zxid,
+    /// The number of accepted writes.
     writes: u64,
+    /// The number of rejected writes.
     refused: u64,
 }
 
@@ -69,6 +73,7 @@ impl FencedResource {
         result
     }
 
+    /// Accepts or rejects a write with `token`. Only an injected bug sets `accepts_stale`.
     fn check_token(&self, token: Zxid, accepts_stale: bool) -> Result<(), StaleToken> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         if token < state.newest && !accepts_stale {

@@ -181,8 +181,8 @@ impl Members {
         self.view.refresh().await
     }
 
-    /// Iterates over the members' names and data, sorted by name. If two nodes have the same name,
-    /// the newer one wins, because the older was left by a session that has ended.
+    /// Iterates over the members' names and data, sorted by name. If two nodes have the same member
+    /// name, the newer one wins, because the older one is left over from an earlier session.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &Data)> {
         self.by_name()
             .into_iter()

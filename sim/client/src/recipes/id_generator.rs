@@ -3,11 +3,13 @@
 //! # Guarantees
 //!
 //! - **No ID is issued twice,** even if replies are lost. IDs are allocated in blocks from an
-//!   [`atomic_long`](super::atomic_long), and a block whose allocation is in doubt is not used.
+//!   [`atomic_long`](super::atomic_long). A block is not used if the outcome of its allocation is
+//!   unknown.
 //! - **The IDs of one [`IdGenerator`] increase.** With a block size of 1, IDs also increase across
 //!   all generators.
 //!
-//! The sequence has gaps where a block was lost or its client stopped.
+//! The sequence has gaps where a block was skipped, or where a client stopped before using all of
+//! its block.
 //!
 //! ```
 //! # zabsim::check([1], |sim| async move {
@@ -39,13 +41,13 @@ pub struct IdGenerator {
     block_size: i64,
     /// The unused IDs of the current block.
     unused: Range<i64>,
-    /// Distinguishes this generator from the client's others in the history.
+    /// Distinguishes this generator from the client's other generators in the history.
     id: u64,
 }
 
 impl IdGenerator {
-    /// Returns a generator for the counter at `path` that allocates `block` IDs at a time, and at
-    /// least one.
+    /// Returns a generator for the counter at `path` that allocates `block` IDs at a time. A
+    /// `block` of 0 counts as 1.
     pub fn new(client: &Client, path: impl Into<ZPath>, block: u32) -> IdGenerator {
         let path = path.into();
         IdGenerator {

@@ -1,5 +1,6 @@
-//! A distributed lock. Each contender creates an ephemeral sequential node, and the lowest sequence
-//! number holds the lock.
+//! A distributed lock. Each waiting client (*contender*) creates an ephemeral sequential node, and
+//! the contender with the lowest sequence number holds the lock. A *hold* is one period of owning
+//! the lock.
 //!
 //! # Guarantees
 //!
@@ -96,6 +97,7 @@ impl Lock {
         Ok(Guard { holder })
     }
 
+    /// Joins the lock's queue, without waiting for the lock.
     async fn enter(&self) -> Result<Contender, ClientError> {
         Contender::enter(&self.client, &self.path, HoldKind::Lock, None).await
     }
@@ -128,8 +130,9 @@ impl Guard {
         self.holder.is_over()
     }
 
-    /// Resolves when the hold becomes uncertain, at which point the caller must stop using it.
-    /// [`Guard::is_certain`] and [`Guard::is_over`] report whether it recovers.
+    /// Resolves when the hold becomes uncertain, at which point the caller must stop using the
+    /// protected resource. [`Guard::is_certain`] and [`Guard::is_over`] report whether the hold
+    /// recovers.
     pub fn lost(&self) -> Loss {
         self.holder.lost()
     }

@@ -6,8 +6,8 @@
 //!   acquired.
 //! - **No deadlock** among clients that acquire their locks only through this recipe, because it
 //!   sorts them by path. Curator's `InterProcessMultiLock` uses the order that the caller gives.
-//! - Each lock is an ordinary [`Lock`] with its own fencing token. Other clients may acquire it
-//!   alone.
+//! - **Each lock is an ordinary [`Lock`]** with its own fencing token. Other clients may acquire it
+//!   individually.
 //!
 //! ```
 //! # zabsim::check([1], |sim| async move {
@@ -61,7 +61,8 @@ impl MultiLock {
         let mut guards: Vec<(ZPath, Guard)> = Vec::new();
         for path in &self.paths {
             let guard = Lock::new(&self.client, path.clone()).acquire().await?;
-            // Another task may have opened a new session, in which only the last lock is held.
+            // Another task may have opened a new session meanwhile. The earlier locks are then
+            // lost.
             if guards.iter().any(|(_, earlier)| earlier.is_over()) {
                 return Err(ClientError::SessionExpired);
             }
@@ -84,7 +85,7 @@ pub struct MultiGuard {
 }
 
 impl MultiGuard {
-    /// Returns the guard of the lock at `path`, or `None` if it is not in the set.
+    /// Returns the guard of the lock at `path`, or `None` if that lock is not in the set.
     pub fn guard(&self, path: &str) -> Option<&Guard> {
         let found = self.guards.iter().find(|(held, _)| **held == *path);
         found.map(|(_, guard)| guard)

@@ -70,16 +70,18 @@ impl NodeCache {
         Ok(self.report_value(None))
     }
 
-    /// Returns the value that was last returned, without contacting a server.
+    /// Returns the last value that `next` or `refresh` returned, without contacting a server.
     pub fn value(&self) -> Data {
         self.value.as_ref()?.data.clone()
     }
 
+    /// The node's current state in the underlying tree cache. `None` if the node is absent.
     fn cached(&self) -> Option<Node> {
         self.view.get(&self.path).cloned()
     }
 
-    /// Records and returns the cached value. An injected bug passes the previous one as `stale`.
+    /// Returns the cached value, and records in the history that the caller saw it. `stale` is
+    /// `None` unless an injected bug supplies an older value to return instead.
     fn report_value(&mut self, stale: Option<Option<Node>>) -> Data {
         let before = self.value.take();
         self.value = stale.unwrap_or_else(|| self.cached());

@@ -2,8 +2,8 @@
 //!
 //! # Guarantees
 //!
-//! - **No item is skipped.** A consumer takes the first item in its listing. The listing may miss
-//!   an item that is put concurrently.
+//! - **No item is skipped.** A consumer lists the queue and takes the lowest-ranked item in that
+//!   listing. The listing may miss an item that is put concurrently.
 //! - Each item is put once and taken at most once, with the same limitations as a
 //!   [`queue`](super::queue).
 //!
@@ -78,6 +78,7 @@ impl PriorityQueue {
     }
 }
 
+/// Extracts the digits of the rank from an item's node name. `None` if the name has no rank.
 fn rank_of(name: &str) -> Option<&str> {
     let (_, rest) = name.split_once(MARKER)?;
     rest.split('-').next()

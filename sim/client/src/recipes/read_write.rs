@@ -2,8 +2,8 @@
 //!
 //! # Guarantees
 //!
-//! - **Writers are exclusive.** A writer never shares the lock in any ZooKeeper state. As with a
-//!   [`lock`](super::lock), a paused holder may not know that its hold has ended. Writers' tokens
+//! - **Writers are exclusive.** In ZooKeeper's state, a writer never shares the lock. As with a
+//!   [`lock`](super::lock), a paused holder may not know that it has lost the lock. Writers' tokens
 //!   increase and can be used as fencing tokens.
 //! - **Fairness.** A reader waits for the last earlier writer, and a writer waits for all earlier
 //!   contenders. A reader also waits behind a waiting writer, so writers do not starve.
@@ -12,9 +12,9 @@
 //!
 //! # Limitations
 //!
-//! A hold cannot be upgraded or downgraded; release it and acquire again. In Curator, a downgraded
-//! writer's new node was behind the next writer's, so both held the lock (CURATOR-276,
-//! CURATOR-621).
+//! A held lock cannot be upgraded or downgraded. Release it and acquire it again instead. Curator's
+//! downgrade shows the risk: the former writer's read node was queued behind the next writer's
+//! node, so both clients held the lock (CURATOR-276, CURATOR-621).
 //!
 //! ```
 //! # zabsim::check([1], |sim| async move {

@@ -3,14 +3,14 @@
 //! # Guarantees
 //!
 //! - All guarantees of a plain lock, including fencing tokens.
-//! - **The holder reacquires it immediately,** with the same token. The lock is released when the
-//!   last [`Held`] is dropped. If the hold ended with its session, the lock is acquired from
-//!   scratch.
+//! - **The holder reacquires the lock immediately,** with the same token. The lock is released when
+//!   the last [`Held`] is dropped. If the lock was lost with its session, the next acquisition
+//!   queues again.
 //! - **Revocation is cooperative.** A request only resolves [`Held::revocation_requested`], and the
 //!   holder decides when to release. The requester waits in the queue like any other contender.
 //!
-//! Clones of a [`ReentrantLock`] share one hold. Create a separate one for each client or task that
-//! must exclude the others.
+//! Clones of a [`ReentrantLock`] count as the same holder. Create a separate `ReentrantLock` for
+//! each client or task that must exclude the others.
 //!
 //! ```
 //! # zabsim::check([1], |sim| async move {
@@ -51,7 +51,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::task::{Poll, Waker};
 use zabsim_types::{ErrorCode, ZPath};
 
-/// A handle to the reentrant lock at a path. Clones share one hold.
+/// A handle to the reentrant lock at a path. Clones count as the same holder.
 #[derive(Clone)]
 pub struct ReentrantLock {
     client: Client,
@@ -62,6 +62,7 @@ pub struct ReentrantLock {
 /// The state shared by the clones of a lock.
 #[derive(Default)]
 struct SharedState {
+    /// The guard of the underlying lock, which stays alive while any `Held` exists.
     guard: Weak<Guard>,
     /// Whether one clone is acquiring the lock on behalf of all.
     is_acquiring: bool,
@@ -102,8 +103,8 @@ impl ReentrantLock {
         Ok(Held { client, guard })
     }
 
-    /// Waits until no other clone is acquiring, then returns the current hold or the right to
-    /// acquire.
+    /// Waits until no other clone is acquiring the lock. Returns the shared guard if the lock is
+    /// held, and otherwise the right to acquire it.
     async fn held_or_acquirer(&self) -> Either<Arc<Guard>, Acquirer<'_>> {
         poll_fn(|cx| {
             if let Some(guard) = self.current_guard() {
@@ -132,13 +133,13 @@ impl ReentrantLock {
         self.acquire().await
     }
 
-    /// Returns the current hold, or `None` if there is none or its session has ended.
+    /// Returns the shared guard, or `None` if the lock is not held or its session has ended.
     fn current_guard(&self) -> Option<Arc<Guard>> {
         let guard = self.lock_state().guard.upgrade();
         guard.filter(|guard| !guard.is_over())
     }
 
-    /// Makes a newly acquired hold available to all clones.
+    /// Makes the guard of a newly acquired lock available to all clones.
     fn share_guard(&self, guard: Guard) -> Arc<Guard> {
         let guard = Arc::new(guard);
         self.lock_state().guard = Arc::downgrade(&guard);
@@ -149,7 +150,8 @@ impl ReentrantLock {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Asks the current holder, if any, to release the lock by writing to its node.
+    /// Asks the current holder, if any, to release the lock. The request is a write to the holder's
+    /// node.
     async fn request_revocation(&self) -> Result<(), ClientError> {
         let path = self.lock.path();
         loop {
@@ -168,7 +170,8 @@ impl ReentrantLock {
             };
             match result {
                 Ok(()) => return Ok(()),
-                // The holder may have released the lock, so ask the next one.
+                // The holder may have released the lock, so list the queue again and ask the new
+                // holder.
                 Err(
                     ClientError::Service(ErrorCode::NoNode) | ClientError::ConnectionLoss { .. },
                 ) => {}

@@ -9,7 +9,8 @@ use zabsim_types::{ErrorCode, SyncMode, ZPath};
 pub(super) async fn quorum_sync(client: &Client, path: &ZPath) -> Result<(), ClientError> {
     loop {
         match client.sync(path.clone(), SyncMode::Quorum).await {
-            // A read-only server's state may be stale.
+            // A read-only server may be stale and cannot sync, so wait for another server and
+            // retry.
             Err(ClientError::Service(ErrorCode::NotReadOnly)) => wait_for_read_write(client).await,
             Ok(()) | Err(ClientError::Service(_)) => return Ok(()),
             Err(ClientError::ConnectionLoss { .. }) => {}

@@ -4,8 +4,8 @@
 //!
 //! - **Determinism.** The same set of members gives the same assignment on every client, in
 //!   whatever order they are listed.
-//! - **Minimal movement.** When a member leaves, only its keys move. When one joins, keys move only
-//!   to it.
+//! - **Minimal movement.** When a member leaves, only its keys move. When a member joins, keys move
+//!   only to that member.
 //! - **Balance.** Each member has [`POINTS`] points on the ring, so the members get roughly equal
 //!   shares, and a departing member's keys are spread evenly.
 //!
@@ -49,7 +49,8 @@ impl Ring {
         Ring::from_seeds(members)
     }
 
-    /// Builds a ring from pairs of a seed, which determines the points, and a member name.
+    /// Builds a ring from each member's seed and name. The seed determines the positions of the
+    /// member's points.
     pub(super) fn from_seeds(members: impl IntoIterator<Item = (u64, Arc<str>)>) -> Ring {
         let points = members.into_iter().flat_map(|(number, member)| {
             (0..POINTS).map(move |point| (mix(number ^ mix(point)), member.clone()))
@@ -66,8 +67,8 @@ impl Ring {
         self.members_from(key).next()
     }
 
-    /// Iterates over all members in order of preference for `key`: its owner, then the owner if
-    /// that member left, and so on.
+    /// Iterates over all members in order of preference for `key`. The key's owner comes first,
+    /// then the member that would own the key if the owner left, and so on.
     pub fn members_from(&self, key: u64) -> impl Iterator<Item = &str> {
         let start = self.points.partition_point(|(point, _)| *point < mix(key));
         let (before, from) = self.points.split_at(start);

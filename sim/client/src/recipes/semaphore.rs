@@ -2,10 +2,11 @@
 //!
 //! # Guarantees
 //!
-//! - **The limit holds** in every state of ZooKeeper. As with a [`lock`](super::lock), a paused
-//!   holder may not know that its hold has ended.
-//! - **Permits do not leak.** A permit is an ordinary contender node, so it is returned if the
-//!   client stops waiting or never learns that it was granted (CURATOR-315, CURATOR-462).
+//! - **The limit is never exceeded** in ZooKeeper's state. As with a [`lock`](super::lock), a
+//!   paused holder may not know that it has lost its permit.
+//! - **Permits do not leak.** A permit is an ephemeral node in a wait queue, like a lock's node.
+//!   The node is deleted if the client stops waiting or never learns that the permit was granted
+//!   (CURATOR-315, CURATOR-462).
 //! - **Fairness, without a herd effect.** A client takes a lock before it waits for a permit, so a
 //!   release wakes only one client. The lock serves no other purpose, because the position in the
 //!   queue decides who gets a permit. Counting free permits instead would let two clients take the
@@ -53,7 +54,8 @@ pub struct Semaphore {
 }
 
 impl Semaphore {
-    /// Returns a handle to the semaphore at `path` with `permits` permits, and at least one.
+    /// Returns a handle to the semaphore at `path` with `permits` permits. A count of 0 is treated
+    /// as 1.
     pub fn new(client: &Client, path: impl Into<ZPath>, permits: u32) -> Semaphore {
         let path = path.into();
         Semaphore {
@@ -77,12 +79,14 @@ impl Semaphore {
         if !self.client.bugs().queues_for_permit() {
             return self.count_and_take().await;
         }
-        // Skip the lock: this call never waits, and the position in the queue decides.
+        // Skip `wait_lock`. This call never waits, and its position in the queue decides whether it
+        // gets a permit.
         let holder = self.join_queue().await?.try_hold().await?;
         Ok(holder.map(|holder| Guard { holder }))
     }
 
-    /// Implements kazoo's bug: another client may take the permit between counting and acquiring.
+    /// For an injected bug from kazoo: counts the taken permits and then takes one. Another client
+    /// may take the last permit in between.
     async fn count_and_take(&self) -> Result<Option<Guard>, ClientError> {
         let taken = self.client.get_children(self.permits.clone()).await;
         if taken.is_ok_and(|taken| taken.len() >= self.most as usize) {
@@ -92,6 +96,7 @@ impl Semaphore {
         Ok(Some(Guard { holder }))
     }
 
+    /// Joins the queue for a permit, without waiting.
     async fn join_queue(&self) -> Result<Contender, ClientError> {
         let kind = HoldKind::Permit { most: self.most };
         Contender::enter(&self.client, &self.permits, kind, None).await

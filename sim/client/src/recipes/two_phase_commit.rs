@@ -6,9 +6,9 @@
 //! - **A commit needs every participant's yes vote.** The multi that writes the outcome also checks
 //!   the votes.
 //! - **No blocking.** In classic two-phase commit, a coordinator's crash blocks the participants
-//!   that voted yes. Here any participant that sees all votes writes the outcome. One that has
-//!   waited too long may call [`abort`](TwoPhaseCommit::abort), which takes effect only if there is
-//!   no outcome yet.
+//!   that voted yes. Here any participant that sees all votes writes the outcome. A participant
+//!   that has waited too long may call [`abort`](TwoPhaseCommit::abort), which takes effect only if
+//!   there is no outcome yet.
 //!
 //! A participant that votes yes must be able to do its part even after a crash. It can learn the
 //! outcome after restarting, because the nodes remain until a client deletes them.
@@ -55,7 +55,8 @@ pub struct TwoPhaseCommit {
     participants: Arc<[ZPath]>,
 }
 
-/// The data of the transaction's node at version 0. Version 1 is `COMMITTED` or `ABORTED`.
+/// The data of an undecided transaction's node, at version 0. The only write to the node replaces
+/// this with `COMMITTED` or `ABORTED`.
 const OPEN: &[u8] = b"open";
 const COMMITTED: &[u8] = b"committed";
 const ABORTED: &[u8] = b"aborted";

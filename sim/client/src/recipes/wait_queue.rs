@@ -1,7 +1,8 @@
 //! The wait queue shared by locks, elections and semaphores.
 //!
-//! Each contender creates an ephemeral sequential node under one parent. The first in the queue is
-//! the holder. Every other contender watches only its predecessor, which avoids the herd effect.
+//! A client that wants the lock, leadership or permit is a *contender*. Each contender creates an
+//! ephemeral sequential node under one parent. The first in the queue is the holder. Every other
+//! contender watches only its predecessor, which avoids the herd effect.
 //!
 //! Source: ZooKeeper's lock and leader election recipes, with fixes for bugs found in other
 //! implementations:
@@ -41,6 +42,7 @@ pub(super) struct Contender {
     /// The path of the queue's parent node.
     object: ZPath,
     kind: HoldKind,
+    /// The unique prefix of the node's name, by which the node is found after a lost reply.
     guid: Arc<str>,
     node: Node,
     /// Whether this contender has ever been the holder.
@@ -49,7 +51,8 @@ pub(super) struct Contender {
 
 /// What the contender knows about its node.
 enum Node {
-    /// There is no node, or an in-flight [`Call`](crate::Call) is responsible for its cleanup.
+    /// There is no node, or the create is in flight. In the second case, dropping the
+    /// [`Call`](crate::Call) deletes the node.
     None,
     /// The reply to a create was lost, so the node may exist.
     Unknown,
@@ -57,6 +60,7 @@ enum Node {
     Known(OwnNode),
 }
 
+/// A contender's node that is known to exist.
 #[derive(Clone)]
 struct OwnNode {
     path: ZPath,
@@ -98,7 +102,8 @@ impl Contender {
         Ok(contender)
     }
 
-    /// Tries to create the node. Returns false if it does not exist and the caller should retry.
+    /// Tries to create the node. Returns false if the node was not created and the caller should
+    /// retry.
     async fn create(&mut self, data: &Data) -> Result<bool, ClientError> {
         let name = format!("{}{}", self.guid, self.kind.marker());
         let op = Op::Create {
@@ -125,7 +130,8 @@ impl Contender {
                 Ok(true)
             }
             Ok(_) => Err(wrong_reply_to_create()),
-            // A missing queue item has been completed and must not be recreated.
+            // Create the missing parent, except for a claim. A claim's parent is a work item, and a
+            // missing item is finished and must not be recreated.
             Err(ClientError::Service(ErrorCode::NoNode)) if self.kind != HoldKind::Claim => {
                 ensure_path(&self.client, &self.object).await?;
                 Ok(false)
@@ -239,7 +245,7 @@ impl Contender {
     }
 
     /// If all permits are still taken, waits for any change to the queue. Watching all children
-    /// causes no herd, because only one contender waits at a time.
+    /// causes no herd effect, because the semaphore lets only one contender wait at a time.
     async fn wait_for_permit(&self) -> Result<(), ClientError> {
         match self.client.get_children_watch(self.object.clone()).await {
             Ok((names, watch)) => {
@@ -363,8 +369,8 @@ impl Contender {
         })
     }
 
-    /// Deletes a duplicate node from an earlier create that succeeded after all. It blocks the
-    /// queue until it is deleted.
+    /// Deletes a duplicate node, left by an earlier create whose reply was lost. The duplicate
+    /// would otherwise block the queue.
     fn discard_duplicate(&self, name: &str) {
         let path = child_path(&self.object, name);
         let (object, guid) = (self.object.clone(), self.guid.clone());
@@ -399,6 +405,7 @@ impl Contender {
         }
     }
 
+    /// The error to report if this contender's node is missing from the queue.
     fn deleted_error(&self) -> ClientError {
         let path = self.own_node().path.clone();
         ClientError::ContenderDeleted { path }
@@ -408,8 +415,8 @@ impl Contender {
         sequence_of(name, self.kind.marker())
     }
 
-    /// Starts deleting the node, at most once. With `wants_ticket`, returns a ticket to await the
-    /// result, or `None` if there is nothing to delete.
+    /// Starts deleting the node, at most once. If `wants_ticket` is set and a deletion was started,
+    /// returns an ID with which to await the result.
     fn discard(&mut self, wants_ticket: bool) -> Option<u64> {
         let path = match std::mem::replace(&mut self.node, Node::None) {
             Node::None => return None,
@@ -431,10 +438,12 @@ impl Drop for Contender {
     }
 }
 
-/// A contender that has acquired its hold. Dropping it releases the hold and deletes the node.
+/// A contender that has acquired the lock, leadership or permit (its *hold*). Dropping it releases
+/// the hold and deletes the node.
 pub(super) struct Holder {
     /// The hold's ID in the port.
     hold: u64,
+    /// The fencing token.
     token: Zxid,
     contender: Contender,
 }
@@ -448,14 +457,17 @@ impl Holder {
         &self.contender.own_node().path
     }
 
+    /// Whether the client is connected and, as far as it knows, still the holder.
     pub(super) fn is_certain(&self) -> bool {
         self.contender.client.port().lock().is_certain(self.hold)
     }
 
+    /// Whether the hold is permanently lost because its session has ended.
     pub(super) fn is_over(&self) -> bool {
         self.contender.client.port().lock().is_over(self.hold)
     }
 
+    /// Returns a future that resolves when the hold becomes uncertain.
     pub(super) fn lost(&self) -> Loss {
         let losses = self.contender.client.port().lock().losses(self.hold);
         Loss {
@@ -507,8 +519,8 @@ impl Holder {
                     wait_for_read_write(&client).await
                 }
                 Err(ClientError::MultiFailed { errors }) => match errors.first() {
-                    // Another contender briefly has a node here. That contender will see this
-                    // holder's node and leave.
+                    // Only the parent's delete failed, because another contender has a node under
+                    // it. That contender will see this holder's node and leave, so retry.
                     Some(ErrorCode::Ok) => client.sleep(RETRY_DELAY).await,
                     _ if in_doubt => break,
                     _ => return Err(self.contender.deleted_error()),
@@ -535,6 +547,7 @@ impl Drop for Holder {
 #[must_use = "futures do nothing unless awaited"]
 pub struct Loss {
     client: Client,
+    /// The hold's ID in the port.
     hold: u64,
     /// The hold's loss count when this future was created.
     losses: u32,

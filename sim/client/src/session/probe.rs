@@ -18,6 +18,7 @@ const BACKOFF_US_MAX: u64 = 60_000_000;
 /// The state of the search for a read-write server.
 #[derive(Debug)]
 pub(super) struct Probe {
+    /// The delay after the next failed probe, in microseconds.
     backoff_us: u64,
     /// When the next probe starts, or when the current one times out.
     due: Time,
@@ -34,6 +35,7 @@ impl Probe {
         }
     }
 
+    /// When `advance_probe` must next run.
     pub(super) fn due(&self) -> Time {
         self.due
     }
@@ -56,8 +58,8 @@ impl Session {
         let count = servers.len();
         let Some(step) = (0..count).find(|i| servers[(self.next_server + i) % count] != current)
         else {
-            // There is no other server. The read-only server disconnects its clients when it
-            // regains a quorum.
+            // There is no other server to probe. The read-only server will disconnect its clients
+            // when it regains a quorum.
             return self.on_trial_failed(now);
         };
         let index = (self.next_server + step) % count;
@@ -87,6 +89,8 @@ impl Session {
         }
     }
 
+    /// Handles the probed server's response to the connect request. If the server accepts the
+    /// session, the probe's connection replaces the main one.
     pub(super) fn on_trial_frame(&mut self, now: Time, frame: ServerFrame, out: &mut Vec<Effect>) {
         let Some(server) = self.probed_server() else {
             return; // A late frame from an abandoned probe.

@@ -1,4 +1,4 @@
-//! Teardown of connections and sessions.
+//! Closes a client's connections, schedules reconnection, and ends its session.
 //!
 //! Effects are reported in a fixed order: the requests that were in flight fail, then the
 //! connection ends, then the session ends.
@@ -58,10 +58,12 @@ impl Session {
         }
     }
 
+    /// Schedules the next connection attempt, unless the client has abandoned the session.
     fn schedule_reconnect(&mut self, now: Time, out: &mut Vec<Effect>) {
         if self.is_abandoned {
             self.fail_queued(ErrorCode::SessionExpired, out);
-            // Never reconnect. The expiry deadline ends the session.
+            // The client has abandoned the session, so it never reconnects. The expiry deadline
+            // ends the session.
             self.link = Link::Waiting {
                 until: Time(u64::MAX),
             };
@@ -95,6 +97,7 @@ impl Session {
         }
     }
 
+    /// Fails the queued requests and ends the session as expired. No request may be in flight.
     pub(super) fn expire(&mut self, out: &mut Vec<Effect>) {
         assert!(
             self.in_flight.is_empty(),
@@ -104,12 +107,14 @@ impl Session {
         self.end_session(SessionChange::Expired, out);
     }
 
+    /// Fails all requests that have not been sent with `error`.
     pub(super) fn fail_queued(&mut self, error: ErrorCode, out: &mut Vec<Effect>) {
         for (call, _) in self.queue.drain(..) {
             out.push(lost_effect(call, error, None));
         }
     }
 
+    /// Reports `change` as the session's final state, and resets the session.
     pub(super) fn end_session(&mut self, change: SessionChange, out: &mut Vec<Effect>) {
         self.stop_probing(out);
         out.push(Effect::Changed {

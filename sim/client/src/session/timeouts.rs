@@ -1,4 +1,5 @@
-//! A session's deadlines and its single timer. The [parent module](super) lists the timeouts.
+//! The deadlines of a client session, which share one timer. All are derived from the session
+//! timeout, as the [parent module](super) explains.
 //!
 //! Sources: `ClientCnxn.SendThread.run` in ZooKeeper 3.9, and ZOOKEEPER-4508 for client-side
 //! expiry.
@@ -12,6 +13,7 @@ use zabsim_types::{ClientFrame, SessionId, Time};
 const PING_INTERVAL_US_MAX: u64 = 10_000_000;
 
 impl Session {
+    /// Handles the timer. Pings, disconnects, reconnects or expires the session if that is due.
     pub(super) fn check_deadlines(&mut self, now: Time, out: &mut Vec<Effect>) {
         self.timer = None;
         match self.link {
@@ -42,6 +44,7 @@ impl Session {
         }
     }
 
+    /// Sets the timer to the earliest deadline, unless the timer will already fire by then.
     pub(super) fn set_timer(&mut self, now: Time, out: &mut Vec<Effect>) {
         let at = match self.link {
             Link::None => return,
@@ -65,10 +68,12 @@ impl Session {
         self.timeout_ms as u64 * 1_000
     }
 
+    /// When the client drops the connection if nothing more arrives.
     fn read_deadline(&self) -> Time {
         self.last_received_at.plus(self.timeout_us() * 2 / 3)
     }
 
+    /// When the client sends a ping if it has sent nothing else.
     fn ping_deadline(&self) -> Time {
         self.last_sent_at
             .plus((self.timeout_us() / 3).min(PING_INTERVAL_US_MAX))
