@@ -74,7 +74,8 @@ fn port_is_listed_as_ready_when_it_has_commands() {
     assert_eq!(calling.next(0), Some(7));
 }
 
-/// Runs `method` against the given reply. Returns its request and its output.
+/// Runs `method`, and responds to its request with `result`. Returns the request and the method's
+/// output.
 fn exchange<T>(port: &Port, method: impl Future<Output = T>, result: OpResult) -> (Op, T) {
     let mut method = pin!(method);
     assert!(poll(method.as_mut()).is_pending());

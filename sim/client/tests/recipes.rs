@@ -134,8 +134,8 @@ fn duplicate_node_after_a_stale_search_is_deleted() {
     assert!(lab.children(LOCK).is_empty());
 }
 
-/// CURATOR-498: the search finds a node of the contender's own expired session, which the service
-/// is about to delete.
+/// CURATOR-498: after a lost reply, the client searches for its node and finds one of its own
+/// expired session. The service is about to delete that node.
 #[test]
 fn the_node_of_an_expired_session_is_not_adopted() {
     let mut lab = Lab::new();
@@ -226,7 +226,8 @@ fn predecessor_deleted_between_list_and_watch_is_noticed() {
     lab.run();
 }
 
-/// The watch fires because the middle contender gave up, not because the lock is free.
+/// The last client's watch fires because the client before it gave up, not because the lock is
+/// free.
 #[test]
 fn fired_watch_does_not_grant_the_lock() {
     let mut lab = Lab::new();
@@ -247,7 +248,7 @@ fn fired_watch_does_not_grant_the_lock() {
     assert_eq!(acquisitions(&lab).len(), 2);
 }
 
-/// kazoo #732, CURATOR-45: the connection breaks during the cleanup itself.
+/// kazoo #732, CURATOR-45: the connection breaks while the release deletes the lock's node.
 #[test]
 fn release_retries_until_the_node_is_deleted() {
     for fault in [Fault::LoseRequest, Fault::LoseReply] {
@@ -483,7 +484,8 @@ fn close_ends_every_hold_before_it_is_sent() {
     assert_eq!(acquisitions(&lab).len(), 2);
 }
 
-/// CURATOR-537: the first holder has not noticed that its session ended.
+/// CURATOR-537: the first holder has not noticed that its session ended, so the resource must
+/// reject its fencing token.
 #[test]
 fn a_stale_holder_is_fenced_off() {
     let mut lab = Lab::new();

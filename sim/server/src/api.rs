@@ -1,4 +1,8 @@
 //! The types that a driver exchanges with a [`Server`](crate::Server).
+//!
+//! The server does no I/O. Its *driver*, usually the simulator, passes it inputs and performs its
+//! effects. The *peer* is the server's instance of the ZAB protocol. A *learner* is a follower or
+//! an observer.
 
 use std::sync::Arc;
 use zabsim_types::{ClientFrame, FRAME_BYTES_MAX, ServerFrame, SessionId, Zxid};
@@ -30,9 +34,9 @@ pub enum Stage {
 pub enum Timer {
     /// A timer of the ZAB peer.
     Zab(zab::Timer),
-    /// Session housekeeping. The leader expires the next bucket of sessions and, if due, sweeps
-    /// container and TTL nodes. A learner reports active sessions to the leader. Both expire their
-    /// local sessions.
+    /// Session housekeeping. The leader expires the sessions that have timed out and, if due,
+    /// removes empty containers and expired TTL nodes. A learner reports its active sessions to the
+    /// leader. Both expire their local sessions.
     Sessions,
     /// The server has had no leader for long enough to enter read-only mode.
     ReadOnly,
@@ -41,8 +45,9 @@ pub enum Timer {
 /// An event that the driver passes to [`Server::step`](crate::Server::step).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Input {
-    /// An input for the ZAB peer: boot, disk, election, link or message. Peer timers use `Timer`
-    /// instead, and only the server generates the peer's application inputs.
+    /// An input for the ZAB peer: boot, disk, election, link or message. The driver must not pass
+    /// the peer's timers this way (use `Timer`), nor proposals and other application inputs, which
+    /// only the server generates.
     Zab(zab::Input),
     /// A timer fired.
     Timer(Timer),
@@ -76,9 +81,9 @@ pub enum Input {
 /// An action that the driver must perform. Effects must be performed in order.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Effect {
-    /// A peer effect for the driver: links, disk, election messages, `Fatal`, roles and notes. The
-    /// server consumes application effects such as `Deliver`, `Restore` and `SyncDone`, and
-    /// converts the peer's timers to `SetTimer`.
+    /// An effect of the ZAB peer that the driver must perform or record: links, disk, election
+    /// messages, `Fatal`, roles and notes. The server itself consumes application effects such as
+    /// `Deliver`, `Restore` and `SyncDone`, and converts the peer's timers to `SetTimer`.
     Zab(zab::Effect),
     /// Set a timer, replacing its previous deadline.
     SetTimer {
@@ -87,7 +92,8 @@ pub enum Effect {
         /// The deadline, on this server's clock.
         at: zab::Time,
     },
-    /// Run this stage, now or later. The server does not repeat the request until the stage runs.
+    /// Run this stage with `Input::Run`, now or later. The server does not emit this effect again
+    /// for the same stage until the stage has run.
     Schedule(Stage),
     /// Send a frame to a client.
     Frame {
@@ -96,7 +102,7 @@ pub enum Effect {
         /// The frame to send.
         frame: Box<ServerFrame>,
     },
-    /// Close a client's connection. Frames sent before it still arrive.
+    /// Close a client's connection. Frames that were sent before this effect still arrive.
     CloseClient {
         /// The connection to close.
         conn: ConnId,
@@ -113,8 +119,8 @@ pub enum Note {
         /// The transaction's zxid.
         zxid: Zxid,
         /// The digest of the state after the transaction, which is equal on all servers at the same
-        /// zxid. `None` while the log is being replayed over a fuzzy snapshot, because the state
-        /// then corresponds to no single zxid.
+        /// zxid. `None` while the log is being replayed over a fuzzy snapshot (one written during
+        /// updates), because the state then corresponds to no single zxid.
         digest: Option<u64>,
         /// True if the transaction is known to be committed, false if it was replayed from this
         /// server's own log.
@@ -161,7 +167,7 @@ pub struct Config {
     /// Hashed with a session ID to derive the session's password. It is not secret in a simulation.
     pub password_salt: u64,
     /// Interval at which the leader removes empty containers and expired TTL nodes, in milliseconds
-    /// (ZooKeeper: 60 s). The sweep runs on the session timer, so it can be up to one tick late.
+    /// (ZooKeeper: 60 s). The removal runs on the session timer, so it can be up to one tick late.
     pub sweep_interval_ms: u32,
     /// Settings that affect responses to clients.
     pub rules: Rules,
@@ -197,7 +203,7 @@ pub struct Rules {
     /// that sends a larger one.
     pub frame_bytes_max: usize,
     /// The initial value of each node's sequence counter. Use it to test overflow, which in
-    /// ZooKeeper takes two billion creates.
+    /// ZooKeeper takes two billion creates under one parent.
     pub first_sequence: i32,
     /// The version of a node's data or ACL after its first change. Use it to test overflow.
     /// ZooKeeper always uses 1.

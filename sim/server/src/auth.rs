@@ -1,13 +1,14 @@
 //! Authentication of client connections.
 //!
-//! A connection's identities are its address and those that it added with `addAuth`. They accompany
-//! each request to the leader, which authorizes updates. A client has the loopback address unless
-//! the driver specifies another one.
+//! A connection's identities are its IP address and the identities that it added with `addAuth`.
+//! They accompany each request to the leader, which authorizes updates. A client has the loopback
+//! address unless the simulator specifies another one.
 //!
-//! The scheme `digest` grants the identity `user:base64(SHA1(user:password))`, and super user
-//! rights if that is the configured digest. `ip` succeeds but adds nothing, because a connection
-//! already has its address. The connection layer verifies SASL logins and TLS certificates, and
-//! reports them with the schemes in [`zabsim_types::authentication`].
+//! The scheme `digest` grants the identity `user:base64(SHA1(user:password))`. If that identity
+//! equals the configured super digest, it also grants super user rights. The scheme `ip` succeeds
+//! but adds nothing, because a connection already has its address. SASL logins and TLS certificates
+//! are verified outside this crate, and are reported with the schemes in
+//! [`zabsim_types::authentication`].
 //!
 //! Source: ZooKeeper 3.9 `ServerCnxn.getAuthInfo`, `DigestAuthenticationProvider`,
 //! `IPAuthenticationProvider`.
@@ -22,7 +23,7 @@ use zabsim_types::{ErrorCode, Id};
 /// The scheme of the super user, who bypasses all ACLs. It is invalid in ACLs and in `addAuth`.
 const SUPER: &str = "super";
 
-/// The address of a client for which the driver specifies none.
+/// The default IP address of a client.
 pub const CLIENT_ADDRESS: &str = "127.0.0.1";
 
 static DEFAULT_ADDRESS_ID: LazyLock<Id> = LazyLock::new(|| Id::new("ip", CLIENT_ADDRESS));
@@ -42,7 +43,8 @@ impl Identities {
         }
     }
 
-    /// The stored identities in order, which exclude the default address.
+    /// The stored identities, in the order in which they were added. The default address is not
+    /// stored.
     pub(crate) fn authenticated(&self) -> &[Id] {
         self.authenticated.as_deref().unwrap_or_default()
     }
@@ -69,7 +71,8 @@ impl Identities {
         self.authenticated().iter().any(|id| &*id.scheme == SUPER)
     }
 
-    /// Handles `addAuth`. On an error, the caller must close the connection.
+    /// Handles `addAuth`. `super_digest` identifies the super user, if one is configured. On an
+    /// error, the caller must close the connection.
     pub(crate) fn authenticate(
         &mut self,
         scheme: &str,
@@ -87,7 +90,8 @@ impl Identities {
             }
             // The credential is ignored, because the connection already has its address.
             "ip" => Ok(()),
-            // The same applies to a connection that has a client certificate.
+            // The credential is also ignored for `x509`, if the connection has a client
+            // certificate.
             X509 if self.iter().any(|id| &*id.scheme == X509) => Ok(()),
             _ => {
                 self.add(verified_identity(scheme, auth).ok_or(ErrorCode::AuthFailed)?);

@@ -1,9 +1,12 @@
-//! The rules that an injected bug can break. The code that implements a rule asks here whether it
-//! holds. Without injected bugs, all rules hold.
+//! The rules of the server that an injected bug can break.
+//!
+//! Each entry `rule unless Bug;` defines a method `rule()` that returns true unless `Bug` is
+//! injected. The code that implements a rule calls that method, and behaves incorrectly if it
+//! returns false.
 
 zab::breakable_rules! {
     // Sessions
-    /// Once a session's close is prepared, its requests fail.
+    /// Once the leader has prepared a session's close, that session's later requests fail.
     refuses_closing_session unless NoClosingFlagInPrep;
     /// Activity does not revive a closing session.
     closing_is_final unless TouchRevivesClosing;
@@ -15,7 +18,8 @@ zab::breakable_rules! {
     refuses_former_connection unless IgnoreOwner;
     /// A server refuses a client that has seen a newer state.
     refuses_client_from_future unless AcceptClientFromFuture;
-    /// A session reattaches only after the server has applied its earlier writes.
+    /// A session reattaches to a server only after that server has applied the session's earlier
+    /// writes.
     applies_writes_before_reattach unless MovesBeforeItsWrites;
     /// A closeSession transaction lists all of the session's ephemeral nodes.
     deletes_all_ephemerals unless EphemeralOutlivesSession;
@@ -25,15 +29,16 @@ zab::breakable_rules! {
     checks_acl_on_write unless AclNotChecked;
     /// setData checks the expected version.
     checks_version_on_write unless VersionNotChecked;
-    /// A sequence number counts the creations below a node.
+    /// A sequence number counts all children ever created under the parent, not the current
+    /// children.
     numbers_by_creations unless SequenceFromChildren;
-    /// A failed multi leaves nothing behind.
+    /// A failed multi has no effect on later requests.
     rolls_back_failed_multi unless MultiNotRolledBack;
-    /// A container that never had a child stays.
+    /// The leader does not remove a container that never had a child.
     keeps_unused_container unless ContainerSweptEarly;
     /// A check outside a multi does not become a transaction.
     answers_lone_check_locally unless CheckAsTransaction;
-    /// An epoch ends before its counter overflows.
+    /// An epoch ends before its zxid counter overflows.
     ends_epoch_at_last_counter unless NoRolloverGuard;
     /// Servers read records of any length from one another.
     reads_records_of_any_length unless LongRecordUnread;
@@ -43,7 +48,7 @@ zab::breakable_rules! {
     delete_sets_pzxid unless PzxidNotOnDelete;
     /// A replayed delete updates the parent even if the node is already gone.
     replayed_delete_updates_parent unless ReplayOverwritesParent;
-    /// A create sets its parent's counter to the value in the transaction.
+    /// A create sets the parent's child counter to the value in the transaction.
     create_carries_parent_cversion unless CreateWithoutParentCversion;
     /// The end of a session deletes the nodes that its transaction lists.
     close_deletes_listed_ephemerals unless CloseSessionRecomputes;
@@ -61,10 +66,10 @@ zab::breakable_rules! {
     answers_in_order unless ReadsOvertake;
     /// A reply's header carries the last applied zxid.
     reply_names_applied_state unless ReplyZxidIsLastProposed;
-    /// A watch event is sent before the reply to the write that triggered it.
+    /// A watch event is sent before the reply to the write that triggered the event.
     notifies_before_reply unless WatchAfterReply;
     /// Each change of a multi fires watches.
     every_change_fires_watches unless WatchLostOnMulti;
-    /// checkWatches finds no watch that has fired.
+    /// checkWatches does not report a watch that has already fired.
     denies_fired_watch unless FiredWatchIsThere;
 }

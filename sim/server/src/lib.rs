@@ -4,10 +4,10 @@
 //!
 //! # The driver's duties
 //!
-//! A [`Server`] is one process, consisting of a [`zab::Peer`] and the service. The driver passes
-//! one [`Input`] to [`Server::step`] and performs the resulting [`Effect`]s in order. The duties
-//! listed in `zab`'s crate documentation also apply here, except the fourth: the server applies
-//! transactions itself.
+//! A [`Server`] is one process, consisting of a [`zab::Peer`] and the service. Its *driver*,
+//! usually the simulator, passes one [`Input`] to [`Server::step`] and performs the resulting
+//! [`Effect`]s in order. The driver also has the duties listed in `zab`'s crate documentation,
+//! except for applying transactions, which the server does itself.
 //!
 //! A request passes through [`Stage`]s that are separate threads in ZooKeeper. A stage that has
 //! work emits [`Effect::Schedule`]. After any delay, the driver responds with [`Input::Run`], and
@@ -26,7 +26,7 @@
 //! These hold regardless of delays:
 //!
 //! - A connection's replies arrive in request order, and their zxids never decrease.
-//! - A watch event arrives before any reply that reflects the triggering state or a later one.
+//! - A watch event arrives before any reply that reflects the change that triggered the event.
 //! - A write that got no reply is either visible to the session's first read after it reattaches,
 //!   or never takes effect.
 //!
@@ -39,8 +39,8 @@
 //!
 //! The leader decides everything about an update in `prepare`: ACL checks (with the identities of
 //! the originating connection), versions, names, limits and quota counts. A transaction records the
-//! outcome, so applying it involves no decisions. A read is checked by the server that responds to
-//! it.
+//! outcome, so applying it involves no decisions. The server that responds to a read checks that
+//! read itself.
 //!
 //! # Source layout
 //!

@@ -1,8 +1,9 @@
 // A test harness for recipes: a single in-memory tree, clients with scripted faults, and a minimal
 // executor.
 //
-// It drives the ports directly, in place of sessions and servers. It emulates a session's handling
-// of connection loss and expiry, so that a test controls exactly what happens between two requests.
+// The harness drives each client's `Port` directly, in place of a real session and servers. It
+// emulates a session's handling of connection loss and expiry, so that a test controls exactly what
+// happens between two requests.
 
 mod service;
 
@@ -32,33 +33,40 @@ pub enum Fault {
     LoseReplyAndForgetSession,
     /// The session expires before the request arrives.
     Expire,
-    /// Another client deletes this node first.
+    /// Another client deletes the node at this path just before the request executes.
     AfterDeleting(String),
-    /// Another client deletes the contender's own node first.
+    /// The client's own ephemeral nodes are deleted just before the request executes.
     AfterDeletingOwn,
     /// The request reads the state from this many transactions ago.
     Lag(usize),
 }
 
-/// Injects a fault into the first matching request after `skip` others.
+/// A scripted fault that has not fired yet.
 pub struct FaultRule {
+    /// The client's number, counted from 1.
     client: usize,
+    /// The kind of request to match, as `request_kind` names it.
     kind: &'static str,
+    /// The number of matching requests to let through before the fault fires.
     skip: usize,
     fault: Fault,
 }
 
+/// The emulated session and connection of one client.
 struct MockSession {
     port: Port,
     session: SessionId,
     attached: bool,
     /// The requests submitted while disconnected.
     waiting: VecDeque<(CallId, Op)>,
+    /// The number of the current connection.
     conn: u32,
+    /// The xid of the last reply.
     xid: i32,
     is_crashed: bool,
 }
 
+/// A waker that records that its task must be polled again.
 struct WakeFlag(AtomicBool);
 
 impl Wake for WakeFlag {
@@ -76,8 +84,10 @@ enum ScheduledEvent {
     Reattach(usize),
 }
 
-/// The service, its clients and their programs. Faults and recorded results number clients from 1.
-/// Methods that act on a connection, session or task take an index from 0.
+/// The simulated service, its clients and their programs.
+///
+/// Faults and recorded results identify a client by its number, counted from 1. Methods that act on
+/// a connection, session or task take an index, counted from 0.
 pub struct Lab {
     pub service: Service,
     mocks: Vec<MockSession>,
@@ -88,6 +98,7 @@ pub struct Lab {
     now: u64,
     /// Future events, keyed by time in microseconds and then by scheduling order.
     scheduled: BTreeMap<(u64, u64), ScheduledEvent>,
+    /// The number of events scheduled so far, which orders events with the same time.
     event_count: u64,
     /// The number of sessions opened so far.
     sessions: i64,
@@ -220,6 +231,7 @@ impl Lab {
         }
     }
 
+    /// Polls the woken tasks until none is ready.
     fn poll_tasks(&mut self) {
         loop {
             let mut polled = false;
@@ -281,6 +293,7 @@ impl Lab {
             .insert((self.now + micros, self.event_count), scheduled);
     }
 
+    /// Gives the client a new session and connects it.
     pub fn open(&mut self, client: usize) {
         self.sessions += 1;
         self.mocks[client].session = SessionId(self.sessions);
@@ -381,6 +394,7 @@ impl Lab {
         self.tasks[task].2 = None;
     }
 
+    /// Executes a request, with any fault that is scripted for it, and delivers the outcome.
     fn submit(&mut self, client: usize, call: CallId, op: Op) {
         if self.mocks[client].session == SessionId::NONE {
             let outcome = lost_outcome(ErrorCode::SessionExpired, false);
@@ -461,6 +475,7 @@ impl Lab {
         self.deliver_events();
     }
 
+    /// Returns the fault to inject into this request, if its rule is due, and removes the rule.
     fn take_fault(&mut self, client: usize, op: &Op) -> Option<Fault> {
         let matches_request =
             |rule: &&mut FaultRule| rule.client == client + 1 && rule.kind == request_kind(op);
@@ -476,8 +491,8 @@ impl Lab {
         Some(self.rules.remove(at).fault)
     }
 
-    /// Delivers events to attached clients. Other events wait for the reconnection, which emulates
-    /// re-registering the watches.
+    /// Delivers the pending watch events of connected clients. A disconnected client's events wait
+    /// for its reconnection, which emulates re-registering the watches.
     fn deliver_events(&mut self) {
         for (client, zxid, event) in std::mem::take(&mut self.service.pending_events) {
             let mock = &self.mocks[client];

@@ -22,6 +22,7 @@ pub struct Service {
     pub(super) tree: Tree,
     /// The tree after each write, oldest first, for stale reads.
     pub(super) past_trees: Vec<Tree>,
+    /// The last assigned zxid.
     pub(super) zxid: u64,
     /// The one-time watches: client, whether it is a child watch, and path.
     pub(super) watches: BTreeSet<(usize, bool, String)>,
@@ -37,6 +38,7 @@ impl Service {
         Zxid(self.zxid)
     }
 
+    /// Appends the current tree to `past_trees`.
     pub(super) fn save_state(&mut self) {
         self.past_trees.push(self.tree.clone());
     }
@@ -156,7 +158,7 @@ impl Service {
         }
     }
 
-    /// Checks that the request's node exists and has the expected version.
+    /// Checks that the node that `op` names exists and has the expected version.
     pub(super) fn check_version(&self, op: &Op) -> Result<(), ErrorCode> {
         let (Op::Delete { path, version }
         | Op::SetData { path, version, .. }

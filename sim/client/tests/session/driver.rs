@@ -1,4 +1,5 @@
-//! Property test: for any sequence of driver inputs, every request completes exactly once.
+//! A property test of the session state machine: for any sequence of inputs, every request
+//! completes exactly once.
 
 use crate::transcript::*;
 use proptest::prelude::*;
@@ -9,16 +10,20 @@ use zabsim_types::{
     WatcherType, Xid,
 };
 
-/// An action that the driver may take at any time, even if it makes no sense then.
+/// An input that the test may generate at any time, even if it makes no sense in the current state.
 #[derive(Clone, Debug)]
 enum Action {
     Open,
     Connected,
     Disconnected,
+    /// A read-write server accepts the session.
     Granted,
+    /// A read-only server accepts the session.
     GrantedReadOnly,
+    /// A server reports that the session has expired.
     Expired,
-    /// An event on the trial connection. The number selects the event.
+    /// An event on the connection that probes for a read-write server. The number selects the
+    /// event.
     Trial(u8),
     /// The server replies to the oldest in-flight request: with success if true, else with
     /// `NoNode`.
@@ -26,12 +31,15 @@ enum Action {
     ReplyWithWrongXid,
     /// The server rejects the oldest in-flight request with `AuthFailed`.
     RejectCredentials,
+    /// The server confirms the re-registration of watches.
     WatchesSet,
+    /// The server sends a watch event.
     Event,
     /// This many milliseconds pass.
     Wait(u64),
     /// The program submits a request. The number selects the operation.
     Submit(u8),
+    /// The program moves the session to the next server.
     Move,
 }
 
@@ -55,8 +63,8 @@ fn any_action() -> impl Strategy<Value = Action> {
     ]
 }
 
-/// A driver that honors the session's contract (timers fire, and closed connections deliver no
-/// frames) and counts completions.
+/// Feeds inputs to a session, checks its effects and counts completions. It honors the session's
+/// contract: timers fire, and closed connections deliver no frames.
 struct Driver {
     session: Session,
     now_us: u64,
@@ -72,6 +80,7 @@ struct Driver {
 }
 
 impl Driver {
+    /// Passes `input` to the session, and asserts that each effect is valid in the current state.
     fn step(&mut self, input: Input) {
         let mut out = Vec::new();
         self.session.step(Time(self.now_us), input, &mut out);
@@ -149,6 +158,7 @@ impl Driver {
         self.session.outstanding()
     }
 
+    /// Converts `action` to inputs. Skips it if a real driver could not produce it now.
     fn perform(&mut self, action: Action) {
         match action {
             Action::Open => {

@@ -384,9 +384,9 @@ fn reattaching_to_a_different_session_is_rejected() {
     );
 }
 
-/// A connection breaks between two events of one transaction. The first event's zxid must constrain
-/// the choice of server, but must not become the relative zxid of `SetWatches`, or the second event
-/// would be lost.
+/// A connection breaks between two events of one transaction. The client must not reconnect to a
+/// server that lags behind the first event. However, `SetWatches` must ask for the events since the
+/// last reply, or the second event would be lost.
 #[test]
 fn event_advances_last_seen_zxid_but_not_relative_zxid() {
     let mut t = Transcript::attached();

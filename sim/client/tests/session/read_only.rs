@@ -4,7 +4,8 @@ use crate::transcript::*;
 use zabsim_client::Input;
 use zabsim_types::ErrorCode;
 
-/// Returns a regular session that has reattached to a read-only server.
+/// Returns a session that a read-write server created and that has reattached to a read-only
+/// server.
 fn attached_read_only() -> Transcript {
     let mut t = Transcript::allowing_read_only();
     t.step(0, Input::Open)

@@ -4,6 +4,7 @@ use crate::transcript::*;
 use zabsim_client::Input;
 use zabsim_types::{AddWatchMode, ErrorCode, Op, Reply, ServerId, WatchKind, WatcherType};
 
+/// Moves the session to server 2, in three steps that start at time `ms`.
 fn move_to_s2(t: &mut Transcript, ms: u64) -> &mut Transcript {
     let to = Some(ServerId(2));
     t.step(ms, Input::Move { to })

@@ -64,6 +64,7 @@ impl Transcript {
         self
     }
 
+    /// Asserts that the transcript equals `expected`, ignoring indentation and blank lines.
     #[track_caller]
     pub(crate) fn assert_text(&self, expected: &str) {
         let lines = |text: &str| {
@@ -216,7 +217,8 @@ pub(crate) fn read_only_granted(session: i64, server: u8) -> Input {
     }
 }
 
-/// Converts a frame input to one that arrives on the trial connection.
+/// Converts a frame input to one that arrives on the connection that probes for a read-write
+/// server.
 pub(crate) fn on_trial(input: Input) -> Input {
     match input {
         Input::Frame(frame) => Input::TrialFrame(frame),
@@ -224,6 +226,7 @@ pub(crate) fn on_trial(input: Input) -> Input {
     }
 }
 
+/// Returns a successful connect response from a read-write server.
 pub(crate) fn session_granted(session: i64, server: u8) -> Input {
     Input::Frame(ServerFrame::Connected(ConnectReply {
         read_only: false,
@@ -259,7 +262,8 @@ pub(crate) fn reply(xid: i32, counter: u32, result: OpResult) -> Input {
     })
 }
 
-/// Returns a watch event at zxid ⟨1,`counter`⟩. `None` gives a catch-up event.
+/// Returns a watch event at zxid ⟨1,`counter`⟩. With `None`, the event has no zxid, like one that
+/// reports a change missed while disconnected.
 pub(crate) fn event(counter: Option<u32>, kind: WatchKind, path: &str) -> Input {
     Input::Frame(ServerFrame::Event {
         zxid: counter.map(|counter| Zxid::new(1, counter)),
@@ -270,6 +274,7 @@ pub(crate) fn event(counter: Option<u32>, kind: WatchKind, path: &str) -> Input 
     })
 }
 
+/// Returns the reply to `SetWatches`, with the zxid ⟨1,`counter`⟩.
 pub(crate) fn watches_set(counter: u32) -> Input {
     let zxid = Zxid::new(1, counter);
     Input::Frame(ServerFrame::WatchesSet { zxid })

@@ -9,16 +9,16 @@ use zabsim_types::{Acl, Data, SessionId, Stat, ZPath, Zxid};
 
 /// The state of every server of an ensemble before the first transaction.
 ///
-/// The state is not stored on disk. It replaces the empty database onto which a server without a
-/// snapshot replays its log. The ensemble's first epoch must be greater than that of every zxid in
-/// the nodes.
+/// The state is not stored on disk. A server without a snapshot replays its log onto this state
+/// instead of onto an empty database. The ensemble's first epoch must be greater than the epoch of
+/// every zxid in the nodes.
 pub struct InitialState {
     db: Database,
 }
 
 impl InitialState {
-    /// Creates a state with only ZooKeeper's own nodes, and room for `nodes` more. `sessions` has
-    /// each open session's timeout in milliseconds.
+    /// Creates a state with only ZooKeeper's own nodes, and capacity for `nodes` more. `sessions`
+    /// maps each open session to its timeout in milliseconds.
     pub fn new(sessions: BTreeMap<SessionId, u32>, nodes: usize) -> InitialState {
         let mut tree = Tree::new();
         tree.reserve(nodes);
@@ -28,7 +28,7 @@ impl InitialState {
     }
 
     /// Adds a node, or replaces one of ZooKeeper's own. `next_sequence` is the number of children
-    /// ever created. `owner` takes precedence over `stat`, whose child and data counts are ignored.
+    /// ever created. The owner, child counts and data length in `stat` are ignored.
     ///
     /// # Panics
     /// Panics if the parent was not added before, or if the node was.

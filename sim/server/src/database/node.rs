@@ -24,19 +24,21 @@ pub(crate) struct Node {
     /// Number of children ever created, wrapping on overflow. It is the next sequence number.
     pub(crate) creates: i32,
     pub(crate) aversion: i32,
-    /// Stored in the node, not as an index into a table, so it cannot resolve to the wrong ACL.
+    /// The full ACL. ZooKeeper stores an index into a table instead, which can resolve to the wrong
+    /// ACL.
     pub(crate) acl: Acl,
     pub(crate) owner: Owner,
     /// Child names, not full paths. They are shared with getChildren replies.
     pub(crate) children: BTreeSet<Arc<str>>,
-    /// Cached hash of path and data. A parent is rehashed for each child change, but its data
-    /// rarely changes.
+    /// The hash of the path and data. It is cached because a parent is rehashed for each child
+    /// change, but its data rarely changes.
     content: u64,
     /// This node's contribution to the tree's digest.
     pub(crate) digest: u64,
 }
 
 impl Node {
+    /// Creates a node as the transaction `zxid` does at time `time_ms`.
     pub(crate) fn new(
         path: &str,
         data: Data,
@@ -83,13 +85,15 @@ impl Node {
         }
     }
 
+    /// Replaces the data. The caller must call `rehash` afterward.
     pub(crate) fn set_data(&mut self, path: &str, data: Data) {
         self.content = content_hash(path, &data);
         self.data = data;
     }
 
-    /// Records that a child was created or deleted at `zxid`. Replay never lowers `creates` or
-    /// `pzxid` (ZOOKEEPER-3125, 3249). The counter wraps, so it is compared by signed distance.
+    /// Records that a child was created or deleted at `zxid`, after which this node's create count
+    /// is `creates`. Replay never lowers the count or `pzxid` (ZOOKEEPER-3125, 3249). The count
+    /// wraps, so it is compared by signed distance.
     pub(crate) fn record_child_change(&mut self, creates: i32, zxid: Zxid) {
         if creates.wrapping_sub(self.creates) > 0 {
             self.creates = creates;
@@ -97,7 +101,7 @@ impl Node {
         self.pzxid = self.pzxid.max(zxid);
     }
 
-    /// Recomputes `digest` from everything that is replicated.
+    /// Recomputes `digest` from all replicated fields. Call this after any change to them.
     pub(crate) fn rehash(&mut self) {
         // The owner kind shares a word with the ACL hash, in the low two bits.
         let (owner_kind, owner_word) = match self.owner {

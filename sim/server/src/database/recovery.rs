@@ -9,11 +9,11 @@ use zab::{InjectedBugs, Payload, Zxid};
 /// Replays `txns` over a snapshot, as a server with `bugs` would, and returns the last zxid and the
 /// state's digest. The digest is comparable with that of `Note::Applied` at the same zxid.
 ///
-/// `snapshot` holds the snapshot's chunks. If it is empty, replay starts from the initial state,
+/// `snapshot` holds the snapshot's chunks. If it is empty, replay starts from an empty database,
 /// with `config` as [`Rules::first_configuration`](crate::Rules).
 ///
-/// Returns an error if decoding fails, a zxid is out of order, or the log ends before the state of
-/// a fuzzy snapshot becomes exact.
+/// Returns an error if decoding fails or a zxid is out of order. It is also an error if the log
+/// ends before the last transaction that applied while the snapshot was being written.
 pub fn digest_of<'a>(
     bugs: InjectedBugs,
     config: Option<&str>,
@@ -23,7 +23,8 @@ pub fn digest_of<'a>(
     digest_from(None, bugs, config, snapshot, txns)
 }
 
-/// Like [`digest_of`], for servers that started from `initial`. `None` is an empty database.
+/// Like [`digest_of`], for servers that started from the state `initial`. `None` means an empty
+/// database.
 pub fn digest_from<'a>(
     initial: Option<&InitialState>,
     bugs: InjectedBugs,

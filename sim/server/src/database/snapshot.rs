@@ -1,9 +1,10 @@
 //! Fuzzy snapshots, which are written in chunks while transactions continue to apply.
 //!
 //! A snapshot is named after the last zxid applied when writing began. It contains all transactions
-//! up to that zxid, and possibly parts of later ones. Replaying the log from there yields the exact
-//! state, because [`Tree`] tolerates partly applied transactions. The last chunk records the zxid
-//! at which writing ended, so a reader knows when the state becomes exact.
+//! up to that zxid, and possibly parts of later ones. Replaying the log from there yields the
+//! correct state, because [`Tree`] tolerates partly applied transactions. The last chunk records
+//! the zxid at which writing ended, so a reader knows how far to replay before the state is
+//! consistent.
 //!
 //! The concatenated chunks contain `"ZSNP"`, the format version, the starting zxid, the session
 //! table, the nodes in path order, and an end marker with the final zxid and the node count.
@@ -21,9 +22,11 @@ use zabsim_types::{Acl, ZPath, Zxid};
 
 const MAGIC: u32 = u32::from_be_bytes(*b"ZSNP");
 const VERSION: u8 = 2;
+/// The byte that precedes each node.
 const NODE_TAG: u8 = 1;
+/// The byte that follows the last node.
 const END_TAG: u8 = 2;
-/// Typical size of a serialized node, for estimating the node count.
+/// Typical size of a serialized node in bytes, for estimating the node count.
 const NODE_BYTES: usize = 100;
 /// Maximum number of nodes to preallocate, because a large snapshot may hold only a few large
 /// nodes.
@@ -131,7 +134,7 @@ fn write_node(w: &mut Writer, path: &str, node: &Node) {
 struct AclCache<'a>(Vec<(&'a [u8], Acl)>);
 
 impl<'a> AclCache<'a> {
-    /// Maximum number of entries. Searching more would be slower than decoding.
+    /// Maximum number of cached ACLs. Searching more would be slower than decoding.
     const MAX: usize = 16;
 
     fn read(&mut self, r: &mut Reader<'a>) -> Result<Acl, DecodeError> {

@@ -1,9 +1,9 @@
 //! The data tree: nodes by path, ephemerals by session, and an incremental digest.
 //!
 //! - Each change takes O(1) or O(log n) time in the number of nodes, including the digest update.
-//! - Changes can be replayed over a fuzzy snapshot that already contains later changes. The rest of
-//!   the log then produces exactly the live tree. A conflict is reported as `NodeExists` or
-//!   `NoNode`, and the caller decides whether it is acceptable.
+//! - Changes can be replayed over a fuzzy snapshot, which may already contain later changes. The
+//!   rest of the log then produces exactly the live tree. A conflict is reported as `NodeExists`,
+//!   `NoNode` or `NotEmpty`, and the caller decides whether it is acceptable.
 //! - [`Tree::after`] iterates in path order, parents first, and tolerates any change between calls.
 //!   This lets a snapshot be written while transactions apply.
 //!
@@ -28,7 +28,8 @@ impl Hasher for PathHasher {
         self.0 = xxh3_64_with_seed(bytes, self.0);
     }
 
-    /// Ignores the terminator of a `str`, which is unnecessary because a key is a single string.
+    /// Ignores the terminator byte that `str` adds to its hash. The terminator is unnecessary,
+    /// because a key is a single string.
     fn write_u8(&mut self, _: u8) {}
 
     fn finish(&self) -> u64 {
@@ -54,12 +55,13 @@ pub(crate) const CONFIG_NODE: &str = "/zookeeper/config";
 /// own version.
 pub(crate) const CONFIG_VERSION: i32 = -1;
 
-/// The znodes.
+/// All znodes, with indexes of the nodes that the server removes automatically.
 #[derive(Clone)]
 pub(crate) struct Tree {
     nodes: PathMap<Node>,
+    /// The paths of each session's ephemeral nodes.
     ephemerals: BTreeMap<SessionId, BTreeSet<ZPath>>,
-    /// Containers and TTL nodes.
+    /// The paths of containers and TTL nodes, which the leader periodically checks for removal.
     sweep_candidates: BTreeSet<ZPath>,
     /// The wrapping sum of all nodes' digests.
     digest: u64,
@@ -75,12 +77,13 @@ pub(crate) fn split(path: &str) -> Option<(&str, &str)> {
     Some((&path[..slash], &path[slash + 1..]))
 }
 
-/// The sequence counter that `acl` rewinds a node to, or `None` for an ordinary ACL.
+/// Recognizes the special ACL that resets a node, and returns the sequence counter to reset it to.
+/// `None` for an ordinary ACL.
 ///
-/// Differs from ZooKeeper: it has no such operation. A `setACL` with the single entry
-/// `zabsim-rewind:N` opens the node to everyone and resets its versions and sequence counter, so
-/// that a test fixture can restore nodes without deleting them. The transaction carries N, so it is
-/// safe to replay.
+/// Differs from ZooKeeper, which has no such operation. A `setACL` with the single entry
+/// `zabsim-rewind:N` opens the node to everyone, resets its versions, and sets its sequence counter
+/// to N. A test fixture uses this to restore nodes without deleting them. The transaction carries
+/// N, so it is safe to replay.
 pub(crate) fn rewinds_to(acl: &Acl) -> Option<i32> {
     match acl.entries() {
         [entry] if &*entry.id.scheme == "zabsim-rewind" => entry.id.id.parse().ok(),
@@ -256,8 +259,9 @@ impl Tree {
         if removed.children.is_empty() {
             return Ok(());
         }
-        // The log deletes only childless nodes, so this is a later incarnation of the path from a
-        // fuzzy snapshot. The rest of the log recreates it and its descendants.
+        // The log deletes only childless nodes. A node with children must therefore be a later node
+        // at the same path, which a fuzzy snapshot captured. The rest of the log recreates that
+        // node and its descendants.
         for child in &removed.children {
             self.remove_subtree(&format!("{path}/{child}"));
         }
@@ -337,6 +341,7 @@ impl Tree {
         Ok(())
     }
 
+    /// Adds a node to the map, the indexes and the digest, but not to its parent's children.
     fn insert(&mut self, path: ZPath, node: Node) {
         self.digest = self.digest.wrapping_add(node.digest);
         match node.owner {
@@ -352,6 +357,7 @@ impl Tree {
         self.nodes.insert(path, node);
     }
 
+    /// Removes a node from the map, the indexes and the digest, but not from its parent's children.
     fn remove(&mut self, path: &str) -> Option<Node> {
         let node = self.nodes.remove(path)?;
         self.digest = self.digest.wrapping_sub(node.digest);
@@ -405,6 +411,7 @@ impl Tree {
         None
     }
 
+    /// The node at `path`, with the shared copy of its path.
     fn entry(&self, path: &str) -> Option<(ZPath, &Node)> {
         self.nodes
             .get_key_value(path)
@@ -421,6 +428,7 @@ fn join(parent: &str, name: &str) -> String {
 mod tests {
     use super::*;
 
+    /// Creates a node as the `nth` child ever created under its parent.
     fn create(tree: &mut Tree, path: &str, owner: Owner, nth: i32, zxid: u64) {
         let node = Node::new(path, None, Acl::OPEN, owner, Zxid(zxid), 0);
         tree.create(&path.into(), node, nth).unwrap();

@@ -1,8 +1,8 @@
-//! The encoding of operations that requests and transactions share.
+//! The parts of an operation's encoding that are the same in requests and in transactions.
 //!
-//! A request holds what the client asked for, such as the expected version and create mode. A
-//! transaction holds the leader's decision, such as the new version and owner. Those fields are
-//! encoded in `request` and `txn`. The tags and common fields are encoded here.
+//! This module encodes the operation tags and the common fields. The fields that differ are encoded
+//! elsewhere: `request` has what the client asked for, such as the expected version and create
+//! mode, and `txn` has the leader's decision, such as the new version and owner.
 
 use crate::encoding::codec::{DecodeError, Reader, Writer};
 use std::sync::Arc;
@@ -76,6 +76,7 @@ impl Writer {
         text.into_iter().for_each(|text| self.str(text));
     }
 
+    /// Writes a multi, using `write` for each of its operations.
     pub(crate) fn multi<T>(&mut self, parts: &[T], write: impl Fn(&mut Writer, &T)) {
         self.u8(kind::MULTI);
         self.list(parts.iter(), write);
@@ -103,7 +104,7 @@ impl<'a> Reader<'a> {
             let (perms, id) = (Perms(r.i32()?), r.id()?);
             Ok(AclEntry { perms, id })
         })?;
-        // Each ACL has exactly one valid encoding.
+        // Reject the long form of the open ACL, so that each ACL has exactly one valid encoding.
         match Acl::new(entries) {
             acl if acl.is_open() => Err(self.error("the open list, spelled out".to_owned())),
             acl => Ok(acl),
@@ -130,8 +131,8 @@ impl<'a> Reader<'a> {
         self.list(1, |r| read(r, Place::Part))
     }
 
-    /// Returns the error for an invalid tag. `whole` names the value being decoded, for a tag
-    /// outside a multi.
+    /// Returns the error for the invalid tag `kind`. Outside a multi, the message names the value
+    /// being decoded as `whole`, such as "transaction".
     pub(crate) fn unknown_kind_error(&self, kind: u8, place: Place, whole: &str) -> DecodeError {
         let what = match place {
             Place::Whole => whole,

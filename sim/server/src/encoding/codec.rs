@@ -1,8 +1,8 @@
 //! Primitives of the stable binary encodings: big-endian integers, length-prefixed strings, and
 //! data that distinguishes null from empty.
 //!
-//! Transactions, forwarded requests and snapshots use them. A decoding error reports what was being
-//! read, the offset and what was found.
+//! Transactions, forwarded requests and snapshots use these primitives. A decoding error reports
+//! what was being read, the offset and what was found.
 
 use std::fmt;
 use zabsim_types::{Data, SessionId, ZPath, Zxid};
@@ -91,7 +91,7 @@ impl Writer {
         self.bytes.extend_from_slice(v.as_bytes());
     }
 
-    /// Writes node data. As in jute, length −1 means null.
+    /// Writes node data. As in jute, ZooKeeper's serialization format, length −1 means null.
     pub(crate) fn data(&mut self, v: &Data) {
         match v {
             None => self.i32(-1),
@@ -121,6 +121,7 @@ impl<'a> Reader<'a> {
         }
     }
 
+    /// Returns an error that describes `problem` at the current offset.
     pub(crate) fn error(&self, problem: String) -> DecodeError {
         DecodeError {
             reading: self.reading,
@@ -140,6 +141,7 @@ impl<'a> Reader<'a> {
         &self.bytes[self.at..]
     }
 
+    /// Reads the next `n` bytes.
     #[inline]
     pub(crate) fn take(&mut self, n: usize) -> Result<&'a [u8], DecodeError> {
         let rest = self.rest();

@@ -14,7 +14,7 @@ const REQUEST: u8 = b'R';
 /// The first byte of an encoded [`App`] message.
 const APP: u8 = b'A';
 
-/// A request for the leader's pipeline.
+/// A write that the leader must turn into a transaction. Other servers forward it in encoded form.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Request {
     pub(crate) session: SessionId,
@@ -24,8 +24,8 @@ pub(crate) struct Request {
     pub(crate) xid: Xid,
     /// The connection's identities, which the leader uses for ACL checks.
     pub(crate) ids: Identities,
-    /// Whether the session is local. If so, the leader does not track it and trusts the forwarding
-    /// server that it is alive.
+    /// Whether the session is local, which means that only the forwarding server tracks it. The
+    /// leader then trusts that server that the session is alive.
     pub(crate) local: bool,
     pub(crate) kind: RequestKind,
 }
@@ -43,13 +43,14 @@ pub(crate) enum RequestKind {
     Sweep(ZPath),
 }
 
-/// A message between a learner's service and the leader's.
+/// An application message about sessions, between the leader and a learner (a follower or
+/// observer). ZAB carries it as an opaque payload.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum App {
     /// To the leader: the sessions active since the last report, with their timeouts in
     /// milliseconds.
     Touch(Vec<(SessionId, u32)>),
-    /// To the leader: a session wants to reattach on the given connection of the sender.
+    /// To the leader: a client wants to reattach `session` on the sender's connection `conn`.
     Revalidate {
         conn: ConnId,
         session: SessionId,
@@ -62,13 +63,15 @@ pub(crate) enum App {
         conn: ConnId,
         /// Whether the session is alive and may reattach.
         valid: bool,
-        /// The last proposed zxid. The session resumes only after the learner applies it, so that
-        /// it sees the writes from its earlier connections.
+        /// The leader's last proposed zxid. The learner resumes the session only after applying
+        /// this zxid, so that the client sees the writes from its earlier connections.
         barrier: Zxid,
     },
 }
 
+/// The tag of `RequestKind::CreateSession`.
 const CREATE_SESSION: u8 = 1;
+/// The tag of `RequestKind::Op`.
 const OP_TAG: u8 = 2;
 
 impl Request {
@@ -218,7 +221,8 @@ fn decode_op(r: &mut Reader<'_>, place: Place) -> Result<Op, DecodeError> {
             new_members: r.optional_str()?,
             from_config: r.i64()?,
         },
-        // Any operation that is invalid in a multi can stand in for the original.
+        // The original operation was not encoded. A nested multi stands in for it, because the
+        // leader rejects that in the same way.
         kind::INVALID_IN_MULTI if place == Place::Part => Op::Multi { ops: Vec::new() },
         other => return Err(r.unknown_kind_error(other, place, "operation")),
     })

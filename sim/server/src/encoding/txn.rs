@@ -4,8 +4,8 @@
 //!
 //! - the final name of a sequential node, and the version after a setData;
 //! - the parent's create count, without which replay would reuse sequence numbers (ZOOKEEPER-1046);
-//! - a closing session's ephemerals, which replay cannot reliably find in a fuzzy snapshot
-//!   (ZOOKEEPER-3145).
+//! - a closing session's ephemeral nodes, which replay cannot reliably find in a snapshot that was
+//!   written during updates (ZOOKEEPER-3145).
 //!
 //! A failed request also becomes a transaction. It takes a zxid and is logged, but changes nothing.
 //!
@@ -21,7 +21,7 @@ use crate::encoding::codec::{DecodeError, Reader, Writer};
 use std::fmt;
 use zabsim_types::{Acl, Data, ErrorCode, SessionId, Xid, ZPath};
 
-/// The first byte of an encoded transaction. It differs from that of other payloads.
+/// The first byte of an encoded transaction, which distinguishes it from other payloads.
 pub(crate) const MAGIC: u8 = b'T';
 
 /// A transaction. Its zxid is stored in the enclosing log record.
@@ -38,14 +38,16 @@ pub struct Txn {
     pub time_ms: i64,
     /// The change to apply.
     pub body: TxnBody,
-    /// The path and final data of each quota stats node that the transaction changes.
+    /// The quota usage that the transaction changes: the path and new data of each affected
+    /// `zookeeper_stats` node.
     pub counts: Vec<(ZPath, Data)>,
 }
 
 /// What determines a node's lifetime. It is fixed at creation.
 ///
-/// ZooKeeper packs this into `ephemeralOwner`: the sign bit marks a container, and a top byte of
-/// 0xff marks a 40-bit TTL. An enum avoids collisions between those patterns and session IDs.
+/// ZooKeeper packs this information into `ephemeralOwner`: the sign bit marks a container, and a
+/// top byte of 0xff marks a 40-bit TTL. An enum avoids collisions between those patterns and
+/// session IDs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Owner {
     /// A persistent node, which exists until it is deleted.

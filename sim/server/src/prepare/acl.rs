@@ -66,7 +66,8 @@ pub(crate) fn normalize(requested: &Acl, ids: &Identities) -> Result<Acl, ErrorC
             normalized.push(entry.clone());
             continue;
         }
-        // An address is not authenticated, and the super user never appears in an ACL.
+        // `auth:` expands only to identities that a login proved. That excludes the IP address and
+        // the super user.
         let mut authenticated = ids
             .authenticated()
             .iter()
@@ -87,6 +88,7 @@ pub(crate) fn normalize(requested: &Acl, ids: &Identities) -> Result<Acl, ErrorC
     }
 }
 
+/// Whether `id` is well formed and has a scheme that an ACL may name.
 fn is_valid(id: &Id) -> bool {
     match &*id.scheme {
         "world" => is_anyone(id),
@@ -99,7 +101,8 @@ fn is_valid(id: &Id) -> bool {
     }
 }
 
-/// Hides password hashes, which could be cracked, from a client without the ADMIN permission.
+/// Returns `acl` with its password hashes hidden. A client without the ADMIN permission gets this
+/// form, because the hashes could be cracked.
 pub(crate) fn masked(acl: &Acl) -> Acl {
     let mask = |entry: &AclEntry| match &*entry.id.scheme {
         "digest" => AclEntry {

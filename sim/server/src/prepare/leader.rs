@@ -1,5 +1,8 @@
-//! The leader-only state of the service: the request queue, the overlay of outstanding changes and
-//! the session tracker. It lasts for one established leadership term.
+//! The state that the service has only while it leads: the request queue, the changes that are
+//! prepared but not applied, and the session tracker.
+//!
+//! The state is created when a leader is established, and discarded when it steps down. A *sweep*
+//! is the leader's periodic removal of empty containers and expired TTL nodes.
 
 use crate::auth::Identities;
 use crate::bugs::BreakableRules;
@@ -12,12 +15,16 @@ use std::collections::VecDeque;
 use zab::{InjectedBugs, PeerId, Time};
 use zabsim_types::{SessionId, Xid, Zxid};
 
+/// The request pipeline and session state of an established leader.
 pub(crate) struct Leader {
     /// Requests to prepare, in arrival order, from all servers and from the leader itself.
     pub(crate) queue: VecDeque<Request>,
+    /// The deadline and the owning connection of each session.
     pub(crate) tracker: Tracker,
-    /// Messages from learners that arrived before this leader applied its initial history.
+    /// Messages from learners (followers and observers) that arrived before this leader applied its
+    /// initial history.
     pub(crate) deferred_messages: Vec<(PeerId, App)>,
+    /// The changes that are prepared but not yet applied to the tree.
     overlay: Overlay,
     rules: Rules,
     sweep_interval_us: u64,
@@ -51,8 +58,8 @@ impl Leader {
         }
     }
 
-    /// Gives every session a full timeout from `now`. Call this once the initial history is
-    /// applied.
+    /// Gives every session a full timeout from `now`, and schedules the first sweep. Call this once
+    /// the initial history is applied.
     pub(crate) fn take_over(&mut self, db: &Database, now: Time) {
         for (session, timeout_ms) in db.sessions() {
             let timeout_ms = match self.bugs.grants_full_timeout_at_takeover() {
@@ -64,9 +71,9 @@ impl Leader {
         self.next_sweep = Time(now.0 + self.sweep_interval_us);
     }
 
-    /// Queues the expiry of ephemeral owners that are missing from the session table, and returns
-    /// their number. No transaction creates such nodes, but a snapshot from another version can
-    /// contain them, and nothing else would remove them.
+    /// Queues the expiry of sessions that own ephemeral nodes but are missing from the session
+    /// table. Returns the number of such sessions. No transaction creates such nodes, but a
+    /// snapshot from another version can contain them, and nothing else would remove them.
     ///
     /// Differs from ZooKeeper: a transaction removes the nodes, so all trees stay equal. ZooKeeper
     /// removes them only from the local tree.
@@ -82,8 +89,9 @@ impl Leader {
         unknown.len()
     }
 
-    /// Prepares the next request as a proposal. Returns `None` if the queue is empty or the epoch's
-    /// counter is exhausted, in which case the peer steps down (ZOOKEEPER-1277).
+    /// Prepares the next request as a proposal. Returns `None` if the queue is empty, or if the
+    /// epoch's zxid counter is exhausted. In the second case the ZAB peer steps down
+    /// (ZOOKEEPER-1277).
     pub(crate) fn prepare_next(
         &mut self,
         db: &Database,
@@ -139,9 +147,12 @@ impl Leader {
         self.reconfiguring.take_if(|proposed| *proposed <= zxid);
     }
 
-    /// Moves a session to `conn` if it is alive. Returns whether the session is alive, and the last
-    /// proposed zxid. The connection's server must apply that zxid before it resumes the session,
-    /// because earlier proposals may contain the session's writes.
+    /// Handles a client's request to reattach `session` on `conn`, and makes `conn` the owner if
+    /// the session is alive.
+    ///
+    /// Returns whether the session is alive, and the last proposed zxid. The connection's server
+    /// must apply that zxid before it resumes the session, because earlier proposals may contain
+    /// the session's writes.
     pub(crate) fn revalidate(
         &mut self,
         session: SessionId,
@@ -163,7 +174,7 @@ impl Leader {
         (valid, self.last_proposed)
     }
 
-    /// Whether the queue holds a createSession that upgrades this local session.
+    /// Whether the queue holds a createSession that upgrades this local session to a global one.
     pub(crate) fn is_creation_pending(&self, session: SessionId) -> bool {
         let creates_session = |request: &Request| {
             request.session == session && matches!(request.kind, RequestKind::CreateSession { .. })
@@ -171,7 +182,7 @@ impl Leader {
         self.local_sessions && self.queue.iter().any(creates_session)
     }
 
-    /// Queues the expiry of sessions that have timed out.
+    /// Queues the expiry of sessions that have timed out, and reports each of them to `note`.
     pub(crate) fn expire(&mut self, now: Time, mut note: impl FnMut(Note)) {
         for session in self.tracker.expire(now) {
             note(Note::SessionExpiring { session });

@@ -1,6 +1,6 @@
 //! Quotas. The node `/zookeeper/quota/P/zookeeper_limits` sets a quota on path P. Its sibling
-//! `zookeeper_stats` holds the node and byte counts of the subtree at P. Updating the counts
-//! changes neither the version nor the timestamps of that node.
+//! `zookeeper_stats` (the *stats node*) holds the node and byte counts of the subtree at P.
+//! Updating the counts changes neither the version nor the timestamps of the stats node.
 //!
 //! - A node counts only toward the nearest quota at or above it. Creating `zookeeper_stats`
 //!   recounts the whole subtree.
@@ -8,8 +8,8 @@
 //!   do not see each other's usage.
 //!
 //! Differs from ZooKeeper: the leader computes the counts and stores them in the transaction, so
-//! they are equal on all servers and after any replay. Each ZooKeeper server counts for itself and
-//! recounts when it loads a snapshot, which changes the numbers if quotas are nested.
+//! they are equal on all servers and after any replay. In ZooKeeper, each server counts for itself
+//! and recounts when it loads a snapshot. That recount changes the numbers if quotas are nested.
 //!
 //! Source: ZooKeeper 3.9 `DataTree.updateQuotaStat`, `Quotas`, `StatsTrack`,
 //! `ZooKeeperServer.checkQuota`.
@@ -24,12 +24,12 @@ pub(crate) const QUOTA_NODE: &str = "/zookeeper/quota";
 const LIMITS: &str = "zookeeper_limits";
 const STATS: &str = "zookeeper_stats";
 
-/// The node with the limits of the quota on `path`.
+/// The path of the node that holds the limits of the quota on `path`.
 pub(crate) fn limits_path(path: &str) -> String {
     format!("{QUOTA_NODE}{path}/{LIMITS}")
 }
 
-/// The node with the counts of the quota on `path`.
+/// The path of the node that holds the counts of the quota on `path`.
 pub(crate) fn stats_path(path: &str) -> String {
     format!("{QUOTA_NODE}{path}/{STATS}")
 }
@@ -82,6 +82,7 @@ pub(crate) fn len(data: &Data) -> i64 {
 pub(crate) struct QuotaValues(BTreeMap<String, i64>);
 
 impl QuotaValues {
+    /// Parses a node's data, such as `count=3,bytes=14=;countHardLimit=5`.
     pub(crate) fn read(data: &Data) -> QuotaValues {
         let text = String::from_utf8_lossy(data.as_deref().unwrap_or_default());
         let pairs = text.split([',', ';']).filter(|pair| !pair.is_empty());

@@ -1,17 +1,17 @@
 //! Parses and formats the dynamic configuration, and derives quorums from it.
 //!
-//! A configuration has one line per member, `server.N=host:port:port[:role][;client address]`, one
-//! per group and weight for hierarchical quorums, and a version, which is the reconfig's zxid in
-//! hexadecimal.
+//! A configuration has one line per member: `server.N=host:port:port[:role][;client address]`. With
+//! hierarchical quorums, it also has one line per group and one per weight. Its last line is the
+//! version, which is the reconfig's zxid in hexadecimal.
 //!
 //! This server identifies members only by ID. It still parses addresses as ZooKeeper does, because
 //! clients see the result. ZooKeeper's defaults apply: at least two voters (`standaloneEnabled`)
 //! and one address per member.
 //!
 //! A request fails with `BadArguments` where ZooKeeper validates the input, and with
-//! `MarshallingError` where its parser throws an unexpected exception. A joining member needs a
-//! client port and must not share an address with another member. Neither rule applies to a full
-//! configuration.
+//! `MarshallingError` where ZooKeeper's parser throws an unexpected exception. In an incremental
+//! change, a joining member needs a client port and must not share an address with another member.
+//! Neither rule applies to a request that replaces the full configuration.
 //!
 //! Differs from ZooKeeper: the following input, which 3.9.5 accepts, fails with `BadArguments`.
 //! Unauthorized clients get `NoAuth` instead, as they do in ZooKeeper.
@@ -82,6 +82,7 @@ impl Change<'_> {
         })
     }
 
+    /// The body of `make`. Its error also distinguishes input that only this server rejects.
     fn parse(&self, node: &str, version: Zxid) -> Parsed<(String, QuorumConfig)> {
         let (mut members, current_version) = Members::read(node);
         if self.from_config != -1 && self.from_config != current_version {
@@ -110,7 +111,7 @@ impl Members {
         let members = Lines::read(&text.replace(',', "\n"))?.members()?;
         let observers = members.servers.values().filter(|server| server.observer);
         match (observers.count(), members.servers.len()) {
-            // Observers need at least two voters.
+            // A configuration with observers needs at least two voters.
             (observers @ 1.., all) if all - observers < 2 => marshalling_error(),
             _ => Ok(members),
         }
@@ -255,6 +256,7 @@ pub fn first_configuration(quorum: &QuorumConfig) -> String {
 struct Lines<'a>(BTreeMap<&'a str, &'a str>);
 
 impl<'a> Lines<'a> {
+    /// Splits `text` into keys and values as `java.util.Properties` does, but without escapes.
     fn read(text: &'a str) -> Parsed<Lines<'a>> {
         let mut lines = BTreeMap::new();
         for line in text.split(['\n', '\r']) {
@@ -339,7 +341,8 @@ impl<'a> Lines<'a> {
 }
 
 impl Members {
-    /// Checks that every voter is in a group, and gives voters without a weight the weight 1.
+    /// Checks that the IDs in `grouped` are exactly the voters, and gives each voter without a
+    /// weight the weight 1.
     fn assign_weights(&mut self, grouped: &BTreeSet<u8>) -> Parsed<()> {
         let mut non_voters = grouped.clone();
         for (id, _) in self.servers.iter().filter(|(_, server)| !server.observer) {
@@ -351,7 +354,8 @@ impl Members {
         if non_voters.is_empty() {
             return Ok(());
         }
-        // ZooKeeper throws if it sums a group's weights and one of them is null.
+        // Some group members do not vote. If one of them has no weight, ZooKeeper throws while it
+        // sums the group's weights.
         match non_voters.iter().all(|id| self.weights.contains_key(id)) {
             true => unsupported(),
             false => marshalling_error(),

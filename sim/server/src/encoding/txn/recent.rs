@@ -1,7 +1,7 @@
 //! A cache of recently decoded transactions.
 //!
-//! All servers and checks of a run decode the same bytes in quick succession. With the cache they
-//! decode them once, and share the resulting paths and data.
+//! All servers and checks of a run decode the same transaction in quick succession. With the cache,
+//! the transaction is decoded once, and they share the resulting paths and data.
 
 use crate::encoding::codec::DecodeError;
 use crate::encoding::txn::Txn;
@@ -39,6 +39,7 @@ pub(crate) fn read(
 /// The slot for a transaction: a hash of its header, which holds the session and xid.
 fn slot_index(bytes: &[u8]) -> usize {
     const HASHED_PREFIX_LEN: usize = 32;
+    /// The multiplier for Fibonacci hashing: 2^64 divided by the golden ratio.
     const MIX: u64 = 0x9e37_79b9_7f4a_7c15;
     let words = bytes[..bytes.len().min(HASHED_PREFIX_LEN)].chunks_exact(8);
     let words =

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 /// A member's addresses and role.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Server {
-    /// The quorum address, to which learners connect.
+    /// The quorum address, to which followers and observers connect when this member leads.
     pub(super) peers: Address,
     pub(super) election_port: u16,
     pub(super) observer: bool,
@@ -22,6 +22,7 @@ pub(super) struct Address {
 }
 
 impl Server {
+    /// Parses the text after `server.N=`.
     pub(super) fn read(text: &str) -> Parsed<Server> {
         let parts = fields(text, ';');
         let clients = match parts.len() {
@@ -69,6 +70,8 @@ impl Server {
             .chain(self.clients.clone())
     }
 
+    /// Whether both members use the same host and port. Loopback and wildcard addresses do not
+    /// count.
     pub(super) fn shares_an_address_with(&self, other: &Server) -> bool {
         self.addresses()
             .filter(|address| !address.is_loopback_or_wildcard())

@@ -1,10 +1,10 @@
-//! Parse errors and string helpers for configurations. The helpers match Java's, so that malformed
-//! input fails with the same error code as in ZooKeeper.
+//! Errors and string helpers for parsing the ensemble's dynamic configuration. The helpers match
+//! Java's, so that malformed input fails with the same error code as in ZooKeeper.
 
 use zab::PeerSet;
 use zabsim_types::ErrorCode;
 
-/// Why a request is refused.
+/// Why a reconfig request is refused.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Refused {
     /// ZooKeeper also rejects the request, with this code.
@@ -15,10 +15,12 @@ pub(super) enum Refused {
 
 pub(super) type Parsed<T> = Result<T, Refused>;
 
+/// Rejects input that ZooKeeper validates and refuses.
 pub(super) fn bad_arguments<T>() -> Parsed<T> {
     Err(Refused::ZooKeeperError(ErrorCode::BadArguments))
 }
 
+/// Rejects input on which ZooKeeper's parser throws an unexpected exception.
 pub(super) fn marshalling_error<T>() -> Parsed<T> {
     Err(Refused::ZooKeeperError(ErrorCode::MarshallingError))
 }
@@ -28,6 +30,7 @@ pub(super) fn unsupported<T>() -> Parsed<T> {
     Err(Refused::Unsupported)
 }
 
+/// Parses an integer like Java's `Long.parseLong`.
 pub(super) fn parse_long(text: &str) -> Parsed<i64> {
     text.parse().or_else(|_| marshalling_error())
 }
@@ -71,6 +74,7 @@ pub(super) fn java_trim(text: &str) -> &str {
     text.trim_matches(|c: char| c <= '\u{20}')
 }
 
+/// Skips the leading whitespace that `java.util.Properties` ignores.
 pub(super) fn skip_whitespace(text: &str) -> &str {
     text.trim_start_matches([' ', '\t', '\u{0c}'])
 }
