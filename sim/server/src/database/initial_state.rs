@@ -31,7 +31,8 @@ impl InitialState {
     /// ever created. The owner, child counts and data length in `stat` are ignored.
     ///
     /// # Panics
-    /// Panics if the parent was not added before, or if the node was.
+    ///
+    /// Panics if the node's parent has not been added, or if the node has already been added.
     pub fn add(
         &mut self,
         path: &ZPath,

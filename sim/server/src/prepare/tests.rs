@@ -1,4 +1,5 @@
-//! Tests of request preparation. Nothing is applied until a test requests it.
+//! Tests of the leader's request preparation. Prepared transactions stay outstanding until a test
+//! calls `Fixture::apply_all`.
 
 mod acls;
 mod quotas;
@@ -18,12 +19,15 @@ struct Fixture {
     tracker: Tracker,
     db: Database,
     rules: Rules,
+    /// The identities of the next request.
     ids: Identities,
     now: Time,
+    /// All prepared transactions. The one at index `i` has the zxid `i + 1`.
     prepared: Vec<Txn>,
     reconfiguring: bool,
+    /// Whether a reconfig finds a quorum of the new members synchronized with the leader.
     quorum_is_synced: bool,
-    /// The membership that the last request produced, if it changed it.
+    /// The new membership, if the last request changed the membership.
     quorum: Option<QuorumConfig>,
 }
 
@@ -52,6 +56,7 @@ impl Fixture {
         fixture
     }
 
+    /// Prepares a request of `session`, and returns the resulting transaction's body.
     fn submit(&mut self, session: SessionId, kind: RequestKind) -> TxnBody {
         let request = Request {
             session,
@@ -98,6 +103,7 @@ impl Fixture {
         }
     }
 
+    /// Applies all prepared transactions to the tree.
     fn apply_all(&mut self) {
         for (i, txn) in self.prepared.iter().enumerate() {
             let zxid = Zxid(i as u64 + 1);
@@ -134,6 +140,7 @@ fn check(path: &str, version: i32) -> Op {
     }
 }
 
+/// Returns the path of the node that `body` creates. Panics for any other transaction.
 fn path_of(body: TxnBody) -> String {
     match body {
         TxnBody::Create { path, .. } => path.to_string(),
@@ -279,7 +286,7 @@ fn set_and_check_look_at_the_path_first() {
     );
 }
 
-/// As in 3.9.5, a version that has wrapped to −1 matches only the wildcard.
+/// As in ZooKeeper 3.9.5, a version that has wrapped to −1 matches only the wildcard.
 #[test]
 fn versions_wrap() {
     let mut b = Fixture::new();

@@ -1,4 +1,5 @@
-//! Server statistics for ZooKeeper's four-letter words.
+//! Inspection of a server's state: the statistics behind ZooKeeper's four-letter commands (such as
+//! `stat` and `mntr`), and the nodes of the tree.
 
 use crate::ConnId;
 use crate::encoding::txn::Owner;
@@ -27,7 +28,8 @@ pub struct Monitor {
     pub paths: Vec<ZPath>,
     /// The total size of all paths and data, in bytes.
     pub bytes: usize,
-    /// The state's digest, or `None` while the log is being replayed over a fuzzy snapshot.
+    /// The digest of the tree and session table. `None` while the log is being replayed over a
+    /// fuzzy snapshot (one written during updates).
     pub digest: Option<u64>,
     /// The ephemerals of each session that has any.
     pub ephemerals: Vec<(SessionId, Vec<ZPath>)>,

@@ -1,12 +1,13 @@
 //! Local sessions, which exist only on the server that created them and need no transactions.
 //!
-//! - The owning server touches and expires a local session. Its writes go through the leader, and
-//!   the server vouches for it. It has no ephemerals, so closing it needs no transaction.
+//! - The owning server tracks a local session's timeout and expires it. The session's writes go
+//!   through the leader, and the owning server confirms in each request that the session is alive.
+//!   A local session has no ephemeral nodes, so closing it needs no transaction.
 //! - The first ephemeral create *upgrades* the session. A createSession with the same ID and
 //!   timeout goes to the leader just before the request, and the leader tracks the session from
 //!   then on. If upgrading is disabled, the create fails with `EphemeralOnLocalSession`.
-//! - A local session cannot move to another server or survive a role change. The leader reports it
-//!   as expired.
+//! - A local session cannot move to another server or survive a change of its server's role. If the
+//!   client tries to reattach it, the leader reports it as expired.
 //! - Differs from ZooKeeper: the leader is notified before a local session reattaches to its own
 //!   server. An in-flight write from the old connection is thus either visible to the first read or
 //!   never applied.
@@ -24,6 +25,7 @@ use zabsim_types::{Op, SessionId};
 /// The sessions that only this server knows.
 pub(crate) struct LocalSessions {
     tick_us: u64,
+    /// The sessions' expiry deadlines.
     pub(crate) tracker: Tracker,
     timeouts_ms: BTreeMap<SessionId, u32>,
     /// Sessions whose upgrade is in flight. This server already treats them as global.
@@ -75,7 +77,7 @@ impl LocalSessions {
 }
 
 impl Service {
-    /// Makes a local session global.
+    /// Starts making a local session global, by submitting a createSession to the leader.
     pub(crate) fn upgrade(&mut self, session: SessionId, conn: ConnId, out: &mut Out<'_>) {
         let Some(timeout_ms) = self.local.timeouts_ms.get(&session).copied() else {
             return;

@@ -13,9 +13,10 @@
 //!   since it started, it cannot know what is committed and serves no clients.
 //! - The mode generates no zxids. A session created in it is *provisional*: no transaction creates
 //!   or closes it, and a client must not take it to another server.
-//! - A global session may reattach for reading without revalidation, which only a leader could do.
-//!   This does not extend its timeout, and it cannot be closed here. ZooKeeper 3.9 refuses sessions
-//!   that are in its session table, so existing clients cannot use the mode.
+//! - A global session may reattach for reading, although no leader can confirm that it is alive.
+//!   This does not extend the session's timeout, and the session cannot be closed in this mode.
+//!   ZooKeeper 3.9 refuses sessions that are in its session table, so its existing clients cannot
+//!   use the mode.
 //!
 //! Source: ZooKeeper 3.9 `QuorumPeer.run`, `ReadOnlyZooKeeperServer`, `ReadOnlyRequestProcessor`.
 
@@ -34,7 +35,7 @@ const GRACE_US: u64 = 2_000_000;
 pub(crate) struct ReadOnly {
     /// Whether the server is looking for a leader. If so, the read-only timer has been set.
     looking: bool,
-    /// Whether the election has started. Until then, the tree may still change.
+    /// Whether the election has started. Before that, the server may still be applying its log.
     electing: bool,
     /// The last zxid known to be committed, or `None` if none is known since the process started.
     committed: Option<Zxid>,
@@ -115,6 +116,7 @@ impl Service {
         });
     }
 
+    /// Enters read-only mode if the server still has no leader and knows which state is committed.
     pub(crate) fn on_read_only_timer(&mut self, now: Time, out: &mut Out<'_>) {
         if !self.read_only.looking || self.serving != Serving::No {
             return;
@@ -132,7 +134,8 @@ impl Service {
         }
     }
 
-    /// Classifies a request received in read-only mode.
+    /// Returns the queue entry for a request received in read-only mode. Updates and syncs are
+    /// refused, except for the close of a session that was created in this mode.
     pub(crate) fn read_only_request(&mut self, id: ConnId, xid: Xid, op: Op) -> Pending {
         let provisional = self.clients.conns[&id].provisional;
         match op {

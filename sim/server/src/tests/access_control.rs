@@ -1,4 +1,5 @@
-//! Tests of authentication, ACLs, size limits and the sweep.
+//! Tests of authentication, ACLs, size limits, and the leader's removal of containers and TTL
+//! nodes.
 
 use super::*;
 use crate::auth::digest;
@@ -11,6 +12,7 @@ fn authenticate(credentials: &str) -> Op {
     }
 }
 
+/// An ACL that grants all permissions to the authenticated identities of the client that sets it.
 fn creator_acl() -> Acl {
     Acl::one(Perms::ALL, "auth", "")
 }

@@ -116,8 +116,8 @@ fn a_session_that_moved_owns_its_ephemerals_and_its_old_connection_is_refused() 
     );
 }
 
-/// A session moves with a write in flight. The write is either visible to its first read or never
-/// applied.
+/// A session moves with a write in flight. The write is either visible to the session's first read
+/// or never applied.
 #[test]
 fn an_in_flight_write_is_visible_immediately_or_never() {
     // The write was proposed before the move, so the session resumes only after it is applied.

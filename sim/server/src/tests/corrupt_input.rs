@@ -1,5 +1,5 @@
-//! Tests the decoders on corrupted bytes. Each must fail or return a value that encodes to those
-//! bytes, and none may panic.
+//! Tests the decoders on corrupted bytes. Each decoder must fail or return a value that encodes to
+//! the same bytes, and none may panic.
 
 use super::*;
 use crate::auth::Identities;

@@ -1,5 +1,5 @@
-//! Tests that a fuzzy snapshot plus the log equals the live state, for random operations, chunk
-//! sizes and timing.
+//! Tests recovery from a fuzzy snapshot, which is written while transactions continue to apply. The
+//! snapshot plus the log must equal the live state, for random operations, chunk sizes and timing.
 
 use super::*;
 use crate::auth::Identities;
@@ -13,7 +13,7 @@ use proptest::prelude::*;
 use zab::{InjectedBugs, SnapshotId};
 use zabsim_types::Perms;
 
-/// A database and the leader that feeds it, one request at a time.
+/// The live state: a database, the leader that prepares its transactions, and their log.
 struct Live {
     db: Database,
     leader: Leader,
@@ -39,6 +39,7 @@ impl Live {
         live
     }
 
+    /// Prepares and applies a request of the session with index `session`.
     fn submit(&mut self, session: i64, kind: RequestKind) {
         self.leader.queue.push_back(Request {
             session: SessionId(session + 1),
@@ -51,11 +52,12 @@ impl Live {
         self.prepare_and_apply();
     }
 
-    /// The clock advances one millisecond per transaction.
+    /// The current time, which advances by one millisecond per transaction.
     fn now(&self) -> Time {
         Time(self.log.len() as u64 * 1_000)
     }
 
+    /// Removes the empty containers and expired TTL nodes.
     fn sweep(&mut self) {
         let now = self.now();
         self.leader.sweep(&self.db, now);
@@ -128,6 +130,7 @@ fn any_write() -> impl Strategy<Value = Op> {
 #[derive(Clone, Debug)]
 enum Step {
     Op(i64, Op),
+    /// The leader removes empty containers and expired TTL nodes.
     Sweep,
     Close(i64),
     Open(i64),
@@ -152,6 +155,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
+/// Performs `step` on the live state. Ignores `Chunk`, which the caller handles.
 fn run(live: &mut Live, step: &Step) {
     match step.clone() {
         Step::Op(session, op) => live.submit(session, RequestKind::Op(op)),

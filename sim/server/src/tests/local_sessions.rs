@@ -1,8 +1,10 @@
-//! Tests of local sessions, their upgrade, and races with the upgrade.
+//! Tests of local sessions, which only one server knows, and of their upgrade to global sessions.
 
 use super::*;
 use CreateMode::{Ephemeral, EphemeralSequential, Persistent};
 
+/// Returns an ensemble of `servers` servers. `upgrading` is whether a local session may become
+/// global.
 fn ensemble_with_local_sessions(servers: u8, upgrading: bool) -> Ensemble {
     let mut e = Ensemble::with_config(servers, |config| {
         config.local_sessions = true;
@@ -12,6 +14,7 @@ fn ensemble_with_local_sessions(servers: u8, upgrading: bool) -> Ensemble {
     e
 }
 
+/// Whether any server has reported the coverage mark `name`.
 fn reached_mark(e: &Ensemble, name: &str) -> bool {
     let is_mark = |note: &Note| matches!(note, Note::Mark(mark) if *mark == name);
     e.notes.iter().any(is_mark)
@@ -122,7 +125,8 @@ fn a_local_session_expires_without_a_transaction() {
     assert_eq!(e.take_connect_reply(again).timeout_ms, 0);
 }
 
-/// Presenting a local session to another server expires it, also on its own server.
+/// If a client tries to reattach a local session on another server, the session expires, also on
+/// its own server.
 #[test]
 fn a_local_session_cannot_move_to_another_server() {
     let mut e = ensemble_with_local_sessions(3, true);
@@ -151,8 +155,8 @@ fn a_local_session_ends_with_its_servers_role() {
     assert_eq!(e.take_connect_reply(again).timeout_ms, 0);
 }
 
-/// An in-flight write from the old connection is applied before the first reply on the new one, or
-/// never.
+/// An in-flight write from the old connection is applied before the first reply on the new
+/// connection, or never.
 #[test]
 fn a_local_session_reattaches_to_its_own_server() {
     for prepared in [false, true] {
@@ -227,8 +231,8 @@ fn a_session_may_move_during_its_upgrade() {
     e.assert_digests_agree();
 }
 
-/// The client is told that its session expired before the upgrade reaches the leader, which must
-/// then reject it.
+/// The client is told that its session expired before the upgrade reaches the leader. The leader
+/// must then reject the upgrade.
 #[test]
 fn a_session_reported_as_expired_cannot_upgrade() {
     let mut e = ensemble_with_local_sessions(3, true);
@@ -251,8 +255,8 @@ fn a_session_reported_as_expired_cannot_upgrade() {
     e.assert_digests_agree();
 }
 
-/// An ephemeral create and a close wait for a sync. By the time of the close, the session is
-/// global.
+/// An ephemeral create and a close both wait for a sync. The create upgrades the session, so the
+/// close must be a transaction.
 #[test]
 fn a_close_after_an_upgrade_is_a_transaction() {
     let mut e = ensemble_with_local_sessions(2, true);

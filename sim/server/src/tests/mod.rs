@@ -1,5 +1,6 @@
 //! Tests the service with a fake ensemble instead of ZAB. Proposals commit immediately to a single
-//! log, and each test controls when servers receive them. Zxids are validated as a peer would.
+//! log, and each test controls when servers receive them. The fake asserts that zxids are
+//! consecutive, as a real ZAB peer does.
 
 mod access_control;
 mod connecting;
@@ -21,8 +22,9 @@ use zabsim_types::{
     ServerFrame, SessionId, Xid,
 };
 
-/// A tick of the fake ensemble.
+/// The length of the fake ensemble's tick.
 const TICK_MS: u64 = 500;
+/// The session timeout that test clients request.
 const TIMEOUT_MS: u32 = 4_000;
 
 fn config(id: u8) -> Config {
@@ -62,6 +64,7 @@ fn config(id: u8) -> Config {
 struct Ensemble {
     now: Time,
     servers: Vec<Server>,
+    /// The committed transactions.
     log: Vec<(Zxid, Payload)>,
     /// The frames that each connection has received since the test last took them.
     inbox: BTreeMap<ConnId, Vec<ServerFrame>>,
@@ -72,13 +75,16 @@ struct Ensemble {
     last_xid: i32,
     /// Whether syncs stay pending until the test completes them.
     hold_syncs: bool,
+    /// The pending syncs, each with the index of its server.
     held_syncs: VecDeque<(usize, zab::SyncId)>,
 }
 
 /// A service, with the work that it has requested from its peer and its driver.
 struct Server {
     service: Service,
+    /// The inputs that the service has produced for its ZAB peer and that are not handled yet.
     inputs: VecDeque<zab::Input>,
+    /// The stages that the service has asked to run.
     stages: VecDeque<Stage>,
     /// The number of log entries delivered to this server.
     delivered: usize,
@@ -124,7 +130,8 @@ impl Ensemble {
         ensemble
     }
 
-    /// Server 1 leads this epoch from now on.
+    /// Makes server 1 the leader of `epoch` and all others its followers, and runs until they
+    /// serve.
     fn establish(&mut self, epoch: Epoch) {
         for at in 0..self.servers.len() {
             let state = match at {
@@ -210,7 +217,7 @@ impl Ensemble {
         while self.step() {}
     }
 
-    /// Handles a peer input as ZAB would.
+    /// Handles an input that server `at` produced for its peer, as ZAB would.
     fn handle_peer_input(&mut self, at: usize, input: zab::Input) {
         let from = PeerId(at as u8 + 1);
         match input {
@@ -264,6 +271,7 @@ impl Ensemble {
         self.now = end;
     }
 
+    /// The earliest timer of any server: its deadline, the server's index and its kind.
     fn next_timer(&self) -> Option<(Time, usize, Timer)> {
         let servers = self.servers.iter().enumerate();
         servers
@@ -314,6 +322,7 @@ impl Ensemble {
         });
     }
 
+    /// Sends a request with the next xid, without running the ensemble.
     fn submit(&mut self, conn: ConnId, op: Op) -> Xid {
         self.last_xid += 1;
         let xid = Xid(self.last_xid);
@@ -326,7 +335,8 @@ impl Ensemble {
         self.inbox.remove(&conn).unwrap_or_default()
     }
 
-    /// Executes an operation, and expects exactly one reply.
+    /// Executes an operation and returns its result. Panics unless the client receives exactly one
+    /// reply.
     fn op(&mut self, client: &Client, op: Op) -> OpResult {
         let xid = self.submit(client.conn, op);
         self.settle();

@@ -375,7 +375,8 @@ fn a_bare_check_is_not_proposed_and_ends_the_connection() {
     assert_eq!(e.log.len(), proposed, "ZOOKEEPER-2623");
 }
 
-/// ZOOKEEPER-2807: a server that has just joined still has to apply what was committed meanwhile.
+/// ZOOKEEPER-2807: a server that has just joined must first apply the transactions that were
+/// committed during its absence.
 #[test]
 fn no_client_is_served_before_the_history_is_applied() {
     let mut e = Ensemble::new(2);

@@ -3,9 +3,11 @@
 use super::*;
 use CreateMode::{Ephemeral, Persistent};
 
+/// How long a server must be without a leader before it enters read-only mode.
 const GRACE_MS: u64 = 2_000;
 
-/// Two servers with read-only mode enabled, and a client of the second that has created `/a`.
+/// Returns two servers with read-only mode enabled, and a client of the second server. The client
+/// has created `/a`.
 fn ensemble() -> (Ensemble, Client) {
     let mut e = Ensemble::with_config(2, |config| config.read_only_mode = true);
     let a = e.connect(1, 1);
@@ -79,7 +81,7 @@ fn a_leaderless_server_serves_read_only_clients() {
     assert!(e.closed.contains(&conn));
 }
 
-/// Uncommitted transactions may be truncated by the next leader.
+/// Readers must not see uncommitted transactions, because the next leader may truncate them.
 #[test]
 fn readers_never_see_what_is_not_committed() {
     let (mut e, a) = ensemble();
@@ -127,7 +129,7 @@ fn a_server_that_never_joined_a_quorum_refuses_readers() {
     assert!(e.closed.contains(&conn));
 }
 
-/// A provisional session takes no zxid, and ends with its connection.
+/// A session that is created in read-only mode takes no zxid, and other servers do not know it.
 #[test]
 fn a_session_created_in_read_only_mode_is_provisional() {
     let (mut e, _) = ensemble();

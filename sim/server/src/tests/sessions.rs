@@ -129,7 +129,8 @@ fn a_new_leader_gives_every_session_a_full_timeout() {
     );
 }
 
-/// A message that arrives before the new leader has applied its history is not lost.
+/// A request to reattach a session is not lost if it arrives before the new leader has applied its
+/// history.
 #[test]
 fn a_revalidation_waits_for_the_leader_to_catch_up() {
     let mut e = Ensemble::new(2);
@@ -167,7 +168,8 @@ fn a_new_session_can_recreate_a_closed_sessions_ephemeral() {
     assert_eq!(stat.ephemeral_owner, b.session);
 }
 
-/// A snapshot contains ephemerals without a session, which a new leader removes with a transaction.
+/// A snapshot contains ephemeral nodes whose session is unknown. A new leader removes those nodes
+/// with a transaction.
 #[test]
 fn a_new_leader_removes_ephemerals_without_a_session() {
     let mut e = Ensemble::new(2);

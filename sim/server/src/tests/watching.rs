@@ -68,8 +68,8 @@ fn multi_read_ignores_watch_flags() {
     assert_eq!(left, Err(ErrorCode::NoWatcher));
 }
 
-/// A connection cannot check or remove another's watches, and such requests wait for its earlier
-/// writes.
+/// A connection cannot check or remove another connection's watches. A checkWatches also waits for
+/// its own connection's earlier writes.
 #[test]
 fn watches_are_private_to_their_connection() {
     let mut e = Ensemble::new(1);

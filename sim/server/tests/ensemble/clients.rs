@@ -8,7 +8,7 @@ use zabsim_types::{
     Acl, ClientFrame, ConnectRequest, CreateMode, Op, ServerFrame, SessionId, SyncMode, Xid, Zxid,
 };
 
-/// The clients.
+/// The behavior of the simulated clients.
 impl Cluster {
     /// Performs the next action of client number `at`, and schedules the one after it.
     pub(crate) fn step_client(&mut self, at: usize) {
@@ -34,6 +34,7 @@ impl Cluster {
         }
     }
 
+    /// Connects client `at` to a random server, unless that server is down.
     pub(crate) fn client_connects(&mut self, at: usize) {
         let server = PeerId(1 + self.rng.below(self.nodes.len() as u64) as u8);
         if self.nodes[&server].server.is_none() {
@@ -62,6 +63,7 @@ impl Cluster {
         self.client_sends(conn, ClientFrame::Connect(request));
     }
 
+    /// Schedules the arrival of `frame` at the server, after the connection's earlier frames.
     pub(crate) fn client_sends(&mut self, conn: ConnId, frame: ClientFrame) {
         let after = self.sample_latency_us(1_000);
         let state = self.conns.get_mut(&conn).unwrap();
@@ -70,6 +72,7 @@ impl Cluster {
         self.schedule_at(at, Event::ToServer(conn, frame));
     }
 
+    /// Closes a connection on the server's side. The client notices after a delay.
     pub(crate) fn close_conn(&mut self, conn: ConnId) {
         if !std::mem::replace(&mut self.conns.get_mut(&conn).unwrap().closed, true) {
             self.schedule(1_000, Event::ClientLost(conn));
@@ -88,6 +91,7 @@ impl Cluster {
         }
     }
 
+    /// Handles a frame at the client, and asserts that replies and events arrive in order.
     pub(crate) fn receive(&mut self, conn: ConnId, frame: ServerFrame) {
         let client = &mut self.clients[self.conns[&conn].client];
         if client.conn != Some(conn) {

@@ -1,8 +1,8 @@
 //! Tests three complete servers under crashes, broken links and moving clients.
 //!
-//! The assertions need no model. Equal zxids must have equal digests on all servers, across
-//! restarts and when rebuilt from disk. Replies must be in order. After the faults end, all servers
-//! must agree and serve new requests.
+//! The assertions need no reference model. Equal zxids must have equal digests on all servers,
+//! across restarts and when rebuilt from disk. Replies must be in order. After the faults end, all
+//! servers must agree and serve new requests.
 //!
 //! The simulator depends on this crate, so the test uses its own minimal event loop.
 
@@ -13,7 +13,8 @@ use zab::{DiskOp, LinkId, MemoryDisk, Message, Notification, PeerId, QuorumConfi
 use zabsim_server::{Config, ConnId, Effect, Input, Note, Rules, Server, Stage, Timer, digest_of};
 use zabsim_types::{ClientFrame, ServerFrame, SessionId, Xid, Zxid};
 
-/// SplitMix64, whose output never changes between versions.
+/// A SplitMix64 generator. It is implemented here so that its output never changes with a library
+/// version.
 struct Rng(u64);
 
 impl Rng {
@@ -29,11 +30,13 @@ impl Rng {
         self.next() % n.max(1)
     }
 
+    /// True with probability 1/`n`, and never if `n` is 0.
     fn one_in(&mut self, n: u64) -> bool {
         n > 0 && self.below(n) == 0
     }
 }
 
+/// One machine: a server process and its disk.
 struct Node {
     config: Config,
     /// The running server, or `None` after a crash.
@@ -45,19 +48,23 @@ struct Node {
     timers: BTreeMap<Timer, zab::Time>,
 }
 
+/// A connection between two servers.
 struct Link {
     /// The learner and the leader, each with its incarnation when the link was opened.
     ends: [(PeerId, u64); 2],
-    /// The latest arrival at each end: links are FIFO.
+    /// The arrival time of the last message at each end. Later messages arrive no earlier, which
+    /// keeps the link FIFO.
     last_arrival_us: [u64; 2],
     closed: bool,
 }
 
+/// A connection between a client and one incarnation of a server.
 struct Conn {
     client: usize,
     server: PeerId,
     incarnation: u64,
-    /// The latest arrival at client and server.
+    /// The arrival time of the last frame at the client and at the server, which keeps the
+    /// connection FIFO.
     last_arrival_us: [u64; 2],
     closed: bool,
 }
@@ -77,25 +84,30 @@ struct Client {
 /// A scheduled event. The first `PeerId` is the server that handles it, and a `u64` is that
 /// server's incarnation. A `usize` is the index of a link's end or of a client.
 enum Event {
+    /// An election notification arrives from the second server.
     Datagram(PeerId, PeerId, Notification),
     Connect(PeerId, u64, PeerId),
     LinkOpened(LinkId, usize),
     LinkMessage(LinkId, usize, Message),
     LinkBroken(LinkId, usize),
+    /// The server's oldest pending disk operation completes.
     Disk(PeerId, u64),
     Timer(PeerId, u64, Timer, zab::Time),
     Run(PeerId, u64, Stage),
     ToServer(ConnId, ClientFrame),
     ToClient(ConnId, ServerFrame),
+    /// The client notices that its connection has ended.
     ClientLost(ConnId),
     StepClient(usize),
     Start(PeerId),
 }
 
+/// The servers, the clients and the event loop that connects them.
 struct Cluster {
     rng: Rng,
     /// The virtual time, in microseconds.
     now: u64,
+    /// The number of events scheduled so far.
     sequence: u64,
     /// The scheduled events, by time and then by `sequence`.
     events: BTreeMap<(u64, u64), Event>,
@@ -105,9 +117,9 @@ struct Cluster {
     clients: Vec<Client>,
     next_link: u64,
     next_conn: u64,
-    /// A crash follows one in `crash` effects, and a link breaks after one in `breaks` messages. 0
-    /// means never.
+    /// A server crashes after an effect with probability 1/`crash`. 0 means never.
     crash: u64,
+    /// A link breaks after a message with probability 1/`breaks`. 0 means never.
     breaks: u64,
     /// The first digest reported for each zxid.
     digests: BTreeMap<Zxid, u64>,
@@ -197,6 +209,7 @@ impl Cluster {
         cluster
     }
 
+    /// Schedules `event` for `after` microseconds from now.
     fn schedule(&mut self, after: u64, event: Event) {
         self.sequence += 1;
         self.events.insert((self.now + after, self.sequence), event);
@@ -206,6 +219,8 @@ impl Cluster {
         self.schedule(at.saturating_sub(self.now), event);
     }
 
+    /// Samples a latency of one to two times `base`. One sample in 40 is instead up to 100 ms
+    /// longer than `base`.
     fn sample_latency_us(&mut self, base: u64) -> u64 {
         match self.rng.below(40) {
             0 => base + self.rng.below(100_000),
@@ -293,6 +308,8 @@ impl Cluster {
         }
     }
 
+    /// Crashes a server, which loses some of its unsynced writes, and checks what its disk would
+    /// recover.
     fn crash(&mut self, id: PeerId) {
         self.crashes += 1;
         let Cluster { nodes, rng, .. } = self;
@@ -312,7 +329,8 @@ impl Cluster {
         self.check_disk(id);
     }
 
-    /// Asserts that the state recovered from disk matches other states at its zxid.
+    /// Rebuilds a server's state from its disk, and asserts that the digest equals every other
+    /// digest at the same zxid.
     fn check_disk(&mut self, id: PeerId) {
         let files = self.nodes[&id].disk.durable_files();
         let found = zab::recover_offline(&files).unwrap();
@@ -322,7 +340,8 @@ impl Cluster {
         self.assert_same_digest(Zxid(zxid.0), digest);
     }
 
-    /// A server that does not serve, and what it waits for.
+    /// Returns a server that is not serving, with a description of what it waits for. `None` if all
+    /// are serving.
     fn first_non_serving_server(&self) -> Option<(PeerId, String)> {
         self.nodes.iter().find_map(|(id, node)| {
             let server = node.server.as_ref().expect("all servers have restarted");
@@ -330,6 +349,7 @@ impl Cluster {
         })
     }
 
+    /// Asserts that `digest` equals the first digest that was reported for `zxid`.
     fn assert_same_digest(&mut self, zxid: Zxid, digest: u64) {
         let first = *self.digests.entry(zxid).or_insert(digest);
         assert_eq!(first, digest, "two states of {zxid}");
@@ -354,6 +374,8 @@ impl Cluster {
         }
     }
 
+    /// Passes `input` to the server at end `end` of `link`, unless that server has crashed since
+    /// the link opened.
     fn link_input(&mut self, link: LinkId, end: usize, input: zab::Input) {
         let (id, incarnation) = self.links[&link].ends[end];
         if self.is_alive(id, incarnation) {
@@ -381,6 +403,8 @@ impl Cluster {
         }
     }
 
+    /// Passes `input` to a server and performs its effects. The server may crash after any effect.
+    /// Each server's clock has its own offset.
     fn step(&mut self, id: PeerId, input: Input) {
         let now = zab::Time(self.now + u64::from(id.0) * 77_000);
         let node = self.nodes.get_mut(&id).unwrap();

@@ -5,6 +5,7 @@ use crate::auth::digest;
 use crate::tests::create_with_acl;
 use zabsim_types::{AclEntry, Id};
 
+/// Returns the identities of a client that has authenticated with these digest credentials.
 fn ids(user_and_password: &str) -> Identities {
     Identities::new(vec![Id::new("digest", &digest(user_and_password))])
 }

@@ -20,6 +20,7 @@ fn set_data(path: &str, data: &str) -> Op {
     }
 }
 
+/// Creates the nodes that set a quota on `path`. `limits` is the data of the limits node.
 fn put_quota(b: &mut Fixture, path: &str, limits: &str) {
     b.op(create_with_data(&format!("/zookeeper/quota{path}"), ""));
     b.op(create_with_data(&quota::limits_path(path), limits));
@@ -36,8 +37,8 @@ fn counts(b: &Fixture, path: &str) -> String {
     String::from_utf8_lossy(&data).into_owned()
 }
 
-/// Runs `script` twice. In the first run, its callback applies the prepared transactions. In the
-/// second, the callback does nothing, so they stay outstanding until the end.
+/// Runs `script` twice. The script's second argument applies the prepared transactions in the first
+/// run. In the second run it does nothing, so the transactions stay outstanding until the end.
 fn run_applied_and_outstanding(script: impl Fn(&mut Fixture, &dyn Fn(&mut Fixture))) {
     script(&mut Fixture::new(), &|b| b.apply_all());
     let mut b = Fixture::new();

@@ -4,7 +4,8 @@ use super::*;
 use zab::PeerId;
 use zabsim_types::Id;
 
-/// Three reconfigurable servers and a super user.
+/// Returns a fixture with three servers, reconfiguration enabled, and a client with super user
+/// rights.
 fn fixture() -> Fixture {
     let mut fixture = Fixture::new();
     let first = QuorumConfig::majority([1, 2, 3].map(PeerId));

@@ -1,4 +1,4 @@
-//! Tests of the creation and removal of containers and TTL nodes.
+//! Tests of containers and TTL nodes, and of the leader's periodic removal of them (the *sweep*).
 
 use super::*;
 
@@ -10,11 +10,13 @@ fn ms(ms: u64) -> Time {
     Time(ms * 1_000)
 }
 
+/// The nodes that a sweep would remove now.
 fn due_paths(b: &Fixture) -> Vec<String> {
     let due = due_for_sweep(&b.overlay, &b.db, &b.rules, b.now);
     due.iter().map(ToString::to_string).collect()
 }
 
+/// Prepares the sweep's removal of `path`.
 fn sweep(b: &mut Fixture, path: &str) -> TxnBody {
     b.submit(SessionId::NONE, RequestKind::Sweep(path.into()))
 }
@@ -95,7 +97,8 @@ fn an_unused_container_is_removed_after_its_limit() {
     assert!(matches!(sweep(&mut b, "/c"), TxnBody::Delete { .. }));
 }
 
-/// A node that was due at the sweep is no longer due when its removal is prepared.
+/// A node that was due when the sweep selected it may no longer be due when its removal is
+/// prepared.
 #[test]
 fn the_sweep_rechecks_before_it_removes() {
     let mut b = Fixture::new();
