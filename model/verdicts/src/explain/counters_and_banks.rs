@@ -157,7 +157,7 @@ impl<'a> Violation<'a> {
         let total = |call: &CallInput<'_>| {
             let balances = call.result.as_object().filter(|_| call.f == "read")?;
             let balances: Option<Vec<i64>> = balances.values().map(integer).collect();
-            Some(balances?.into_iter().sum::<i64>())
+            balances?.into_iter().try_fold(0, i64::checked_add)
         };
         let mut first = self
             .all()

@@ -119,7 +119,7 @@ impl<'a> Violation<'a> {
     fn non_increasing_token(&self) -> Option<Explanation<'a>> {
         let token = |call: &CallInput<'_>| call.token();
         let is_not_increasing = |(first, second): &(CallInput<'a>, CallInput<'a>)| {
-            is_before(first, second) && token(first).is_some() && token(second) <= token(first)
+            is_before(first, second) && token(second).is_some() && token(second) <= token(first)
         };
         let succeeded = self.succeeded().filter(|call| call.f == "acquire");
         let mut all: Vec<CallInput<'a>> = succeeded.take(PATTERN_SEARCH_CALLS_MAX).collect();
