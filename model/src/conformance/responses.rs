@@ -1,6 +1,5 @@
-//! Compares what a connection received in one step of a conformance case with the recording: its
-//! response, its handshake and its notifications. The drivers for the model and for ensembles share
-//! this code.
+//! Compares a connection's response, handshake and notifications with the recording, for one step
+//! of a conformance case. The drivers for the model and for ensembles share this code.
 
 use super::compare::{Comparison, Mismatch};
 use super::read::{Connect, Step};

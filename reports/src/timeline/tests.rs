@@ -94,7 +94,7 @@ fn long_subject_lists_are_abbreviated() {
 
 /// Readers need to know which clients were unaffected.
 #[test]
-fn counted_subjects_are_named_after_the_event() {
+fn a_line_for_many_clients_still_identifies_them() {
     let shown = |clients: u32, who: &[u64]| {
         let what = "loses its session to expiry; 0x1";
         let entries = who.iter();
@@ -276,7 +276,7 @@ fn new_sessions_after_a_mass_expiry_are_shown() {
     );
 }
 
-/// A verb without an object has no trailing space.
+/// Two crashes merge into `s1 s2  crash; …`, with no space before the semicolon.
 #[test]
 fn merged_crashes_use_the_plural() {
     let crash = |n, who| entry(n, who, Topic::Death, "dies; nothing was unsynced");
@@ -406,7 +406,8 @@ fn an_unlabeled_fault_shows_its_action() {
     );
 }
 
-/// Merging the crash of s1 with the earlier one of s3 would move it before s1's election.
+/// s1's crash must not merge with s3's earlier crash, because it would then appear before s1 starts
+/// its election.
 #[test]
 fn merging_preserves_each_subjects_order() {
     let looking = "looks for a leader again: the link to the leader broke";

@@ -177,11 +177,11 @@ impl Sockets {
         let mut outputs = Vec::new();
         // The connections that have work for the next round.
         let mut ready = BTreeSet::new();
-        let mut is_quiet = true;
+        let mut had_no_output = true;
         let mut checked_at = clock::now();
         while !live.is_over() && !is_over(pace.elapsed()) {
             let step = pace.steps.as_ref().and_then(|steps| steps.pending());
-            let wait = match ready.is_empty() && is_quiet && step.is_none() {
+            let wait = match ready.is_empty() && had_no_output && step.is_none() {
                 true => self.poll_timeout(live, &pace),
                 false => Duration::ZERO,
             };
@@ -218,14 +218,14 @@ impl Sockets {
             // it now would let a busy client starve the others.
             live.advance(pace.now());
             live.take_outputs(&mut outputs);
-            is_quiet = outputs.is_empty();
+            had_no_output = outputs.is_empty();
             ready.extend(self.deliver_outputs(&mut outputs, live, &pace));
             (self.control_sockets).advance(live, pace.now(), self.bounds.handshake);
             ready.extend(self.respond_to_words(live, &pace));
             if let (Some(steps), Some(step)) = (&pace.steps, step)
                 && events.is_empty()
                 && ready.is_empty()
-                && is_quiet
+                && had_no_output
             {
                 steps.done(step);
             }
@@ -425,7 +425,7 @@ impl Sockets {
         }
     }
 
-    /// Queues the servers' output on its connections and returns their tokens.
+    /// Queues each server output on its client connection. Returns the tokens of those connections.
     fn deliver_outputs(
         &mut self,
         outputs: &mut Vec<ExternalOutput>,

@@ -18,7 +18,8 @@ pub struct Launch {
     pub seed: u64,
     /// Preemptions per 1,000 system calls. Higher rates expose more race conditions.
     pub switches: u32,
-    /// Minimum delay between sending something and receiving a response, in nanoseconds.
+    /// Lower bound on the network's round-trip time, in nanoseconds of virtual time. After a
+    /// program sends data, it can run for this long before a response could arrive.
     pub answer_after_ns: u64,
     /// The host's IP address.
     pub address: Ipv4Addr,
@@ -28,7 +29,8 @@ pub struct Launch {
     pub names: Vec<(String, Ipv4Addr)>,
     /// Number of CPUs that the program sees.
     pub processors: u32,
-    /// How to report file changes. With `None`, they are not reported.
+    /// How the shim reports the program's file changes to the simulator. `None` disables the
+    /// reports.
     pub disk: Option<DiskSetup>,
     /// Resource limits.
     pub limits: Limits,

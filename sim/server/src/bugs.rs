@@ -16,7 +16,7 @@ zab::breakable_rules! {
     moves_owner_on_reattach unless ReattachKeepsOwner;
     /// Requests from a connection that a session has left are refused.
     refuses_former_connection unless IgnoreOwner;
-    /// A server refuses a client that has seen a newer state.
+    /// A server refuses a client that has seen a later zxid than the server's.
     refuses_client_from_future unless AcceptClientFromFuture;
     /// A session reattaches to a server only after that server has applied the session's earlier
     /// writes.

@@ -18,8 +18,8 @@ pub(crate) fn read_request(frame: &[u8]) -> Result<(ConnectRequest, bool), Decod
     let password = r.buffer("passwd")?.unwrap_or_default();
     let has_read_only = r.remaining() > 0;
     let request = ConnectRequest {
-        // The field is signed. Treat a negative zxid as zero, because no server is behind either
-        // value.
+        // The field is signed. A server refuses a client whose zxid is above its own. A negative
+        // zxid never is, so zero is equivalent.
         last_zxid_seen: Zxid(u64::try_from(last_zxid_seen).unwrap_or(0)),
         // Treat a negative timeout as zero, because the server raises either value to its minimum.
         timeout_ms: u32::try_from(timeout_ms).unwrap_or(0),
@@ -30,9 +30,8 @@ pub(crate) fn read_request(frame: &[u8]) -> Result<(ConnectRequest, bool), Decod
     Ok((request, has_read_only))
 }
 
-/// Converts a password to 16 bytes. A password of any other length must stay invalid. Padding a
-/// prefix of the right password with zeros could make it valid, so such a password is inverted bit
-/// by bit.
+/// Converts a password to 16 bytes. A password of the wrong length must never match. Zero padding
+/// could turn a truncated password into the correct one, so its bytes are inverted instead.
 fn fixed_size_password(bytes: &[u8]) -> [u8; 16] {
     bytes.try_into().unwrap_or_else(|_| {
         let mut password = [0xff; 16];

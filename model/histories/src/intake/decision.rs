@@ -57,7 +57,8 @@ pub trait Contradiction {
     /// Finds a small set of calls that is not linearizable by itself. See [`linear::core`].
     fn core(&mut self, effort: Effort) -> Core;
 
-    /// Replaces `core` with a counterexample made from `calls`. See [`linear::told_by`].
+    /// Builds a counterexample from `calls`. Returns `core` unchanged if `calls` are linearizable.
+    /// See [`linear::told_by`].
     fn told_by(&mut self, core: Core, calls: &[u32], effort: Effort) -> Core;
 }
 
@@ -90,7 +91,8 @@ const EXPLANATION_EFFORT_MAX: u64 = 20_000_000;
 /// reserved for explaining a violation.
 pub fn decide(calls: &Calls, bound: Bound, effort: Effort) -> Decision {
     match bound {
-        // The parts may come from a key-value store without appends, so recover the original model.
+        // A key-value history without appends is checked as registers. Report it under the model
+        // that its operation names indicate.
         Bound::Registers(parts) => decide_parts(parts, effort, register_model(calls)),
         Bound::Texts(parts) => decide_parts(parts, effort, Object::Kv),
         Bound::Sets(parts) => decide_parts(parts, effort, Object::Set),
@@ -117,8 +119,8 @@ pub fn decide_lock(bound: BoundLock, effort: Effort) -> Decision {
     }
 }
 
-/// Checks each bank. A bank is linearizable if at least one candidate for its initial balances has
-/// a linearization.
+/// Checks each bank. The initial balances may be unknown, so a bank passes if its history is
+/// linearizable from at least one candidate set of balances.
 fn decide_banks(banks: Vec<Vec<Part<Bank>>>, effort: Effort) -> Decision {
     let count = banks.len();
     let effort = Effort(effort.0 / banks.iter().map(Vec::len).sum::<usize>().max(1) as u64);

@@ -90,13 +90,13 @@ impl<'a> Violation<'a> {
         &self,
         written: &[(CallInput<'a>, &'a Value)],
     ) -> Option<Explanation<'a>> {
-        let is_kept = |call: &CallInput<'a>, value: &Value| {
+        let is_noop_cas = |call: &CallInput<'a>, value: &Value| {
             cas_expected_value(call) == Some(value)
                 && call.argument.as_array().and_then(|values| values.last()) == Some(value)
         };
         let replacing: Vec<(CallInput<'a>, &'a Value)> = (self.succeeded())
             .filter_map(|call| Some((call, cas_expected_value(&call)?)))
-            .filter(|(call, value)| !is_kept(call, value))
+            .filter(|(call, value)| !is_noop_cas(call, value))
             .collect();
         replacing
             .iter()
@@ -106,7 +106,7 @@ impl<'a> Violation<'a> {
                 let mut all: Vec<CallInput<'a>> = all.map(|(call, _)| *call).collect();
                 let writers = written
                     .iter()
-                    .filter(|(by, other)| other == value && !is_kept(by, value));
+                    .filter(|(by, other)| other == value && !is_noop_cas(by, value));
                 let writers: Vec<CallInput<'a>> = writers.map(|(by, _)| *by).collect();
                 let count = writers.len() + usize::from(**value == *self.initial);
                 // A value that was never written has its own explanation.
@@ -197,7 +197,7 @@ impl<'a> Violation<'a> {
         held.dedup();
         let to = missing.last()?.to;
         missing.retain(|change| change.to == to);
-        // Whether a call outside the core may have written `value` during the change.
+        // Whether a call outside the core may have written `value` within `change.span`.
         let wrote = |by: &CallInput<'a>, value: &Value, change: &Change<'_>| {
             let (begin, end) = change.span;
             writes(by) == Some(value)
@@ -205,7 +205,7 @@ impl<'a> Violation<'a> {
                 && by.call < end
                 && core.iter().all(|call| call.call != by.call)
         };
-        let may_make = |by: &CallInput<'a>, change: &Change<'_>| {
+        let could_cause = |by: &CallInput<'a>, change: &Change<'_>| {
             let is_present = |from: &Value| {
                 let is_written = || self.all().any(|other| wrote(&other, from, change));
                 from != to && (from == change.from || is_written())
@@ -214,11 +214,11 @@ impl<'a> Violation<'a> {
         };
         let writers = |changes: &[Change<'_>]| {
             let all = self.all();
-            all.filter(|by| changes.iter().any(|change| may_make(by, change)))
+            all.filter(|by| changes.iter().any(|change| could_cause(by, change)))
                 .collect::<Vec<CallInput<'a>>>()
         };
-        // First try without a change that the core's first call observes. Any earlier write could
-        // have made that change, so omitting it gives a shorter explanation.
+        // If the core's first call observes a change, first look for an explanation that omits that
+        // change. Any earlier write could have made it, so the explanation is shorter without it.
         let since = missing.iter().filter(|change| change.span.0 > 0).count();
         let parts = [
             (&missing[missing.len() - since..], " in between"),
@@ -407,18 +407,18 @@ impl<'a> Violation<'a> {
             let mut reads = external_reads(*by).into_iter();
             reads.any(|read| read.register == register && read.value == seen)
         };
-        let is_once = writers.len() == 1 && !is_initial;
+        let has_single_writer = writers.len() == 1 && !is_initial;
         let witness = LazyCell::new(|| self.succeeded().filter(sees).min_by_key(|by| by.ret));
-        // Whether `by`, which wrote or read another value, proves that `seen` was overwritten for
-        // good before `call` was invoked.
+        // Whether `by`, which wrote or read another value, proves that `seen` was overwritten, and
+        // not written again, before `call` was invoked.
         let proves_overwritten = |by: &CallInput<'a>| {
             let is_seen = || sees(by) || witness.is_some_and(|witness| is_before(&witness, by));
-            let is_over = |writer: &CallInput<'_>| {
+            let cannot_restore_value = |writer: &CallInput<'_>| {
                 is_before(writer, by)
                     || writer.call > call.ret
-                    || is_once && writer.call != by.call && is_seen()
+                    || has_single_writer && writer.call != by.call && is_seen()
             };
-            by.fate == Fate::Ok && is_before(by, &call) && writers.iter().all(is_over)
+            by.fate == Fate::Ok && is_before(by, &call) && writers.iter().all(cannot_restore_value)
         };
         let others = [
             (true, written, "written"),

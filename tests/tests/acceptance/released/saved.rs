@@ -84,7 +84,8 @@ pub(super) fn report_of(file: &Path) -> RunReport {
     serde_json::from_str(&text).expect("a report")
 }
 
-/// This build computes different trace hashes, so `replay` compares the client histories instead.
+/// Trace hashes have changed since commit 2759423, so `replay` compares the client histories
+/// instead.
 #[test]
 fn saved_runs_reproduce_and_are_reported_explained_and_compared() {
     let copy = SampleCopy::of(&RUNS.iter().map(|(run, _)| *run).collect::<Vec<_>>());
@@ -199,8 +200,8 @@ fn campaigns_are_reported_and_merged() {
     assert_eq!(ran.code, 1, "the failures of the campaign: {ran:?}");
 }
 
-/// A stored corpus generates runs, a stored regression runs, and a shrunk scenario fails with the
-/// fingerprint in its comment.
+/// This build accepts stored corpora and regression scenarios. A stored shrunk scenario still
+/// fails, with the fingerprint that its comment records.
 #[test]
 fn corpora_and_scenarios_run() {
     let copy = SampleCopy::of(&[

@@ -20,6 +20,8 @@ impl Default for Metrics {
         let mut registry = Registry::with_prefix("discovery");
         let (calls, calls_without_instance, release) = <(Counter, Counter, Gauge)>::default();
         registry.register("calls", "Calls to an instance", calls.clone());
+        // The next two metrics count calls that found no instance, and hold the installed release
+        // number. Their help texts are written to znodes, so a change would alter trace hashes.
         let help = "Calls that no instance was there for";
         registry.register(
             "calls_without_instance",

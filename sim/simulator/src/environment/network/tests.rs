@@ -151,7 +151,7 @@ fn a_partition_holds_traffic_without_breaking_connections() {
 }
 
 #[test]
-fn connecting_through_a_partition_times_out_and_to_a_process_that_is_down_is_refused() {
+fn a_partition_times_out_a_connect_and_a_crashed_process_refuses_it() {
     let mut fixture = Fixture::new();
     fixture.net.block(1, 0);
     fixture.connect(0, 1);
@@ -263,7 +263,7 @@ fn a_half_open_reset_notifies_only_one_end() {
 }
 
 #[test]
-fn election_messages_overtake_and_a_partition_keeps_the_newest() {
+fn votes_are_unreliable_and_only_the_newest_survives_a_partition() {
     let mut fixture = Fixture::new();
     for round in 0..20 {
         fixture.vote(0, 1, round);
@@ -272,7 +272,7 @@ fn election_messages_overtake_and_a_partition_keeps_the_newest() {
     assert_eq!(order.len(), 20);
     let mut sorted = order.clone();
     sorted.sort_by_key(|line| line["0>1 vote ".len()..].parse::<u64>().unwrap());
-    assert_ne!(order, sorted, "no datagram was reordered");
+    assert_ne!(order, sorted, "some datagram should be reordered");
     fixture.net.block(0, 1);
     for round in 20..25 {
         fixture.vote(0, 1, round);

@@ -8,9 +8,9 @@ use zabsim_programs::WINDOW;
 /// One second, in microseconds.
 const SECOND: u64 = 1_000_000;
 const PORT: u16 = 80;
-/// The number of the first connection's socket on host 0.
+/// Host 0's socket ID for the first connection.
 const CLIENT: u32 = 1;
-/// The number of the first connection's socket on host 1.
+/// Host 1's socket ID for the first connection.
 const SERVER: u32 = 1 << 31;
 
 /// A network of two hosts, with its own event loop.

@@ -85,8 +85,8 @@ pub(crate) fn configure(
         *executable = format!("{HOST_DIRECTORY}/{}", placed.display());
     }
     launch.command = command(&argv, &placeholders.values, &here);
-    // zabsim opens the executable from outside the host, so translate the host's path to the real
-    // one.
+    // zabsim opens the executable from outside the simulation, so translate the path inside the
+    // simulated host to the real path.
     if let Some(executable) = launch.command.first_mut()
         && let Ok(own) = Path::new(executable).strip_prefix(HOST_DIRECTORY)
     {

@@ -23,8 +23,8 @@ const DURABILITY: &str = "committed-durability";
 impl Simulator {
     /// Records a real server's inferred role as if a built-in server had reported it.
     pub(super) fn observe_role(&mut self, server: usize, role: Role) {
-        // A standalone server listens before it writes anything, so it counts as serving only from
-        // its first transaction.
+        // Skip a standalone server, which opens its port before it has written any data.
+        // `read_standalone_log` marks it as serving at its first transaction.
         if role.phase == Phase::Broadcast && self.servers.len() > 1 {
             self.observe_serving(server);
         }
@@ -34,8 +34,8 @@ impl Simulator {
         self.role_changed(server, role);
     }
 
-    /// Marks a server that does not use ZAB as serving. Call it when the server listens for
-    /// clients, which is all that the simulator can observe.
+    /// Marks a server as serving if zabsim does not decode its peer protocol. Call this when the
+    /// server listens for clients, which is all that the simulator can observe.
     pub(super) fn assume_serving(&mut self, server: usize) {
         self.servers[server].role = Role {
             state: PeerState::Following,
@@ -258,8 +258,8 @@ impl Simulator {
         self.observe_applied(server, zxid);
     }
 
-    /// Commits the transactions that `read` finds in a standalone server's log. Does nothing for an
-    /// ensemble.
+    /// Records as committed the transactions that `read` finds in a standalone server's log. Does
+    /// nothing for an ensemble.
     pub(super) fn read_standalone_log(
         &mut self,
         read: impl FnOnce(&mut LogFiles) -> io::Result<Vec<CommittedTxn>>,
