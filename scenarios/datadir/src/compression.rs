@@ -41,7 +41,7 @@ fn gunzip(bytes: &[u8]) -> Result<Vec<u8>, Damage> {
 fn unsnap(bytes: &[u8]) -> Result<Vec<u8>, Damage> {
     /// No Snappy element expands by more than this factor.
     const EXPANSION_MAX: usize = 22;
-    let mut reader = crate::jute::Reader::new(bytes, SNAPPY.len());
+    let mut reader = crate::jute::reader(bytes, SNAPPY.len());
     reader.long("Snappy header")?;
     let (mut decoder, mut out) = (snap::raw::Decoder::new(), Vec::new());
     while reader.remaining() > 0 {

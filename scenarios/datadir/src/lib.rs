@@ -8,7 +8,8 @@
 //! - [`inspect`] compares several servers' files.
 //! - [`snapshot`] and [`log`] parse single files.
 //!
-//! Source: `FileSnap`, `SnapStream`, `FileTxnLog`, `FileTxnSnapLog` and `DataTree` in ZooKeeper 3.9.
+//! Source: ZooKeeper 3.9's `FileSnap`, `SnapStream`, `FileTxnLog`, `FileTxnSnapLog` and
+//! `DataTree`.
 
 mod compression;
 mod database;

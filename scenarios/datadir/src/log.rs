@@ -3,7 +3,7 @@
 //! A log contains a header, records, and zeros that the server preallocated. A record consists of
 //! an Adler-32 checksum in eight bytes, a four-byte length, the transaction and the byte `B`.
 
-use crate::jute::Reader;
+use crate::jute::{self, FileFields};
 use crate::{Damage, Txn};
 
 pub(crate) const MAGIC: [u8; 4] = *b"ZKLG";
@@ -74,7 +74,7 @@ impl Iterator for Records<'_> {
 
     fn next(&mut self) -> Option<Self::Item> {
         if self.at == 0 {
-            let mut reader = Reader::new(self.bytes, 0);
+            let mut reader = jute::reader(self.bytes, 0);
             if let Err(damage) = reader.header(MAGIC, "transaction log") {
                 self.skip_damage();
                 return Some(Err(damage));
@@ -132,7 +132,7 @@ pub(crate) fn read_record(bytes: &[u8]) -> Result<(Txn, usize), String> {
     if checksum != adler2::adler32_slice(body) {
         return Err("checksum mismatch in the record".to_owned());
     }
-    let txn = Txn::read(&mut Reader::new(body, 0));
+    let txn = Txn::read(&mut jute::reader(body, 0));
     let txn = txn.map_err(|damage| format!("{} in the record", damage.reason))?;
     Ok((txn, PREFIX_BYTES + body.len() + 1))
 }

@@ -4,12 +4,13 @@
 //! seal: an Adler-32 checksum of everything before it, and the string `/`. Since 3.6 a digest of
 //! the tree may follow, and since 3.9 the last zxid. Each has its own seal.
 
-use crate::jute::Reader;
+use crate::jute::{self, FileFields};
 use crate::{Damage, compression};
 use std::collections::BTreeMap;
 use zabsim_collections::Lookup;
 use zabsim_model::{InitialNode, Life};
 use zabsim_types::{Acl, SessionId, Stat, ZPath};
+use zabsim_wire::jute::Reader;
 
 pub(crate) const MAGIC: [u8; 4] = *b"ZKSN";
 
@@ -52,20 +53,20 @@ fn parse_plain(
     bytes: &[u8],
     visit: &mut dyn FnMut(StoredNode) -> Result<(), String>,
 ) -> Result<BTreeMap<SessionId, u32>, Damage> {
-    let mut reader = Reader::new(bytes, 0);
+    let mut reader = jute::reader(bytes, 0);
     reader.header(MAGIC, "snapshot")?;
     let mut sessions = BTreeMap::new();
-    for _ in 0..reader.count("session table", 12)?.unwrap_or(0) {
+    for _ in 0..reader.length("session table", 12)?.unwrap_or(0) {
         let session = SessionId(reader.long("session ID")?);
         sessions.insert(session, reader.int("session timeout")?.max(0) as u32);
     }
     let mut acls = Lookup::new();
-    for _ in 0..reader.count("ACL table", 12)?.unwrap_or(0) {
-        acls.insert(reader.long("ACL number")?, reader.acl()?);
+    for _ in 0..reader.length("ACL table", 12)?.unwrap_or(0) {
+        acls.insert(reader.long("ACL number")?, reader.stored_acl()?);
     }
     acls.insert(OPEN_ACL, Acl::OPEN);
     loop {
-        let (at, path) = (reader.at, reader.text("node path")?);
+        let (at, path) = (reader.at, reader.stored_text("node path")?);
         let path = match &*path {
             "/" => break,
             "" => "/".into(),

@@ -1,27 +1,18 @@
-//! Decodes logged transactions, with every field that recovery needs.
+//! Decodes logged transactions, with every field that recovery needs. The wire codec's
+//! own `Txn` is a released type that lacks several of them.
 //!
 //! Source: `SerializeUtils.deserializeTxn` and `zookeeper.jute` in ZooKeeper 3.9.
 
 use crate::Damage;
-use crate::jute::Reader;
+use crate::jute::{self, FileFields};
 use std::fmt;
 use zabsim_model::Life;
 use zabsim_types::{Acl, Data, ErrorCode, SessionId, ZPath, Zxid};
-
-const ERROR: i32 = -1;
-const CREATE_SESSION: i32 = -10;
-const CLOSE_SESSION: i32 = -11;
-const CREATE: i32 = 1;
-const DELETE: i32 = 2;
-const SET_DATA: i32 = 5;
-const SET_ACL: i32 = 7;
-const CHECK: i32 = 13;
-const MULTI: i32 = 14;
-const CREATE_2: i32 = 15;
-const RECONFIG: i32 = 16;
-const CREATE_CONTAINER: i32 = 19;
-const DELETE_CONTAINER: i32 = 20;
-const CREATE_TTL: i32 = 21;
+use zabsim_wire::jute::Reader;
+use zabsim_wire::opcode::{
+    CHECK, CLOSE_SESSION, CREATE, CREATE_2, CREATE_CONTAINER, CREATE_SESSION, CREATE_TTL, DELETE,
+    DELETE_CONTAINER, ERROR, MULTI, RECONFIG, SET_ACL, SET_DATA,
+};
 
 /// A transaction in a log.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -120,10 +111,10 @@ impl Txn {
 
 fn read_multi(reader: &mut Reader<'_>) -> Result<Change, Damage> {
     let mut parts = Vec::new();
-    for _ in 0..reader.count("multi", 8)?.unwrap_or(0) {
+    for _ in 0..reader.length("multi", 8)?.unwrap_or(0) {
         let kind = reader.int("multi")?;
         let body = reader.buffer("multi")?.unwrap_or_default();
-        parts.push(read_change(&mut Reader::new(body, 0), kind)?);
+        parts.push(read_change(&mut jute::reader(body, 0), kind)?);
     }
     Ok(Change::Multi(parts))
 }
@@ -133,9 +124,9 @@ fn read_change(reader: &mut Reader<'_>, kind: i32) -> Result<Change, Damage> {
         CREATE_SESSION => Change::CreateSession(reader.int("timeout")?.max(0) as u32),
         CLOSE_SESSION => Change::CloseSession(read_ephemerals(reader).unwrap_or_default()),
         CREATE | CREATE_2 | CREATE_CONTAINER | CREATE_TTL => Change::Create {
-            path: reader.text("path")?,
+            path: reader.stored_text("path")?,
             data: reader.buffer("data")?.map(Into::into),
-            acl: reader.acl()?,
+            acl: reader.stored_acl()?,
             is_ephemeral: matches!(kind, CREATE | CREATE_2) && reader.bool("ephemeral flag")?,
             // Logs from before 3.3.4 omit this field.
             parent_creates: reader.int("parent version").unwrap_or(-1),
@@ -146,18 +137,18 @@ fn read_change(reader: &mut Reader<'_>, kind: i32) -> Result<Change, Damage> {
             },
             is_original: kind == CREATE,
         },
-        DELETE | DELETE_CONTAINER => Change::Delete(reader.text("path")?),
+        DELETE | DELETE_CONTAINER => Change::Delete(reader.stored_text("path")?),
         SET_DATA | RECONFIG => Change::SetData {
-            path: reader.text("path")?,
+            path: reader.stored_text("path")?,
             data: reader.buffer("data")?.map(Into::into),
             version: reader.int("version")?,
         },
         SET_ACL => Change::SetAcl {
-            path: reader.text("path")?,
-            acl: reader.acl()?,
+            path: reader.stored_text("path")?,
+            acl: reader.stored_acl()?,
             version: reader.int("version")?,
         },
-        CHECK => Change::Check(reader.text("path")?),
+        CHECK => Change::Check(reader.stored_text("path")?),
         ERROR => Change::Error(reader.int("error code")?),
         _ => {
             let reason = format!("unknown transaction type {kind}");
@@ -169,9 +160,9 @@ fn read_change(reader: &mut Reader<'_>, kind: i32) -> Result<Change, Damage> {
 /// Reads the paths in a closeSession. The list is optional, so a tree digest or nothing may be in
 /// its place.
 fn read_ephemerals(reader: &mut Reader<'_>) -> Result<Vec<ZPath>, Damage> {
-    let count = reader.count("ephemerals", 4)?.unwrap_or(0);
+    let count = reader.length("ephemerals", 4)?.unwrap_or(0);
     let mut paths = (0..count)
-        .map(|_| reader.text("path"))
+        .map(|_| reader.stored_text("path"))
         .collect::<Result<Vec<_>, _>>()?;
     paths.retain(|path| path.starts_with('/'));
     Ok(paths)

@@ -21,10 +21,10 @@ static EMPTY: LazyLock<Arc<str>> = LazyLock::new(|| Arc::from(""));
 ///
 /// Each method that is named after a type reads one value of that type. The `field` argument is the
 /// value's name for error messages.
-pub(crate) struct Reader<'a> {
+pub struct Reader<'a> {
     bytes: &'a [u8],
     /// The offset of the next unread byte.
-    at: usize,
+    pub at: usize,
     /// The record's name, for error messages.
     pub(crate) record: &'static str,
 }
@@ -32,13 +32,13 @@ pub(crate) struct Reader<'a> {
 type DecodeResult<T> = Result<T, DecodeError>;
 
 impl<'a> Reader<'a> {
-    pub(crate) fn new(bytes: &'a [u8], record: &'static str) -> Reader<'a> {
+    pub fn new(bytes: &'a [u8], record: &'static str) -> Reader<'a> {
         let at = 0;
         Reader { bytes, at, record }
     }
 
     /// Returns the number of unread bytes.
-    pub(crate) fn remaining(&self) -> usize {
+    pub fn remaining(&self) -> usize {
         self.bytes.len() - self.at
     }
 
@@ -76,26 +76,26 @@ impl<'a> Reader<'a> {
         }
     }
 
-    pub(crate) fn int(&mut self, field: &'static str) -> DecodeResult<i32> {
+    pub fn int(&mut self, field: &'static str) -> DecodeResult<i32> {
         self.array(field).map(i32::from_be_bytes)
     }
 
-    pub(crate) fn long(&mut self, field: &'static str) -> DecodeResult<i64> {
+    pub fn long(&mut self, field: &'static str) -> DecodeResult<i64> {
         self.array(field).map(i64::from_be_bytes)
     }
 
-    pub(crate) fn zxid(&mut self, field: &'static str) -> DecodeResult<Zxid> {
+    pub fn zxid(&mut self, field: &'static str) -> DecodeResult<Zxid> {
         self.array(field)
             .map(|bytes| Zxid(u64::from_be_bytes(bytes)))
     }
 
-    pub(crate) fn bool(&mut self, field: &'static str) -> DecodeResult<bool> {
+    pub fn bool(&mut self, field: &'static str) -> DecodeResult<bool> {
         self.array(field).map(|[byte]| byte != 0)
     }
 
     /// Reads an item count, and checks that the items can fit in the frame at `item_bytes_min`
     /// bytes each. Returns `None` for null.
-    fn length(
+    pub fn length(
         &mut self,
         field: &'static str,
         item_bytes_min: usize,
@@ -111,7 +111,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    pub(crate) fn buffer(&mut self, field: &'static str) -> DecodeResult<Option<&'a [u8]>> {
+    pub fn buffer(&mut self, field: &'static str) -> DecodeResult<Option<&'a [u8]>> {
         let Some(length) = self.length(field, 1)? else {
             return Ok(None);
         };
@@ -124,7 +124,7 @@ impl<'a> Reader<'a> {
         Ok(self.buffer(field)?.map(Arc::from))
     }
 
-    pub(crate) fn text_or_null(&mut self, field: &'static str) -> DecodeResult<Option<Arc<str>>> {
+    pub fn text_or_null(&mut self, field: &'static str) -> DecodeResult<Option<Arc<str>>> {
         Ok(self.buffer(field)?.map(decode_text))
     }
 
@@ -172,7 +172,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads an ACL. Returns `None` for null.
-    pub(crate) fn acl_or_null(&mut self) -> DecodeResult<Option<Acl>> {
+    pub fn acl_or_null(&mut self) -> DecodeResult<Option<Acl>> {
         let entries = self.vector_or_null("acl", 12, |r| {
             let perms = Perms(r.int("acl permissions")?);
             // A real server parses an entry without a scheme, and rejects it only later.

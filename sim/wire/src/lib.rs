@@ -89,8 +89,11 @@ mod error;
 mod four_letter_word;
 mod frames;
 mod handshake;
-mod jute;
-mod opcode;
+// zabsim-datadir uses these two modules, because files have the same encoding.
+#[doc(hidden)]
+pub mod jute;
+#[doc(hidden)]
+pub mod opcode;
 mod quorum;
 mod reply;
 mod request;
