@@ -152,8 +152,8 @@ pub fn check(run: &Observed<'_>) -> (Evaluation, BTreeMap<String, u64>) {
     )
 }
 
-/// Describes a failed assertion. The source location appears only in the message, because it
-/// changes with the code and would make the failure's fingerprint unstable.
+/// Describes a failed assertion. The source location appears only in the message and not in the
+/// failure's fingerprint, because the location changes when the program is edited.
 fn describe_failure(who: &str, name: &str, line: &str) -> Diagnosis {
     let record: Value = parse(line).unwrap_or_default();
     let assertion = &record["antithesis_assert"];

@@ -170,7 +170,8 @@ impl<'a> Claims<'a> {
                     excerpt(text)
                 ),
                 (Ok(token), Some(&(before, earlier))) if token <= before => {
-                    // A pause can delay the report of an old token, but cannot duplicate a token.
+                    // A paused holder may report an old token late, which is allowed. A pause does
+                    // not excuse two holders with the same token.
                     let is_allowed = match token == before {
                         true => earlier.holder.name == who,
                         false => period

@@ -106,7 +106,7 @@ struct Printer<'a> {
     times: Vec<Time>,
     /// When the printer exited, or `None` if it ran until the end.
     exited_at: Option<Time>,
-    /// Whether its exit ends the requirement to keep printing.
+    /// Whether the printer is allowed to exit. If so, it need not print after its exit.
     may_exit: bool,
 }
 
@@ -211,7 +211,8 @@ fn check_recurring(
         }
     }
     // The run stops early once all programs have exited. A program that must keep printing would
-    // have stayed silent, so count the end of the run as a gap.
+    // have printed nothing in the remaining time, so count the end of the run as the start of a
+    // gap.
     if run.have_all_exited() {
         let required = printers.iter().filter(|printer| !printer.may_exit);
         gaps.extend(required.map(|printer| (run.end, printer)));

@@ -182,8 +182,8 @@ fn count_operations(calls: &Calls) -> Evaluation {
 }
 
 /// Finds a queue that lost elements: its last drain missed more acknowledged elements than
-/// operations with unknown outcome could have removed. Such a dequeue removes at most one element,
-/// and such a drain any number.
+/// operations with unknown outcome could have removed. A dequeue with unknown outcome removes at
+/// most one element, and a drain with unknown outcome may remove any number.
 fn find_lost_elements(calls: &Calls, object: Object) -> Result<Option<Diagnosis>, Fault> {
     if !matches!(object, Object::Queue | Object::UnorderedQueue) {
         return Ok(None);

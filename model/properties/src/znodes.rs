@@ -150,8 +150,8 @@ pub(crate) fn check_exists(
         return Evaluation::new(0, NO_LOG);
     };
     let first_deadline = healed.plus(within_us);
-    // A program copy that exits may remove its node, so that node is checked only until the first
-    // deadline.
+    // A program copy may remove its node when it exits. If the copy exits at or after the first
+    // deadline, its node is therefore required only until that deadline.
     let mut required_until = BTreeMap::new();
     for ((_, copy), number) in run.copies_of(program).zip(1..) {
         let until = required_until
@@ -177,7 +177,8 @@ pub(crate) fn check_exists(
         let at = missing_since.map_or(until, |since| until.min(since.plus(within_us)));
         let mut when = format!("at {at}, after the faults ended");
         if missing_since.is_none() && run.end < first_deadline {
-            // The run stopped early, and no process is left to keep a session alive.
+            // The run stopped early because all programs exited. Their sessions would have expired
+            // by the deadline, so remove their ephemeral nodes.
             node.expire(|_| true);
             when = "after every program has exited".to_string();
         }

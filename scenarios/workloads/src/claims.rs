@@ -112,7 +112,8 @@ impl Beliefs {
 
     /// Stores the claim on `what` that operation `op` began, replacing the client's earlier one.
     fn begin(&self, process: u32, what: &str, op: usize, claim: Claim) {
-        // Dropping a claim calls into the client's port, so drop the replaced one outside the lock.
+        // Dropping a claim locks the client's port, so drop the replaced claim only after releasing
+        // this mutex.
         let before = {
             let mut inner = self.lock();
             inner.held.insert((process, what.to_string()), (op, claim))
@@ -204,7 +205,8 @@ async fn run_claim(client: &Client, process: u32, claiming: ClaimingOp, state: &
                 claimed,
                 state,
             };
-            // If the session ends, its node and its place in the queue are gone too.
+            // Ignore the error. If the session ends, ZooKeeper deletes the client's node, so the
+            // client has nothing to clean up.
             let _: Result<(), ClientError> = queued.acquire_and_hold(&watch).await;
         }
         _ => {

@@ -194,8 +194,8 @@ async fn use_gates(actor: &mut Actor) -> Result<(), SessionOver> {
                 continue;
             }
         }
-        // A client that timed out opens the gate too, because the one that closed it may have
-        // crashed.
+        // Reopen the gate. A client whose wait timed out does so too, because the client that
+        // closed the gate may have crashed.
         let outcome = gate.open().await;
         actor.unless_session_over(outcome)?;
         actor.think().await;

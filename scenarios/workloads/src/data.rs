@@ -208,8 +208,8 @@ pub(super) async fn commitment(actor: &mut Actor) -> Result<(), SessionOver> {
         let outcome = transaction.begin().await;
         actor.unless_session_over(outcome)?;
         if let Some(voter) = VOTERS.get(actor.process as usize - 1) {
-            // The vote is deterministic, so that a client votes the same way again in a new
-            // session.
+            // The vote is deterministic, so that a client that repeats this transaction in a new
+            // session casts the same vote.
             let yes = !(number + u64::from(actor.process)).is_multiple_of(10);
             let outcome = transaction.vote(voter, yes).await;
             actor.unless_session_over(outcome)?;

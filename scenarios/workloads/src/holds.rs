@@ -114,7 +114,8 @@ pub(super) async fn run(client: &Client, process: u32, slot: &mut Option<Scripte
     let over = client.until(|state| state.is_over());
     let waited = select(client.sleep(Duration::from_micros(wait_us)), over).await;
     if let (Either::First(()), Some(mut held)) = (waited, slot.take()) {
-        // The recipes record their outcomes in the history.
+        // The outcome needs no reporting here, because the recipes record their steps in the
+        // history.
         let outcome = match held.hold.recipe {
             Recipe::Lock => run_lock_hold(client, &mut held).await,
             Recipe::Election => run_election_hold(client, process, &mut held).await,

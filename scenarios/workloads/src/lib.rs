@@ -560,7 +560,8 @@ async fn run_client(
             is_done: false,
         })
         .collect();
-    // The loops end with their session. Workloads with remaining work finish it in the next one.
+    // Each iteration is one session. After the stop signal, open further sessions only for
+    // workloads that must finish their remaining work.
     let has_work_left = |actor: &Actor| actor.workload.kind.drains_after_stop() && !actor.is_done;
     while !context.stopping() || actors.iter().any(has_work_left) {
         context.client.open().await;

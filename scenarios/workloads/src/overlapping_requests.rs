@@ -20,7 +20,8 @@ pub(super) async fn directories(actor: &mut Actor) -> Result<(), SessionOver> {
     Ok(())
 }
 
-/// Samples a request. A directory has at most two children, so that deletions often find it empty.
+/// Samples a request. A directory has at most two children, so that it is often empty and can be
+/// deleted.
 fn random_directory_op(actor: &mut Actor) -> Op {
     let directory = actor.random_path("/directories/d");
     let children = ["a", "b"].map(|name| ZPath::from(format!("{directory}/{name}")));

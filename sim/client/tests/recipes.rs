@@ -147,7 +147,8 @@ fn the_node_of_an_expired_session_is_not_adopted() {
     // The contender found the old node, rejected it and created a new one.
     assert_eq!(lab.count(1, "create"), 3);
     assert_eq!(acquisitions(&lab).len(), 1);
-    // The session, the two levels of the lock's path and the node each take a zxid.
+    // The first node has zxid 4, because the session and the two levels of the lock's path each
+    // take one zxid before it.
     let first_node_zxid = 4;
     assert!(acquisitions(&lab)[0].1 > Zxid(first_node_zxid));
     assert!(lab.children(LOCK).is_empty());

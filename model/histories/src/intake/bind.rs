@@ -100,8 +100,8 @@ fn require_integer(call: &RawCall, value: &Value, what: &str) -> Result<i64, Fau
     }
 }
 
-/// Translates a register history into one part for each key. Unlike the other translations, this
-/// one does not group the calls first, because register histories tend to be the longest.
+/// Translates a register history into one part for each key. Register histories tend to be the
+/// longest, so this translation saves memory by not grouping the calls first.
 fn registers(calls: &Calls, object: Object, initial: &Value) -> Result<Vec<Part<Register>>, Fault> {
     let has_initial_value = !initial.is_null();
     let begin = || (Interner::new(initial), Vec::new(), Vec::new());

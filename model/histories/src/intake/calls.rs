@@ -159,8 +159,8 @@ impl Calls {
             }
             self.last_index = Some(index);
         }
-        // Timestamps may decrease, because threads read the clock before they write. The order of
-        // the lines therefore defines the order of events.
+        // Timestamps may decrease, because a thread can be delayed between reading the clock and
+        // writing its entry. The order of the lines therefore defines the order of events.
         if let Some(time) = entry.time {
             let (first, last) = self.span.unwrap_or((time, time));
             self.span = Some((first.min(time), last.max(time)));

@@ -52,8 +52,8 @@ impl Parser {
         mut rest: Option<&mut Source<'_>>,
     ) -> Result<Vec<Cell>, Fault> {
         let separator = char::from(self.separator);
-        // A word processor replaces every straight quote with a curly one, so treat curly quotes as
-        // CSV quotes only if the line has no straight quote.
+        // A word processor replaces every straight quote with a curly one. If the line still has a
+        // straight quote, its curly quotes are therefore data and not CSV quotes.
         let has_curly_quotes = !first.is_ascii()
             && !first.contains(&b'"')
             && (String::from_utf8_lossy(first).split(separator))
@@ -86,8 +86,8 @@ impl Parser {
             at = text.len() - text[at..].trim_start_matches(is_padding).len();
             let (start, mut content) = (at, Vec::new());
             let is_last = loop {
-                // The text ends inside a quoted cell, so append the next line. The parser would
-                // take empty input for the end of the file.
+                // The text ends inside a quoted cell, so append the next line now. If the parser
+                // were called with no input, it would assume that the file has ended.
                 if at == text.len() {
                     let next = rest.as_mut().map(|rest| rest.take_csv_line());
                     let Some(next) = next.transpose()?.flatten() else {

@@ -195,8 +195,8 @@ impl Header {
         let f = named_f.map(|(_, cell)| operation(word(cell)));
         let is_single_entry = row.first(&[CALL]).is_some();
         let is_store = matches!(f.as_deref(), Some("get" | "put" | "append"));
-        // An operation's name never needs quotes. If it has them, the exporting program quotes all
-        // text.
+        // An operation's name never needs quotes. If the name is quoted anyway, the exporting
+        // program must quote all text.
         let name_cell = named_f.map(|(_, cell)| cell).or(typed.map(|typed| typed.1));
         let quotes_all = name_cell.is_some_and(|cell| cell.is_quoted);
         if matches!(f.as_deref(), Some("read" | "get" | "dequeue")) {
@@ -223,7 +223,7 @@ impl Header {
                 Value::Null if is_store && !cell.text.is_empty() => cell.text.as_str().into(),
                 key => key,
             },
-            // No other column holds the end time, so `return` is that time and not a result.
+            // No other column holds the end time, so `return` holds the end time and not a result.
             "return" if is_single_entry && !self.has_other_end() => {
                 cell_values::unquoted(cell.trimmed())
             }

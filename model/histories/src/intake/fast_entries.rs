@@ -159,8 +159,10 @@ mod tests {
     }
 
     /// Parses an entry with `fields` twice: on the fast path, and with a tab that forces the
-    /// general parser. The first entry of a file always uses the general parser, so the second one
-    /// sets the layout.
+    /// general parser.
+    ///
+    /// Two copies of `template` precede the entry. The first entry of a file always goes to the
+    /// general parser, so a second copy is needed to fill the fast parser's layout cache.
     fn parse_with_both(template: &str, fields: &str) -> [Result<Vec<Entry>, Fault>; 2] {
         [' ', '\t'].map(|blank| {
             let indented = template.replacen('{', "{ ", 1);

@@ -28,7 +28,8 @@ impl Object {
             |object: &Object| calls.calls.iter().all(|call| object.supports(&call.f));
         let first = Object::ALL.into_iter().find(supports_all)?;
         Some(match first {
-            // Counters and sets both have `add`. The type of the read results distinguishes them.
+            // Counters and sets both have `add`. The type that the reads return distinguishes the
+            // two models.
             Object::Counter | Object::Set if has("add") => {
                 match first_read_result(calls, Object::Set).map(Value::is_array) {
                     Some(true) => (Object::Set, "inferred because reads return lists"),

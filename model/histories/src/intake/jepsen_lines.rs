@@ -87,7 +87,8 @@ fn to_tab_separated(text: &str) -> Option<String> {
             ',' | ';' | '\t' if !is_quoted && *separator.get_or_insert(letter) == letter => {
                 cells.push(String::new());
             }
-            // A process has no spaces, so this is not a spreadsheet row.
+            // The first cell of a spreadsheet row is a process, which contains no spaces. This line
+            // is therefore not such a row.
             letter if is_first && letter.is_whitespace() => return None,
             letter => cell.push(letter),
         }

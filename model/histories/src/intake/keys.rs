@@ -84,8 +84,9 @@ pub(super) fn has_keys(calls: &Calls, object: Object) -> bool {
     calls.calls.iter().any(|call| call.key.is_some()) || is_paired(calls, object)
 }
 
-/// Whether the history's values are `[key value]` pairs. The answer comes from the operations that
-/// normally take no argument, such as reads. If there are none, it comes from the `cas` arguments.
+/// Whether the history's values are `[key value]` pairs. This is inferred from the operations that
+/// normally take no argument, such as reads. If the history has no such operation, it is inferred
+/// from the `cas` arguments.
 pub(super) fn is_paired(calls: &Calls, object: Object) -> bool {
     if calls.is_unpaired {
         return false;

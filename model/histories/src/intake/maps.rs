@@ -293,7 +293,8 @@ fn single_entry_operation(mut fields: Fields, process: Value, line: u64) -> Resu
     }
     let error = fields.error().cloned();
     let is_transaction = fields.has_transaction();
-    // A recognized `type` determines the outcome. Other fields can override it only if it is `ok`.
+    // A recognized `type` determines the outcome. Other fields can override the outcome only if the
+    // type is `ok`.
     let has_type = (fields.0.get("type").and_then(status::of_status)).is_some();
     let named = fields.take_outcome(!has_type && end.is_some(), line)?;
     let input = fields.take(INPUT);
@@ -377,8 +378,9 @@ fn parse_time(value: &Value) -> Option<i128> {
     let of_number = |number: &Number| match number.as_i64() {
         Some(whole) => Some(i128::from(whole) * UNIT),
         None => number.as_f64().map(|number| {
-            // Use the decimal form, because the nearest float to `1.79523E+18` lacks its trailing
-            // zeros.
+            // Parse the float's decimal form instead of multiplying the float. The float nearest to
+            // `1.79523E+18` does not end in zeros, and those zeros are how rounded times are
+            // detected.
             let whole = (number.fract() == 0.0).then(|| number.to_string().parse::<i128>().ok());
             let whole = whole.flatten().and_then(|whole| whole.checked_mul(UNIT));
             whole.unwrap_or((number * UNIT as f64) as i128)

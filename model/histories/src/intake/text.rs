@@ -29,7 +29,8 @@ pub const NO_TEXT: &str = "cannot decode the text: invalid UTF-8\nhint: save the
 /// `bytes_max`.
 pub fn decode(bytes: &[u8], bytes_max: u64) -> Result<String, Fault> {
     let mut decoded = Vec::with_capacity(bytes.len());
-    // Allow for growth, since UTF-16 can take 1.5 times as many bytes in UTF-8.
+    // The limit is twice `bytes_max`, because UTF-16 text can grow by half when it is converted to
+    // UTF-8.
     let limit = bytes_max.saturating_mul(2);
     let read = Utf8::new(bytes).take(limit + 1).read_to_end(&mut decoded);
     read.map_err(|error| {

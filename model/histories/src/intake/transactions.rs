@@ -140,7 +140,7 @@ fn translate_component(
         (group.iter().map(|(_, call)| done(call))).collect::<Result<_, _>>()?;
     let any = |is: &dyn Fn(&Step<'_>) -> bool| steps.iter().flatten().any(is);
     let appends = any(&|step| step.kind == Kind::Append);
-    // An empty list is equivalent to nil, unless a transaction writes one.
+    // An empty list is equivalent to nil, unless a transaction writes an empty list.
     let writes_empty_list =
         any(&|step| step.kind == Kind::Write && step.value.as_array().is_some_and(Vec::is_empty));
     // The first number given to a list, chosen to be above the numbers of all scalar values.
@@ -193,8 +193,8 @@ fn translate_component(
 }
 
 /// Returns each register whose inferred initial value is also written by a transaction, with that
-/// value. The inference is doubtful for these registers, because the read behind it could instead
-/// be a read of a future write.
+/// value. The inference is doubtful for these registers, because the read that suggested the
+/// initial value could instead have seen a future write.
 pub fn held_at_first(calls: &Calls) -> Vec<(String, Value)> {
     let Ok(groups) = keys::by_key(calls, Object::MultiRegister) else {
         return Vec::new();

@@ -239,8 +239,8 @@ impl Cluster {
         (self.called_at, self.called) = (call, at);
     }
 
-    /// Whether the cluster is contiguous in every linearization: it has one writer and a successful
-    /// call.
+    /// Whether the cluster is contiguous in every linearization. That is the case if it has one
+    /// writer and at least one successful call.
     fn is_contiguous(&self) -> bool {
         self.writers == 1 && self.returned != NO_CALL
     }

@@ -259,8 +259,9 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
         if self.plan.needs_left.is_empty() || makes == NONE {
             return true;
         }
-        // An uncertain compare-and-set may turn this value into a needed one, and a failed
-        // compare-and-set is satisfied by any other value.
+        // Even if no successful call needs this value, the write can matter in two ways. An
+        // uncertain compare-and-set may replace the value with a needed one. The value may also
+        // explain why a compare-and-set failed.
         self.plan.mismatch_calls > 0
             || self.plan.needs_left[makes as usize] > 0
             || self.plan.uncertain_needs_left[makes as usize] > 0

@@ -192,8 +192,8 @@ impl Shrinker<'_> {
             // The search linearized everything before this event.
             Refutation::Exhausted { reached, .. } => low = self.returned_before(*reached),
         }
-        // The boundary is usually near one of the bounds, so probe from there with doubling strides
-        // before bisecting.
+        // The longest legal prefix is usually close to the bound that the refutation supplied.
+        // Probe from that bound with doubling strides before bisecting.
         let from_below = matches!(refutation, Refutation::Exhausted { .. });
         let (first_low, first_high) = (low, high);
         let mut stride = 1;
@@ -336,8 +336,8 @@ impl Shrinker<'_> {
                 let rest = [&core[..from], &core[to..]].concat();
                 match self.is_illegal(&rest, others, budget) {
                     Some(true) => *core = rest,
-                    // This chunk is needed. Removing other calls later cannot change that, so one
-                    // attempt suffices.
+                    // This chunk is needed. It stays needed when other calls are removed, so it is
+                    // not tried again.
                     Some(false) => from = to,
                     None => (from, is_minimal) = (to, false),
                 }

@@ -119,7 +119,8 @@ fn a_stale_read_is_shown_with_every_writer_of_its_value() {
     assert_eq!((found.prefix.returned, found.prefix.next), (3, 3));
 }
 
-/// The other dequeues have known results, so the core does not need them to show the loss.
+/// Dequeuing the next element already proves that an element was lost, so the core needs none of
+/// the other dequeues.
 #[test]
 fn the_core_of_a_lost_element_omits_unrelated_dequeues() {
     use QueueAction::{Dequeue, Enqueue};

@@ -67,8 +67,8 @@ fn the_memory_limit_is_enforced_and_reported() {
     assert!(matches!(outcome, Outcome::Illegal(_)), "{outcome:?}");
 }
 
-/// The client counts are chosen so that the bit set of in-flight operations takes one, two and more
-/// machine words.
+/// The client counts are chosen so that the bit set of in-flight operations takes one machine word,
+/// two words, and more than two.
 #[test]
 fn many_operations_may_be_in_flight() {
     for clients in [40, 100, 200] {

@@ -49,8 +49,8 @@ fn brute_force<S: Spec>(spec: &mut S, history: &History<S::Action>) -> bool {
         }
         false
     }
-    // Reset the model's pruning for this history, so that it merges only states that no call
-    // observes.
+    // A model may merge states that no call observes. Recompute that information, because it may
+    // still describe an earlier history.
     let _ = spec.foresee(history.calls());
     let state = spec.initial();
     let left: Vec<usize> = (0..history.len()).collect();

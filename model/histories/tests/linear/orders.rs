@@ -117,7 +117,8 @@ fn check_replay<S: Spec>(
     history: &History<S::Action>,
     samples: &[u8],
 ) -> Result<(), TestCaseError> {
-    // Some calls have no turn. Most turns are near the invocation, so many orders are valid.
+    // A turn is a call's sequence number in the proposed order. Some calls get none. Most turns
+    // follow the order of invocation closely, so that many orders are valid.
     let turns: Vec<Option<u64>> = (history.calls().iter().zip(samples))
         .map(|(call, samples)| match samples {
             0 => None,

@@ -2,8 +2,10 @@
 //!
 //! Invocations and completions are ordered by the virtual time at which the client wrote them. An
 //! operation that is recorded as a single entry is written only after it ends, so it is ordered by
-//! its own start and end times. A client gets new process numbers each time it restarts, so an
-//! operation that a crash interrupted stays pending.
+//! its own start and end times.
+//!
+//! A client gets new process numbers each time it restarts. Its new entries therefore cannot
+//! complete an operation that the crash interrupted, and that operation stays pending.
 
 use super::parse::Record;
 use crate::observed::Observed;

@@ -132,8 +132,8 @@ fn parse_file(text: &str, may_be_cut: bool) -> Result<LocatedEntries, Fault> {
         Some((entries, rest)) if may_be_cut && is_cut_entry(rest) => entries,
         _ => text,
     };
-    // Try each way to close the enclosing list. Reject a result with a different number of entries,
-    // because the bracket then completed an entry that the client left unfinished.
+    // Try each bracket that could close the enclosing list. Reject a bracket that changes the
+    // number of entries, because it must have completed an entry that the client left unfinished.
     ["", "]", ")", "}", "]}"]
         .into_iter()
         .filter_map(|closing| {

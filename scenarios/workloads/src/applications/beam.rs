@@ -65,7 +65,8 @@ pub(crate) async fn beam(actor: &mut Actor) -> Result<(), SessionOver> {
     Ok(())
 }
 
-/// Writes one element. A lost response needs no retry, because either outcome is valid.
+/// Writes one element. A lost response needs no retry, because the results are valid with or
+/// without the element.
 async fn produce_element(actor: &mut Actor, root: &str) -> Result<(), SessionOver> {
     let element = Element {
         value: actor.stream.range((1, 99)),
@@ -134,8 +135,8 @@ struct Sink {
 impl Sink {
     /// Adds the next batch of elements to the results.
     async fn step(&mut self, actor: &mut Actor, root: &str) -> Result<Progress, SessionOver> {
-        // Sync first. A lagging server could show a stale checkpoint, which fails the write, or
-        // miss the last elements.
+        // Sync first. A lagging server could show a stale checkpoint, which would make the
+        // conditional write fail. It could also omit the latest elements.
         let synced = actor.client.sync(root, SyncMode::Quorum).await;
         if actor.unless_session_over(synced)?.is_none() {
             return Ok(Progress::Unknown);
@@ -158,7 +159,7 @@ impl Sink {
         let source = format!("{root}/source");
         let listed = actor.client.get_children_watch(&*source).await;
         if let Err(ClientError::Service(ErrorCode::NoNode)) = listed {
-            // No element has been written yet, and none will be once all clients stop.
+            // No element has been written yet, so there is nothing to process.
             return Ok(Progress::None);
         }
         let Some((mut names, more)) = actor.unless_session_over(listed)? else {

@@ -154,7 +154,8 @@ impl DistributedBarrier {
             }
             let mzxid = node.as_ref().map_or(Zxid::ZERO, |(_, stat)| stat.mzxid);
             let is_unchanged = *first_mzxid.get_or_insert(mzxid) == mzxid;
-            // The barrier is in the opposite state with a new mzxid, so it was in the requested
+            // The barrier is still in the opposite state, but has been written since the first
+            // read. Clients write only to change the state, so the barrier was in the requested
             // state in between.
             let is_opposite_state =
                 |(data, _): &(Data, Stat)| data.as_deref() == Some(from.as_bytes());

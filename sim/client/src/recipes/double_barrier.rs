@@ -126,8 +126,9 @@ impl DistributedDoubleBarrier {
     /// Tries to admit all waiting clients. Returns false if there are too few, and true if the
     /// caller should read again.
     ///
-    /// Each arrival sees all earlier ones, so the last to arrive opens the barrier and the others
-    /// need not watch the children.
+    /// Each arriving client lists the nodes of all earlier arrivals. The last client to arrive
+    /// therefore sees enough of them to open the barrier, and the others need not watch the
+    /// children.
     async fn admit_waiting(&self, admitted: &Admitted) -> Result<bool, ClientError> {
         let names = match self.client.get_children(self.path.clone()).await {
             Ok(names) => names,

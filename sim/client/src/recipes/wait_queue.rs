@@ -130,8 +130,9 @@ impl Contender {
                 Ok(true)
             }
             Ok(_) => Err(wrong_reply_to_create()),
-            // Create the missing parent, except for a claim. A claim's parent is a work item, and a
-            // missing item is finished and must not be recreated.
+            // Create the missing parent, except for a claim on a locking queue's item. A claim's
+            // parent is the item's node. If that node is missing, the item is done and must not be
+            // recreated.
             Err(ClientError::Service(ErrorCode::NoNode)) if self.kind != HoldKind::Claim => {
                 ensure_path(&self.client, &self.object).await?;
                 Ok(false)
@@ -287,8 +288,10 @@ impl Contender {
         }
     }
 
-    /// Lists the queue and returns this contender's position. A contender that is first stays
-    /// first, because sequence numbers only grow and the listing includes its own node.
+    /// Lists the queue and returns this contender's position.
+    ///
+    /// A contender that is first in the listing stays first. The listing includes the contender's
+    /// own node, so any node that the listing lacks is newer and has a higher sequence number.
     async fn position(&self) -> Result<Position, ClientError> {
         let names = loop {
             match self.client.get_children(self.object.clone()).await {

@@ -28,8 +28,8 @@ const NODE_TAG: u8 = 1;
 const END_TAG: u8 = 2;
 /// Typical size of a serialized node in bytes, for estimating the node count.
 const NODE_BYTES: usize = 100;
-/// Maximum number of nodes to preallocate, because a large snapshot may hold only a few large
-/// nodes.
+/// Maximum number of nodes to preallocate. The estimate from a snapshot's size can be far too high,
+/// because the snapshot may hold only a few large nodes.
 const PREALLOCATED_NODES_MAX: usize = 1_000;
 
 /// One snapshot being written.
@@ -139,7 +139,8 @@ impl<'a> AclCache<'a> {
 
     fn read(&mut self, r: &mut Reader<'a>) -> Result<Acl, DecodeError> {
         let rest = r.rest();
-        // The encoding is self-delimiting, so no ACL is a prefix of another.
+        // The encoding is self-delimiting, so no ACL's bytes are a prefix of another's. A cached
+        // encoding that matches the start of the input is therefore the whole ACL.
         if let Some((bytes, acl)) = self.0.iter().find(|(bytes, _)| rest.starts_with(bytes)) {
             r.take(bytes.len())?;
             return Ok(acl.clone());

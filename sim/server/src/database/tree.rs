@@ -83,7 +83,7 @@ pub(crate) fn split(path: &str) -> Option<(&str, &str)> {
 /// Differs from ZooKeeper, which has no such operation. A `setACL` with the single entry
 /// `zabsim-rewind:N` opens the node to everyone, resets its versions, and sets its sequence counter
 /// to N. A test fixture uses this to restore nodes without deleting them. The transaction carries
-/// N, so it is safe to replay.
+/// the absolute value N, so replaying it gives the same result.
 pub(crate) fn rewinds_to(acl: &Acl) -> Option<i32> {
     match acl.entries() {
         [entry] if &*entry.id.scheme == "zabsim-rewind" => entry.id.id.parse().ok(),

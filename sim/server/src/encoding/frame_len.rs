@@ -12,8 +12,8 @@ const PART_HEADER_LEN: usize = 9;
 
 /// Whether the request fits into a frame of `max` bytes.
 pub(crate) fn fits(op: &Op, max: usize) -> bool {
-    // Try a cheap upper bound first, to avoid scanning the strings. The wire encoding is at most
-    // half again as long as UTF-8.
+    // Try a cheap upper bound first, to avoid scanning the strings. A string's wire encoding is at
+    // most 1.5 times as long as its UTF-8 encoding.
     let string_len_bound = |text: &str| 4 + text.len() + text.len() / 2;
     HEADER_LEN + body_len(op, &string_len_bound) <= max
         || HEADER_LEN + body_len(op, &exact_string_len) <= max

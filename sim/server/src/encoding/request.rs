@@ -18,14 +18,14 @@ const APP: u8 = b'A';
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Request {
     pub(crate) session: SessionId,
-    /// The originating connection. Its ID is unique in a run, so it also identifies the session's
-    /// owner.
+    /// The originating connection. The leader compares it with the connection that owns the
+    /// session, which works because connection IDs are unique in a run.
     pub(crate) conn: ConnId,
     pub(crate) xid: Xid,
     /// The connection's identities, which the leader uses for ACL checks.
     pub(crate) ids: Identities,
     /// Whether the session is local, which means that only the forwarding server tracks it. The
-    /// leader then trusts that server that the session is alive.
+    /// leader then assumes that the session is alive, because that server has checked.
     pub(crate) local: bool,
     pub(crate) kind: RequestKind,
 }
@@ -221,8 +221,8 @@ fn decode_op(r: &mut Reader<'_>, place: Place) -> Result<Op, DecodeError> {
             new_members: r.optional_str()?,
             from_config: r.i64()?,
         },
-        // The original operation was not encoded. A nested multi stands in for it, because the
-        // leader rejects that in the same way.
+        // The sender replaced an operation that is invalid in a multi with this tag. Decode the tag
+        // as a nested multi, which the leader rejects with the same error.
         kind::INVALID_IN_MULTI if place == Place::Part => Op::Multi { ops: Vec::new() },
         other => return Err(r.unknown_kind_error(other, place, "operation")),
     })

@@ -72,8 +72,10 @@ impl Leader {
     }
 
     /// Queues the expiry of sessions that own ephemeral nodes but are missing from the session
-    /// table. Returns the number of such sessions. No transaction creates such nodes, but a
-    /// snapshot from another version can contain them, and nothing else would remove them.
+    /// table. Returns the number of those sessions.
+    ///
+    /// No transaction leaves such an orphaned node. A snapshot from another version can contain
+    /// one, however, and nothing else would remove it.
     ///
     /// Differs from ZooKeeper: a transaction removes the nodes, so all trees stay equal. ZooKeeper
     /// removes them only from the local tree.

@@ -354,8 +354,8 @@ impl Members {
         if non_voters.is_empty() {
             return Ok(());
         }
-        // Some group members do not vote. If one of them has no weight, ZooKeeper throws while it
-        // sums the group's weights.
+        // Some group members do not vote. If one of them has no weight, ZooKeeper throws an
+        // exception while summing the group's weights.
         match non_voters.iter().all(|id| self.weights.contains_key(id)) {
             true => unsupported(),
             false => marshalling_error(),

@@ -125,8 +125,8 @@ fn a_local_session_expires_without_a_transaction() {
     assert_eq!(e.take_connect_reply(again).timeout_ms, 0);
 }
 
-/// If a client tries to reattach a local session on another server, the session expires, also on
-/// its own server.
+/// If a client tries to reattach a local session on another server, the session expires even on the
+/// server that created it.
 #[test]
 fn a_local_session_cannot_move_to_another_server() {
     let mut e = ensemble_with_local_sessions(3, true);
@@ -178,8 +178,8 @@ fn a_local_session_reattaches_to_its_own_server() {
         let conn = e.open(2, 1, a.reattach());
         assert!(e.closed.contains(&a.conn));
         if !prepared {
-            // The leader learns of the new connection first, and must reject the late write. FIFO
-            // links make this rare.
+            // The leader learns of the new connection before it receives the write, and must reject
+            // that write. With FIFO links, this order is rare.
             e.settle();
             e.handle_peer_input(1, write);
         }

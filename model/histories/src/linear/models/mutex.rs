@@ -1,6 +1,6 @@
 //! Sequential specifications of a non-reentrant mutex, with and without fencing tokens.
 //!
-//! The state is the holder. `Acquire` requires a free lock, `Release` requires the holder, and
+//! The state is the holder. `Acquire` requires a free lock, only the holder can `Release`, and
 //! `Refused` requires a held lock. With fencing, each token must exceed all earlier ones. An
 //! acquisition with unknown outcome places no constraint on later tokens.
 //!

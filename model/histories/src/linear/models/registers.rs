@@ -155,7 +155,8 @@ impl Spec for Registers {
         for access in known.flat_map(|call| call.action.iter()) {
             if let Access::Read(at, value) = *access {
                 let mut held = Some(value);
-                // Stop at a known list, because its prefixes are already recorded.
+                // Stop at a list that is already in `seen`, because its prefixes were added with
+                // it.
                 while let Some(value) = held.filter(|value| seen.insert((at, *value))) {
                     held = self.lists.prefix_of(value);
                 }

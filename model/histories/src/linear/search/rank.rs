@@ -35,7 +35,7 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
         for (index, at) in changes.iter().enumerate() {
             let other = &self.calls[*at as usize];
             // Of two identical operations, try only the one that completes first. Any linearization
-            // can be rearranged to use it first.
+            // can be rearranged so that this operation precedes the other.
             let mut earlier = changes[..index].iter();
             if earlier.any(|twin| self.calls[*twin as usize].action == other.action) {
                 continue;
@@ -70,7 +70,7 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
                 && self.calls[*at as usize].known
                 && !self.spec.is_pure(&self.calls[*at as usize].action, true)
             {
-                // Use insertion sort, because there are few updates and a sort would be
+                // Use insertion sort, because there are few updates and a library sort would be
                 // monomorphized for each specification.
                 let ret = |at: &u32| self.calls[*at as usize].ret;
                 let place = changes.partition_point(|other| ret(other) < ret(at));
@@ -144,8 +144,8 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
     pub(super) fn rank_of(&self, at: u32, due: u32, goal: Value) -> (u8, Position) {
         let call = &self.calls[at as usize];
         if at == due {
-            // The completing call normally has class 1. The specification may rank it lower if no
-            // later call depends on it, because such a call is best placed last.
+            // The completing call normally has class 1. The specification may postpone the call if
+            // no later call depends on it, because such a call is best placed last.
             let rank = self.spec.rank(&call.action);
             return rank.filter(|(_, by)| *by == NEVER).unwrap_or((1, 0));
         }

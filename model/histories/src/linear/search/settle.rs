@@ -41,8 +41,8 @@ impl<'a, A: Clone + PartialEq> Settled<'a, A> {
         }
         let ret = |at: u32| calls[at as usize].ret;
         let mut resolutions = spec.settle(calls);
-        // An observer that completed before the operation was invoked is a violation, which the
-        // search will report.
+        // Ignore a resolution whose observer completed before the operation was invoked. That is a
+        // violation, which the search will report.
         resolutions.retain(|(at, became)| match became {
             Became::Nothing => true,
             Became::Seen { by, .. } => calls[*at as usize].call < ret(*by),

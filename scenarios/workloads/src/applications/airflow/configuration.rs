@@ -1,5 +1,5 @@
 //! A host's view of the configuration. The view outlives sessions, because a new session may attach
-//! to a lagging server and read a value that the host has already seen replaced.
+//! to a lagging server and read an older value than the host has already seen.
 
 use super::{CONFIG, HOSTS, Host, unless_session_over};
 use crate::SessionOver;

@@ -32,7 +32,7 @@ const ELECTION_STAGGER: Duration = Duration::from_millis(100);
 pub(super) async fn schedule(host: &mut Host) -> Result<(), SessionOver> {
     let name = format!("host {}", host.process);
     let election = Election::new(&host.client, format!("{ROOT}/scheduler"), name);
-    // Stagger the hosts, so that scripts know which one leads first.
+    // Stagger the hosts, so that a scenario's author can predict which host leads first.
     let start = ELECTION_START + ELECTION_STAGGER * host.process;
     let now = Duration::from_micros(host.client.now().0);
     host.client.sleep(start.saturating_sub(now)).await;
@@ -44,7 +44,8 @@ pub(super) async fn schedule(host: &mut Host) -> Result<(), SessionOver> {
         let since_ms = host.client.now().as_ms();
         let mut done = BTreeSet::new();
         while !leadership.is_over() {
-            // A disconnected leader may regain its leadership, and does nothing until then.
+            // A disconnected leader may regain its leadership, so it stays in this loop but does no
+            // work until it reconnects.
             if leadership.is_certain() {
                 for flow in &host.workflows {
                     scheduling_pass(host, flow, since_ms, &mut done).await?;
@@ -166,8 +167,8 @@ async fn queue_ready_tasks(
     Ok((0..paths.len()).all(|at| has_state(at, DONE)))
 }
 
-/// Queues a task and then marks it as queued. A crash in between only queues it twice, which is
-/// harmless. In the opposite order, a crash would lose the task.
+/// Queues a task and then marks it as queued. After a crash between the two steps, the task is
+/// queued a second time, which is harmless. In the opposite order, a crash would lose the task.
 async fn enqueue_task(host: &Host, task: &ZPath, version: i32) -> Result<(), SessionOver> {
     let queue = Queue::new(&host.client, QUEUE);
     let marks_first = !host.bugs.queues_before_marking();

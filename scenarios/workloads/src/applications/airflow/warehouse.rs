@@ -4,9 +4,10 @@
 //! - It reports whether a task has taken effect.
 //! - Effects are permanent.
 //!
-//! A worker that takes over a task must first present its token, which fences off its predecessor.
-//! It must then check whether the task has taken effect, and only then execute it. In any other
-//! order, the predecessor could apply the effect between the check and the execution.
+//! A worker that takes over a task must first present its token, which fences off the previous
+//! worker. The new worker must then check whether the task has taken effect, and only then execute
+//! the task. In any other order, the previous worker could apply the effect between the check and
+//! the execution.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -21,7 +21,8 @@ pub(super) async fn run_master(node: &mut Node) -> Result<(), SessionOver> {
         };
         let mut unserved = None;
         while !leadership.is_over() {
-            // A disconnected leader may regain its leadership, and does nothing until then.
+            // A disconnected leader may regain its leadership, so it stays in this loop but does no
+            // work until it reconnects.
             if leadership.is_certain() {
                 update_routing(node, &mut members).await?;
                 publish_health(node, &mut unserved).await?;

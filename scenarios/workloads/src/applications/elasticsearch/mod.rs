@@ -205,8 +205,8 @@ async fn is_drained(node: &Node, members: &mut Members) -> Result<bool, SessionO
     if unless_session_over(members.refresh().await)?.is_none() {
         return Ok(false);
     }
-    // A crashed node never marks itself as leaving. It and its locks stay visible until its session
-    // expires.
+    // Wait until every member is marked as leaving. A crashed node never is, so this also waits for
+    // its session to expire. Until then, its locks would count as live primaries.
     let mut status = members.iter().map(|(_, status)| status.as_deref());
     if !status.all(|status| status == Some(LEAVING.as_bytes())) {
         return Ok(false);

@@ -1,6 +1,8 @@
 //! The primary of a shard. It applies document changes while its node is assigned the shard and
-//! holds the lock. It applies two at a time, so a newer change may finish first, which is why
-//! changes have versions.
+//! holds the shard's lock.
+//!
+//! Two changes are applied concurrently, so a newer change may finish first. Each change therefore
+//! has a version, which lets the store ignore an older change that arrives late.
 
 use super::{Node, POLL_INTERVAL, ROOT, unless_session_over};
 use crate::SessionOver;
