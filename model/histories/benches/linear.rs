@@ -27,7 +27,7 @@ static ALLOCATOR: PeakAlloc = PeakAlloc;
 /// The history sizes to measure, in operations.
 const SIZES: [usize; 3] = [10_000, 100_000, 1_000_000];
 /// The memory budget in bytes per operation, for all shapes.
-const BYTES_AT_MOST: usize = 400;
+const BYTES_PER_OPERATION_MAX: usize = 400;
 
 /// One benchmark case, which is printed as a row of the result table.
 struct Row {
@@ -35,7 +35,7 @@ struct Row {
     shape: Shape,
     kind: Kind,
     /// The budget in nanoseconds per operation, and the history size to which it applies.
-    at_most: Option<(f64, usize)>,
+    budget: Option<(f64, usize)>,
 }
 
 /// The task that a row measures.
@@ -54,7 +54,7 @@ fn main() {
     if !arguments.iter().any(|argument| argument == "--bench") {
         return;
     }
-    let words: Vec<&String> = (arguments.iter())
+    let name_filters: Vec<&String> = (arguments.iter())
         .filter(|argument| !argument.starts_with('-'))
         .collect();
     println!(
@@ -69,27 +69,31 @@ fn main() {
         "bytes",
         "used"
     );
-    let named = |row: &Row| words.iter().all(|word| row.name.contains(word.as_str()));
-    for row in rows().into_iter().filter(named) {
+    let matches_filters = |row: &Row| {
+        name_filters
+            .iter()
+            .all(|word| row.name.contains(word.as_str()))
+    };
+    for row in rows().into_iter().filter(matches_filters) {
         let measured = SIZES.map(|operations| measure(&row, operations));
         let [ten_thousand, hundred_thousand, million] = measured.map(|(ns, _)| ns);
         let bytes = measured[2].1;
-        let (at_most, used) = match row.at_most {
+        let (budget, used) = match row.budget {
             None => ("-".to_owned(), "-".to_owned()),
-            Some((at_most, size)) => {
+            Some((budget, size)) => {
                 let at = SIZES.iter().position(|other| *other == size);
                 let ns = measured[at.expect("the budget's history size was measured")].0;
                 (
-                    format!("{at_most:.0}"),
-                    format!("{:.0} %", 100.0 * ns / at_most),
+                    format!("{budget:.0}"),
+                    format!("{:.0} %", 100.0 * ns / budget),
                 )
             }
         };
         println!(
-            "{:<52}{ten_thousand:>9.1}{hundred_thousand:>9.1}{million:>9.1}{:>8.2}{at_most:>9}{used:>7}{bytes:>8}{:>7}",
+            "{:<52}{ten_thousand:>9.1}{hundred_thousand:>9.1}{million:>9.1}{:>8.2}{budget:>9}{used:>7}{bytes:>8}{:>7}",
             row.name,
             million / ten_thousand,
-            format!("{} %", 100 * bytes / BYTES_AT_MOST),
+            format!("{} %", 100 * bytes / BYTES_PER_OPERATION_MAX),
         );
     }
 }
@@ -114,26 +118,26 @@ fn rows() -> Vec<Row> {
             name: format!("witness, {}, 10 clients", object(keys)),
             shape: shape(keys, 10, 0),
             kind: Kind::Witness,
-            at_most: Some((100.0, million)),
+            budget: Some((100.0, million)),
         });
     }
     for keys in [50, 1] {
         for kind in [Kind::Legal, Kind::Stale] {
             for clients in [3, 10, 30] {
                 for unknown_ppm in [0, 1_000, 10_000] {
-                    let what = match kind {
+                    let task = match kind {
                         Kind::Stale => "stale read",
                         _ => "search",
                     };
                     rows.push(Row {
                         name: format!(
-                            "{what}, {}, {clients} clients, {} % unknown",
+                            "{task}, {}, {clients} clients, {} % unknown",
                             object(keys),
                             f64::from(unknown_ppm) / 10_000.0
                         ),
                         shape: shape(keys, clients, unknown_ppm),
                         kind,
-                        at_most: match (kind, keys, clients, unknown_ppm) {
+                        budget: match (kind, keys, clients, unknown_ppm) {
                             (Kind::Stale, ..) => Some((400.0, million)),
                             (_, 50, 10, _) => Some((250.0, million)),
                             (_, 1, 10, 0) => Some((800.0, million)),
@@ -155,7 +159,7 @@ fn rows() -> Vec<Row> {
                 ..shape(1, clients, 0)
             },
             kind: Kind::Legal,
-            at_most: None,
+            budget: None,
         });
     }
     rows

@@ -82,19 +82,19 @@ pub fn check(
 }
 
 fn check_never_printed(run: &Observed<'_>, program: &str, pattern: &Regex) -> Evaluation {
-    let shown = excerpt(pattern.as_str());
+    let quoted_pattern = excerpt(pattern.as_str());
     let first = run.output_of(program).find(|line| line.matches(pattern));
     let failure = first.map(|line| {
         let (who, text) = (&run.author(line).name, excerpt(&line.text));
         let found = diagnosis!(
             "forbidden-line",
-            "{who} printed {text}, which matches {shown}"
+            "{who} printed {text}, which matches {quoted_pattern}"
         );
         (line.at, found.with("pattern", pattern))
     });
     Evaluation::new(
         run.output_of(program).count(),
-        format!("lines compared with {shown}"),
+        format!("lines compared with {quoted_pattern}"),
     )
     .failing(failure)
 }
@@ -150,17 +150,17 @@ fn required_printers<'a>(
 
 /// Checks that every printer printed a matching line at least once.
 fn check_printed(run: &Observed<'_>, printers: &[Printer<'_>], pattern: &str) -> Evaluation {
-    let shown = excerpt(pattern);
+    let quoted_pattern = excerpt(pattern);
     let silent = printers.iter().find(|printer| printer.times.is_empty());
     let failure = silent.map(|Printer { name, .. }| {
         let found = diagnosis!(
             "missing-line",
-            "{name} never printed a line that matches {shown}"
+            "{name} never printed a line that matches {quoted_pattern}"
         );
         (run.end, found.with("pattern", pattern))
     });
     let examined = printers.last().map_or(0, |program| program.times.len());
-    Evaluation::new(examined, format!("lines that match {shown}")).failing(failure)
+    Evaluation::new(examined, format!("lines that match {quoted_pattern}")).failing(failure)
 }
 
 impl Printer<'_> {
@@ -217,7 +217,7 @@ fn check_recurring(
         let required = printers.iter().filter(|printer| !printer.may_exit);
         gaps.extend(required.map(|printer| (run.end, printer)));
     }
-    let shown = excerpt(pattern);
+    let quoted_pattern = excerpt(pattern);
     let earliest = gaps.into_iter().min_by_key(|(start, _)| *start);
     let failure = earliest.map(|(start, printer)| {
         let due = start.plus(every_us);
@@ -227,7 +227,7 @@ fn check_recurring(
         };
         let found = diagnosis!(
             "no-progress",
-            "{} printed no line that matches {shown} from {start} to {due}, {reason}",
+            "{} printed no line that matches {quoted_pattern} from {start} to {due}, {reason}",
             printer.name
         );
         // `printed` becomes part of the failure's fingerprint. Without it, shrinking could turn a
@@ -240,7 +240,7 @@ fn check_recurring(
         )
     });
     let detail = format!(
-        "lines that match {shown} in fault-free periods of at least {}",
+        "lines that match {quoted_pattern} in fault-free periods of at least {}",
         duration(every_us)
     );
     Evaluation::new(examined, detail).failing(failure)
@@ -269,14 +269,18 @@ fn check_processed(
     exactly_once: bool,
     within_us: u64,
 ) -> Evaluation {
-    let by = |line: &Line| format!("by {} at {}", run.author(line).name, line.at);
+    let author_and_time = |line: &Line| format!("by {} at {}", run.author(line).name, line.at);
     let repeated = processed
         .iter()
         .filter(|(_, lines)| exactly_once && lines.len() > 1);
     let repeated = repeated
         .min_by_key(|(_, lines)| lines[1].at)
         .map(|(item, lines)| {
-            let (item, first, second) = (excerpt(item), by(lines[0]), by(lines[1]));
+            let (item, first, second) = (
+                excerpt(item),
+                author_and_time(lines[0]),
+                author_and_time(lines[1]),
+            );
             (
                 lines[1].at,
                 diagnosis!(
@@ -301,7 +305,7 @@ fn check_processed(
                 "never-processed",
                 "item {} was submitted {} and never processed ({} of {examined} items)",
                 excerpt(item),
-                by(lines[0]),
+                author_and_time(lines[0]),
                 lost.len()
             );
             (run.end, found)

@@ -124,7 +124,7 @@ fn normalized(view: &str, of: ViewOf) -> String {
 
 /// Returns the transactions that were committed by time `at`, or by the end of the faults if that
 /// is later. `None` if the log is not available.
-fn committed<'a>(run: &Observed<'a>, at: Time) -> Option<&'a [CommittedTxn]> {
+fn txns_committed_by<'a>(run: &Observed<'a>, at: Time) -> Option<&'a [CommittedTxn]> {
     let known = run.commits.partition_point(|(time, _)| *time <= at);
     let (log, (_, zxid)) = (run.log?, run.commits.get(known.saturating_sub(1))?);
     Some(&log.txns[..log.count_upto(*zxid)])
@@ -146,7 +146,7 @@ pub(crate) fn check_exists(
     healed: Time,
     within_us: u64,
 ) -> Evaluation {
-    let Some(initial) = committed(run, healed) else {
+    let Some(initial) = txns_committed_by(run, healed) else {
         return Evaluation::new(0, NO_LOG);
     };
     let first_deadline = healed.plus(within_us);
@@ -168,7 +168,7 @@ pub(crate) fn check_exists(
             if missing_since.is_some_and(|since| since.plus(within_us) < at) {
                 break;
             }
-            for txn in committed(run, at)?.iter().skip(applied) {
+            for txn in txns_committed_by(run, at)?.iter().skip(applied) {
                 node.apply(txn.session, &txn.what);
                 applied += 1;
             }
@@ -218,7 +218,10 @@ pub(crate) fn check_views(
     within_us: u64,
 ) -> Evaluation {
     let oldest = Time(run.end.0.saturating_sub(within_us));
-    let (Some(settled), Some(all)) = (committed(run, oldest), committed(run, run.end)) else {
+    let (Some(settled), Some(all)) = (
+        txns_committed_by(run, oldest),
+        txns_committed_by(run, run.end),
+    ) else {
         return Evaluation::new(0, NO_LOG);
     };
     let (mut examined, mut failures) = (0, Vec::new());

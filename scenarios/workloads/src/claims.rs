@@ -121,16 +121,16 @@ impl Beliefs {
         drop(before);
     }
 
-    /// Ends the client's claim on `what`. If `by` is the index of an operation, ends the claim only
-    /// if that operation began it.
-    fn end(&self, process: u32, what: &str, by: Option<usize>) {
+    /// Ends the client's claim on `what`. If `begun_by` is the index of an operation, ends the
+    /// claim only if that operation began it.
+    fn end(&self, process: u32, what: &str, begun_by: Option<usize>) {
         let key = (process, what.to_string());
         let ended = {
             let mut inner = self.lock();
             let should_end = inner
                 .held
                 .get(&key)
-                .is_some_and(|(op, _)| by.is_none_or(|by| by == *op));
+                .is_some_and(|(op, _)| begun_by.is_none_or(|begun_by| begun_by == *op));
             should_end.then(|| inner.held.remove(&key))
         };
         drop(ended);
@@ -242,17 +242,17 @@ impl QueuedClaim<'_> {
     async fn acquire_and_hold(&self, watch: &ScriptedOpWatch) -> Result<(), ClientError> {
         let (client, what) = (self.client, &*self.claimed.what);
         let object: ZPath = parent_of(self.own).unwrap_or("/").into();
-        let note = |step| {
+        let record_step = |step| {
             let object = object.clone();
             client.record(RecipeEvent { object, step });
         };
-        note(RecipeStep::ShareWanted);
+        record_step(RecipeStep::ShareWanted);
         let waited = self.wait_until_first(&object).await;
         self.state.lock().waiting.remove(&self.op);
         waited?;
         let token = self.token;
         let max_holders = Some(1);
-        note(RecipeStep::ShareHeld {
+        record_step(RecipeStep::ShareHeld {
             token,
             most: max_holders,
         });
@@ -267,7 +267,7 @@ impl QueuedClaim<'_> {
         };
         select(select(lost, time), watch.script_ends()).await;
         self.state.end(self.process, what, Some(self.op));
-        note(RecipeStep::ShareEnded { token });
+        record_step(RecipeStep::ShareEnded { token });
         loop {
             match client.delete(self.own.clone(), -1).await {
                 Err(ClientError::ConnectionLoss { .. }) => {}
@@ -287,7 +287,7 @@ impl QueuedClaim<'_> {
             let others = names
                 .iter()
                 .filter_map(|name| Some((sequence_number(name)?, name)));
-            let before = others.filter(|(place, _)| Some(*place) < own).max();
+            let before = others.filter(|(sequence, _)| Some(*sequence) < own).max();
             let Some((_, before)) = before else {
                 return Ok(());
             };
@@ -329,7 +329,7 @@ pub fn stands_in_line(op: &Op) -> bool {
 }
 
 /// Returns the operations of `client` that begin or release a claim, by index.
-pub(super) fn of_client<'a>(
+pub(super) fn claiming_ops_of_client<'a>(
     plan: &'a Plan,
     op_claims: &'a BTreeMap<usize, Belief>,
     client: u32,

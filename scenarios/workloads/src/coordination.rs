@@ -238,11 +238,11 @@ fn write_under_lock(
     actor: &mut Actor,
     resource_index: Option<u32>,
     token: Zxid,
-    certain: impl Fn() -> bool,
+    is_still_holder: impl Fn() -> bool,
 ) {
     let Some(key) = resource_index else { return };
     let skips_check = actor.stream.per_mille(250);
-    if skips_check || certain() {
+    if skips_check || is_still_holder() {
         // Rejection is the expected result for a stale token, and the history records it.
         let _ = actor.external_resources.resources[key as usize].write(&actor.client, token);
     }

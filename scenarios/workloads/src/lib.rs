@@ -348,7 +348,8 @@ pub fn scripted_programs(
                 .map(|held| (held.hold, held.record))
                 .collect();
             let client_holds: Holds = client_holds.into_iter().map(Some).collect();
-            let claiming: Vec<_> = claims::of_client(plan, op_claims, client).collect();
+            let claiming: Vec<_> =
+                claims::claiming_ops_of_client(plan, op_claims, client).collect();
             let state = script.beliefs.clone();
             let parts: Vec<_> = workloads
                 .iter()

@@ -376,9 +376,9 @@ fn aggregate_read_op(actor: &mut Actor) -> Op {
             reads.into()
         }
         2..=3 => {
-            let below = ["/", "/mixed", "/mixed/seq/e-"][actor.stream.below(3) as usize];
+            let prefix = ["/", "/mixed", "/mixed/seq/e-"][actor.stream.below(3) as usize];
             Op::GetEphemerals {
-                prefix: actor.path(below),
+                prefix: actor.path(prefix),
             }
         }
         4 => Op::GetAllChildrenNumber {

@@ -19,11 +19,12 @@ pub(super) async fn members(actor: &mut Actor) -> Result<(), SessionOver> {
         actor.think().await;
         let outcome = actor.client.get_config().await;
         if let Some((data, stat)) = actor.unless_session_over(outcome)? {
-            let mut change =
-                match actor.stream.per_mille(200) || !Membership::read(&data).by_majority {
-                    true => bulk_reconfig(actor),
-                    false => incremental_reconfig(actor, &Membership::read(&data)),
-                };
+            let mut change = match actor.stream.per_mille(200)
+                || !Membership::read(&data).uses_majority_quorums
+            {
+                true => bulk_reconfig(actor),
+                false => incremental_reconfig(actor, &Membership::read(&data)),
+            };
             if actor.stream.per_mille(300) {
                 change = change.from_config(stat.mzxid.0 as i64);
             }
@@ -39,7 +40,7 @@ struct Membership {
     voters: Vec<u32>,
     observers: Vec<u32>,
     /// Whether quorums are simple majorities, as opposed to hierarchical groups.
-    by_majority: bool,
+    uses_majority_quorums: bool,
 }
 
 impl Membership {
@@ -48,7 +49,7 @@ impl Membership {
         let mut current = Membership {
             voters: Vec::new(),
             observers: Vec::new(),
-            by_majority: !text.contains("group."),
+            uses_majority_quorums: !text.contains("group."),
         };
         for line in text.lines() {
             let member = line.strip_prefix("server.");
@@ -65,9 +66,9 @@ impl Membership {
     }
 }
 
-/// Formats the configuration line of a voter or, unless `votes` is set, an observer.
-fn server_line(id: u32, votes: bool) -> String {
-    let role = if votes { "participant" } else { "observer" };
+/// Formats the configuration line of a voter or, unless `is_voter` is set, an observer.
+fn server_line(id: u32, is_voter: bool) -> String {
+    let role = if is_voter { "participant" } else { "observer" };
     format!("server.{id}=s{id}:2888:3888:{role};2181")
 }
 
@@ -79,7 +80,7 @@ fn incremental_reconfig(actor: &mut Actor, current: &Membership) -> Reconfig {
         .collect();
     let members: Vec<u32> = members().copied().collect();
     let stream = &mut actor.stream;
-    let votes = stream.per_mille(750);
+    let is_voter = stream.per_mille(750);
     let change = Reconfig::new();
     // Whether a voter can be removed or demoted.
     let has_spare_voter =
@@ -93,7 +94,7 @@ fn incremental_reconfig(actor: &mut Actor, current: &Membership) -> Reconfig {
     );
     let (non_member, member) = (pick_one(stream, &non_members), pick_one(stream, &members));
     match (stream.below(6), non_member, voter, observer) {
-        (0 | 1, Some(non_member), _, _) => change.join(&server_line(non_member, votes)),
+        (0 | 1, Some(non_member), _, _) => change.join(&server_line(non_member, is_voter)),
         (2, Some(non_member), Some(voter), _) => change
             .leave(&voter.to_string())
             .join(&server_line(non_member, true)),

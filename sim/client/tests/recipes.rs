@@ -81,7 +81,7 @@ fn lock_is_fifo_and_a_release_wakes_only_the_successor() {
 }
 
 #[test]
-fn tokens_grow_from_hold_to_hold() {
+fn each_hold_has_a_higher_token() {
     let mut lab = Lab::new();
     for _ in 0..4 {
         let client = lab.client();

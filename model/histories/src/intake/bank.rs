@@ -129,9 +129,9 @@ fn initial_balance_candidates(
     let Some((first, seen)) = reads.first() else {
         return Ok(vec![vec![0; accounts]]);
     };
-    let mut held = vec![0; accounts];
+    let mut balances = vec![0; accounts];
     for (account, balance) in seen.iter() {
-        held[*account as usize] = *balance;
+        balances[*account as usize] = *balance;
     }
     let is_reported = |account: u32| seen.iter().any(|(reported, _)| *reported == account);
     let later = reads
@@ -141,27 +141,27 @@ fn initial_balance_candidates(
         let what = "lists accounts that the first read omitted, so the initial balances must be passed with --initial";
         return invalid_call(call, what, call.result);
     }
-    let undo_transfer = |held: &Vec<i64>, action: &BankAction| {
-        let mut held = held.clone();
+    let undo_transfer = |balances: &Vec<i64>, action: &BankAction| {
+        let mut balances = balances.clone();
         if let BankAction::Transfer { from, to, amount } = action {
-            held[*from as usize] = held[*from as usize].wrapping_add(*amount);
-            held[*to as usize] = held[*to as usize].wrapping_sub(*amount);
+            balances[*from as usize] = balances[*from as usize].wrapping_add(*amount);
+            balances[*to as usize] = balances[*to as usize].wrapping_sub(*amount);
         }
-        held
+        balances
     };
-    let mut all = BTreeSet::from([held]);
+    let mut all = BTreeSet::from([balances]);
     let before = |position: Position, call: &CallInput<'_>| call.call < position;
     for (_, call, (action, known)) in actions
         .iter()
         .filter(|(_, call, _)| before(first.ret, call))
     {
-        let done: BTreeSet<Vec<i64>> = all
+        let undone: BTreeSet<Vec<i64>> = all
             .iter()
-            .map(|held| undo_transfer(held, action))
+            .map(|balances| undo_transfer(balances, action))
             .compact_collect();
         match *known && call.ret < first.call {
-            true => all = done,
-            false => all.extend(done),
+            true => all = undone,
+            false => all.extend(undone),
         }
         if all.len() > CANDIDATES_MAX {
             let what = "is the first read and overlaps too many transfers, so the initial balances must be passed with --initial";

@@ -104,15 +104,20 @@ fn require_integer(call: &RawCall, value: &Value, what: &str) -> Result<i64, Fau
 /// longest, so this translation saves memory by not grouping the calls first.
 fn registers(calls: &Calls, object: Object, initial: &Value) -> Result<Vec<Part<Register>>, Fault> {
     let has_initial_value = !initial.is_null();
-    let begin = || (Interner::new(initial), Vec::new(), Vec::new());
-    let by_key = keys::fold_by_key(calls, object, begin, |register, place, call| {
-        let (names, places, actions) = register;
-        if let Some(action) = register_action(call, names, has_initial_value)? {
-            places.push(place);
-            actions.push(with_interval(&call, action));
-        }
-        Ok(())
-    })?;
+    let new_register = || (Interner::new(initial), Vec::new(), Vec::new());
+    let by_key = keys::fold_by_key(
+        calls,
+        object,
+        new_register,
+        |register, history_index, call| {
+            let (names, places, actions) = register;
+            if let Some(action) = register_action(call, names, has_initial_value)? {
+                places.push(history_index);
+                actions.push(with_interval(&call, action));
+            }
+            Ok(())
+        },
+    )?;
     let registers = by_key.into_iter();
     let parts = registers.map(|(name, (names, places, actions))| Part {
         name,
@@ -214,7 +219,7 @@ fn translate_stores(groups: BTreeMap<String, Group<'_>>) -> Result<Bound, Fault>
 
 /// Translates one call. Returns `None` if the call neither changed nor observed the counter.
 fn counter_action(call: CallInput<'_>) -> Result<Option<ModelAction<CounterAction>>, Fault> {
-    let by = || match call.argument.is_null() {
+    let amount = || match call.argument.is_null() {
         true => Ok(1),
         false => require_integer(&call, call.argument, "must have an integer argument"),
     };
@@ -226,8 +231,8 @@ fn counter_action(call: CallInput<'_>) -> Result<Option<ModelAction<CounterActio
             Some((CounterAction::Read(value), true))
         }
         "read" => None,
-        "dec" => update_action(&call, CounterAction::Add(by()?.wrapping_neg())),
-        _ => update_action(&call, CounterAction::Add(by()?)),
+        "dec" => update_action(&call, CounterAction::Add(amount()?.wrapping_neg())),
+        _ => update_action(&call, CounterAction::Add(amount()?)),
     })
 }
 
@@ -273,19 +278,21 @@ fn translate_set(
     if !by_element || !reads.is_empty() {
         let mut set = Set::new(count);
         let names: Vec<u32> = (reads.into_iter()).map(|all| set.content(all)).collect();
-        let named = actions.into_iter().map(|(place, call, (action, known))| {
-            let action = match action {
-                SetAction::Read(read) => SetAction::Read(names[read as usize]),
-                other => other,
-            };
-            (place, call, (action, known))
-        });
+        let named = actions
+            .into_iter()
+            .map(|(history_index, call, (action, known))| {
+                let action = match action {
+                    SetAction::Read(read) => SetAction::Read(names[read as usize]),
+                    other => other,
+                };
+                (history_index, call, (action, known))
+            });
         return Ok(vec![part(key, set, named.collect())]);
     }
     // Without reads of the whole set, the elements are independent.
     let names = elements.names();
     let mut by_element: BTreeMap<u32, Vec<_>> = BTreeMap::new();
-    for (place, call, (action, known)) in actions {
+    for (history_index, call, (action, known)) in actions {
         let (element, action) = match action {
             SetAction::Add(element, new) => (element, SetAction::Add(0, new)),
             SetAction::Remove(element, is_present) => (element, SetAction::Remove(0, is_present)),
@@ -297,7 +304,7 @@ fn translate_set(
         by_element
             .entry(element)
             .or_default()
-            .push((place, call, (action, known)));
+            .push((history_index, call, (action, known)));
     }
     let parts = by_element.into_iter();
     Ok(parts

@@ -58,7 +58,7 @@ fn is_one_of(names: &[&[&str]], name: &str) -> bool {
 }
 
 /// The text of a cell that holds a name, without the colon of an EDN keyword.
-fn word(cell: &Cell) -> &str {
+fn keyword_text(cell: &Cell) -> &str {
     cell.trimmed().trim_start_matches(':')
 }
 
@@ -95,7 +95,7 @@ impl Header {
         let of = |separator: u8| {
             let mut parser = Parser::new(separator);
             let cells = parser.record(line.as_bytes(), 0, None).ok()?;
-            let name = |cell| word(cell).to_lowercase().replace(' ', "_");
+            let name = |cell| keyword_text(cell).to_lowercase().replace(' ', "_");
             let columns: Vec<String> = cells.iter().map(name).collect();
             let has = |names: &[&[&str]]| columns.iter().any(|name| is_one_of(names, name));
             // One column cannot hold both the operation and the entry type, so two are needed. The
@@ -187,17 +187,20 @@ impl Header {
             _ => !cell.trimmed().is_empty() && !cell_values::is_null_marker(cell.trimmed()),
         };
         let row = Row(named.filter(has_content).collect());
-        let typed = (row.all(&[TYPE_COLUMNS]))
-            .find_map(|(column, cell)| Kind::by_name(word(cell)).map(|kind| (column, cell, kind)));
+        let typed = (row.all(&[TYPE_COLUMNS])).find_map(|(column, cell)| {
+            Kind::by_name(keyword_text(cell)).map(|kind| (column, cell, kind))
+        });
         let kind = typed.map(|(.., kind)| kind);
         let is_other = |(column, _): &(&str, &Cell)| typed.is_none_or(|typed| typed.0 != *column);
-        let named_f = row.all(&[OPERATION, OPERATION_COLUMNS]).find(is_other);
-        let f = named_f.map(|(_, cell)| operation(word(cell)));
+        let operation_column = row.all(&[OPERATION, OPERATION_COLUMNS]).find(is_other);
+        let f = operation_column.map(|(_, cell)| operation(keyword_text(cell)));
         let is_single_entry = row.first(&[CALL]).is_some();
         let is_store = matches!(f.as_deref(), Some("get" | "put" | "append"));
         // An operation's name never needs quotes. If the name is quoted anyway, the exporting
         // program must quote all text.
-        let name_cell = named_f.map(|(_, cell)| cell).or(typed.map(|typed| typed.1));
+        let name_cell = operation_column
+            .map(|(_, cell)| cell)
+            .or(typed.map(|typed| typed.1));
         let quotes_all = name_cell.is_some_and(|cell| cell.is_quoted);
         if matches!(f.as_deref(), Some("read" | "get" | "dequeue")) {
             let argument = match kind {
@@ -242,8 +245,8 @@ impl Header {
             )
         };
         for (name, cell) in &row.0 {
-            let is_f = named_f.is_some_and(|(column, _)| column == *name);
-            if !is_f && (is_single_entry || is_metadata(name)) {
+            let is_operation_column = operation_column.is_some_and(|(column, _)| column == *name);
+            if !is_operation_column && (is_single_entry || is_metadata(name)) {
                 map.insert((*name).to_owned(), value(name, cell));
             }
         }
@@ -260,11 +263,11 @@ impl Header {
         let type_cell = typed.map(|typed| typed.1);
         let type_cell =
             type_cell.or_else(|| row.first(&[TYPE_COLUMNS]).filter(|_| !is_single_entry));
-        map.extend(type_cell.map(|cell| ("type".to_owned(), word(cell).into())));
+        map.extend(type_cell.map(|cell| ("type".to_owned(), keyword_text(cell).into())));
         if !is_single_entry {
             let columns: &[&[&str]] = match kind {
                 Some(Kind::Invoke) => DATA,
-                _ if required_fields::reads(&f) => &[OUTPUT, RETURNED, VALUE, INPUT],
+                _ if required_fields::returns_value(&f) => &[OUTPUT, RETURNED, VALUE, INPUT],
                 _ => &[OUTPUT, VALUE, INPUT],
             };
             let returned = row.first(&[RETURNED]).filter(|_| kind == Some(Kind::Ok));
@@ -274,10 +277,10 @@ impl Header {
         }
         // Treat an empty cell as nil. The exception is the argument of a write, which counts as
         // missing unless the cell spells out nil.
-        let is_written = required_fields::writes(&f) && !self.is_implied;
+        let needs_argument = required_fields::needs_argument(&f) && !self.is_implied;
         for (at, name) in self.columns.iter().enumerate() {
-            let is_spelled = cells.get(at).is_some_and(|cell| !cell.text.is_empty());
-            let is_value = is_one_of(DATA, name) && (is_spelled || !is_written);
+            let has_text = cells.get(at).is_some_and(|cell| !cell.text.is_empty());
+            let is_value = is_one_of(DATA, name) && (has_text || !needs_argument);
             if is_value && !is_single_entry {
                 map.entry("value").or_insert(Value::Null);
             } else if is_value || is_single_entry && is_one_of(&[END], name) {

@@ -128,12 +128,12 @@ fn decide_banks(banks: Vec<Vec<Part<Bank>>>, effort: Effort) -> Decision {
     for mut candidates in banks {
         // If no candidate is linearizable, report the one with the longest linearizable prefix. An
         // undecided candidate takes precedence, because it may be linearizable.
-        let mut nearest = None;
+        let mut best_candidate = None;
         for (at, candidate) in candidates.iter().enumerate() {
             let mut bank = [(candidate.spec.clone(), candidate.history.clone())];
-            let explained = match check_parts(&mut bank, verdict_effort) {
+            let rank = match check_parts(&mut bank, verdict_effort) {
                 None | Some((_, Outcome::Legal(_))) => {
-                    nearest = None;
+                    best_candidate = None;
                     break;
                 }
                 Some((_, Outcome::Unknown { reached, .. })) => (true, reached),
@@ -142,9 +142,9 @@ fn decide_banks(banks: Vec<Vec<Part<Bank>>>, effort: Effort) -> Decision {
                 }
                 Some((_, Outcome::Illegal(Refutation::Certificate(_)))) => (false, 0),
             };
-            nearest = nearest.max(Some((explained, at)));
+            best_candidate = best_candidate.max(Some((rank, at)));
         }
-        if let Some((_, at)) = nearest {
+        if let Some((_, at)) = best_candidate {
             return decide_parts(vec![candidates.swap_remove(at)], effort, Object::Bank);
         }
     }

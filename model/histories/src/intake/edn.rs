@@ -60,7 +60,7 @@ const UNCLOSED_MAP: &str = "the file ends before the `}`";
 const KEY_WITHOUT_VALUE: &str = "a map has a key without a value";
 
 /// Converts a map key to a string.
-fn name_of(key: Value) -> String {
+fn key_to_string(key: Value) -> String {
     match key {
         Value::String(key) => key,
         other => other.to_string(),
@@ -267,7 +267,7 @@ impl<'s, 'a> Reader<'s, 'a> {
                 }
                 Some(_) => {}
             }
-            let key = name_of(self.parse_value(1)?);
+            let key = key_to_string(self.parse_value(1)?);
             let name = key.trim_start_matches(':');
             let next = self.skip()?;
             if names.iter().any(|known| name.eq_ignore_ascii_case(known))
@@ -316,7 +316,7 @@ impl<'s, 'a> Reader<'s, 'a> {
         let mut map = Map::new();
         let mut items = items.into_iter();
         while let (Some(key), Some(value)) = (items.next(), items.next()) {
-            map.insert(name_of(key), value);
+            map.insert(key_to_string(key), value);
         }
         Ok(Value::Object(map))
     }
@@ -468,9 +468,9 @@ impl<'s, 'a> Reader<'s, 'a> {
         let is_hexadecimal = |digits: &str| digits.bytes().all(|byte| byte.is_ascii_hexdigit());
         let is_ratio = || {
             let halves = digits.trim_start_matches('-').split_once('/');
-            halves.is_some_and(|(above, below)| {
-                let mut all = above.bytes().chain(below.bytes());
-                !below.is_empty() && all.all(|byte| byte.is_ascii_digit())
+            halves.is_some_and(|(numerator, denominator)| {
+                let mut all = numerator.bytes().chain(denominator.bytes());
+                !denominator.is_empty() && all.all(|byte| byte.is_ascii_digit())
             })
         };
         if !self.json && (digits.strip_prefix("0x").is_some_and(is_hexadecimal) || is_ratio()) {

@@ -80,9 +80,9 @@ fn parse_request(input: &Value) -> Result<Request, String> {
 
 fn parse_range(range: &Value) -> Range {
     // Before 2023, a range was a single key or a key prefix.
-    let is_older = range["Start"].is_null();
-    let start = to_text(&range[if is_older { "Key" } else { "Start" }]);
-    let end = match is_older && range["WithPrefix"] == true {
+    let is_legacy_format = range["Start"].is_null();
+    let start = to_text(&range[if is_legacy_format { "Key" } else { "Start" }]);
+    let end = match is_legacy_format && range["WithPrefix"] == true {
         true => format!("{start}{}", char::MAX).into(),
         false => to_text(&range["End"]),
     };
@@ -96,18 +96,18 @@ fn parse_range(range: &Value) -> Range {
 
 fn parse_step(step: &Value) -> Result<Step, String> {
     // Older files store the arguments next to `Type` instead of in a nested object.
-    let of = |name: &str| match &step[name] {
+    let arguments_of = |name: &str| match &step[name] {
         Value::Null => step,
         arguments => arguments,
     };
     Ok(match kind(step).trim_end_matches("-operation") {
-        "range" => Step::Read(parse_range(of("Range"))),
+        "range" => Step::Read(parse_range(arguments_of("Range"))),
         "put" => {
-            let put = of("Put");
+            let put = arguments_of("Put");
             let value = put["Value"].to_string().into();
             Step::Put(to_text(&put["Key"]), value, number(&put["LeaseID"]))
         }
-        "delete" => Step::Delete(to_text(&of("Delete")["Key"])),
+        "delete" => Step::Delete(to_text(&arguments_of("Delete")["Key"])),
         _ => {
             return unknown_type_error(
                 "step",
@@ -141,9 +141,13 @@ fn parse_response(request: &Request, output: &Value) -> Answer {
 
 /// Parses the result of one range read, put or delete.
 fn parse_step_result(result: &Value) -> StepResult {
-    let keys = list(&result["KVs"]).iter().map(|held| {
-        let value = held["Value"].to_string().into();
-        (to_text(&held["Key"]), value, number(&held["ModRevision"]))
+    let keys = list(&result["KVs"]).iter().map(|key_value| {
+        let value = key_value["Value"].to_string().into();
+        (
+            to_text(&key_value["Key"]),
+            value,
+            number(&key_value["ModRevision"]),
+        )
     });
     StepResult {
         keys: keys.collect(),

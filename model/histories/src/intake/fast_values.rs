@@ -64,7 +64,7 @@ impl Literal {
 
 /// Whether `rest` starts with a delimiter.
 #[inline]
-fn ends_word(rest: &[u8]) -> bool {
+fn starts_with_delimiter(rest: &[u8]) -> bool {
     matches!(rest, [b' ' | b',' | b'}' | b']', ..])
 }
 
@@ -140,24 +140,26 @@ impl<'a> FastParser<'a> {
     /// Consumes `literal` if it is next and a delimiter follows.
     #[inline]
     pub fn consume_word(&mut self, literal: &Literal) -> bool {
-        let rest = literal.strip_from(self.rest).filter(|rest| ends_word(rest));
+        let rest = literal
+            .strip_from(self.rest)
+            .filter(|rest| starts_with_delimiter(rest));
         rest.map(|rest| self.rest = rest).is_some()
     }
 
     /// Consumes and returns `length` bytes. Returns `None` if `length` is 0 or no delimiter
     /// follows.
     #[inline]
-    fn word_of(&mut self, length: usize) -> Option<&'a [u8]> {
+    fn consume_delimited(&mut self, length: usize) -> Option<&'a [u8]> {
         let word;
         (word, self.rest) = self.rest.split_at_checked(length)?;
-        (ends_word(self.rest) && length > 0).then_some(word)
+        (starts_with_delimiter(self.rest) && length > 0).then_some(word)
     }
 
     /// Consumes an unquoted name. Returns `None` unless a delimiter follows it.
     #[inline]
     fn word(&mut self) -> Option<&'a [u8]> {
         let ends_name = |byte: &u8| !IS_IN_NAME[usize::from(*byte)];
-        self.word_of(self.rest.iter().position(ends_name)?)
+        self.consume_delimited(self.rest.iter().position(ends_name)?)
     }
 
     /// Parses a keyword or string without validating UTF-8.
@@ -195,7 +197,7 @@ impl<'a> FastParser<'a> {
             length += 1;
         }
         // The general reader keeps a number with leading zeros as a string.
-        (self.word_of(length))
+        (self.consume_delimited(length))
             .filter(|word| length <= DIGITS_MAX && !matches!(word, [b'0', _, ..]))?;
         let number = i64::try_from(number).ok()?;
         Some(if is_negative { -number } else { number })

@@ -39,8 +39,9 @@ pub(super) fn entry(bytes: &[u8], line: u64) -> Result<Option<(Entry, Format)>, 
         word
     });
     let Some(kind) = kind.strip_prefix(':').and_then(Kind::by_name) else {
-        let begins = process.parse::<i64>().is_ok() && (kind.is_empty() || kind.starts_with(':'));
-        return match format == Format::Log && begins {
+        let looks_like_entry =
+            process.parse::<i64>().is_ok() && (kind.is_empty() || kind.starts_with(':'));
+        return match format == Format::Log && looks_like_entry {
             true => truncated_entry_error(line),
             false => Ok(None),
         };

@@ -102,10 +102,10 @@ pub(super) fn is_paired(calls: &Calls, object: Object) -> bool {
         Object::Etcd => return false,
     };
     let all = |names: &[&str], is_pair: &dyn Fn(&RawCall) -> bool| {
-        let mut of = (calls.calls.iter())
+        let mut matching_calls = (calls.calls.iter())
             .filter(|call| names.contains(&call.f.as_str()))
             .peekable();
-        of.peek().is_some() && of.all(is_pair)
+        matching_calls.peek().is_some() && matching_calls.all(is_pair)
     };
     let is_pair = |call: &RawCall| match object {
         Object::MultiRegister => as_pair(&call.argument)
@@ -261,5 +261,8 @@ pub(super) fn fold_by_key<'a, T>(
         add(folded.entry(key).or_insert_with(&begin), place, input)?;
     }
     let text = |key: Option<&Value>| key.map_or(String::new(), Value::to_string);
-    Ok((folded.into_iter().map(|(key, made)| (text(key), made))).compact_collect())
+    Ok((folded
+        .into_iter()
+        .map(|(key, folded_value)| (text(key), folded_value)))
+    .compact_collect())
 }

@@ -60,7 +60,7 @@ fn leftovers_of_queue(part: String, group: &Group<'_>) -> Option<Left> {
     }
     let acknowledged = (group.iter())
         .filter(|(_, call)| call.f == "enqueue" && call.fate == Fate::Ok && call.ret < last.call);
-    let is_left = |value: &&Value| match taken.get_mut(&value.to_string()) {
+    let is_leftover = |value: &&Value| match taken.get_mut(&value.to_string()) {
         Some(count) if *count > 0 => {
             *count -= 1;
             false
@@ -68,7 +68,7 @@ fn leftovers_of_queue(part: String, group: &Group<'_>) -> Option<Left> {
         _ => true,
     };
     let elements: Vec<Value> = (acknowledged.map(|(_, call)| call.argument))
-        .filter(is_left)
+        .filter(is_leftover)
         .cloned()
         .collect();
     (!elements.is_empty()).then_some(Left {

@@ -73,7 +73,7 @@ impl Fields {
         let is_call = kind == Kind::Invoke;
         // The result of an update, such as `"result": "OK"`, matters only if it reports a
         // rejection.
-        if !is_call && !required_fields::reads(f) {
+        if !is_call && !required_fields::returns_value(f) {
             let result = self.take(OUTPUT).or_else(|| self.take(RETURNED));
             let rejection = result.filter(|result| status::is_rejection(f, result));
             return rejection.or_else(|| self.take(VALUE));
@@ -110,14 +110,14 @@ impl Fields {
             };
             let is_flag = SUCCESS.contains(name);
             let reported = match is_flag {
-                true => status::of_flag(&value),
-                false => status::of_status(&value),
+                true => status::outcome_of_flag(&value),
+                false => status::outcome_of_status(&value),
             };
             let reported = match (reported, self.error()) {
                 // The error decides the outcome. For example, `"ok": false` after a timeout does
                 // not mean that the operation had no effect.
                 (Some(Kind::Fail), Some(error)) if is_flag || value == false => {
-                    status::of_error(error)
+                    status::outcome_of_error(error)
                 }
                 (Some(kind), _) => kind,
                 // Some recorders put the operation's name in `type`.
@@ -295,7 +295,7 @@ fn single_entry_operation(mut fields: Fields, process: Value, line: u64) -> Resu
     let is_transaction = fields.has_transaction();
     // A recognized `type` determines the outcome. Other fields can override the outcome only if the
     // type is `ok`.
-    let has_type = (fields.0.get("type").and_then(status::of_status)).is_some();
+    let has_type = (fields.0.get("type").and_then(status::outcome_of_status)).is_some();
     let named = fields.take_outcome(!has_type && end.is_some(), line)?;
     let input = fields.take(INPUT);
     let mut output = fields.take(OUTPUT).or(returned);
@@ -313,7 +313,7 @@ fn single_entry_operation(mut fields: Fields, process: Value, line: u64) -> Resu
     };
     // Read the outcome from the output now, because the code below replaces a missing output with
     // the argument.
-    let in_output = output.as_ref().and_then(status::of_result_map);
+    let in_output = output.as_ref().and_then(status::outcome_of_result_map);
     let mut f = fields.take(OPERATION);
     match input {
         Some(Value::Object(input)) if is_etcd(&input) => {
@@ -346,12 +346,15 @@ fn single_entry_operation(mut fields: Fields, process: Value, line: u64) -> Resu
     entry.kind = match named {
         _ if end.is_none() => Kind::Info,
         Some(kind) => kind,
-        None => entry.error.as_ref().map_or(Kind::Ok, status::of_error),
+        None => entry
+            .error
+            .as_ref()
+            .map_or(Kind::Ok, status::outcome_of_error),
     };
     // A read may return stored data that has an `ok` field, so a read's `ok` counts as its outcome
     // only if there is also a `value` field.
     let is_wrapper =
-        |output: &Value| !required_fields::reads(&entry.f) || output.get("value").is_some();
+        |output: &Value| !required_fields::returns_value(&entry.f) || output.get("value").is_some();
     if entry.kind == Kind::Ok && entry.f != ETCD && output.as_ref().is_some_and(is_wrapper) {
         entry.kind = in_output.unwrap_or(Kind::Ok);
     }

@@ -76,7 +76,7 @@ fn translate_bag(key: String, group: &Group<'_>, parts: &mut Vec<Part<Bag>>) -> 
     let mut unknown: Vec<(u32, CallInput<'_>)> = Vec::new();
     let mut all: Vec<ExpandedCall<'_>> = Vec::new();
     for (place, call) in group {
-        let acts = match (call.f.as_str(), call.fate) {
+        let actions_of_call = match (call.f.as_str(), call.fate) {
             (_, Fate::Refused) => continue,
             ("enqueue", _) => {
                 let element = elements.of(call.argument);
@@ -112,7 +112,7 @@ fn translate_bag(key: String, group: &Group<'_>, parts: &mut Vec<Part<Bag>>) -> 
                 taken.collect()
             }
         };
-        all.push((*place, *call, acts));
+        all.push((*place, *call, actions_of_call));
     }
     if saw_empty && unknown.is_empty() {
         parts.push(expanded_part(key, Bag::new(counts.len()), all)?);
@@ -134,8 +134,8 @@ fn translate_bag(key: String, group: &Group<'_>, parts: &mut Vec<Part<Bag>>) -> 
             return invalid_call(call, what, call.argument);
         }
         let merged = left.first().copied();
-        for (_, _, acts) in &mut all {
-            for (action, _) in acts {
+        for (_, _, actions_of_call) in &mut all {
+            for (action, _) in actions_of_call {
                 if let BagAction::Put(element) = action
                     && left.contains(element)
                 {
@@ -163,8 +163,8 @@ fn translate_bag(key: String, group: &Group<'_>, parts: &mut Vec<Part<Bag>>) -> 
     // No dequeue found the queue empty, so each element is an independent part. Skip the elements
     // that no successful call dequeued, because they cannot cause a violation.
     let mut by_element: BTreeMap<u32, Vec<ExpandedCall<'_>>> = BTreeMap::new();
-    for (place, call, acts) in all {
-        for (action, known) in acts {
+    for (place, call, actions_of_call) in all {
+        for (action, known) in actions_of_call {
             let (element, action) = match action {
                 BagAction::Put(element) => (element, BagAction::Put(0)),
                 BagAction::Take(element) => (element, BagAction::Take(0)),
@@ -173,19 +173,19 @@ fn translate_bag(key: String, group: &Group<'_>, parts: &mut Vec<Part<Bag>>) -> 
             if counts[element as usize][1] > 0 {
                 let element_calls = by_element.entry(element).or_default();
                 match element_calls.last_mut().filter(|(last, ..)| *last == place) {
-                    Some((_, _, acts)) => acts.push((action, known)),
+                    Some((_, _, actions_of_call)) => actions_of_call.push((action, known)),
                     None => element_calls.push((place, call, vec![(action, known)])),
                 }
             }
         }
     }
     let names = elements.names();
-    for (element, acts) in by_element {
+    for (element, actions_of_call) in by_element {
         let name = match key.is_empty() {
             true => names[element as usize].clone(),
             false => format!("{key}, element {}", names[element as usize]),
         };
-        parts.push(expanded_part(name, Bag::new(1), acts)?);
+        parts.push(expanded_part(name, Bag::new(1), actions_of_call)?);
     }
     Ok(())
 }

@@ -11,20 +11,20 @@ use super::fields::{
 };
 
 /// Operations that require an argument.
-const WRITES: [&str; 9] = [
+const OPERATIONS_WITH_ARGUMENT: [&str; 9] = [
     "add", "append", "cas", "enqueue", "put", "remove", "transfer", "txn", "write",
 ];
 /// Operations that return a value.
-const READS: [&str; 6] = ["contains", "dequeue", "drain", "get", "read", "txn"];
+const OPERATIONS_WITH_RESULT: [&str; 6] = ["contains", "dequeue", "drain", "get", "read", "txn"];
 
 /// Whether operation `f` requires an argument.
-pub(super) fn writes(f: &str) -> bool {
-    WRITES.contains(&f)
+pub(super) fn needs_argument(f: &str) -> bool {
+    OPERATIONS_WITH_ARGUMENT.contains(&f)
 }
 
 /// Whether operation `f` returns a value.
-pub(super) fn reads(f: &str) -> bool {
-    READS.contains(&f)
+pub(super) fn returns_value(f: &str) -> bool {
+    OPERATIONS_WITH_RESULT.contains(&f)
 }
 
 /// The required fields that an entry has.
@@ -103,10 +103,10 @@ impl Requirement {
 #[derive(Default)]
 pub(super) struct RequiredFields {
     end: Requirement,
-    /// The state of the argument field for each operation in `WRITES`.
-    arguments: [Requirement; WRITES.len()],
-    /// The state of the result field for each operation in `READS`.
-    results: [Requirement; READS.len()],
+    /// The state of the argument field for each operation in `OPERATIONS_WITH_ARGUMENT`.
+    arguments: [Requirement; OPERATIONS_WITH_ARGUMENT.len()],
+    /// The state of the result field for each operation in `OPERATIONS_WITH_RESULT`.
+    results: [Requirement; OPERATIONS_WITH_RESULT.len()],
 }
 
 impl RequiredFields {
@@ -122,12 +122,12 @@ impl RequiredFields {
         }
         let is_entry_operation = |f: &&str| *f == entry.f;
         if (is_single_entry || entry.kind == Kind::Invoke)
-            && let Some(at) = WRITES.iter().position(is_entry_operation)
+            && let Some(at) = OPERATIONS_WITH_ARGUMENT.iter().position(is_entry_operation)
         {
             self.arguments[at].record(has.argument, entry, has);
         }
         if entry.kind == Kind::Ok
-            && let Some(at) = READS.iter().position(is_entry_operation)
+            && let Some(at) = OPERATIONS_WITH_RESULT.iter().position(is_entry_operation)
         {
             self.results[at].record(has.result || !has.has_unknown_field(), entry, has);
         }
@@ -136,10 +136,10 @@ impl RequiredFields {
     /// Fails if a required field never appeared. Call this after the last entry.
     pub fn check(&self) -> Result<(), Fault> {
         (self.end).check("no operation has an end time", &[END])?;
-        for (f, requirement) in WRITES.iter().zip(&self.arguments) {
+        for (f, requirement) in OPERATIONS_WITH_ARGUMENT.iter().zip(&self.arguments) {
             requirement.check(&format!("no `{f}` has a value"), &[VALUE, INPUT])?;
         }
-        for (f, requirement) in READS.iter().zip(&self.results) {
+        for (f, requirement) in OPERATIONS_WITH_RESULT.iter().zip(&self.results) {
             let what = format!("no `{f}` has a result");
             requirement.check(&what, &[VALUE, OUTPUT, RETURNED])?;
         }

@@ -32,7 +32,7 @@ fn is_one_of(words: &str, value: &Value) -> bool {
 }
 
 /// The outcome that a status field reports. `None` if the value is not recognized.
-pub(super) fn of_status(status: &Value) -> Option<Kind> {
+pub(super) fn outcome_of_status(status: &Value) -> Option<Kind> {
     const HTTP_SUCCESS: std::ops::Range<i64> = 200..300;
     match status {
         Value::Bool(true) => Some(Kind::Ok),
@@ -46,19 +46,19 @@ pub(super) fn of_status(status: &Value) -> Option<Kind> {
 }
 
 /// The outcome that a Boolean field such as `ok` reports. `None` if the value is not recognized.
-pub(super) fn of_flag(flag: &Value) -> Option<Kind> {
+pub(super) fn outcome_of_flag(flag: &Value) -> Option<Kind> {
     // PostgreSQL exports Booleans as `t` and `f`; SQLite and MySQL as 1 and 0.
     match flag.as_i64() {
         Some(0) => Some(Kind::Fail),
         Some(1) => Some(Kind::Ok),
         _ if is_one_of("f n 0", flag) => Some(Kind::Fail),
         _ if is_one_of("t y 1", flag) => Some(Kind::Ok),
-        _ => of_status(flag),
+        _ => outcome_of_status(flag),
     }
 }
 
 /// The outcome of an operation that reported `error` without saying whether it took effect.
-pub(super) fn of_error(error: &Value) -> Kind {
+pub(super) fn outcome_of_error(error: &Value) -> Kind {
     match is_one_of(REJECTED, error) {
         true => Kind::Fail,
         false => Kind::Info,
@@ -66,7 +66,7 @@ pub(super) fn of_error(error: &Value) -> Kind {
 }
 
 /// The outcome that a result such as `{"ok": false}` reports. `None` if it reports none.
-pub(super) fn of_result_map(result: &Value) -> Option<Kind> {
+pub(super) fn outcome_of_result_map(result: &Value) -> Option<Kind> {
     let mut outcome = None;
     for (name, value) in result.as_object()? {
         let is = |names: &[&str]| names.iter().any(|known| known.eq_ignore_ascii_case(name));
@@ -74,7 +74,7 @@ pub(super) fn of_result_map(result: &Value) -> Option<Kind> {
             return Some(Kind::Info);
         }
         if is(SUCCESS) || is(&["acquired", "locked", "released", "swapped", "applied"]) {
-            outcome = of_flag(value).or(outcome);
+            outcome = outcome_of_flag(value).or(outcome);
         }
     }
     outcome
@@ -97,7 +97,7 @@ pub(super) fn is_rejection(f: &str, result: &Value) -> bool {
         // PostgreSQL exports the result of a failed try-lock as `f`.
         Value::String(_) if matches!(f, "acquire" | "release") && is_one_of("f n", result) => true,
         Value::String(_) => is_one_of(REJECTED, result),
-        Value::Object(_) => of_result_map(result) == Some(Kind::Fail),
+        Value::Object(_) => outcome_of_result_map(result) == Some(Kind::Fail),
         _ => false,
     }
 }

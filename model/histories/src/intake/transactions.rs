@@ -95,7 +95,7 @@ fn connected_components<'a>(group: &Group<'a>) -> Result<Vec<(String, Group<'a>)
         }
         at
     }
-    let mut first_of = Vec::with_capacity(group.len());
+    let mut first_registers = Vec::with_capacity(group.len());
     for (_, call) in group {
         let mut first = None;
         for step in done(call)? {
@@ -109,10 +109,10 @@ fn connected_components<'a>(group: &Group<'a>) -> Result<Vec<(String, Group<'a>)
             );
             parents[one.max(other)] = one.min(other);
         }
-        first_of.push(first);
+        first_registers.push(first);
     }
     let mut parts: BTreeMap<usize, Group<'a>> = BTreeMap::new();
-    for (first, call) in first_of.into_iter().zip(group) {
+    for (first, call) in first_registers.into_iter().zip(group) {
         // An empty transaction belongs to no part.
         if let Some(first) = first {
             parts
@@ -154,14 +154,14 @@ fn translate_component(
         }
         value => values.of(value),
     };
-    let mut held = Vec::new();
+    let mut initial_contents = Vec::new();
     for step in steps.iter().flatten() {
         let known = registers.count();
         let register = registers.of(step.register);
         if register as usize == known
             && let Some(value) = first.get(&step.register.to_string())
         {
-            held.push((register, number(value)));
+            initial_contents.push((register, number(value)));
         }
     }
     let actions = translate_each(group, |call| {
@@ -188,7 +188,7 @@ fn translate_component(
         let accesses: Rc<[Access]> = accesses.into();
         Ok(update_action(&call, accesses).filter(|(accesses, _)| !accesses.is_empty()))
     })?;
-    let spec = Registers::new(registers.count(), held, lists);
+    let spec = Registers::new(registers.count(), initial_contents, lists);
     Ok(part(name, spec, actions))
 }
 
@@ -199,7 +199,7 @@ pub fn held_at_first(calls: &Calls) -> Vec<(String, Value)> {
     let Ok(groups) = keys::by_key(calls, Object::MultiRegister) else {
         return Vec::new();
     };
-    let of_group = |group: &Group<'_>| {
+    let doubtful_in_group = |group: &Group<'_>| {
         let mut first = first_values(group, &Map::new()).unwrap_or_default();
         let steps = group
             .iter()
@@ -212,7 +212,7 @@ pub fn held_at_first(calls: &Calls) -> Vec<(String, Value)> {
         first.retain(|register, _| written.contains(register));
         first
     };
-    groups.values().flat_map(of_group).collect()
+    groups.values().flat_map(doubtful_in_group).collect()
 }
 
 /// The initial values that are assumed without `--initial`, each with the JSON text of its
@@ -259,16 +259,16 @@ pub fn first_values(
                 Kind::Read => {}
                 Kind::Write | Kind::Append => {
                     let key = (register, step.value.to_string());
-                    let begun = written.entry(key).or_insert(call.call);
-                    *begun = call.call.min(*begun);
+                    let write_invoked = written.entry(key).or_insert(call.call);
+                    *write_invoked = call.call.min(*write_invoked);
                 }
             }
         }
     }
     reads.compact_sort_by_key(|(ret, ..)| *ret);
     for (ret, register, value) in reads {
-        let begun = written.get(&(register.clone(), value.to_string()));
-        if begun.is_none_or(|begun| *begun > ret) {
+        let write_invoked = written.get(&(register.clone(), value.to_string()));
+        if write_invoked.is_none_or(|write_invoked| *write_invoked > ret) {
             first.entry(register).or_insert_with(|| value.clone());
         }
     }

@@ -28,14 +28,15 @@ pub(super) fn to_ascii_punctuation(json: &str) -> Option<String> {
     let (mut open, mut is_escaped) = (None, false);
     for letter in json.chars() {
         let is_plain = letter.is_ascii();
-        let ends = |begun: char| letter == '"' || !begun.is_ascii() && is_quote(letter);
+        let ends =
+            |opening_quote: char| letter == '"' || !opening_quote.is_ascii() && is_quote(letter);
         let kept = match open {
             Some(_) if std::mem::take(&mut is_escaped) => letter,
             Some(_) if letter == '\\' => {
                 is_escaped = true;
                 letter
             }
-            Some(begun) if ends(begun) => {
+            Some(opening_quote) if ends(opening_quote) => {
                 open = None;
                 '"'
             }

@@ -165,10 +165,10 @@ impl<'a> Generator<'a> {
                 Event::Effect { call } => self.apply_effect(call),
                 Event::Return { client, call } => {
                     let position = self.next_position();
-                    let done = &mut self.history[call];
-                    done.call.ret = position;
-                    if let RegisterAction::Read(value) = done.call.action {
-                        self.last_seen[client * self.values.len() + done.key as usize] = value;
+                    let operation = &mut self.history[call];
+                    operation.call.ret = position;
+                    if let RegisterAction::Read(value) = operation.call.action {
+                        self.last_seen[client * self.values.len() + operation.key as usize] = value;
                     }
                     self.schedule_next_call(now, client);
                 }
@@ -252,10 +252,10 @@ impl<'a> Generator<'a> {
 
     /// Executes the operation at index `call` on its register, and records its result.
     fn apply_effect(&mut self, call: usize) {
-        let done = &mut self.history[call];
-        let value = &mut self.values[done.key as usize];
-        match done.call.action {
-            RegisterAction::Read(_) => done.call.action = RegisterAction::Read(*value),
+        let operation = &mut self.history[call];
+        let value = &mut self.values[operation.key as usize];
+        match operation.call.action {
+            RegisterAction::Read(_) => operation.call.action = RegisterAction::Read(*value),
             RegisterAction::Write(new) => {
                 *value = new;
                 self.changes += 1;
@@ -265,11 +265,11 @@ impl<'a> Generator<'a> {
                 self.changes += 1;
             }
             // A mismatch is observable only if the outcome is known.
-            RegisterAction::Swap(old, _) if done.call.known => {
-                done.call.action = RegisterAction::Refuse(old);
+            RegisterAction::Swap(old, _) if operation.call.known => {
+                operation.call.action = RegisterAction::Refuse(old);
             }
             RegisterAction::Swap(..) | RegisterAction::Refuse(_) => {}
         }
-        done.turn = Some(self.changes);
+        operation.turn = Some(self.changes);
     }
 }

@@ -82,11 +82,15 @@ fn check_within<S: Spec>(
     if let Some(certificate) = refute::refute(spec, history) {
         return Outcome::Illegal(Refutation::Certificate(certificate));
     }
-    prove(spec, history, budget)
+    search_and_verify(spec, history, budget)
 }
 
 /// Searches for a linearization and verifies it by replay.
-fn prove<S: Spec>(spec: &mut S, history: &History<S::Action>, budget: &mut Budget) -> Outcome {
+fn search_and_verify<S: Spec>(
+    spec: &mut S,
+    history: &History<S::Action>,
+    budget: &mut Budget,
+) -> Outcome {
     let outcome = search::search(spec, history, budget);
     if let Outcome::Legal(order) = &outcome {
         let replayed = order::replay_order(spec, history, order);
@@ -124,18 +128,18 @@ fn check_parts_within<S: Spec>(
     let longest = operations.max().unwrap_or(0);
     check_in_rounds(parts.len(), longest, budget, &mut |at, budget| {
         let (spec, history) = &mut parts[at];
-        prove(spec, history, budget)
+        search_and_verify(spec, history, budget)
     })
 }
 
 /// Retries the undecided parts with a growing budget until all are decided or one is illegal.
-/// `longest` is the number of calls in the longest part, and `prove` checks the part with the given
-/// index. The result is as for `check_parts`.
+/// `longest` is the number of calls in the longest part, and `search_and_verify` checks the part
+/// with the given index. The result is as for `check_parts`.
 fn check_in_rounds(
     parts: usize,
     longest: u64,
     budget: &mut Budget,
-    prove: &mut dyn FnMut(usize, &mut Budget) -> Outcome,
+    search_and_verify: &mut dyn FnMut(usize, &mut Budget) -> Outcome,
 ) -> Option<(usize, Outcome)> {
     const FIRST_ROUND_STEPS_PER_CALL: u64 = 4;
     const ROUND_GROWTH_FACTOR: u64 = 8;
@@ -147,7 +151,7 @@ fn check_in_rounds(
         let mut left = Vec::new();
         let mut unknown = None;
         for at in open {
-            let outcome = budget.lend(round_steps, |budget| prove(at, budget));
+            let outcome = budget.lend(round_steps, |budget| search_and_verify(at, budget));
             match outcome {
                 Outcome::Legal(_) => {}
                 Outcome::Illegal(_) => return Some((at, outcome)),

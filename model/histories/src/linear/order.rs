@@ -86,17 +86,17 @@ fn replay_calls<S: Spec>(
     let calls = history.calls();
     let mut state = spec.initial();
     // The last-invoked call among those replayed so far.
-    let (mut called, mut called_at): (u32, Position) = (0, 0);
+    let (mut last_invoked, mut last_invoked_at): (u32, Position) = (0, 0);
     for at in order {
         let call = &calls[at as usize];
-        if call.ret != NEVER && call.ret < called_at {
+        if call.ret != NEVER && call.ret < last_invoked_at {
             return Err(Misfit::RealTime {
                 earlier: at,
-                later: called,
+                later: last_invoked,
             });
         }
-        if call.call > called_at {
-            (called, called_at) = (at, call.call);
+        if call.call > last_invoked_at {
+            (last_invoked, last_invoked_at) = (at, call.call);
         }
         match spec.step(state, &call.action, call.known) {
             Some(after) => state = after,

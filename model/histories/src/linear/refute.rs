@@ -161,12 +161,14 @@ struct Cluster {
     last_observer: u32,
     /// The first reader to complete.
     first_observer: u32,
-    /// The first writer or reader to complete. `returned_at` is the position of that completion.
-    returned: u32,
-    returned_at: Position,
-    /// The last writer or reader to be invoked. `called_at` is the position of that invocation.
-    called: u32,
-    called_at: Position,
+    /// The first writer or reader to complete. `first_completed_at` is the position of that
+    /// completion.
+    first_completed: u32,
+    first_completed_at: Position,
+    /// The last writer or reader to be invoked. `last_invoked_at` is the position of that
+    /// invocation.
+    last_invoked: u32,
+    last_invoked_at: Position,
 }
 
 /// Looks for a certificate. `None` does not imply that the history is linearizable.
@@ -191,10 +193,10 @@ fn clusters<S: Spec>(spec: &S, history: &History<S::Action>, start: Value) -> Ve
         written_until: 0,
         last_observer: NO_CALL,
         first_observer: NO_CALL,
-        returned: NO_CALL,
-        returned_at: NEVER,
-        called: NO_CALL,
-        called_at: 0,
+        first_completed: NO_CALL,
+        first_completed_at: NEVER,
+        last_invoked: NO_CALL,
+        last_invoked_at: 0,
     };
     let calls = history.calls();
     let mut clusters = vec![nothing; spec.values()];
@@ -232,17 +234,17 @@ fn clusters<S: Spec>(spec: &S, history: &History<S::Action>, start: Value) -> Ve
 impl Cluster {
     /// Adds the call with index `at`, invoked at `call` and completed at `ret`, to the cluster.
     fn add_call(&mut self, at: u32, call: Position, ret: Position, known: bool) {
-        if known && ret < self.returned_at {
-            (self.returned_at, self.returned) = (ret, at);
+        if known && ret < self.first_completed_at {
+            (self.first_completed_at, self.first_completed) = (ret, at);
         }
         // Calls are added in invocation order, so this one is the last so far.
-        (self.called_at, self.called) = (call, at);
+        (self.last_invoked_at, self.last_invoked) = (call, at);
     }
 
     /// Whether the cluster is contiguous in every linearization. That is the case if it has one
     /// writer and at least one successful call.
     fn is_contiguous(&self) -> bool {
-        self.writers == 1 && self.returned != NO_CALL
+        self.writers == 1 && self.first_completed != NO_CALL
     }
 }
 
@@ -266,8 +268,8 @@ fn find_stale_or_future_read<S: Spec>(
                 observer: cluster.first_observer,
             });
         }
-        let initially = value as Value == start;
-        if !initially
+        let is_initial_value = value as Value == start;
+        if !is_initial_value
             && calls[cluster.first_observer as usize].ret
                 < calls[cluster.first_writer as usize].call
         {
@@ -337,29 +339,30 @@ fn find_stale_initial_read<S: Spec>(
 fn find_interleaved_clusters(clusters: &[Cluster], start: Value) -> Option<Certificate> {
     // A cluster's *zone* runs from its first completion to its last invocation. The object
     // certainly holds the cluster's value throughout the zone, so no other cluster fits inside.
-    let made =
+    let is_written_once =
         |(value, cluster): &(usize, &Cluster)| *value as Value != start && cluster.is_contiguous();
     let contiguous = || {
         clusters
             .iter()
             .enumerate()
-            .filter(made)
+            .filter(is_written_once)
             .map(|(_, cluster)| cluster)
     };
-    let is_zone = |cluster: &&Cluster| cluster.returned_at < cluster.called_at;
+    let is_zone = |cluster: &&Cluster| cluster.first_completed_at < cluster.last_invoked_at;
     let mut zones: Vec<&Cluster> = contiguous().filter(is_zone).collect();
-    if !zones.is_sorted_by_key(|zone| zone.returned_at) {
-        zones.compact_sort_by_key(|zone| zone.returned_at);
+    if !zones.is_sorted_by_key(|zone| zone.first_completed_at) {
+        zones.compact_sort_by_key(|zone| zone.first_completed_at);
     }
     for pair in zones.windows(2) {
-        if pair[1].returned_at < pair[0].called_at {
+        if pair[1].first_completed_at < pair[0].last_invoked_at {
             return Some(interleaving_certificate(pair[0], pair[1]));
         }
     }
     for cluster in contiguous().filter(|cluster| !is_zone(cluster)) {
-        let before = zones.partition_point(|zone| zone.returned_at < cluster.called_at);
+        let before =
+            zones.partition_point(|zone| zone.first_completed_at < cluster.last_invoked_at);
         if let Some(zone) = before.checked_sub(1).map(|last| zones[last])
-            && cluster.returned_at < zone.called_at
+            && cluster.first_completed_at < zone.last_invoked_at
         {
             return Some(interleaving_certificate(zone, cluster));
         }
@@ -369,9 +372,9 @@ fn find_interleaved_clusters(clusters: &[Cluster], start: Value) -> Option<Certi
 
 fn interleaving_certificate(one: &Cluster, two: &Cluster) -> Certificate {
     Certificate::Interleaved {
-        before_one: one.returned,
-        after_one: two.called,
-        before_two: two.returned,
-        after_two: one.called,
+        before_one: one.first_completed,
+        after_one: two.last_invoked,
+        before_two: two.first_completed,
+        after_two: one.last_invoked,
     }
 }

@@ -83,7 +83,7 @@ struct Frame<T, M> {
     state: T,
     placed: M,
     /// Whether the operations with unknown outcome have already been added to the candidates.
-    exhausted: bool,
+    has_offered_unknown: bool,
 }
 
 /// The state of one search. `M` is the type of the bit set of placed in-flight operations.
@@ -319,7 +319,7 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
     /// Enters a branch at the current event and places its best candidate. Returns false if there
     /// is no candidate, or the configuration has already failed.
     fn enter_branch(&mut self) -> bool {
-        if self.is_refuted() {
+        if self.has_already_failed() {
             return false;
         }
         self.frames.push(Frame {
@@ -329,7 +329,7 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
             path: self.path,
             state: self.state,
             placed: self.placed.clone(),
-            exhausted: false,
+            has_offered_unknown: false,
         });
         self.ranked.clear();
         self.rank();
@@ -356,7 +356,7 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
             .frames
             .last_mut()
             .expect("the search stack is not empty");
-        if std::mem::replace(&mut frame.exhausted, true) || !self.plan.has_unknown {
+        if std::mem::replace(&mut frame.has_offered_unknown, true) || !self.plan.has_unknown {
             return false;
         }
         // This may repeat uncertain operations that `rank` has already offered. Repeating them is
@@ -441,7 +441,7 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
 
     /// Whether this configuration has already failed with the same or fewer uncertain operations
     /// used.
-    fn is_refuted(&mut self) -> bool {
+    fn has_already_failed(&mut self) -> bool {
         if self.memory.is_empty() {
             return false;
         }

@@ -126,7 +126,7 @@ pub fn told_by<S: Spec>(
 
 /// The non-generic body of `told_by`.
 fn core_from_calls(
-    full_history: &mut dyn Relax,
+    full_history: &mut dyn RelaxableHistory,
     core: Core,
     calls: &[u32],
     effort: Effort,
@@ -159,7 +159,7 @@ fn core_from_calls(
 
 /// The state of the search for a core and a prefix.
 struct Shrinker<'a> {
-    full_history: &'a mut dyn Relax,
+    full_history: &'a mut dyn RelaxableHistory,
     /// The calls with known outcome, in completion order.
     returned: Vec<u32>,
     /// The calls that the short proof of the violation depends on. Empty if there is no such proof.
@@ -198,12 +198,12 @@ impl Shrinker<'_> {
         let (first_low, first_high) = (low, high);
         let mut stride = 1;
         while low + 1 < high {
-            let untouched = if from_below {
+            let is_still_probing = if from_below {
                 high == first_high
             } else {
                 low == first_low
             };
-            let at = match (untouched, from_below) {
+            let at = match (is_still_probing, from_below) {
                 (true, true) => (low + stride).min(high - 1),
                 (true, false) => high.saturating_sub(stride).max(low + 1),
                 (false, _) => low + (high - low) / 2,
@@ -235,11 +235,14 @@ impl Shrinker<'_> {
     fn decide_prefix(&mut self, count: usize, budget: &mut Budget) -> Outcome {
         let mut known = self.returned[..count].to_vec();
         known.sort_unstable();
-        let (outcome, places) = self.decide(&known, Others::AtAnyTime, budget);
+        let (outcome, original_indexes) = self.decide(&known, Others::AtAnyTime, budget);
         match outcome {
-            Outcome::Legal(order) => {
-                Outcome::Legal(order.iter().map(|at| places[*at as usize]).collect())
-            }
+            Outcome::Legal(order) => Outcome::Legal(
+                order
+                    .iter()
+                    .map(|at| original_indexes[*at as usize])
+                    .collect(),
+            ),
             other => other,
         }
     }
@@ -373,7 +376,7 @@ impl Shrinker<'_> {
 
 /// Checks relaxed versions of a history. The trait hides the model's type, so that the shrinker is
 /// compiled only once. The parameters have the same meaning as in [`relaxed`].
-trait Relax {
+trait RelaxableHistory {
     /// The completion position of call `at`.
     fn ret(&self, at: u32) -> Position;
 
@@ -401,7 +404,7 @@ struct FullHistory<'a, S: Spec> {
     history: &'a History<S::Action>,
 }
 
-impl<S: Spec> Relax for FullHistory<'_, S> {
+impl<S: Spec> RelaxableHistory for FullHistory<'_, S> {
     fn ret(&self, at: u32) -> Position {
         self.history.calls()[at as usize].ret
     }
@@ -412,10 +415,14 @@ impl<S: Spec> Relax for FullHistory<'_, S> {
         others: Others,
         until: Position,
     ) -> Option<(Certificate, Vec<u32>)> {
-        let (history, places) = relaxed(self.spec, self.history, known, others, until);
+        let (history, original_indexes) = relaxed(self.spec, self.history, known, others, until);
         let certificate = refute(self.spec, &history)?;
         let support = certificate.support(self.spec, &history);
-        Some(with_original_indexes(certificate, &support, &places))
+        Some(with_original_indexes(
+            certificate,
+            &support,
+            &original_indexes,
+        ))
     }
 
     fn decide(
@@ -429,23 +436,23 @@ impl<S: Spec> Relax for FullHistory<'_, S> {
         const ATTEMPT_EFFORT: u64 = 2_000_000;
         // The number of calls that can be copied in the time of one search step.
         const CALLS_PER_STEP: u64 = 4;
-        let (history, places) = relaxed(self.spec, self.history, known, others, until);
+        let (history, original_indexes) = relaxed(self.spec, self.history, known, others, until);
         budget.spend(1 + history.len() as u64 / CALLS_PER_STEP);
         let attempt = ATTEMPT_EFFORT + 4 * history.len() as u64;
         let spec = &mut *self.spec;
         let outcome = budget.lend(attempt, |budget| check_within(spec, &history, budget));
-        (outcome, places)
+        (outcome, original_indexes)
     }
 }
 
 /// Converts a certificate and its supporting calls from the indexes of a relaxed history to the
-/// original indexes, which `places` holds.
+/// indexes of the original history, which `original_indexes` holds.
 fn with_original_indexes(
     certificate: Certificate,
     support: &[u32],
-    places: &[u32],
+    original_indexes: &[u32],
 ) -> (Certificate, Vec<u32>) {
-    let place = |at: u32| places[at as usize];
+    let place = |at: u32| original_indexes[at as usize];
     (
         certificate.map(place),
         support.iter().copied().map(place).collect(),
@@ -462,7 +469,7 @@ fn relaxed<S: Spec>(
     until: Position,
 ) -> (History<S::Action>, Vec<u32>) {
     let mut calls = Vec::new();
-    let mut places = Vec::new();
+    let mut original_indexes = Vec::new();
     let mut kept = known.iter().peekable();
     for (at, call) in history.calls().iter().enumerate() {
         if call.call > until {
@@ -472,7 +479,7 @@ fn relaxed<S: Spec>(
         if !is_kept && spec.is_pure(&call.action, call.known) {
             continue;
         }
-        places.push(at as u32);
+        original_indexes.push(at as u32);
         calls.push(Call {
             known: is_kept,
             ret: match others {
@@ -482,5 +489,5 @@ fn relaxed<S: Spec>(
             ..call.clone()
         });
     }
-    (History::new(calls), places)
+    (History::new(calls), original_indexes)
 }

@@ -173,7 +173,7 @@ fn a_core_may_include_calls_that_the_search_never_reached() {
 
 /// If the budget runs out, the core is still not linearizable, and it is not reported as minimal.
 #[test]
-fn an_exhausted_budget_claims_nothing_unverified() {
+fn an_exhausted_budget_yields_a_valid_core_not_marked_minimal() {
     let (mut generated, values) = generate::generate(&generate::Shape {
         operations: 200,
         clients: 5,

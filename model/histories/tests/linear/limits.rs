@@ -70,7 +70,7 @@ fn the_memory_limit_is_enforced_and_reported() {
 /// The client counts are chosen so that the bit set of in-flight operations takes one machine word,
 /// two words, and more than two.
 #[test]
-fn many_operations_may_be_in_flight() {
+fn the_search_handles_many_concurrent_operations() {
     for clients in [40, 100, 200] {
         let shape = generate::Shape {
             operations: 2_000,

@@ -112,9 +112,9 @@ where
             prop_assert!(legal, "the search found an order: {order:?}");
             prop_assert_eq!(order::replay_order(spec, history, &order), Ok(()));
         }
-        Outcome::Illegal(why) => {
-            prop_assert!(!legal, "the search rejected the history: {why:?}");
-            cores::verify_core(spec, history, &why)?;
+        Outcome::Illegal(refutation) => {
+            prop_assert!(!legal, "the search rejected the history: {refutation:?}");
+            cores::verify_core(spec, history, &refutation)?;
         }
         Outcome::Unknown { .. } => prop_assert!(false, "undecided"),
     }
@@ -142,7 +142,7 @@ fn register_action(values: u32) -> impl Strategy<Value = RegisterAction> {
 /// Gives every enqueue a distinct element.
 fn with_distinct_elements(actions: Vec<Generated<QueueAction>>) -> Vec<Generated<QueueAction>> {
     let mut next = 0;
-    let mut own = |action| match action {
+    let mut make_distinct = |action| match action {
         QueueAction::Enqueue(_) => {
             next += 1;
             QueueAction::Enqueue(next - 1)
@@ -150,7 +150,7 @@ fn with_distinct_elements(actions: Vec<Generated<QueueAction>>) -> Vec<Generated
         other => other,
     };
     (actions.into_iter())
-        .map(|(action, length, fate)| (own(action), length, fate))
+        .map(|(action, length, fate)| (make_distinct(action), length, fate))
         .collect()
 }
 
@@ -256,8 +256,8 @@ proptest! {
     #[test]
     fn sets(actions in operations(prop_oneof![
         3 => (0u32..3, proptest::option::of(any::<bool>())).prop_map(|(element, new)| SetAction::Add(element, new)),
-        2 => (0u32..3, proptest::option::of(any::<bool>())).prop_map(|(element, there)| SetAction::Remove(element, there)),
-        2 => (0u32..3, any::<bool>()).prop_map(|(element, there)| SetAction::Contains(element, there)),
+        2 => (0u32..3, proptest::option::of(any::<bool>())).prop_map(|(element, is_present)| SetAction::Remove(element, is_present)),
+        2 => (0u32..3, any::<bool>()).prop_map(|(element, is_present)| SetAction::Contains(element, is_present)),
         2 => (0u32..8).prop_map(SetAction::Read),
     ]), clients in 2usize..5) {
         let mut set = Set::new(3);
@@ -316,8 +316,8 @@ proptest! {
     #[test]
     fn sets_of_different_elements(actions in operations(prop_oneof![
         6 => proptest::option::weighted(0.2, any::<bool>()).prop_map(|new| SetAction::Add(0, new)),
-        1 => (0u32..5, proptest::option::of(any::<bool>())).prop_map(|(element, there)| SetAction::Remove(element, there)),
-        2 => (0u32..5, any::<bool>()).prop_map(|(element, there)| SetAction::Contains(element, there)),
+        1 => (0u32..5, proptest::option::of(any::<bool>())).prop_map(|(element, is_present)| SetAction::Remove(element, is_present)),
+        2 => (0u32..5, any::<bool>()).prop_map(|(element, is_present)| SetAction::Contains(element, is_present)),
         3 => (0u32..32).prop_map(SetAction::Read),
     ]), clients in 2usize..5) {
         let mut set = Set::new(9);

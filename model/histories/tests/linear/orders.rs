@@ -19,7 +19,7 @@ fn is_linearization<S: Spec>(spec: &mut S, history: &History<S::Action>, order: 
             .all(|earlier| calls[*later as usize].ret > earlier.call)
     });
     let mut state = spec.initial();
-    let answers = order.iter().all(|at| {
+    let results_match = order.iter().all(|at| {
         let call = &calls[*at as usize];
         match spec.step(state, &call.action, call.known) {
             Some(after) => {
@@ -29,7 +29,7 @@ fn is_linearization<S: Spec>(spec: &mut S, history: &History<S::Action>, order: 
             None => !call.known,
         }
     });
-    each_once && keeps_real_time && answers
+    each_once && keeps_real_time && results_match
 }
 
 /// Whether any order that `turns` allows is a linearization. Calls are sorted by their turn, which

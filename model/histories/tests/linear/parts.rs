@@ -18,8 +18,8 @@ fn check_parts_against_brute_force(
     let all_legal = legal.iter().all(|legal| *legal);
     match check_parts(&mut parts, effort.map_or_else(Effort::default, Effort)) {
         None => prop_assert!(all_legal, "accepted: {legal:?}"),
-        Some((at, Outcome::Illegal(why))) => {
-            prop_assert!(!legal[at], "part {at} was rejected: {why:?}");
+        Some((at, Outcome::Illegal(refutation))) => {
+            prop_assert!(!legal[at], "part {at} was rejected: {refutation:?}");
         }
         Some((_, Outcome::Legal(_))) => {
             prop_assert!(false, "a linearizable part must not be reported")

@@ -53,7 +53,7 @@ fn edn_operation(f: &str, argument: &str, outcome: &str, result: &str) -> String
 
 /// Returns one history in each supported file format. The history writes 12 and then reads the
 /// value `read`.
-fn layouts(read: u32) -> Vec<String> {
+fn history_in_each_format(read: u32) -> Vec<String> {
     let rows = [
         ("invoke", "write", 12),
         ("ok", "write", 12),
@@ -88,7 +88,7 @@ fn layouts(read: u32) -> Vec<String> {
 
 #[test]
 fn a_crash_at_any_byte_neither_causes_nor_hides_a_failure() {
-    for text in layouts(12) {
+    for text in history_in_each_format(12) {
         for (cut, _) in text.char_indices() {
             assert_failure(
                 "register",
@@ -97,7 +97,7 @@ fn a_crash_at_any_byte_neither_causes_nor_hides_a_failure() {
             );
         }
     }
-    for text in layouts(1) {
+    for text in history_in_each_format(1) {
         assert_failure("register", &run_with_writes(&[(0, text.trim_end())]), STALE);
         assert_failure(
             "register",

@@ -129,7 +129,7 @@ struct Sink {
     /// A batch whose response was lost, which an injected bug writes again unconditionally.
     retry_batch: Option<Vec<Element>>,
     /// Whether the worker has listed the elements since it acquired the lock.
-    has_begun: bool,
+    has_listed_elements: bool,
 }
 
 impl Sink {
@@ -162,19 +162,19 @@ impl Sink {
             // No element has been written yet, so there is nothing to process.
             return Ok(Progress::None);
         }
-        let Some((mut names, more)) = actor.unless_session_over(listed)? else {
+        let Some((mut names, new_elements)) = actor.unless_session_over(listed)? else {
             return Ok(Progress::Unknown);
         };
         names.sort_unstable();
-        if !self.has_begun && !actor.bugs.resumes_at_checkpoint() {
+        if !self.has_listed_elements && !actor.bugs.resumes_at_checkpoint() {
             checkpoint.next = checkpoint.next.max(names.len().saturating_sub(1) as u64);
         }
-        self.has_begun = true;
+        self.has_listed_elements = true;
         let names = names.get(checkpoint.next as usize..).unwrap_or_default();
         let names = &names[..names.len().min(BATCH)];
         if names.is_empty() && self.retry_batch.is_none() {
             if !actor.stopping.is_set() {
-                select(more, actor.client.sleep(WAIT_TIMEOUT)).await;
+                select(new_elements, actor.client.sleep(WAIT_TIMEOUT)).await;
             }
             return Ok(Progress::None);
         }

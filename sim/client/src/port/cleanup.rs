@@ -145,7 +145,7 @@ impl Inner {
         };
         match (&abandoned.step, result) {
             (Step::Sync | Step::Delete { .. }, Err(ErrorCode::NotReadOnly)) => {
-                self.parked.push(abandoned);
+                self.deferred_cleanups.push(abandoned);
                 None
             }
             (Step::Create, Ok(Reply::Created { path, .. }))
@@ -199,7 +199,7 @@ impl Inner {
     /// the cleanups instead.
     pub(super) fn resume_cleanups(&mut self, session_ended: bool) -> Vec<Waker> {
         let mut wakers = Vec::new();
-        for abandoned in std::mem::take(&mut self.parked) {
+        for abandoned in std::mem::take(&mut self.deferred_cleanups) {
             match abandoned.step {
                 _ if session_ended => wakers.extend(self.finish_cleanup(abandoned, Ok(false))),
                 Step::Delete { .. } => wakers.extend(self.retry_delete(abandoned)),

@@ -135,9 +135,10 @@ impl DistributedDoubleBarrier {
             Err(ClientError::ConnectionLoss { .. }) => return Ok(true),
             Err(error) => return Err(error),
         };
-        let all_wait = !self.client.bugs().counts_only_waiting_clients();
-        let waits = |name: &&Arc<str>| all_wait || !admitted.rounds.contains_key(&**name);
-        let waiting = names.iter().filter(waits);
+        let counts_admitted_clients = !self.client.bugs().counts_only_waiting_clients();
+        let is_waiting =
+            |name: &&Arc<str>| counts_admitted_clients || !admitted.rounds.contains_key(&**name);
+        let waiting = names.iter().filter(is_waiting);
         if waiting.clone().count() < self.size as usize {
             return Ok(false);
         }

@@ -77,7 +77,7 @@ impl Semaphore {
     /// Acquires a permit, or returns `None` if none is available without waiting.
     pub async fn try_acquire(&self) -> Result<Option<Guard>, ClientError> {
         if !self.client.bugs().queues_for_permit() {
-            return self.count_and_take().await;
+            return self.count_then_acquire().await;
         }
         // Skip `wait_lock`. This call never waits, and its position in the queue decides whether it
         // gets a permit.
@@ -87,7 +87,7 @@ impl Semaphore {
 
     /// For an injected bug from kazoo: counts the taken permits and then takes one. Another client
     /// may take the last permit in between.
-    async fn count_and_take(&self) -> Result<Option<Guard>, ClientError> {
+    async fn count_then_acquire(&self) -> Result<Option<Guard>, ClientError> {
         let taken = self.client.get_children(self.permits.clone()).await;
         if taken.is_ok_and(|taken| taken.len() >= self.most as usize) {
             return Ok(None);

@@ -311,7 +311,7 @@ impl Contender {
             return Err(ClientError::SessionExpired);
         }
         let bugs = self.client.bugs();
-        let (by_text, by_name) = (
+        let (compares_as_text, compares_full_names) = (
             !bugs.sorts_sequences_as_numbers(),
             !bugs.sorts_by_sequence_alone(),
         );
@@ -340,9 +340,9 @@ impl Contender {
                     .split_once(self.kind.marker())
                     .map(|(_, n)| n.to_owned())
             };
-            let distance = if by_name {
+            let distance = if compares_full_names {
                 name_of(name).cmp(name_of(&own.path)) as i32
-            } else if by_text {
+            } else if compares_as_text {
                 text(name).cmp(&text(&own.path)) as i32
             } else {
                 sequence.wrapping_sub(own.sequence)

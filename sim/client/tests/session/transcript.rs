@@ -157,9 +157,9 @@ pub(crate) fn effect_text(effect: &Effect) -> String {
                 read_only,
                 ..
             } => {
-                let how = if *reattached { "reattached" } else { "new" };
+                let attachment = if *reattached { "reattached" } else { "new" };
                 let mode = if *read_only { ", read-only" } else { "" };
-                format!("-> {session} {how} at {server}, connection {conn}{mode}")
+                format!("-> {session} {attachment} at {server}, connection {conn}{mode}")
             }
             SessionChange::WatchesSet { relative, zxid, .. } => {
                 format!("-> {session} watches since {relative} set at {zxid}")

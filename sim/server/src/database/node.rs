@@ -157,7 +157,7 @@ mod tests {
     use zabsim_types::{Perms, SessionId};
 
     #[test]
-    fn shown_cversion_counts_creations_and_deletions() {
+    fn the_cversion_in_a_stat_counts_creations_and_deletions() {
         let mut node = Node::new("/a", None, Acl::OPEN, Owner::Nobody, Zxid(1), 0);
         node.creates = 3;
         node.children.insert("x".into());

@@ -36,7 +36,7 @@ const PREALLOCATED_NODES_MAX: usize = 1_000;
 pub(crate) struct SnapshotWriter {
     pub(crate) id: SnapshotId,
     /// The snapshot's zxid. More transactions may apply before the first chunk is written.
-    begun: Zxid,
+    start_zxid: Zxid,
     header_written: bool,
     /// The path of the last node written, or `None` before the first.
     last_path: Option<ZPath>,
@@ -48,10 +48,10 @@ pub(crate) struct SnapshotWriter {
 }
 
 impl SnapshotWriter {
-    pub(crate) fn new(id: SnapshotId, begun: Zxid) -> SnapshotWriter {
+    pub(crate) fn new(id: SnapshotId, start_zxid: Zxid) -> SnapshotWriter {
         SnapshotWriter {
             id,
-            begun,
+            start_zxid,
             header_written: false,
             last_path: None,
             nodes: 0,
@@ -65,7 +65,7 @@ impl SnapshotWriter {
         let mut w = Writer::default();
         if !self.header_written {
             self.header_written = true;
-            write_header(&mut w, self.begun, db);
+            write_header(&mut w, self.start_zxid, db);
             if !db.tree.bugs.snapshot_has_acls_of_its_nodes() {
                 self.acl_table = Some(db.tree.distinct_acls());
             }
@@ -73,7 +73,7 @@ impl SnapshotWriter {
         for _ in 0..nodes_max.max(1) {
             let Some((path, node)) = db.tree.after(self.last_path.as_deref()) else {
                 w.u8(END_TAG);
-                w.zxid(db.applied().max(db.exact_from()).max(self.begun));
+                w.zxid(db.applied().max(db.exact_from()).max(self.start_zxid));
                 w.u32(self.nodes);
                 return (w.bytes.into(), true);
             };
@@ -92,15 +92,15 @@ impl SnapshotWriter {
     }
 }
 
-fn write_header(w: &mut Writer, begun: Zxid, db: &Database) {
+fn write_header(w: &mut Writer, start_zxid: Zxid, db: &Database) {
     assert!(
-        begun <= db.applied() || !db.tree.bugs.names_snapshot_by_tree(),
-        "the snapshot's zxid {begun} must not exceed the last applied zxid {}",
+        start_zxid <= db.applied() || !db.tree.bugs.names_snapshot_by_tree(),
+        "the snapshot's zxid {start_zxid} must not exceed the last applied zxid {}",
         db.applied()
     );
     w.u32(MAGIC);
     w.u8(VERSION);
-    w.zxid(begun);
+    w.zxid(start_zxid);
     let omits_sessions = !db.tree.bugs.snapshot_has_sessions();
     let sessions = db.sessions().iter().filter(|_| !omits_sessions);
     w.list(
@@ -195,7 +195,7 @@ fn restore_bytes(bytes: &[u8]) -> Result<Database, DecodeError> {
     if version != VERSION {
         return Err(r.error(format!("version {version}; {VERSION} is understood")));
     }
-    let begun = r.zxid()?;
+    let start_zxid = r.zxid()?;
     let sessions = r.list(12, |r| Ok((r.session()?, r.u32()?)))?;
     let (mut tree, mut acls) = (
         Tree::with_capacity((bytes.len() / NODE_BYTES).min(PREALLOCATED_NODES_MAX)),
@@ -207,20 +207,20 @@ fn restore_bytes(bytes: &[u8]) -> Result<Database, DecodeError> {
                 let (path, node) = read_node(&mut r, &mut acls)?;
                 let error_path = path.clone();
                 tree.insert_loaded(path, node)
-                    .map_err(|why| r.error(format!("{error_path}: {why}")))?;
+                    .map_err(|reason| r.error(format!("{error_path}: {reason}")))?;
             }
             END_TAG => break,
             other => return Err(r.error(format!("{other} is neither a node nor the end"))),
         }
     }
-    let finished = r.zxid()?;
+    let end_zxid = r.zxid()?;
     let nodes = r.u32()? as usize;
     r.end()?;
     if nodes != tree.len() {
         return Err(r.error(format!("{} nodes found, {nodes} were written", tree.len())));
     }
-    if finished < begun {
-        return Err(r.error(format!("begun at {begun} but finished at {finished}")));
+    if end_zxid < start_zxid {
+        return Err(r.error(format!("begun at {start_zxid} but finished at {end_zxid}")));
     }
-    Ok(Database::restored(tree, sessions, begun, finished))
+    Ok(Database::restored(tree, sessions, start_zxid, end_zxid))
 }

@@ -92,7 +92,7 @@ pub(crate) fn rewinds_to(acl: &Acl) -> Option<i32> {
 }
 
 /// Maps `""` to the root.
-fn resolve(path: &str) -> &str {
+fn empty_as_root(path: &str) -> &str {
     if path.is_empty() { "/" } else { path }
 }
 
@@ -144,7 +144,7 @@ impl Tree {
     }
 
     pub(crate) fn node(&self, path: &str) -> Option<&Node> {
-        self.nodes.get(resolve(path))
+        self.nodes.get(empty_as_root(path))
     }
 
     #[cfg(test)]
@@ -192,7 +192,7 @@ impl Tree {
 
     /// The number of descendants of `path`.
     pub(crate) fn count_descendants(&self, path: &str) -> usize {
-        let mut to_visit = vec![resolve(path).to_owned()];
+        let mut to_visit = vec![empty_as_root(path).to_owned()];
         let mut count = 0;
         while let Some(path) = to_visit.pop() {
             if let Some(node) = self.nodes.get(&*path) {
@@ -214,7 +214,7 @@ impl Tree {
         let exists = self.nodes.contains_key(path);
         let parent = self
             .nodes
-            .get_mut(resolve(parent))
+            .get_mut(empty_as_root(parent))
             .ok_or(ErrorCode::NoNode)?;
         self.digest = self.digest.wrapping_sub(parent.digest);
         // Update the parent even if the node exists, because a fuzzy snapshot may hold the parent
@@ -246,7 +246,7 @@ impl Tree {
             return Err(ErrorCode::NoNode);
         }
         // Update the parent even if the node is already gone (ZOOKEEPER-3125).
-        if let Some(parent) = self.nodes.get_mut(resolve(parent)) {
+        if let Some(parent) = self.nodes.get_mut(empty_as_root(parent)) {
             self.digest = self.digest.wrapping_sub(parent.digest);
             parent.children.remove(name);
             if self.bugs.delete_sets_pzxid() {
@@ -276,7 +276,10 @@ impl Tree {
         zxid: Zxid,
         time_ms: i64,
     ) -> Result<Stat, ErrorCode> {
-        let node = self.nodes.get_mut(resolve(path)).ok_or(ErrorCode::NoNode)?;
+        let node = self
+            .nodes
+            .get_mut(empty_as_root(path))
+            .ok_or(ErrorCode::NoNode)?;
         self.digest = self.digest.wrapping_sub(node.digest);
         node.set_data(path, data);
         node.version = version;
@@ -293,7 +296,10 @@ impl Tree {
         acl: Acl,
         version: i32,
     ) -> Result<Stat, ErrorCode> {
-        let node = self.nodes.get_mut(resolve(path)).ok_or(ErrorCode::NoNode)?;
+        let node = self
+            .nodes
+            .get_mut(empty_as_root(path))
+            .ok_or(ErrorCode::NoNode)?;
         self.digest = self.digest.wrapping_sub(node.digest);
         match rewinds_to(&acl) {
             Some(next_sequence) => {
@@ -333,7 +339,7 @@ impl Tree {
             let (parent, name) = split(&path).ok_or("a path without a slash")?;
             let parent = self
                 .nodes
-                .get_mut(resolve(parent))
+                .get_mut(empty_as_root(parent))
                 .ok_or("a node before its parent")?;
             parent.children.insert(name.into());
         }
@@ -347,8 +353,8 @@ impl Tree {
         match node.owner {
             Owner::Nobody => {}
             Owner::Session(session) => {
-                let of_session = self.ephemerals.entry(session).or_default();
-                of_session.insert(path.clone());
+                let session_paths = self.ephemerals.entry(session).or_default();
+                session_paths.insert(path.clone());
             }
             Owner::Container | Owner::Ttl { .. } => {
                 self.sweep_candidates.insert(path.clone());
@@ -364,9 +370,9 @@ impl Tree {
         match node.owner {
             Owner::Nobody => {}
             Owner::Session(session) => {
-                if let Some(of_session) = self.ephemerals.get_mut(&session) {
-                    of_session.remove(path);
-                    if of_session.is_empty() {
+                if let Some(session_paths) = self.ephemerals.get_mut(&session) {
+                    session_paths.remove(path);
+                    if session_paths.is_empty() {
                         self.ephemerals.remove(&session);
                     }
                 }
@@ -398,7 +404,7 @@ impl Tree {
         let mut current = path;
         while current != "/" {
             let (parent, name) = split(current)?;
-            let parent = resolve(parent);
+            let parent = empty_as_root(parent);
             let next = self.nodes.get(parent).and_then(|node| {
                 let later_names = (Bound::Excluded(name), Bound::Unbounded);
                 node.children.range::<str, _>(later_names).next()
@@ -486,8 +492,8 @@ mod tests {
             let n = i as i32 + 1;
             create(&mut tree, path, Owner::Session(s), n, n as u64);
         }
-        let of_s: Vec<_> = tree.ephemerals(s).map(|p| p.to_string()).collect();
-        assert_eq!(of_s, ["/e", "/f"]);
+        let owned_paths: Vec<_> = tree.ephemerals(s).map(|p| p.to_string()).collect();
+        assert_eq!(owned_paths, ["/e", "/f"]);
         tree.delete("/e", Zxid(3)).unwrap();
         tree.delete("/f", Zxid(4)).unwrap();
         assert_eq!(tree.owners().count(), 0);

@@ -11,22 +11,22 @@ use std::net::IpAddr;
 use zabsim_types::authentication::{SASL, X509, is_distinguished_name, is_principal};
 use zabsim_types::{Acl, AclEntry, ErrorCode, Id, Perms};
 
-/// Whether `acl` grants at least one of the permissions in `need` to `ids`.
-pub(crate) fn allows(acl: &Acl, need: Perms, ids: &Identities) -> bool {
+/// Whether `acl` grants at least one of the permissions in `required` to `ids`.
+pub(crate) fn allows(acl: &Acl, required: Perms, ids: &Identities) -> bool {
     if acl.is_open() || ids.is_super() {
         return true;
     }
     let granting = acl
         .entries()
         .iter()
-        .filter(|entry| entry.perms.allows(need));
+        .filter(|entry| entry.perms.allows(required));
     let mut grantees = granting.map(|entry| &entry.id);
     grantees.any(|listed| is_anyone(listed) || ids.iter().any(|id| matches_entry(id, listed)))
 }
 
 /// Like [`allows`], but returns `NoAuth` if the permission is missing.
-pub(crate) fn check(acl: &Acl, need: Perms, ids: &Identities) -> Result<(), ErrorCode> {
-    match allows(acl, need, ids) {
+pub(crate) fn check(acl: &Acl, required: Perms, ids: &Identities) -> Result<(), ErrorCode> {
+    match allows(acl, required, ids) {
         true => Ok(()),
         false => Err(ErrorCode::NoAuth),
     }
@@ -178,10 +178,10 @@ mod tests {
 
     #[test]
     fn each_entry_grants_its_permissions_to_its_identity() {
-        let mine = digest("me:secret");
+        let own_digest = digest("me:secret");
         let acl = acl_of(&[
             (Perms::READ, "world", "anyone"),
-            (Perms::WRITE, "digest", &mine),
+            (Perms::WRITE, "digest", &own_digest),
         ]);
         let anonymous = Identities::default();
         assert!(allows(&acl, Perms::READ, &anonymous));
@@ -270,10 +270,10 @@ mod tests {
             (Perms::ALL, "auth", "ignored"),
             (Perms::READ, "world", "anyone"),
         ]);
-        let mine = digest("me:secret");
+        let own_digest = digest("me:secret");
         let normalized = acl_of(&[
             (Perms::READ, "world", "anyone"),
-            (Perms::ALL, "digest", &mine),
+            (Perms::ALL, "digest", &own_digest),
         ]);
         assert_eq!(
             normalize(&requested, &my_identities()),

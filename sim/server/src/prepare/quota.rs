@@ -35,7 +35,7 @@ pub(crate) fn stats_path(path: &str) -> String {
 }
 
 /// For a stats node, the path whose usage it counts. `None` for any other node.
-pub(crate) fn counted_by(path: &str) -> Option<&str> {
+pub(crate) fn path_counted_by(path: &str) -> Option<&str> {
     let (quota_path, name) = path.strip_prefix(QUOTA_NODE)?.rsplit_once('/')?;
     (name == STATS && !quota_path.is_empty()).then_some(quota_path)
 }
@@ -191,11 +191,14 @@ mod tests {
     fn quota_nodes_map_to_their_path() {
         assert_eq!(stats_path("/a/b"), "/zookeeper/quota/a/b/zookeeper_stats");
         assert_eq!(
-            counted_by("/zookeeper/quota/a/b/zookeeper_stats"),
+            path_counted_by("/zookeeper/quota/a/b/zookeeper_stats"),
             Some("/a/b")
         );
-        assert_eq!(counted_by("/zookeeper/quota/a/b/zookeeper_limits"), None);
-        assert_eq!(counted_by("/zookeeper/quota/zookeeper_stats"), None);
-        assert_eq!(counted_by("/a/zookeeper_stats"), None);
+        assert_eq!(
+            path_counted_by("/zookeeper/quota/a/b/zookeeper_limits"),
+            None
+        );
+        assert_eq!(path_counted_by("/zookeeper/quota/zookeeper_stats"), None);
+        assert_eq!(path_counted_by("/a/zookeeper_stats"), None);
     }
 }

@@ -227,7 +227,7 @@ fn the_first_sequence_number_is_configurable() {
 }
 
 #[test]
-fn create_checks_in_zookeepers_order() {
+fn create_errors_have_the_same_precedence_as_in_zookeeper() {
     let mut b = Fixture::new();
     b.create("/e", Ephemeral);
     for (path, mode, error) in [
@@ -250,7 +250,7 @@ fn create_checks_in_zookeepers_order() {
 }
 
 #[test]
-fn delete_checks_in_zookeepers_order() {
+fn delete_errors_have_the_same_precedence_as_in_zookeeper() {
     let mut b = Fixture::new();
     b.create("/p", Persistent);
     b.create("/p/c", Persistent);
@@ -269,7 +269,7 @@ fn delete_checks_in_zookeepers_order() {
 }
 
 #[test]
-fn set_and_check_look_at_the_path_first() {
+fn set_data_and_check_validate_the_path_first() {
     let mut b = Fixture::new();
     for path in ["", "a", "/a/"] {
         assert_eq!(b.error(set(path, 7)), ErrorCode::BadArguments, "{path:?}");
@@ -297,13 +297,13 @@ fn versions_wrap() {
         tree.set_data("/a", None, version, Zxid(1), 0).unwrap();
         tree.set_acl("/a", Acl::OPEN, version).unwrap();
         let set = b.op(set("/a", expected));
-        let of_acl = b.op(Op::SetAcl {
+        let acl_update = b.op(Op::SetAcl {
             path: "/a".into(),
             acl: Acl::OPEN,
             version: expected,
         });
         b.apply_all();
-        match (set, of_acl) {
+        match (set, acl_update) {
             (TxnBody::SetData { version, .. }, TxnBody::SetAcl { version: other, .. }) => {
                 assert_eq!(version, other);
                 Ok(version)
@@ -321,7 +321,7 @@ fn versions_wrap() {
 }
 
 #[test]
-fn parts_of_a_multi_see_the_ones_before() {
+fn each_operation_of_a_multi_sees_the_earlier_operations() {
     let mut b = Fixture::new();
     let ops = vec![
         create("/a", Persistent),

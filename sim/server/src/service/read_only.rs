@@ -94,7 +94,7 @@ impl Service {
     }
 
     /// Starts the read-only timer or leaves read-only mode when the peer's role changes.
-    pub(crate) fn watch_for_leader(&mut self, role: Role, now: Time, out: &mut Out<'_>) {
+    pub(crate) fn update_read_only_mode(&mut self, role: Role, now: Time, out: &mut Out<'_>) {
         if !self.config.read_only_mode {
             return;
         }

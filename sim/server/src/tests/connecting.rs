@@ -4,7 +4,7 @@ use super::*;
 use CreateMode::{Ephemeral, Persistent};
 
 #[test]
-fn timeouts_are_clamped_and_ids_carry_the_server() {
+fn timeouts_are_clamped_and_session_ids_contain_the_server_id() {
     let mut e = Ensemble::new(2);
     for (conn, requested, granted) in [(1, 1, 1_000), (2, 5_000, 5_000), (3, 1 << 30, 10_000)] {
         let request = ConnectRequest {

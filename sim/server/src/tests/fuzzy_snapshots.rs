@@ -90,10 +90,10 @@ impl Live {
 /// recreated with different children.
 fn path() -> impl Strategy<Value = String> {
     let names = prop::collection::vec(prop::sample::select(vec!["a", "b", "c"]), 1..4);
-    let of_quota = vec!["", "/zookeeper_limits", "/zookeeper_stats"];
+    let quota_suffixes = vec!["", "/zookeeper_limits", "/zookeeper_stats"];
     prop_oneof![
         5 => names.prop_map(|names| format!("/{}", names.join("/"))),
-        2 => (prop::sample::select(vec!["/a", "/a/b"]), prop::sample::select(of_quota))
+        2 => (prop::sample::select(vec!["/a", "/a/b"]), prop::sample::select(quota_suffixes))
             .prop_map(|(on, node)| format!("/zookeeper/quota{on}{node}")),
     ]
 }
@@ -245,9 +245,9 @@ fn assert_recovers(before: &[Step], during: &[Step], after: &[Step]) {
     );
     let expected = (Zxid(live.db.applied().0), live.db.digest().unwrap());
     assert_eq!(rebuilt, Ok(expected));
-    let from_nothing = digest_of(InjectedBugs::NONE, None, &[], live.txns_after(Zxid::ZERO));
+    let from_log_alone = digest_of(InjectedBugs::NONE, None, &[], live.txns_after(Zxid::ZERO));
     assert_eq!(
-        from_nothing,
+        from_log_alone,
         Ok(expected),
         "the digest depends only on the state"
     );

@@ -164,7 +164,7 @@ fn an_event_comes_before_any_reply_from_the_later_state() {
 }
 
 #[test]
-fn a_multis_events_come_in_the_order_of_its_parts_with_one_zxid() {
+fn the_events_of_a_multi_share_one_zxid_and_follow_operation_order() {
     let mut e = Ensemble::new(1);
     let a = e.connect(1, 0);
     let b = e.connect(2, 0);
@@ -190,7 +190,7 @@ fn a_multis_events_come_in_the_order_of_its_parts_with_one_zxid() {
 }
 
 #[test]
-fn only_an_exists_watch_may_wait_for_a_node() {
+fn only_an_exists_request_sets_a_watch_on_an_absent_node() {
     let mut e = Ensemble::new(1);
     let a = e.connect(1, 0);
     let b = e.connect(2, 0);
@@ -205,7 +205,7 @@ fn only_an_exists_watch_may_wait_for_a_node() {
 }
 
 #[test]
-fn set_watches_sends_catch_up_events_and_sets_the_rest() {
+fn set_watches_fires_missed_watches_and_registers_the_others() {
     let mut e = Ensemble::new(1);
     let a = e.connect(1, 0);
     for path in ["/old", "/new", "/p", "/q"] {

@@ -83,7 +83,7 @@ fn pings_at_a_learner_keep_a_session_alive() {
 
 /// ZOOKEEPER-1208, 1496: an in-flight create or touch has no effect after the expiry.
 #[test]
-fn a_closing_session_can_do_nothing_more() {
+fn requests_after_a_session_expires_have_no_effect() {
     let mut e = Ensemble::new(2);
     let a = e.connect(1, 1);
     e.submit(a.conn, create("/late", Ephemeral));

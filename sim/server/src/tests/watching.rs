@@ -20,7 +20,7 @@ fn check_watches(path: &str, kind: WatcherType) -> Op {
 }
 
 #[test]
-fn persistent_watches_fire_before_replies_until_removed() {
+fn persistent_watch_events_precede_replies_and_stop_after_removal() {
     let mut e = Ensemble::new(1);
     let a = e.connect(1, 0);
     for op in [

@@ -117,10 +117,10 @@ struct Cluster {
     clients: Vec<Client>,
     next_link: u64,
     next_conn: u64,
-    /// A server crashes after an effect with probability 1/`crash`. 0 means never.
-    crash: u64,
-    /// A link breaks after a message with probability 1/`breaks`. 0 means never.
-    breaks: u64,
+    /// A server crashes after an effect with probability 1/`crash_one_in`. 0 means never.
+    crash_one_in: u64,
+    /// A link breaks after a message with probability 1/`break_one_in`. 0 means never.
+    break_one_in: u64,
     /// The first digest reported for each zxid.
     digests: BTreeMap<Zxid, u64>,
     crashes: u32,
@@ -193,8 +193,8 @@ impl Cluster {
             clients: (0..clients).map(client).collect(),
             next_link: 0,
             next_conn: 0,
-            crash: 0,
-            breaks: 0,
+            crash_one_in: 0,
+            break_one_in: 0,
             digests: BTreeMap::new(),
             crashes: 0,
             restored: 0,
@@ -322,8 +322,8 @@ impl Cluster {
         for link in self.links_of(id) {
             self.break_link(link, None);
         }
-        let here = self.conns.iter().filter(|(_, conn)| conn.server == id);
-        for conn in here.map(|(id, _)| *id).collect::<Vec<_>>() {
+        let server_conns = self.conns.iter().filter(|(_, conn)| conn.server == id);
+        for conn in server_conns.map(|(id, _)| *id).collect::<Vec<_>>() {
             self.close_conn(conn);
         }
         self.check_disk(id);
@@ -356,8 +356,12 @@ impl Cluster {
     }
 
     fn links_of(&self, id: PeerId) -> Vec<LinkId> {
-        let of = |link: &Link| !link.closed && link.ends.iter().any(|end| end.0 == id);
-        let links = self.links.iter().filter(|(_, link)| of(link));
+        let is_open_at_server =
+            |link: &Link| !link.closed && link.ends.iter().any(|end| end.0 == id);
+        let links = self
+            .links
+            .iter()
+            .filter(|(_, link)| is_open_at_server(link));
         links.map(|(id, _)| *id).collect()
     }
 
@@ -416,7 +420,7 @@ impl Cluster {
         server.step(now, input, &mut effects);
         for effect in effects {
             self.perform_effect(id, incarnation, effect);
-            if self.rng.one_in(self.crash) {
+            if self.rng.one_in(self.crash_one_in) {
                 self.crash(id);
                 let after = self.rng.below(600_000);
                 self.schedule(after, Event::Start(id));
@@ -486,7 +490,7 @@ impl Cluster {
                 let at = state.last_arrival_us[end].max(self.now + after);
                 state.last_arrival_us[end] = at;
                 self.schedule_at(at, Event::LinkMessage(link, end, message));
-                if self.rng.one_in(self.breaks) {
+                if self.rng.one_in(self.break_one_in) {
                     self.break_link(link, None);
                 }
             }
@@ -508,8 +512,8 @@ impl Cluster {
 
 /// Ends all faults, then asserts that all servers serve, clients make progress and disks agree.
 fn assert_recovers(cluster: &mut Cluster) {
-    cluster.crash = 0;
-    cluster.breaks = 0;
+    cluster.crash_one_in = 0;
+    cluster.break_one_in = 0;
     let end = cluster.now + 6_000_000;
     cluster.run_until(end);
     for client in &cluster.clients {
@@ -547,8 +551,8 @@ fn crashes_and_broken_links_preserve_consistency() {
     let (mut crashes, mut restored, mut digests) = (0, 0, 0);
     for seed in 0..12 {
         let mut cluster = Cluster::new(seed, 3 + 2 * (seed % 2) as u8, 4);
-        cluster.crash = 4_000;
-        cluster.breaks = 3_000;
+        cluster.crash_one_in = 4_000;
+        cluster.break_one_in = 3_000;
         cluster.run_until(15_000_000);
         assert_recovers(&mut cluster);
         crashes += cluster.crashes;

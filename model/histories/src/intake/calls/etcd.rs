@@ -74,12 +74,12 @@ pub(in crate::intake) fn describe(input: &Value, output: &Value) -> (String, Str
         _ => brief(input),
     };
     let keys = |result: &Value| {
-        let keys = list(&result["KVs"]).iter().map(|held| {
+        let keys = list(&result["KVs"]).iter().map(|key_value| {
             format!(
                 "{} = {} at revision {}",
-                held["Key"],
-                value(&held["Value"]),
-                held["ModRevision"]
+                key_value["Key"],
+                value(&key_value["Value"]),
+                key_value["ModRevision"]
             )
         });
         keys.collect::<Vec<String>>()

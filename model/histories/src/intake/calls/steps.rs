@@ -32,18 +32,18 @@ pub fn is_one(value: &Value) -> bool {
 pub(in crate::intake) fn describe(argument: &Value, result: Option<&Value>) -> Option<String> {
     /// The length at which the description is truncated.
     const CHARS_MAX: usize = 100;
-    let done = result
+    let recorded = result
         .filter(|result| !result.is_null())
         .unwrap_or(argument);
-    let steps = (done.as_array()).filter(|steps| !steps.is_empty() && is_one(done))?;
-    let plain = |value: &Value| match value {
+    let steps = (recorded.as_array()).filter(|steps| !steps.is_empty() && is_one(recorded))?;
+    let format_value = |value: &Value| match value {
         Value::String(name) => name.clone(),
         Value::Null => "nil".to_owned(),
         Value::Array(list) => abbreviate(list),
         other => other.to_string(),
     };
     let each = steps.iter().filter_map(read_step).map(|step| {
-        let (register, value) = (plain(step.register), plain(step.value));
+        let (register, value) = (format_value(step.register), format_value(step.value));
         match step.kind {
             Kind::Read if result.is_none() => format!("read {register}"),
             Kind::Read => format!("read {register} → {value}"),

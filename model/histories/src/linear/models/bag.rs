@@ -73,12 +73,12 @@ impl Spec for Bag {
             }
         }
         let unknown = (0u32..).zip(calls).filter(|(_, call)| !call.known);
-        let idle = unknown.filter(|(_, call)| match call.action {
+        let irrelevant = unknown.filter(|(_, call)| match call.action {
             BagAction::Put(element) => !taken.contains(&element),
             BagAction::Take(element) => !found_empty || !put.contains(&element),
             BagAction::Empty => true,
         });
-        idle.map(|(at, _)| (at, Became::Nothing)).collect()
+        irrelevant.map(|(at, _)| (at, Became::Nothing)).collect()
     }
 
     fn bytes(&self) -> usize {

@@ -16,7 +16,7 @@ pub const NOTHING: u32 = EMPTY;
 
 /// A placeholder for every written value that no read observes. Such values are interchangeable,
 /// and merging them reduces the number of states.
-const UNSEEN: u32 = EMPTY - 1;
+const UNOBSERVED: u32 = EMPTY - 1;
 
 /// Numbered registers that hold interned values.
 #[derive(Clone, Debug)]
@@ -101,10 +101,10 @@ impl Registers {
         }
     }
 
-    /// Returns `value`, or `UNSEEN` if no read observes that value in register `at`.
-    fn value_or_unseen(&self, at: u32, value: u32) -> u32 {
+    /// Returns `value`, or `UNOBSERVED` if no read observes that value in register `at`.
+    fn value_or_unobserved(&self, at: u32, value: u32) -> u32 {
         match &self.seen {
-            Some(seen) if !seen.contains(&(at, value)) => UNSEEN,
+            Some(seen) if !seen.contains(&(at, value)) => UNOBSERVED,
             _ => value,
         }
     }
@@ -132,13 +132,13 @@ impl Spec for Registers {
                 Access::Write(at, value) => {
                     state = self
                         .contents
-                        .with(state, at, self.value_or_unseen(at, value));
+                        .with(state, at, self.value_or_unobserved(at, value));
                 }
                 Access::Append(at, element) => {
                     let list = self.lists.with(self.contents.get(state, at), element);
                     state = self
                         .contents
-                        .with(state, at, self.value_or_unseen(at, list));
+                        .with(state, at, self.value_or_unobserved(at, list));
                 }
             }
         }

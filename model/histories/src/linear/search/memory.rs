@@ -26,7 +26,7 @@ const NO_FAILURE: u32 = u32::MAX;
 
 /// A node of the path tree, which appends one used operation to a shorter path.
 #[derive(Clone, Copy)]
-struct Used {
+struct PathNode {
     /// The index of the operation.
     call: u32,
     /// The parent node, or `NO_PATH` at the first level.
@@ -53,7 +53,7 @@ pub(super) struct FailureCache<T, M> {
     /// The nodes of all failure lists.
     failures: Vec<Failure>,
     /// The nodes of the path tree, indexed by `Path`.
-    paths: Vec<Used>,
+    paths: Vec<PathNode>,
     /// The heap bytes of the masks in `failed`.
     mask_heap_bytes: usize,
 }
@@ -73,10 +73,10 @@ impl<T: Copy + Eq + Hash, M: Mask> FailureCache<T, M> {
     /// The approximate memory use in bytes.
     pub fn bytes(&self) -> usize {
         // A hashbrown table has one control byte per slot and a load factor of 7/8.
-        let place = size_of::<(Configuration<T, M>, u32)>() + 1;
-        self.failed.capacity() / 7 * 8 * place
+        let bytes_per_slot = size_of::<(Configuration<T, M>, u32)>() + 1;
+        self.failed.capacity() / 7 * 8 * bytes_per_slot
             + self.failures.capacity() * size_of::<Failure>()
-            + self.paths.capacity() * size_of::<Used>()
+            + self.paths.capacity() * size_of::<PathNode>()
             + self.mask_heap_bytes
     }
 
@@ -88,7 +88,7 @@ impl<T: Copy + Eq + Hash, M: Mask> FailureCache<T, M> {
     /// Extends the path `before` with `call`.
     pub fn extend_path(&mut self, before: Path, call: u32) -> Path {
         let depth = self.depth(before) + 1;
-        self.paths.push(Used {
+        self.paths.push(PathNode {
             call,
             before,
             depth,
@@ -182,27 +182,27 @@ mod tests {
     #[test]
     fn all_cached_memory_is_counted() {
         const MANY: u32 = 1_000;
-        let mut words = FailureCache::<i64, u64>::default();
+        let mut narrow = FailureCache::<i64, u64>::default();
         let mut wide = FailureCache::<i64, Box<[u64]>>::default();
-        assert_eq!((words.bytes(), wide.bytes()), (0, 0));
+        assert_eq!((narrow.bytes(), wide.bytes()), (0, 0));
         for at in 0..MANY {
-            words.record_failure((at, 0, 0), NO_PATH);
+            narrow.record_failure((at, 0, 0), NO_PATH);
             wide.record_failure((at, 0, vec![0; 4].into_boxed_slice()), NO_PATH);
         }
         let many = MANY as usize;
         let entry = size_of::<(Configuration<i64, u64>, u32)>();
-        assert!(words.bytes() >= many * entry);
+        assert!(narrow.bytes() >= many * entry);
         let entry = size_of::<(Configuration<i64, Box<[u64]>>, u32)>();
         assert!(wide.bytes() >= many * (entry + 32));
 
         // One configuration fails on many different paths.
-        let before = words.bytes();
+        let before = narrow.bytes();
         let mut path = NO_PATH;
         for at in 0..MANY {
-            path = words.extend_path(path, at);
-            words.record_failure((MANY, 0, 0), path);
+            path = narrow.extend_path(path, at);
+            narrow.record_failure((MANY, 0, 0), path);
         }
-        let more = size_of::<Failure>() + size_of::<Used>();
-        assert!(words.bytes() >= before + many * more);
+        let more = size_of::<Failure>() + size_of::<PathNode>();
+        assert!(narrow.bytes() >= before + many * more);
     }
 }

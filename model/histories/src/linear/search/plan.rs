@@ -106,10 +106,10 @@ impl Plan {
                 }
             }
             (plan.unobserved_writes, plan.unbounded) = plan.unbounded.iter().partition(|at| {
-                let made = makes(at);
+                let written = makes(at);
                 spec.needs(&calls[**at as usize].action) == NONE
-                    && made != NONE
-                    && is_unobserved[made as usize]
+                    && written != NONE
+                    && is_unobserved[written as usize]
             });
         }
         plan

@@ -203,9 +203,9 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
             needs_other_value |= self.spec.shuns(action) == sight && sight != NONE;
         }
         let event = self.events[self.event as usize];
-        let ending = &self.calls[(event >> 1) as usize];
-        if !ending.known {
-            goals.push(self.spec.makes(&ending.action));
+        let completing = &self.calls[(event >> 1) as usize];
+        if !completing.known {
+            goals.push(self.spec.makes(&completing.action));
         }
         if needs_other_value {
             // An in-flight call requires any value but the current one, so every write is a

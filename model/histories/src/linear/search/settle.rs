@@ -51,8 +51,8 @@ impl<'a, A: Clone + PartialEq> Settled<'a, A> {
             return None;
         }
         let mut became: Vec<Option<Became>> = vec![None; calls.len()];
-        for (at, what) in resolutions {
-            became[at as usize] = Some(what);
+        for (at, resolution) in resolutions {
+            became[at as usize] = Some(resolution);
         }
         // The tie-breaker of events that keep their position. It is the maximum, so an event that
         // is moved to the same position sorts first.

@@ -67,7 +67,7 @@ const WORKERS: u32 = 2;
 
 /// Runs a host for one session, or until all workflows have finished after the stop signal.
 pub(crate) async fn airflow(actor: &mut Actor) -> Result<(), SessionOver> {
-    let mut part = || Host::of(actor);
+    let mut part = || Host::for_actor(actor);
     let (mut end, mut scheduler, mut member) = (part(), part(), part());
     let workers: Vec<Host> = (0..WORKERS).map(|_| part()).collect();
     let workers = workers.into_iter().zip(0..).map(|(mut host, number)| {
@@ -85,7 +85,7 @@ pub(crate) async fn airflow(actor: &mut Actor) -> Result<(), SessionOver> {
     });
     let service = join_all(workers.chain([scheduler, member]));
     match select(wait_until_done(&mut end), service).await {
-        Either::First(over) => over,
+        Either::First(outcome) => outcome,
         Either::Second(_) => Err(SessionOver),
     }
 }
@@ -110,7 +110,7 @@ struct Host {
 
 impl Host {
     /// Creates the state for one part of the host that `actor` runs, with its own random stream.
-    fn of(actor: &mut Actor) -> Host {
+    fn for_actor(actor: &mut Actor) -> Host {
         let workflows = 0..actor.workload.keys;
         Host {
             client: actor.client.clone(),

@@ -148,7 +148,7 @@ async fn queue_ready_tasks(
     if states.len() < paths.len() {
         return Ok(false); // The server is lagging and lacks some of the tasks.
     }
-    let has_state = |at: usize, word: &str| states[at].0 == word.as_bytes();
+    let has_state = |at: usize, state: &str| states[at].0 == state.as_bytes();
     let is_done = |name: &String| {
         let mut names = workflow.tasks.iter().map(|task| &task.name);
         names

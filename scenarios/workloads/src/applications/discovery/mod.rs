@@ -52,7 +52,7 @@ const KEYS: u64 = 64;
 
 /// Runs a process for one session, or until it has installed the last release.
 pub(crate) async fn discovery(actor: &mut Actor) -> Result<(), SessionOver> {
-    let mut part = || Process::of(actor);
+    let mut part = || Process::for_actor(actor);
     let (mut end, mut caller, mut monitor) = (part(), part(), part());
     let (mut controller, mut installer, mut instance) = (part(), part(), part());
     let parts = [
@@ -75,7 +75,7 @@ pub(crate) async fn discovery(actor: &mut Actor) -> Result<(), SessionOver> {
         }),
     ];
     match select(release::wait_for_last_release(&mut end), join_all(parts)).await {
-        Either::First(over) => over,
+        Either::First(outcome) => outcome,
         Either::Second(_) => Err(SessionOver),
     }
 }
@@ -112,7 +112,7 @@ struct ProcessState {
 
 impl Process {
     /// Creates the state for one part of the process that `actor` runs, with its own random stream.
-    fn of(actor: &mut Actor) -> Process {
+    fn for_actor(actor: &mut Actor) -> Process {
         Process {
             client: actor.client.clone(),
             stream: Stream::new(actor.stream.next_u64(), streams::DISCOVERY, 0),
@@ -146,27 +146,28 @@ impl Process {
 async fn call_instances(process: &mut Process) -> Result<(), SessionOver> {
     let mut instances = Group::new(&process.client, INSTANCES).members();
     // The start time of the last successful refresh. The view includes every change before then.
-    let mut seen: Option<Time> = None;
+    let mut refreshed_at: Option<Time> = None;
     loop {
         let now = process.client.now();
-        let is_certain = seen.is_some_and(|seen| {
-            now < seen.plus(VIEW_AGE_MAX.as_micros() as u64)
+        let is_view_fresh = refreshed_at.is_some_and(|refreshed_at| {
+            now < refreshed_at.plus(VIEW_AGE_MAX.as_micros() as u64)
                 || !process.bugs.calls_only_recently_seen()
         });
-        if !is_certain {
-            seen = unless_session_over(instances.refresh().await)?.map(|()| now);
-            if seen.is_none() {
+        if !is_view_fresh {
+            refreshed_at = unless_session_over(instances.refresh().await)?.map(|()| now);
+            if refreshed_at.is_none() {
                 process.think().await;
                 continue;
             }
         }
         let key = process.stream.below(KEYS);
-        let takes_any = !process.bugs.calls_only_ready();
-        let wants_calls =
-            |status: &zabsim_types::Data| takes_any || status.as_deref() == Some(READY.as_bytes());
+        let ignores_readiness = !process.bugs.calls_only_ready();
+        let is_callable = |status: &zabsim_types::Data| {
+            ignores_readiness || status.as_deref() == Some(READY.as_bytes())
+        };
         let other = process.state().is_hedged.then_some(key + KEYS);
         for key in [Some(key), other].into_iter().flatten() {
-            let instance = instances.route_among(key, wants_calls).cloned();
+            let instance = instances.route_among(key, is_callable).cloned();
             process.state().metrics.count_call(instance.is_some());
             if let Some(object) = instance {
                 let step = RecipeStep::Called;

@@ -151,8 +151,8 @@ mod tests {
         assert_eq!(loads(&four), [1, 2, 2, 2]);
         for (before, after) in [(&three, &two), (&two, &four)] {
             for (from, to) in before.shards.iter().zip(&after.shards) {
-                let must = !after.nodes.contains(from) || !before.nodes.contains(to);
-                assert!(from == to || must, "{before} became {after}");
+                let is_move_required = !after.nodes.contains(from) || !before.nodes.contains(to);
+                assert!(from == to || is_move_required, "{before} became {after}");
             }
         }
         assert!(rebalanced(&four, Vec::new(), 7).shards.is_empty());

@@ -63,7 +63,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Runs a cluster node for one session, or until all changes are applied after the stop signal.
 pub(crate) async fn elasticsearch(actor: &mut Actor) -> Result<(), SessionOver> {
     let routing = Arc::default();
-    let mut node = || Node::of(actor, &routing);
+    let mut node = || Node::for_actor(actor, &routing);
     let (mut writer, mut master, mut member) = (node(), node(), node());
     let primaries: Vec<Node> = (0..writer.shards).map(|_| node()).collect();
     let primaries = primaries.into_iter().zip(0..).map(|(mut node, shard)| {
@@ -81,7 +81,7 @@ pub(crate) async fn elasticsearch(actor: &mut Actor) -> Result<(), SessionOver> 
     });
     let service = join_all(primaries.chain([master, member]));
     match select(submit_changes(&mut writer), service).await {
-        Either::First(over) => over,
+        Either::First(outcome) => outcome,
         Either::Second(_) => Err(SessionOver),
     }
 }
@@ -108,7 +108,7 @@ struct Node {
 impl Node {
     /// Creates the state for one part of the cluster node that `actor` runs, with its own random
     /// stream.
-    fn of(actor: &mut Actor, routing: &Arc<Mutex<Routing>>) -> Node {
+    fn for_actor(actor: &mut Actor, routing: &Arc<Mutex<Routing>>) -> Node {
         Node {
             client: actor.client.clone(),
             stream: Stream::new(actor.stream.next_u64(), streams::ELASTICSEARCH, 0),
@@ -147,8 +147,9 @@ async fn join(node: &mut Node) -> Result<(), SessionOver> {
         }
     };
     let leave = mark_leaving(node.client.clone(), node.stopping.clone(), &member);
-    let (Either::First(over) | Either::Second(over)) = select(leave, follow_routing(node)).await;
-    over
+    let (Either::First(outcome) | Either::Second(outcome)) =
+        select(leave, follow_routing(node)).await;
+    outcome
 }
 
 /// Marks the member as leaving after the stop signal, and then waits forever.
@@ -182,13 +183,13 @@ async fn submit_changes(node: &mut Node) -> Result<(), SessionOver> {
     while !node.stopping.is_set() {
         let shard = node.stream.below(u64::from(node.shards));
         let document = node.stream.below(DOCUMENTS_PER_SHARD);
-        let what = if node.stream.per_mille(300) {
+        let operation = if node.stream.per_mille(300) {
             DELETE
         } else {
             "put"
         };
         let queue = format!("{ROOT}/shard-{shard}");
-        let change = format!("{queue}/document-{document} {what}");
+        let change = format!("{queue}/document-{document} {operation}");
         unless_session_over(LockingQueue::new(&node.client, queue).put(change).await)?;
         node.think().await;
     }

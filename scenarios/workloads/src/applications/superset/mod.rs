@@ -59,9 +59,11 @@ pub(crate) struct Database {
 /// Serves users for one session. After the stop signal, refreshes the tables and saves the
 /// database.
 pub(crate) async fn superset(actor: &mut Actor) -> Result<(), SessionOver> {
-    let kept = actor.caches.database.get_mut();
-    let kept = kept.unwrap_or_else(PoisonError::into_inner).take();
-    let mut database = kept.unwrap_or_else(|| Database::new(actor));
+    let saved_database = actor.caches.database.get_mut();
+    let saved_database = saved_database
+        .unwrap_or_else(PoisonError::into_inner)
+        .take();
+    let mut database = saved_database.unwrap_or_else(|| Database::new(actor));
     let mut outcome = serve(actor, &mut database).await;
     if outcome.is_ok() {
         outcome = database.refresh().await;
@@ -142,14 +144,14 @@ impl Database {
         let mut had_conflict = false;
         while let Some(write) = unwrap_sqlite(self.tables.next_write()) {
             let outcome = self.write(actor, &write).await;
-            let word = match &outcome {
+            let outcome_text = match &outcome {
                 Ok(()) => "done".to_owned(),
                 Err(ClientError::Service(error)) => format!("{error:?}"),
                 // The write may have taken effect, in which case the rows will show it.
                 Err(_) => "unknown".to_owned(),
             };
-            had_conflict |= word == "BadVersion";
-            unwrap_sqlite(self.tables.record_outcome(&write, &word));
+            had_conflict |= outcome_text == "BadVersion";
+            unwrap_sqlite(self.tables.record_outcome(&write, &outcome_text));
             unless_session_over(outcome)?;
         }
         Ok(had_conflict)
@@ -194,8 +196,8 @@ impl Database {
     /// Copies the view's state to the tables and records the changes in the history.
     fn follow(&mut self) {
         let (nodes, now) = (self.view.iter(), self.client.now().as_ms());
-        let seen = self.tables.follow(nodes, now, self.drops_deleted);
-        for (path, version) in unwrap_sqlite(seen) {
+        let changes = self.tables.follow(nodes, now, self.drops_deleted);
+        for (path, version) in unwrap_sqlite(changes) {
             let view = TABLES_VIEW_ID;
             self.record(path, RecipeStep::ViewShown { view, version });
         }

@@ -132,7 +132,7 @@ impl Tables {
                 transaction.execute("DELETE FROM mirror WHERE path = ?1", [path])?;
             }
         }
-        let seen: Vec<(i64, NodeChange)> = transaction
+        let changes: Vec<(i64, NodeChange)> = transaction
             .prepare_cached(
                 "SELECT number, path, ifnull(mzxid, 0) FROM events WHERE number > ?1 ORDER BY number",
             )?
@@ -142,8 +142,10 @@ impl Tables {
             })?
             .collect::<Result<_>>()?;
         transaction.commit()?;
-        self.last_event = seen.last().map_or(self.last_event, |(number, _)| *number);
-        Ok(seen.into_iter().map(|(_, seen)| seen).collect())
+        self.last_event = changes
+            .last()
+            .map_or(self.last_event, |(number, _)| *number);
+        Ok(changes.into_iter().map(|(_, change)| change).collect())
     }
 
     /// Serializes the database to the bytes of a SQLite file.
@@ -175,9 +177,10 @@ mod tests {
     fn follow(tables: &mut Tables, nodes: &[(&str, Node)]) -> Vec<(String, u64)> {
         let nodes: Vec<(ZPath, &Node)> = nodes.iter().map(|(p, n)| ((*p).into(), n)).collect();
         let nodes = nodes.iter().map(|(path, node)| (path, *node));
-        let seen = tables.follow(nodes, 0, true).expect("valid SQL");
-        let seen = seen.into_iter();
-        seen.map(|(path, zxid)| (path.to_string(), zxid.0))
+        let changes = tables.follow(nodes, 0, true).expect("valid SQL");
+        let changes = changes.into_iter();
+        changes
+            .map(|(path, zxid)| (path.to_string(), zxid.0))
             .collect()
     }
 
@@ -212,11 +215,11 @@ mod tests {
     #[test]
     fn rows_follow_the_nodes_and_each_change_is_an_event() {
         let mut tables = Tables::new().expect("a valid schema");
-        let seen = follow(
+        let changes = follow(
             &mut tables,
             &[("/a", node("1", 0, 1)), ("/b", node("1", 0, 2))],
         );
-        assert_eq!(seen, [("/a".to_owned(), 1), ("/b".to_owned(), 2)]);
+        assert_eq!(changes, [("/a".to_owned(), 1), ("/b".to_owned(), 2)]);
         assert!(
             follow(
                 &mut tables,
@@ -224,7 +227,7 @@ mod tests {
             )
             .is_empty()
         );
-        let seen = follow(&mut tables, &[("/b", node("2", 1, 3))]);
-        assert_eq!(seen, [("/b".to_owned(), 3), ("/a".to_owned(), 0)]);
+        let changes = follow(&mut tables, &[("/b", node("2", 1, 3))]);
+        assert_eq!(changes, [("/b".to_owned(), 3), ("/a".to_owned(), 0)]);
     }
 }

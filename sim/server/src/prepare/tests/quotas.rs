@@ -86,7 +86,7 @@ fn a_recount_excludes_pending_deletes() {
 }
 
 #[test]
-fn only_the_nearest_quota_counts() {
+fn a_node_counts_only_toward_its_nearest_quota() {
     run_applied_and_outstanding(|b, maybe_apply| {
         b.op(create_with_data("/a", ""));
         b.op(create_with_data("/a/b", "b"));
@@ -114,7 +114,7 @@ fn closing_a_session_subtracts_its_ephemerals() {
 }
 
 #[test]
-fn a_failed_multi_counts_nothing() {
+fn a_failed_multi_leaves_the_usage_unchanged() {
     let mut b = Fixture::new();
     b.op(create_with_data("/a", ""));
     put_quota(&mut b, "/a", "count=9");
@@ -134,7 +134,7 @@ fn a_failed_multi_counts_nothing() {
 }
 
 #[test]
-fn updating_counts_changes_no_version_or_time() {
+fn a_usage_update_keeps_the_stats_nodes_version_and_timestamps() {
     let mut b = Fixture::new();
     b.op(create_with_data("/a", ""));
     put_quota(&mut b, "/a", "count=9");

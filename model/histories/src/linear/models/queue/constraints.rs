@@ -225,10 +225,10 @@ impl QueueConstraints {
             free += u32::from(present == 0);
         }
         let mut calls = (0u32..).zip(calls);
-        let without = calls.find(|(_, call)| {
+        let unexplained = calls.find(|(_, call)| {
             is_empty(call) && free_before[call.call as usize] == free_before[call.ret as usize]
         });
-        without.map_or(Ok(()), |(at, _)| Err(at))
+        unexplained.map_or(Ok(()), |(at, _)| Err(at))
     }
 
     fn unique_elements(&self) -> impl Iterator<Item = &Element> {

@@ -162,10 +162,10 @@ pub(super) fn settle(calls: &[Call<SetAction>], contents: &Arrays) -> Vec<(u32, 
         if element.seen == NEVER {
             Some((at, Became::Nothing))
         } else {
-            let alone = element.adds == 1 && new != Some(false);
+            let is_only_cause = element.adds == 1 && new != Some(false);
             // The add can be delayed until the first observer is invoked.
             let (by, from) = (element.seen_by, element.first_observer_invoked);
-            alone.then_some((at, Became::Seen { by, from }))
+            is_only_cause.then_some((at, Became::Seen { by, from }))
         }
     });
     resolved.collect()
