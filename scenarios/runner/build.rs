@@ -70,8 +70,8 @@ fn workspace_source(workspace: &Path) -> String {
         collect_sources(&workspace.join(name), &mut files);
     }
     files.sort();
-    // Watch files rather than directories, because directories also contain tests. A new source
-    // file still triggers a rebuild, because the file that declares its module changes too.
+    // Watch files rather than directories, so that editing a test does not trigger a rebuild. A new
+    // source file still triggers a rebuild, because the file that declares its module changes too.
     for file in &files {
         println!("cargo::rerun-if-changed={}", file.display());
     }
@@ -85,7 +85,7 @@ fn workspace_source(workspace: &Path) -> String {
     if env::var("PROFILE").is_ok_and(|profile| profile == "debug") {
         return source_id(None, false, || hash(workspace, &files));
     }
-    // The reflog changes with every commit and checkout.
+    // Rerun this script when `HEAD` moves. The reflog changes with every commit and checkout.
     if let Some(log) = git(&["rev-parse", "--git-path", "logs/HEAD"]) {
         println!("cargo::rerun-if-changed={}", workspace.join(log).display());
     }

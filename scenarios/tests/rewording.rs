@@ -135,7 +135,8 @@ fn assert_independent_of_wording(scenario: &Scenario, code: &str) -> String {
     let reword = |text: &mut Value| *text = reworded(text.as_str().expect("a valid string")).into();
     reword(&mut json["violation"]["message"]);
     for check in json["checks"].as_array_mut().expect("a list") {
-        // Reports still parse this check's detail for `phrases::PROCESSED`, so keep it.
+        // Do not reword the detail of `at-least-once`, because reports still search it for
+        // `phrases::PROCESSED`.
         if check["name"] != "at-least-once" {
             reword(&mut check["detail"]);
         }

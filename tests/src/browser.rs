@@ -176,7 +176,8 @@ impl Browser {
             "new Promise((done) => {{ const look = () => {{ let is; try {{ is = {expression}; }} catch {{ is = false; }} \
              is ? done(true) : requestAnimationFrame(look); }}; look(); }})"
         );
-        // The polling script runs in the page, so it cannot respond if that page is unloaded.
+        // The polling script runs in the page. If the page is unloaded in the meantime, the script
+        // never returns a result.
         let parameters = json!({ "expression": poll_script, "awaitPromise": true, "returnByValue": true, "timeout": 30_000 });
         let response = self.order("Runtime.evaluate", parameters);
         assert_eq!(

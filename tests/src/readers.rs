@@ -145,7 +145,7 @@ fn run_that_wrote(bytes: &[u8]) -> Observed<'static> {
     for (at, line) in (0..).zip(String::from_utf8_lossy(bytes).split_inclusive('\n')) {
         run.operations.push(run.line(Time(at), 0, line.into()));
     }
-    // A client that is still running may have an unfinished last entry.
+    // Mark the program as still running, so that the checks tolerate an unfinished last entry.
     run.instances[0].running_since = Some(Time::ZERO);
     run.assertions.clone_from(&run.operations);
     run

@@ -37,8 +37,8 @@ impl CpuWait {
         }
     }
 
-    /// Takes a sample. Call it often, because it assumes that a runnable process has been runnable
-    /// since the last sample.
+    /// Takes a sample. If the worker is runnable now, the estimate assumes that it was runnable for
+    /// the whole time since the last sample. Call this often to keep the error small.
     pub(super) fn update(&mut self) {
         let elapsed = self.sampled_at.elapsed();
         if self.has_programs && elapsed < SAMPLE_INTERVAL {
@@ -159,7 +159,8 @@ mod tests {
         }
     }
 
-    /// A thread is running while it reads its own state, so one sample is enough.
+    /// The test's thread is always running while it reads its own state, so a single sample must
+    /// show a runnable thread.
     #[test]
     #[cfg(target_os = "linux")]
     fn the_real_procfs_shows_this_thread_and_its_child() {

@@ -151,8 +151,8 @@ pub fn journal_in(dir: &Path) -> PathBuf {
     }
 }
 
-/// Whether `dir` holds a completely saved run. The scenario is written last, so it is missing if
-/// the process was killed while saving.
+/// Whether `dir` holds a completely saved run. Saving writes `scenario.toml` last, so that file is
+/// missing if the process was killed while saving.
 pub fn is_saved(dir: &Path) -> bool {
     let holds = |name: &str| dir.join(name).exists();
     holds(WHY) || holds("run.json") && holds("scenario.toml")

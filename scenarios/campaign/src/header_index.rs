@@ -1,4 +1,5 @@
-//! Lookup tables for one journal header. Run lines refer to scenarios and marks by index.
+//! Lookup tables for one journal header. A run's line in the journal refers to its scenario and its
+//! coverage marks by their indices in the header.
 
 use super::corpus_snapshot;
 use super::journal::RunLine;

@@ -5,8 +5,8 @@
 //! hunt reports the *median* over the nine ranges of the number of seeds needed, where a range
 //! without a catch ranks last.
 //!
-//! The ranges advance in lockstep, so the hunt can stop at the fifth catch. Later catches cannot
-//! change the median.
+//! The ranges advance in lockstep, so catches occur in order of the number of seeds that they
+//! needed. The fifth catch of nine is therefore the median, and the hunt can stop there.
 //!
 //! Wherever possible, a hunt uses the ordinary `swarm` scenario, which is not tuned for the bug.
 //! Runs execute in campaign workers. Scheduling does not affect the result, because catches are
@@ -170,8 +170,9 @@ impl State {
         }
     }
 
-    /// Returns the `enough` catches that needed the fewest seeds. Later catches are ignored,
-    /// because whether their runs were executed depends on scheduling.
+    /// Returns the `enough` catches that needed the fewest seeds. Any other catch comes from a run
+    /// that happened to be in flight when the hunt ended. Such catches are dropped, because they
+    /// depend on scheduling.
     fn first_catches(self, enough: usize) -> Vec<Catch> {
         let mut catches: Vec<Catch> = self.caught.into_values().collect();
         catches.sort_by_key(|catch| (catch.after, catch.seed));

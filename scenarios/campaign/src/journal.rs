@@ -3,11 +3,11 @@
 //! The first line is the header (a [`CampaignSpec`] under the key `charter`), followed by one line
 //! per finished run. Each line is written with a single call, so a killed process leaves at most a
 //! torn last line, which readers drop. A last line that parses but lacks its newline is kept,
-//! because some editors remove it.
+//! because some editors remove a file's final newline.
 //!
-//! Readers skip and report any other damaged line. If that line is a header, they also skip its
-//! runs. They ignore blank lines, and accept a journal that was gzipped or converted to a JSON
-//! array.
+//! Readers skip and report any other damaged line. If that line is a header, they also skip the
+//! runs that belong to that header. Readers ignore blank lines, and accept a journal that was
+//! gzipped or converted to a JSON array.
 //!
 //! A merged journal has several headers, each of which applies to the runs up to the next one.
 
@@ -264,8 +264,8 @@ fn parse(text: &[u8]) -> Result<Line, ParseError> {
     }
 }
 
-/// Rewrites an edited journal in its canonical form, keeping the first `bytes` bytes of normalized
-/// lines.
+/// Rewrites an edited journal as plain UTF-8 JSON Lines. Keeps only the first `bytes` bytes of the
+/// converted text, which drops a torn last line.
 fn normalize(path: &Path, bytes: u64) -> Result<(), String> {
     let cannot = |error: io::Error| format!("cannot write {}: {error}", path.display());
     let new = path.with_extension("jsonl.new");
@@ -301,7 +301,8 @@ impl Journal {
         let new = path.with_extension("jsonl.new");
         let cannot = |error: io::Error| format!("cannot write {}: {error}", path.display());
         File::create(&new).map_err(cannot)?;
-        // Append mode keeps writes at the end of the file even after a truncation.
+        // In append mode, every write goes to the end of the file, even after a failed `append` has
+        // truncated the file.
         let file = OpenOptions::new().append(true).open(&new).map_err(cannot)?;
         let mut journal = Journal {
             path: path.to_path_buf(),
@@ -339,7 +340,7 @@ impl Journal {
         let mut text = serde_json::to_vec(line).map_err(|error| error.to_string())?;
         text.push(b'\n');
         if let Err(error) = self.file.write_all(&text) {
-            // If this fails too, a torn last line remains, which readers drop.
+            // If the truncation fails too, a torn last line remains, which readers drop.
             let _ = self.file.set_len(self.bytes);
             let reason = why_unwritten(&error);
             return Err(format!("cannot write {}: {reason}", self.path.display()));

@@ -1,8 +1,9 @@
 //! Decides which failures of a campaign are new, by comparing it with earlier campaigns.
 //!
-//! Campaigns older than schema 3 computed fingerprints differently, so this module recomputes
-//! theirs. An old failure whose fingerprint cannot be recomputed is called *coarse*. A current
-//! failure that resembles a coarse one gets a note, but still counts as new.
+//! A failure is identified by its fingerprint. Campaigns older than schema 3 computed fingerprints
+//! differently, so this module recomputes the fingerprints of their failures. An old failure whose
+//! fingerprint cannot be recomputed is called *coarse*. A current failure that resembles a coarse
+//! one gets a note, but still counts as new.
 
 use super::files::{SUMMARY, journal_in, write_summary_with};
 use super::journal::FailureLine;
@@ -45,8 +46,9 @@ impl Known {
             let earlier: Summary = serde_json::from_str(&text)
                 .map_err(|error| cannot(format!("invalid campaign summary: {error}")))?;
             let mut failures = earlier.failures;
-            // An old summary has one message for runs that may now have several fingerprints. Its
-            // journal, if that was kept and is readable, has the message of each run.
+            // One failure of an old summary may cover runs that now have different fingerprints,
+            // but the summary stores only one run's message. The journal has every run's message,
+            // so use the journal too if it is readable.
             if campaign.is_dir()
                 && failures.iter().any(Failure::is_coarse)
                 && let Ok(merged) = merge(&[journal_in(campaign)], None)

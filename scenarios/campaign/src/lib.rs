@@ -154,8 +154,9 @@ pub const MINIMAL: &str = "minimal.toml";
 /// messages go to `log`.
 pub fn run(options: &Wanted, log: &mut dyn Write) -> Result<Ended, String> {
     let dir = match &options.out {
-        // A CI job passes the same options when it is retried, so `--resume` with a shard and
-        // scenarios may also start the campaign.
+        // A CI job passes the same options on its first attempt and on a retry. With a shard and
+        // scenarios, `--resume` may therefore start a new campaign. Otherwise the campaign must
+        // already exist.
         Some(path)
             if options.resume && (options.shard.is_none() || options.scenarios.is_none()) =>
         {
@@ -244,8 +245,8 @@ impl Campaign {
                 dir.path.display()
             )),
             (true, true) => Campaign::resume(options, dir),
-            // Even with `--resume` there may be no journal, if the process was killed before it
-            // wrote one.
+            // Even with `--resume` there may be no journal, if the earlier process was killed
+            // before it created the journal.
             (false, _) => Campaign::begin(options, dir).map(|begun| (begun, Vec::new())),
         }
     }
@@ -391,7 +392,8 @@ impl Campaign {
             number: 0,
         };
         let (started, recheck) = (self.started, self.spec.recheck_per_mille);
-        // The first run ignores the time limit, because a campaign without runs could never fail.
+        // The first run starts even if the time limit has passed. Otherwise a campaign could pass
+        // without testing anything.
         let mut has_begun = self.totals.runs() > 0;
         let next = || {
             let over = has_begun && left.is_some_and(|left| started.elapsed() >= left);
@@ -487,7 +489,8 @@ impl Campaign {
     }
 
     /// Adds the scenarios that reached new coverage to the corpus, and copies them to the
-    /// campaign's directory. This happens only at the end, so that no run depends on them.
+    /// campaign's directory. This happens only at the end of the campaign, so that no run depends
+    /// on the results of other runs.
     fn add_to_corpus(&self, dir: &Directory) -> Result<(), String> {
         let Some(of) = &self.spec.corpus else {
             return Ok(());
@@ -502,8 +505,9 @@ impl Campaign {
         Ok(())
     }
 
-    /// Removes this campaign's earlier additions from the corpus. An extended campaign may find
-    /// better entries, and must give the same result as an uninterrupted one.
+    /// Removes the entries that this campaign added to the corpus when it last ended. The resumed
+    /// campaign may find smaller entries for the same coverage, and must leave the same corpus as
+    /// an uninterrupted campaign would.
     fn remove_corpus_additions(&self, dir: &Directory) -> Result<(), String> {
         let discoveries = dir.path.join(DISCOVERIES);
         let Some(of) = &self.spec.corpus else {

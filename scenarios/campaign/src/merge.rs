@@ -73,7 +73,8 @@ fn write(journals: &[PathBuf], resolved: &Resolved, dir: &Directory) -> Result<S
         let source = campaign_dirs
             .map(|campaign_dir| campaign_dir.join(&saved))
             .find(|dir| is_saved(dir));
-        // An old journal saved the run under its old fingerprint.
+        // A campaign older than schema 3 named the run's directory after the old fingerprint, so
+        // also look the run up by its seed and identity.
         let renamed = || merger.saved.same_as(Path::new(&saved));
         if let Some(from) = source.as_deref().or_else(renamed) {
             copy_files(from, &dir.path.join(&saved))?;
@@ -276,8 +277,8 @@ fn worse_result(one: RunLine, other: RunLine) -> RunLine {
     };
     kept.rechecked = rechecked;
     if kept.hash.is_empty() {
-        // The worse result has no report because its worker crashed, so take the data from the
-        // other one.
+        // The worse result has no report, because its run hung or crashed the worker. Take the
+        // trace hash and the statistics from the other result.
         kept = RunLine {
             hash: discarded.hash,
             events: discarded.events,
@@ -364,8 +365,8 @@ impl<'a> Merger<'a> {
         };
         for journal in journals {
             let mut section = None;
-            // Without an output directory, the commands that reproduce runs must refer to the input
-            // directory.
+            // The command that reproduces a run names the corpus snapshot in the campaign's
+            // directory. Without an output directory, use the directory of the input.
             if merger.path.is_none()
                 && let Some(campaign_dir) = journal.parent()
             {

@@ -11,7 +11,8 @@ const LINE_EVERY: Duration = Duration::from_secs(10);
 /// The interval between updates of the progress bar.
 const BAR_EVERY: Duration = Duration::from_millis(250);
 
-/// The limits of a campaign. Progress is measured against whichever will be reached first.
+/// The limits of a campaign. Progress is measured against the limit that the campaign is expected
+/// to reach first.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Goal {
     /// The total number of runs.

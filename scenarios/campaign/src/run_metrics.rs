@@ -22,8 +22,9 @@ pub struct Measures {
     /// first acknowledged.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub recovery_ms: BTreeMap<String, Vec<u64>>,
-    /// How often each assertion in the programs was hit, by the name of its coverage mark. A
-    /// journal's header cannot list these marks, because only a run reveals them.
+    /// How often each assertion in the programs was hit, by the name of its coverage mark. These
+    /// marks are stored by name instead of by index in the journal's header, because the names are
+    /// unknown until the programs run.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub assertions: BTreeMap<String, u64>,
 }
@@ -74,8 +75,8 @@ fn recovery_times_ms(
     let mut recoveries: BTreeMap<String, Vec<u64>> = BTreeMap::new();
     let writes = first_acknowledged(history);
     for fault in faults {
-        // Fault times have millisecond resolution, so a write in the same millisecond may have
-        // preceded the fault.
+        // Skip writes that were invoked in the fault's millisecond. Fault times have only
+        // millisecond resolution, so such a write may have preceded the fault.
         let next = writes.partition_point(|(invoked_ms, _)| *invoked_ms <= fault.at_ms);
         if let Some((_, acknowledged_ms)) = writes.get(next) {
             let kind = recoveries.entry(fault.kind.clone()).or_default();

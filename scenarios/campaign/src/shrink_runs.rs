@@ -18,8 +18,8 @@ const WATCHDOG: Duration = Duration::from_secs(10);
 /// The wall-clock limit of a candidate on real servers, which takes seconds.
 const REAL_SERVER_WATCHDOG: Duration = Duration::from_secs(60);
 
-/// The wall-clock limit when shrinking a hang. It is short because every failing candidate uses all
-/// of it.
+/// The wall-clock limit of a candidate when the failure being shrunk is a hang. The limit is short
+/// because every candidate that still hangs runs until the limit.
 const HANG_WATCHDOG: Duration = Duration::from_secs(2);
 
 /// A [`Runner`] that uses worker processes.
@@ -160,8 +160,9 @@ impl Runner for ShrinkRuns<'_> {
     }
 }
 
-/// Converts a hang or abort to an attempt. The run left no history and no failure time, so the
-/// violation is dated at the end of the fault period.
+/// Converts a hang or abort to an attempt. Such a run reports neither a history nor a failure time.
+/// The attempt gets an empty history, and uses the end of the fault period as the time of the
+/// violation.
 fn to_attempt(
     candidate: &Scenario,
     (identity, message): Unreported,

@@ -1,8 +1,8 @@
 //! Graceful shutdown on SIGINT, SIGTERM and SIGHUP.
 //!
-//! After the first signal, the process finishes its current work and reports. A later signal exits
-//! immediately, which loses no more than SIGKILL would. Signals in quick succession count as one,
-//! because `timeout` signals both the process and its group.
+//! After the first signal, the process finishes its current work and prints its results. A later
+//! signal makes the process exit immediately, which loses no more than SIGKILL would. Signals in
+//! quick succession count as one, because `timeout` signals both the process and its group.
 
 use signal_hook::consts::{SIGINT, SIGTERM};
 use std::sync::Arc;

@@ -7,8 +7,8 @@ use zabsim_runner::run::Finished;
 use zabsim_runner::run::subjects::Subject;
 use zabsim_simulator::NOT_EXERCISED;
 
-/// The maximum number of subject marks, which must fit 16-bit indices. Any further subjects share
-/// the last mark.
+/// The maximum number of subject marks. The journal stores the index of a mark in 16 bits. Any
+/// further subjects share the last mark.
 const MARKS_MAX: usize = 60_000;
 
 /// Returns the names of the subject marks. A journal's header lists them after the simulator's

@@ -1,9 +1,9 @@
 //! Aggregates the runs of a campaign.
 //!
-//! The totals depend only on the set of runs, not on their order or sharding. Their size does not
+//! The totals depend only on the set of runs, not on their order or sharding. The totals do not
 //! grow with the number of runs: they keep seed ranges, counts, and example runs of each distinct
 //! failure (four overall, and at least one per affected scenario). The examples are the runs with
-//! the fewest events, because wall-clock time would depend on the machine.
+//! the fewest events. Choosing them by wall-clock time would make the totals depend on the machine.
 
 use super::MINIMAL;
 use super::files::is_saved;
@@ -120,8 +120,8 @@ impl Totals {
         self.campaign_dir = campaign_dir.to_path_buf();
     }
 
-    /// Excludes the coverage of `corpus` from the discoveries. It may be called before or after
-    /// runs are added.
+    /// Excludes the coverage of `corpus` from the discoveries. The result is the same whether the
+    /// caller does this before or after adding runs.
     pub fn exclude_known(&mut self, corpus: &Corpus) {
         for reached in corpus.reached() {
             let reached: Vec<Arc<str>> = reached.iter().map(|mark| mark.as_str().into()).collect();
@@ -132,8 +132,8 @@ impl Totals {
         }
     }
 
-    /// Returns the runs to add to the corpus: for each new pair of marks, the passing run with the
-    /// fewest events.
+    /// Returns the *discoveries*, which are the runs to add to the corpus: for each new pair of
+    /// marks, the passing run with the fewest events.
     pub fn discoveries(&self) -> BTreeSet<Arc<CorpusRun>> {
         self.corpus_runs.values().cloned().collect()
     }

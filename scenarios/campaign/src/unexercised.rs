@@ -1,9 +1,10 @@
 //! Finds the subjects of a scenario (faults, operations, holds, claims) that no run of a campaign
 //! exercised, and reports each as a failure.
 //!
-//! A run's journal line lists the subjects that it missed as marks named `not-exercised-N`, where N
-//! is the index in [`Subject::all`]. The result therefore survives `--resume` and `merge`. Journals
-//! of earlier releases have no such marks and yield no such failures.
+//! A run's journal line lists the subjects that the run missed as marks named `not-exercised-N`,
+//! where N is the index in [`Subject::all`]. Because the journal stores this information, it
+//! survives `--resume` and `merge`. Journals of earlier releases have no such marks and yield no
+//! such failures.
 
 use super::journal::RunLine;
 use super::spec::{CampaignScenario, CampaignSpec};
@@ -71,7 +72,8 @@ impl Unexercised {
         let (Some(first), Some(subjects)) = (header.first_mark, subjects) else {
             return;
         };
-        // A run that hung or killed its worker has reported nothing.
+        // Skip a run that hung or crashed its worker. Such a run has no report, so its line has no
+        // trace hash and does not show which subjects it missed.
         if line.hash.is_empty() {
             return;
         }

@@ -19,7 +19,8 @@ use zabsim_runner::version::COMMIT;
 use zabsim_support::clock;
 use zabsim_types::cause::Cause;
 
-/// The interval at which supervisors poll for a stop request and the caller receives a tick.
+/// The interval at which a supervisor thread polls for a stop request. The caller of
+/// `pool::run_all` receives a tick at the same interval.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The time limit for a worker to start.
@@ -33,8 +34,8 @@ const BACKOFF_MAX: Duration = Duration::from_secs(10);
 /// SIGTERM usually follows up with SIGKILL.
 const GRACE: Duration = Duration::from_secs(5);
 
-/// How long the supervisor waits for its own shutdown signal after such a signal has killed a
-/// worker. If none arrives, the worker's exit counts as a crash.
+/// How long the supervisor waits for its own shutdown signal after a shutdown signal has killed a
+/// worker. If the supervisor receives no signal, the worker's exit counts as a crash.
 const SIGNAL_WAIT: Duration = Duration::from_secs(1);
 
 /// The number of trailing bytes kept of a worker's stderr.
@@ -131,8 +132,8 @@ impl Worker {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
-        // A separate process group keeps Ctrl-C from reaching the worker, so that it can finish its
-        // run.
+        // Ctrl-C signals the terminal's foreground process group. Put the worker in its own group,
+        // so that it can finish its run.
         #[cfg(unix)]
         std::os::unix::process::CommandExt::process_group(&mut command, 0);
         let mut process = command.spawn().map_err(cannot)?;
@@ -243,9 +244,9 @@ impl Worker {
         }
     }
 
-    /// Whether a worker exited because the campaign is being stopped. A signal to a whole group of
-    /// processes may reach a worker before its supervisor, and before the worker has installed its
-    /// handlers.
+    /// Whether a worker exited because the campaign is being stopped. A signal that is sent to all
+    /// processes kills a worker that has not installed its handlers yet, and may reach the
+    /// supervisor only afterward. This function then waits briefly for `stop` to be set.
     pub(super) fn exited_on_shutdown(&mut self, stop: &Stop) -> bool {
         #[cfg(unix)]
         if let Ok(status) = self.process.wait()

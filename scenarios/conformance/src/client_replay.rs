@@ -31,8 +31,8 @@ struct Conn {
     server: ServerId,
     /// Whether the client has seen its session end since the last step.
     closed: bool,
-    /// Whether a `drop` step cut the connection. The client then generates events locally, and the
-    /// recording lacks those.
+    /// Whether a `drop` step cut the connection. After a cut, the client library generates events
+    /// locally, which the recording does not contain.
     cut: bool,
 }
 

@@ -117,7 +117,7 @@ impl<L: Connection> Conn<L> {
         }
     }
 
-    /// Waits for the reply with `xid`, or for any reply if that is `None`. Returns `None` if the
+    /// Waits for the reply with `xid`, or for any reply if `xid` is `None`. Returns `None` if the
     /// connection closes.
     async fn response(&mut self, xid: Option<i32>) -> Option<Response> {
         loop {
@@ -166,7 +166,8 @@ fn check_after_close(request: &Request, response: &Response) -> Result<(), Misma
 }
 
 /// Maps a recorded zxid to the corresponding zxid of this run. A zxid without a counterpart is
-/// returned unchanged, which puts it before all mapped zxids.
+/// returned unchanged. Recordings of a standalone server use epoch 0, so such a zxid precedes every
+/// zxid of an ensemble.
 fn map_zxid(comparison: &Comparison, recorded: u64) -> Zxid {
     comparison.zxid_for(recorded).unwrap_or(Zxid(recorded))
 }
@@ -249,8 +250,9 @@ impl<P: Transport> Replay<P> {
 
     /// Opens a connection, retrying until the server is serving, and compares the handshake.
     async fn connect(&mut self, step: &Step, connect: &Connect) -> Result<(), Mismatch> {
-        // Reuse the server of the previous connection, because only that server immediately notices
-        // that the session has moved.
+        // Reconnect to the server of the previous connection. Like the recorded standalone server,
+        // that server immediately notices that the session has moved to a new connection. After a
+        // move to a different server, it would notice only later.
         let before = match &connect.resume {
             Some(Resume::Of { conn, .. }) => self.conns.get(conn),
             _ => self.conns.get(&step.conn),

@@ -29,8 +29,8 @@ use zabsim_simulator::{Directed, Rules, Sim};
 use zabsim_types::ServerId;
 use zabsim_types::run::{RunReport, Verdict};
 
-/// The servers' tick. Sessions last at least two ticks, so a tick must not exceed half of the
-/// shortest session timeout in any case (500 ms).
+/// The servers' tick. A server grants no session timeout below two ticks, so the tick must not
+/// exceed half of the shortest timeout that a case requests (500 ms).
 const TICK: Duration = Duration::from_millis(200);
 /// The pause after each step, long enough for a few round trips and fsyncs to reach every server.
 const SETTLE: Duration = Duration::from_millis(50);
@@ -201,7 +201,8 @@ fn run_once_over_tcp(case: &Case, rules: &Rules, attempt: Attempt) -> AttemptRes
         plan.ensemble.sweep_interval_ms = SWEEP_INTERVAL.as_millis() as u32;
         plan.ensemble.read_only_mode = false;
         plan.ensemble.rules = rules.clone();
-        // Requests can overlap only if there are delays, so enable delays in every other attempt.
+        // The requests of a race can overlap only if the simulation has delays, which
+        // `zabsim serve` disables by default. Enable delays in every other attempt.
         if case.racy && attempt.seed.is_multiple_of(2) {
             plan.climate = Environment::default();
         }

@@ -1,9 +1,10 @@
 //! Replays conformance cases (requests and responses recorded from a real server) against real or
 //! ZooKeeper-compatible servers, in real time.
 //!
-//! Each case was recorded on fresh servers, whereas these servers are only emptied between cases.
-//! The root node still counts earlier changes, so cases that can observe its counters run only if a
-//! command for resetting the servers is given.
+//! Each case was recorded on fresh servers, whereas the servers under test are only emptied between
+//! cases. The counters in the root node's `Stat` still include the changes of earlier cases. A case
+//! that can observe those counters therefore runs only if the user gives a command for resetting
+//! the servers.
 
 use super::tcp::{Host, Socket, finish};
 use super::transport::{Connection, Transport};
@@ -192,14 +193,16 @@ impl RealServers {
                 "requires fresh servers (--reset-command)",
             ));
         }
-        // Containers are racy too, because the servers decide when to sweep them.
+        // The outcome of a case with containers also depends on a race, because the servers decide
+        // when to delete an empty container.
         let is_racy = case.racy || creates_node(case, |mode| mode == CreateMode::Container);
         let mut first = None;
         for number in 0..if is_racy { ATTEMPTS } else { 1 } {
             match must_reset {
                 true => self.run_reset_command()?,
                 false => {
-                    // Connect to every server, because an earlier case may have crashed one.
+                    // Connect to every server, to wait until each one is serving. An earlier case
+                    // may have crashed a server.
                     for index in 0..self.addresses.len() {
                         let mut admin = AdminSession::new(self, index)?;
                         if index == 0 {
@@ -322,7 +325,8 @@ impl AdminSession<'_> {
             if let Some(ServerFrame::Connected(_)) = socket.wait() {
                 let mut admin = AdminSession { socket, xid: 0 };
                 let (scheme, auth) = ("digest".into(), SUPER.into());
-                // Ignore a failure. If the identity is needed, a later request reports the error.
+                // Ignore a failed authentication. If a later request needs the super user's rights,
+                // that request reports the error.
                 let _ = admin.call(Op::AddAuth { scheme, auth });
                 return Ok(admin);
             }

@@ -11,7 +11,8 @@ pub(super) fn needs_frames(case: &Case) -> bool {
     let is_raw = |request: &Request| match request {
         Request::Ping | Request::SetWatches(_) | Request::Unreadable(_) => true,
         Request::Op(Op::Check { .. }) => true,
-        // An oversized request closes the connection, and a client library would reconnect.
+        // The server closes the connection after an oversized request. A client library would then
+        // reconnect, which the recorded client did not do.
         Request::Op(op) => frame_len(op) > Settings::MAX_FRAME,
     };
     // A client library restores its identities and watches when it reconnects, whereas the recorded

@@ -1,9 +1,10 @@
 //! A corpus: generated scenarios that reached rare coverage marks, kept for coverage-guided
 //! mutation. A coverage mark names a rarely executed code path.
 //!
-//! A corpus is a directory of scenario files. Each file is named by the hash of its text, and lists
-//! the marks that it reached as expectations. A modified or truncated file is rejected, because a
-//! run must be a function of the corpus and the seed.
+//! A corpus is a directory of scenario files. Each file's name is the hash of its text, and the
+//! file lists the marks that its scenario reached as expectations. A run must depend only on the
+//! seed and the corpus's hash, which covers only the file names. A modified or truncated file is
+//! therefore rejected.
 //!
 //! Half of the seeds generate a scenario from scratch, so that a corpus never confines a campaign
 //! to known behavior. The others mutate a corpus entry. Either way, the result is a concrete
@@ -171,7 +172,8 @@ impl Entry {
             // Normalize the text, because an editor may have changed whitespace or line endings.
             text = scenario.to_toml();
             if entry_file_name(&text) != name {
-                // The first release named this section `[climate]`, which gives a different hash.
+                // The first release wrote `[environment]` as `[climate]`, so the file name may be
+                // the hash of that spelling.
                 text = text.replacen("\n[environment]\n", "\n[climate]\n", 1);
             }
         }
@@ -216,8 +218,8 @@ pub fn add(dir: &Path, generated: &Scenario, reached: Vec<String>) -> Result<(),
         },
         ..generated.clone()
     };
-    // Entries are sampled in the order of their hashes, so the wording of a description must not
-    // affect the hash.
+    // Clear the description. Entries are sampled in the order of their hashes, so rewording a
+    // description would otherwise change which entry a seed selects.
     scenario.plan.about.clear();
     let text = scenario.to_toml();
     replace(&dir.join(entry_file_name(&text)), &text)

@@ -4,9 +4,9 @@
 //! file.
 //!
 //! This is *swarm testing* (Groce et al., ISSTA 2012): most seeds omit most features, because a
-//! feature that is always present can mask bugs. Each part has its own random stream, so extending
-//! one does not change the others. The generator does not use a property-testing library, because a
-//! library update could change which run a seed produces.
+//! feature that is always present can mask bugs. Each part of the scenario has its own random
+//! stream, so adding a choice to one part does not change the other parts. The generator does not
+//! use a property-testing library, because a library update could change which run a seed produces.
 //!
 //! Every generated scenario must be survivable. Timeouts exceed link delays so that a healed
 //! ensemble can elect a leader, and sessions last several ticks so that clients can finish.
@@ -31,8 +31,9 @@ pub(super) fn generate_scenario(scenario: &Scenario, seed: u64) -> Scenario {
     let safety_us = (stream.range((30, 90)) * tick_us).clamp(10_000_000, 40_000_000);
     let clients = 1 + stream.below(6) as u32;
     let session_timeout_ms = ensemble.tick_ms * stream.range((5, 20)) as u32;
-    // `leave_broken` keeps some servers down after the fault period. It chooses among the initial
-    // members, so it cannot be combined with joiners.
+    // `leave_broken` keeps some servers down after the fault period, and chooses them from the
+    // initial configuration. With joiners (servers that are added later), the configuration may
+    // have changed by then, so the two are never combined.
     let leave_broken = stream.per_mille(150) && ensemble.joiners == 0;
     let some = |_: &u32| stream.per_mille(500);
     let read_only_clients = match ensemble.read_only_mode {
@@ -192,8 +193,8 @@ impl OpGenerator {
     /// Schedules a few reconfigurations, which may overlap and may fail.
     fn schedule_reconfigurations(&mut self, ensemble: &Ensemble) {
         let client = self.random_client();
-        // Authenticate once before any fault, so that the client's identity is known, and again
-        // before each request, because its session may have ended.
+        // Authenticate once before any fault, so that the client's identity is known. Authenticate
+        // again before each request, because the client's session may have ended in the meantime.
         self.authenticate(client, FIRST_AUTH_US);
         for _ in 0..1 + self.stream.below(5) {
             let at_us = self.random_time_us();
@@ -402,11 +403,11 @@ fn add_read_only_clients(stream: &mut Stream, clients: u32, workloads: &mut Vec<
     });
 }
 
-/// Selects about half of the mixed workload's operations. `create` is always included because the
-/// others need nodes.
+/// Selects about half of the mixed workload's operations. `create` is always included, because the
+/// other operations need existing nodes.
 fn sample_op_kinds(stream: &mut Stream) -> Vec<OpKind> {
     let all = MIXED.iter().map(|(_, kind)| *kind);
-    // Authentication is already rare, so it is always included too.
+    // Authentication is always included too, because the workload already issues it only rarely.
     let always = |kind: &OpKind| matches!(kind, OpKind::Create | OpKind::AddAuth);
     all.filter(|kind| always(kind) || stream.per_mille(500))
         .collect()

@@ -2,9 +2,9 @@
 //! the scenario that generates everything from the seed.
 //!
 //! Each file in `scenarios/format/situations` combines settings, load and faults that matter only
-//! together. Sampled independently, they would coincide in one run out of thousands. Some seeds of
-//! `swarm` therefore start from a situation and mutate it slightly. A situation lists the coverage
-//! marks that it targets under `reach`.
+//! together. If these were sampled independently, they would coincide in one run out of thousands.
+//! Some seeds of `swarm` therefore start from a situation and mutate it slightly. A situation lists
+//! the coverage marks that it targets under `reach`.
 
 use super::format::Scenario;
 use super::mutation;
@@ -40,8 +40,8 @@ static ALL: LazyLock<Vec<Scenario>> = LazyLock::new(|| {
         .collect()
 });
 
-/// The situations with their faults labeled as random, so that a fault that never fires is not
-/// reported as a broken script.
+/// The situations with the label prefix of random faults added to every fault. A scripted fault
+/// that never fires is reported as a problem, but a random one is not.
 static GENERATED: LazyLock<Vec<Scenario>> = LazyLock::new(|| {
     let mut all = ALL.clone();
     for fault in all.iter_mut().flat_map(|one| &mut one.plan.faults) {

@@ -56,7 +56,8 @@ fn create(session: &mut Session) -> Result<Option<Chroot>, String> {
     let Reply::Created { path, .. } = created else {
         return Err(format!("unexpected response to a create: {created:?}"));
     };
-    // Every root has this child.
+    // Every ZooKeeper root has the child `zookeeper`, and the clients see the new node as their
+    // root.
     call(create(&format!("{path}/zookeeper"), CreateMode::Persistent))?;
     let stat = call(exists(path.clone()))?
         .stat()

@@ -281,13 +281,13 @@ impl Driver {
         match command {
             Command::Submit { call, op } => {
                 let op = match op {
-                    // Only zabsim's servers support a quorum sync.
+                    // Real servers do not support zabsim's quorum sync, so send an ordinary sync.
                     Op::Sync { path, .. } => Op::Sync {
                         path,
                         mode: SyncMode::Leader,
                     },
-                    // ZooKeeper before 3.9.3 logs a standalone check and then cannot read its log
-                    // on restart.
+                    // Wrap a bare `check` in a multi. ZooKeeper before 3.9.3 writes a bare `check`
+                    // to its transaction log, and then cannot read that log on restart.
                     check @ Op::Check { .. } => Op::Multi { ops: vec![check] },
                     op => op,
                 };

@@ -75,7 +75,8 @@ fn walk(
                 _ if results.contains(&Err(ErrorCode::NoNode)) => return Ok(None),
                 _ => return Err(unreadable(&path)),
             };
-            // A client without the ADMIN permission receives `user:x` in place of a digest.
+            // The server masks digests as `user:x` for a client without the ADMIN permission. The
+            // real ACL is then unknown.
             if acl.entries().iter().any(|it| it.id.id.ends_with(":x")) {
                 return Err(unreadable(&path));
             }
@@ -86,11 +87,14 @@ fn walk(
                     .map(|name| ZPath::from(format!("{prefix}/{name}"))),
             );
             let mut node = InitialNode::new(path, data.clone(), acl.clone(), stat);
-            // A `Stat` does not identify containers, so allow the removal of any former parent.
+            // A `Stat` does not show whether a node is a container, which the server deletes once
+            // it is empty. Treat every node that has ever had a child as a container, so that the
+            // checker accepts such a deletion.
             if node.czxid > Zxid::ZERO && node.next_sequence > 0 {
                 node.life = Life::Container;
             }
-            // Each server stamps this node with its own clock.
+            // Each server sets the configuration node's `mtime` from its own clock, so the servers
+            // disagree on the value. Do not record it.
             if &*node.path == CONFIG_NODE {
                 node.mtime = 0;
             }

@@ -3,7 +3,7 @@
 //! Each session counts as one client across all of its connections. Requests are renumbered,
 //! because client libraries restart their xids on each connection. A request is recorded before the
 //! server receives its last byte, and a response after the server has sent it. Each operation
-//! therefore takes effect between its two events.
+//! therefore takes effect between its recorded request and its recorded response.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -259,7 +259,9 @@ impl<W: Write> Recorder<W> {
             (State::Attached(session), frame) => (*session, frame),
             (State::Detached(Some(session)), ClientFrame::Request { op, .. }) => {
                 let session = *session;
-                // The server may still execute the request, or use a zxid to reject it.
+                // The session has left this connection, but the server may still execute the
+                // request, or use a zxid to reject it. The history must therefore include the
+                // request.
                 return self.record_lost_request(session, op);
             }
             _ => return,
@@ -393,7 +395,8 @@ impl<W: Write> Recorder<W> {
         let server = self.connections[&id].server;
         let known = self.clients.get(&request.session);
         if reply.session == SessionId::NONE || reply.timeout_ms == 0 {
-            // A wrong password gets the same response as an expired session.
+            // The server refused the session. A wrong password gets the same response as an expired
+            // session, so record an expiry only if the client sent the right password.
             let has_valid_password =
                 known.is_some_and(|client| client.password == request.password);
             let former = known.and_then(|client| client.connection_id);
@@ -405,9 +408,9 @@ impl<W: Write> Recorder<W> {
             }
             return;
         }
-        // Clients are identified by their session. If a server wrongly grants another client's
-        // session, the history would only show that other client reconnecting. Record the event for
-        // the requesting client too, so that the checker sees the error.
+        // The history identifies a client by its session. If a server wrongly grants client A the
+        // session of client B, the history would therefore only show B reconnecting. Record the
+        // event for A too, so that the checker sees the error.
         if let Some(requester) = known.filter(|_| reply.session != request.session) {
             let change = SessionChange::Connected {
                 server,
@@ -461,7 +464,8 @@ impl<W: Write> Recorder<W> {
 
     /// Records the client's certificate, if any, as a successful `addAuth` request.
     fn record_certificate(&mut self, id: u64) {
-        // The request is not on the wire, so it takes a position that no frame has.
+        // Pending requests are keyed by their position among the client's frames. This request was
+        // never sent, so give it a position that no real frame has.
         const POSITION: u64 = u64::MAX;
         let connection = self.connections.get_mut(&id);
         let Some(subject) = connection.and_then(|it| it.certificate_subject.take()) else {

@@ -158,7 +158,8 @@ impl<W: Write + Send> Proxy<W> {
                          reset"
                     ));
                 }
-                // A reset is the closest equivalent to a refused connection.
+                // The proxy has already accepted the client's connection and can no longer refuse
+                // it. A reset is the closest equivalent.
                 return reset(&client);
             }
         };
@@ -176,7 +177,8 @@ impl<W: Write + Send> Proxy<W> {
         };
         locked(&self.open).insert(id, pair);
         if self.is_over() {
-            // `end` may have closed the connections before this one was registered.
+            // `end` may have closed all open connections just before this one was added to `open`,
+            // so close this one here.
             [&target, &client].into_iter().for_each(close);
         }
         let relayed = match &self.relay {

@@ -169,8 +169,8 @@ pub fn run_as(scenario: &Scenario, named: &str, seed: u64, run_options: How<'_>)
     let options = RunOptions {
         keep_trace,
         draw,
-        // Workloads take time and randomness only from the simulator, so madsim would just add
-        // about 5% overhead.
+        // Do not use the madsim runtime. Workloads take time and randomness only from the
+        // simulator, so they are deterministic without madsim, which adds about 5% overhead.
         runtime: Runtime::Bare,
     };
     let plan = &generated.plan;
@@ -205,7 +205,8 @@ pub fn run_as(scenario: &Scenario, named: &str, seed: u64, run_options: How<'_>)
     for bug in generated.plan.bugs.iter() {
         report.about += &format!(" Injected: {bug}, {}.", bug.entry().title);
     }
-    // Store the generated scenario, so that the run reproduces without the corpus.
+    // If a corpus was used, store the generated scenario instead of the original, so that the run
+    // reproduces without the corpus.
     report.scenario_toml = match corpus {
         Some(_) => generated.to_toml(),
         None => scenario.to_toml(),

@@ -151,8 +151,8 @@ impl Control {
                 // ones.
                 let since = live.now().plus(1);
                 live.advance(since);
-                // If all clients have left, check their history now, so that `end` has only this
-                // test's history to check.
+                // If all clients have disconnected, check their history now. `end` then has to
+                // check only the new test's part of the history.
                 if live.is_recorded() && live.is_at_rest() {
                     live.judge(since);
                 }

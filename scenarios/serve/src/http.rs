@@ -89,7 +89,8 @@ fn check_headers(head: &Head<'_, '_>) -> Result<(), Rejection> {
 fn header<'a>(head: &'a Head<'_, '_>, name: &str) -> Option<&'a str> {
     let mut headers = head.headers.iter();
     let found = headers.find(|header| header.name.eq_ignore_ascii_case(name))?;
-    // Map invalid UTF-8 to a placeholder, so that the header still counts as present.
+    // Replace a value that is not valid UTF-8 with a placeholder. The header must still count as
+    // present, so that such an `Origin` is rejected.
     Some(std::str::from_utf8(found.value).unwrap_or("?").trim())
 }
 

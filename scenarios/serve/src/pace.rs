@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 use zabsim_support::clock;
 use zabsim_types::Time;
 
-/// The poll timeout in stepped mode. It is only a fallback, because each step wakes the loop.
+/// The poll timeout if a test advances time in explicit steps. The timeout is only a fallback,
+/// because each step wakes the event loop.
 const STEPPED_POLL_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// The clock that a served run follows.

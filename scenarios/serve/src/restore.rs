@@ -18,8 +18,9 @@ use zabsim_types::{Acl, CONFIG_NODE, CreateMode, Op, Perms, ServerId, ZPath, par
 /// recreates them.
 const QUOTAS: &str = "/zookeeper/quota/";
 
-/// Maximum size of a batch of creates, in bytes. Servers snapshot the whole tree after a fixed
-/// number of transactions, so one transaction per node would take quadratic time.
+/// Maximum size of a batch of creates, in bytes. Creates are batched because servers snapshot the
+/// whole tree after a fixed number of transactions. With one transaction per node, loading a tree
+/// would take quadratic time.
 const BATCH_BYTES: usize = 64 << 10;
 
 /// Creates the nodes before any client connects, as fast as the simulator runs.
@@ -145,7 +146,7 @@ fn requests_for_tree(live: &Live<'_>, server: ServerId, tree: &InitialTree) -> V
         let path = node.path;
         match tree.node(&path) {
             Some(wanted) if wanted.owner.0 == 0 => {
-                // The servers maintain the usage counts of quotas.
+                // Leave the usage counts of quotas alone, because the servers maintain them.
                 let is_usage = path.starts_with(QUOTAS) && path.ends_with("/zookeeper_stats");
                 if node.data != wanted.data && !is_usage {
                     let (path, data) = (path.clone(), wanted.data.clone());

@@ -260,8 +260,8 @@ impl Sockets {
             let server = *server;
             let (mut socket, peer) = match listener.accept() {
                 Ok(accepted) => accepted,
-                // No connection is pending, or it was aborted. If descriptors ran out,
-                // `enforce_timeouts` retries.
+                // Stop if no connection is pending or a pending one was aborted. If the process ran
+                // out of file descriptors, `enforce_timeouts` retries later.
                 Err(_) => return,
             };
             if self.clients.len() >= self.bounds.connections {
@@ -475,8 +475,8 @@ impl Sockets {
 
     /// Drops connections that exceeded the handshake or closing timeout.
     ///
-    /// Also retries `accept`, in case it ran out of file descriptors. Polling is edge-triggered, so
-    /// it would not report the waiting connections again.
+    /// Also retries `accept`, in case an earlier call ran out of file descriptors. Polling is
+    /// edge-triggered, so the poll would not report the waiting connections again.
     fn enforce_timeouts(&mut self, live: &mut Live<'_>, pace: &Pace) {
         (0..self.endpoints.len()).for_each(|endpoint| self.accept(endpoint, live));
         let ConnectionLimits {

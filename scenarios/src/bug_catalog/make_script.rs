@@ -92,7 +92,7 @@ pub(crate) fn script(
             ))
         })
         .ok_or_else(|| format!("{from}: no shrunk scenario fails with most seeds"))?;
-    // Skip the second pass only if the robust scenario is already the minimal one.
+    // Run the second pass, unless the first pass ended with a minimal scenario that is also robust.
     if !is_minimal || shrunk.state != State::Minimal {
         let seed = best.seed.unwrap_or(shrunk.seed);
         let request = Request {

@@ -49,8 +49,8 @@ pub(crate) struct Measurement {
     pub(crate) scenario: Option<String>,
     /// The total seed budget of all ranges. 0 means that the bug has not been measured.
     pub(crate) seeds: u64,
-    /// Up to five detections, each from a different range. Those that took the fewest seeds are
-    /// kept.
+    /// Up to five detections, each from a different range. These are the detections that needed the
+    /// fewest seeds.
     pub(crate) catches: Vec<Detection>,
     /// The commit at which the bug was measured.
     pub(crate) commit: String,

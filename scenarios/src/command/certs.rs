@@ -38,7 +38,8 @@ pub(super) fn certs(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
     for (name, text) in &files {
         let path = directory.join(name);
-        // The mode applies only to a new file. If this fails, so does the creation below.
+        // Remove any existing file, because the restrictive mode is applied only when a file is
+        // created. If the removal fails, the creation below reports an error.
         let _ = fs::remove_file(&path);
         fs::create_dir_all(directory)
             .and_then(|()| options.open(&path)?.write_all(text.as_bytes()))

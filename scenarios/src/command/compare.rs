@@ -40,8 +40,8 @@ pub(super) fn compare(arguments: &Arguments, output: &mut Output<'_>) -> Result<
     let mut real = library::find_named(&arguments.name).map_err(|error| error.to_string())?;
     let seeds = parse_seeds(&arguments.seeds)?;
     select_servers(&mut real, arguments.zookeeper.as_deref())?;
-    // Real servers do not report coverage marks or internal checks, so expecting them would make
-    // every comparison differ.
+    // Drop the expectations about coverage marks and internal checks. Real servers report neither,
+    // so these expectations would make every comparison differ.
     real.expect.reach.clear();
     real.expect.examine.clear();
     let mut simulated = real.clone();

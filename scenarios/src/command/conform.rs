@@ -88,8 +88,8 @@ pub(super) fn conform(arguments: &Arguments, output: &mut Output<'_>) -> Result<
         if let Some(remark) = servers.remark() {
             output.warning(remark);
         }
-        // Run the cases with a `check` outside a multi last, because they can leave older servers
-        // unusable.
+        // Run the cases that send a `check` outside a multi after all others, because such a
+        // request can leave an older server unusable.
         cases.sort_by_key(has_bare_check);
     }
     for case in &cases {

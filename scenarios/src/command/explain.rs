@@ -15,8 +15,8 @@ pub(super) struct Arguments {
 
 pub(super) fn explain(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
     let saved = SavedRun::read(&arguments.run)?;
-    // Recording only an excerpt is enough. An explanation uses roles, faults and operations, which
-    // are always recorded for the whole run.
+    // It is enough to record the individual events of an excerpt. An explanation uses only roles,
+    // faults and operations, which are always recorded for the whole run.
     let (reopened, _) = saved.recorded(excerpt::VIEWER_EVENTS, excerpt::focus(&saved.report));
     let Reopened {
         mut finished,

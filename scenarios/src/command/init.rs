@@ -61,7 +61,8 @@ pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
         ));
     }
     let program = command_line::program_table(&name, &arguments.command, &arguments.environment);
-    // A trial shorter than the scenario would mistake a slow job for a service.
+    // Run the trial for as long as the starter scenario. A shorter trial could end before a slow
+    // job exits, and would mistake the job for a service.
     let trial = format!("name = \"{name}\"\nduration = \"{DURATION}\"\n{program}");
     let trial = Scenario::parse("the command", &trial).map_err(|error| error.to_string())?;
     ProgramSpec::check_all(&trial.programs).map_err(|error| error.to_string())?;

@@ -236,7 +236,8 @@ fn run_several(
     }
     let missed = missed.iter().map(|index| &subjects[*index]);
     let never_fired: Vec<&str> = missed.clone().filter_map(Subject::fault).collect();
-    // A single run can miss a trigger by chance, so that gets only a note, as with `--seed`.
+    // A single run can miss a trigger by chance. With only one seed, a fault that never fired
+    // therefore causes a note instead of a failure, as it does with `--seed`.
     let is_unreached = runs > 1 && !never_fired.is_empty();
     if !arguments.json {
         let counts: Vec<_> = verdicts

@@ -152,8 +152,8 @@ impl SavedRun {
             options,
         );
         let mut finished = Box::new(finished);
-        // Restore the saved scenario text, because the pinned environment variables belong to this
-        // machine and not to the scenario.
+        // Restore the saved scenario text. The rerun's text also has the environment variables that
+        // `pinned_scenario` added, which describe this machine and not the scenario.
         if !self.scenario.programs.is_empty() || self.scenario.plan.ensemble.foreign.is_some() {
             finished
                 .report

@@ -103,8 +103,9 @@ fn ignored_settings_warning(scenario: &Scenario) -> Option<String> {
     })
 }
 
-/// Warns that `for` has no effect on a client crash. Scenarios saved by 0.1.0 contain this
-/// combination, so restarting the client would change their runs.
+/// Warns that `for` has no effect on the crash of a built-in client. zabsim cannot restart such a
+/// client after that time, because scenarios saved by 0.1.0 contain this combination and their runs
+/// must not change.
 fn client_crash_duration_warning(scenario: &Scenario) -> Option<String> {
     let expects_restart = |fault: &&Fault| {
         let is_scripted = !fault.label.starts_with(RANDOM_PREFIX);

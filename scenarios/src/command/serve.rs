@@ -143,7 +143,7 @@ impl Session<'_> {
         };
         let mut finished = run_as(self.scenario, self.named, self.seed, options);
         self.save(&mut finished)?;
-        // These are on disk now, so free their memory.
+        // The history, the log and the inputs are on disk now, so free their memory.
         finished.history = Vec::new();
         finished.log = None;
         finished.inputs = None;

@@ -38,8 +38,8 @@ fn normalize(name: &str) -> String {
 fn rank(found: &str, name: &str) -> Option<usize> {
     let length = found.chars().count().min(name.chars().count());
     let distance = strsim::osa_distance(found, name);
-    // Allow edits to a third of the characters, from one to three edits. A name must not be
-    // replaced entirely.
+    // Allow one edit per three characters, but at least one and at most three. Reject a match that
+    // changes every character of the shorter name.
     let allowed = (length / 3).clamp(1, 3);
     if distance <= allowed && distance < length {
         return Some(distance);

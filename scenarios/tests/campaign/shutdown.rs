@@ -198,7 +198,8 @@ fn a_signal_to_all_processes_stops_cleanly_and_saves_failures() {
             "campaign small.toml --for 1h --out group-{n} --jobs 3 --plant panic@2"
         ));
         let journal = test_dir.path(&format!("group-{n}")).join("campaign.jsonl");
-        // The injected failure may take longer than the concurrent runs.
+        // Wait for the injected failure to be journaled, because its run may take longer than the
+        // concurrent runs.
         let has_failed = || {
             let text = std::fs::read_to_string(&journal).unwrap_or_default();
             text.contains("\"check\":\"panic\"")

@@ -415,8 +415,8 @@ fn an_operation_of_a_crashed_client_is_a_note_in_one_run_and_fails_a_series() {
     }
     let junit = fs::read_to_string(test_dir.path("night/junit.xml")).expect("the output exists");
     assert!(junit.contains("failures=\"1\""), "{junit}");
-    // Missing the operation fails a series only if the series has several runs. Each shard has only
-    // one run, so only the merged result fails.
+    // An operation that is never issued causes a failure only if there are several runs. Each shard
+    // has one run, so the shards pass and only the merged result fails.
     for shard in [1, 2] {
         let command = format!("campaign case.toml --seeds 1..2 --shard {shard}/2 --out {shard}");
         test_dir.assert_exit(0, &command);

@@ -62,8 +62,9 @@ impl Hunt {
 
     /// Tests one mutant.
     pub fn test_mutant(&self, mutant: &Mutant) -> Result<Outcome, String> {
-        // A run is identical to the baseline until it reaches the mutant. If the baseline never
-        // reached this mutant, the campaign would therefore show no difference.
+        // A run with an active mutant is identical to the baseline's run until it reaches the
+        // mutated code. If no baseline run reached that code, the campaign would show no
+        // difference, so skip it.
         if !self.reached_dir().join(mutant.number.to_string()).exists() {
             return Ok(Outcome::NeverReached);
         }

@@ -533,8 +533,8 @@ fn a_full_stdout_is_an_error_and_a_closed_pipe_is_not() {
     }
 }
 
-/// Simulates a full disk with a file size limit, because filling a file system would require
-/// mounting one.
+/// Simulates a full disk with a file size limit, because a really full disk would require mounting
+/// a small file system.
 #[cfg(unix)]
 #[test]
 fn a_save_to_a_full_disk_leaves_no_files() {

@@ -35,8 +35,8 @@ fn check_without_log(recording: &Recording) -> Judged {
     judge(recording, &settings).expect("every completion matches an invocation")
 }
 
-/// With seed 70 of `standard`, a session's last entry is a notification, so the reconstructed log
-/// must close the session after that notification.
+/// Seed 70 of `standard` covers a special case: a session's last history entry is a notification.
+/// The reconstructed log must close that session only after the notification.
 #[test]
 fn no_legal_history_is_refused() {
     let mut runs: Vec<(&str, u64)> = vec![("standard", 70), ("reconnect-storm", 117)];

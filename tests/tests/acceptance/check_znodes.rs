@@ -99,8 +99,8 @@ fn is_txn(line: &str) -> bool {
     line.contains("\"type\":\"txn\"")
 }
 
-/// A saved log is verified. An error in it is reported even if another log would explain the
-/// history.
+/// If a history includes its transaction log, the checker verifies that log. An error in the log is
+/// reported even if another log would explain the history.
 #[test]
 fn a_saved_log_is_verified() {
     let dir = save_run("leader-crash");
@@ -293,7 +293,7 @@ fn a_truncated_saved_history_is_rejected() {
     assert!(ran.err.contains(&printed), "{}", ran.err);
 }
 
-/// A truncated gzip file is reported with the line.
+/// The error for a truncated gzip file names the line at which reading stopped.
 #[test]
 fn a_truncated_gzip_history_is_rejected() {
     let whole = fs::read(recorded_path(RECORDED[0])).expect("the fixture exists");

@@ -169,8 +169,8 @@ fn a_changed_response_is_detected_over_tcp() {
     }
 }
 
-/// The model must detect every changed response. The ensemble is not tested on cases that need a
-/// standalone server, or in which the change is to a zxid that only the model compares.
+/// The model must detect every changed response. The ensemble must too, except in the `model_only`
+/// cases. Those either need a standalone server, or change a zxid that only the model compares.
 #[test]
 fn a_changed_response_of_the_newer_operations_is_detected() {
     for (id, from, to, field) in [

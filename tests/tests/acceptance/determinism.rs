@@ -153,7 +153,7 @@ fn runs_reproduce_on_madsim() {
     assert!(again.iter().eq(sample(2, concurrent_hashes())), "{again:?}");
 }
 
-/// The report, history and trace are identical too, apart from wall-clock times.
+/// A repeated run has the same report, history and trace, apart from wall-clock times.
 #[test]
 fn reports_histories_and_traces_reproduce() {
     for entry in LIBRARY.iter().step_by(10) {

@@ -99,7 +99,7 @@ fn every_situation_reaches_its_marks() {
 }
 
 /// The library has a scripted scenario for each of these real ZooKeeper bugs. Each such scenario
-/// has no random faults, and lists the checks that it exercises.
+/// has no random faults, and lists the checks that it exercises under `examine`.
 #[test]
 fn the_schedules_of_real_bugs_are_scripts_and_name_their_checks() {
     for id in [

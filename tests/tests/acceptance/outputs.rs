@@ -1,6 +1,6 @@
 //! Snapshots of the output that new users see first.
 //!
-//! After changing a message, read its whole snapshot as a newcomer would. The output should say
+//! After changing a message, read its whole snapshot as a newcomer would. The output should state
 //! what happened and what to do next, and nothing else. `INSTA_UPDATE=always cargo test outputs`
 //! rewrites the snapshots. A change to the simulated runs also changes the snapshots.
 

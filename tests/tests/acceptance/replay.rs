@@ -105,7 +105,8 @@ fn tamper(dir: &Path) {
     fs::write(&file, value.to_string()).expect("the file is writable");
 }
 
-/// The `run.json` of a long run exceeds the size limit for scenarios.
+/// The size limit for scenario files must not apply to `run.json`, which is much larger for a long
+/// run.
 #[test]
 fn a_large_saved_run_is_replayed() {
     let temp = tempfile::tempdir().expect("a temporary directory");

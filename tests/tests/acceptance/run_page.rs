@@ -109,7 +109,8 @@ fn a_cargo_test_has_an_html_report() {
     assert_no_errors(&mut browser, "a test");
 }
 
-/// JavaScript numbers represent zxids exactly only up to about two million epochs.
+/// JavaScript numbers represent zxids exactly only up to about two million epochs. The report must
+/// show the zxids of higher epochs exactly too.
 #[test]
 fn zxids_of_high_epochs_keep_their_precision() {
     let situations = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/situations");

@@ -21,8 +21,8 @@ pub fn without_faults(scenario: &Scenario, indices: Range<usize>) -> Scenario {
     out
 }
 
-/// Removes the fault at index `at`. Also removes the faults and operations that waited for it and
-/// cannot inherit its trigger.
+/// Removes the fault at index `at`. Also removes the faults and operations that waited for the
+/// removed fault and cannot inherit its trigger.
 fn remove_fault(scenario: &mut Scenario, at: usize) {
     if at >= scenario.plan.faults.len() {
         return;
@@ -138,8 +138,8 @@ pub fn without_clients(scenario: &Scenario, indices: Range<usize>) -> Scenario {
     for hold in &mut out.holds {
         hold.client = renumbered(hold.client);
     }
-    // An empty list of clients means all clients or any client. If a list becomes empty here, its
-    // workload, fault or setting must therefore be removed.
+    // An empty list of clients means all clients or any client, so removing a list's last client
+    // would widen the list. Remove the list's workload, fault or setting instead.
     let is_orphan = |before: &[u32], after: &[u32]| !before.is_empty() && after.is_empty();
     let before = out.plan.read_only_clients.clone();
     remove_and_renumber(&mut out.plan.read_only_clients);
@@ -217,7 +217,8 @@ pub fn with_fewer_copies(scenario: &Scenario, at: usize) -> Option<Option<Scenar
     }
     let mut out = scenario.clone();
     out.programs[at / 3].copies = copies;
-    // Keep the copies that faults name, under their new numbers. A single copy has no number.
+    // Prefer to keep the copies that faults name, and rename the kept copies to their new numbers.
+    // If only one copy remains, its name has no number.
     let is_named = |name: &String| {
         scenario
             .plan

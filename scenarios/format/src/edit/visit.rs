@@ -83,11 +83,11 @@ pub fn each_time(scenario: &mut Scenario, visit: &mut dyn FnMut(&mut u64)) {
 }
 
 /// Visits the duration settings that differ from their defaults, passing both ends of a range
-/// together. Settings at their defaults are skipped. During shrinking, a setting can therefore only
-/// decrease or return to its default, where it stays.
+/// together. The shrinker uses this to lower settings. Skipping defaults ensures that the shrinker
+/// leaves a setting alone after resetting it to its default.
 ///
-/// The tick is excluded because guarantees are expressed in ticks, and no ensemble can meet them
-/// with a tiny tick.
+/// The tick is excluded. The time limits that the checks enforce are expressed in ticks, so with a
+/// tiny tick even a correct ensemble would fail.
 fn each_setting(scenario: &mut Scenario, visit: &mut dyn FnMut(&mut [&mut u64])) {
     let mut plain = Plan::of(scenario.plan.ensemble.voters, scenario.plan.clients);
     let settings = SETTINGS.iter().chain(ENVIRONMENT);

@@ -250,8 +250,8 @@ impl Expect {
         }
     }
 
-    /// Formats the body of `[expect]`, without the table header. `data_loss` is passed in because
-    /// the plan stores that key.
+    /// Formats the body of `[expect]`, without the table header. `data_loss` is the value of the
+    /// key of that name, which is stored in the scenario's plan instead of in `Expect`.
     pub(super) fn write(&self, data_loss: bool) -> String {
         let mut out = String::new();
         let mut line = |text: String| {

@@ -242,8 +242,8 @@ mod tests {
         require = ["x509", "sasl"]
     "#;
 
-    /// Parsing the generated scenarios also verifies their faults, because the parser rejects a
-    /// fault that targets a protected program or needs servers.
+    /// The round trip also verifies the generated faults, because the parser rejects a fault that
+    /// targets a protected program or needs servers.
     #[test]
     fn settings_and_random_faults_survive_a_round_trip() {
         let (scenario, mut keys) = (

@@ -255,7 +255,8 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
         ..defaults
     };
     if top.has("zoo_cfg") {
-        // Real servers also raise a shorter timeout to two ticks.
+        // The tick from `zoo_cfg` may be long. Raise the default session timeout to at least two
+        // ticks, as a real server would.
         plan.session_timeout_ms = plan.session_timeout_ms.max(2 * plan.ensemble.tick_ms);
     }
     read_settings(top, SETTINGS, &mut plan)?;

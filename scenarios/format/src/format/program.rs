@@ -11,8 +11,8 @@ use zabsim_simulator::{
     validate_host_targets, validate_programs,
 };
 
-/// The minimum restart delay, so that a program that fails immediately is not started thousands of
-/// times.
+/// The minimum restart delay. Without it, a program that fails immediately would be restarted
+/// thousands of times.
 const RESTART_US_MIN: u64 = 100_000;
 
 pub(super) fn read(top: &Table<'_>) -> Result<Vec<ProgramSpec>, FormatError> {
@@ -77,9 +77,10 @@ pub(super) fn expand_program_names(
     let programs = &scenario.programs;
     let all = ProgramSpec::all_names(programs);
     for (index, fault) in scenario.plan.faults.iter_mut().enumerate() {
-        // A randomly generated fault on clients must still target clients when its scenario is
-        // parsed again, so it is not converted. A session expiry is converted, because it is
-        // generated only for programs.
+        // Convert a fault on any client to a fault on any program. Skip randomly generated faults,
+        // which must still target clients when a generated scenario is parsed again. A generated
+        // session expiry is the exception, because the generator emits that fault only for
+        // programs.
         let is_generated = fault.label.starts_with(RANDOM_PREFIX)
             && !matches!(fault.action, Action::ClientExpire { .. });
         if let Some(of_any) = action::of_any_program(&fault.action)

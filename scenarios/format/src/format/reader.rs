@@ -159,7 +159,8 @@ impl<'a> Table<'a> {
         key: &'static str,
         former: &'static str,
     ) -> Result<Option<Value<'a>>, FormatError> {
-        // Request the former name only if it is present, so that errors never list it as allowed.
+        // Errors list every requested key as allowed. Request the former name only if the table
+        // uses it, so that errors do not suggest that name.
         let of_former = self.has(former).then(|| self.get(former)).flatten();
         match (self.get(key), of_former) {
             (Some(_), Some(second)) => Err(second.error(format!(

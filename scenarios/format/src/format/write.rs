@@ -1,8 +1,8 @@
 //! Serializes a scenario to TOML.
 //!
-//! Keys that have an alias are written under their originally released names. A corpus (a directory
-//! of generated scenarios) names and samples its entries by the hash of this text, so other key
-//! names would change which run a seed produces.
+//! Keys that have an alias are written under their originally released names. In a corpus (a
+//! directory of generated scenarios), the hash of this text determines an entry's file name and its
+//! position for sampling. Writing other key names would therefore change which run a seed produces.
 
 use super::{Scenario, action, claims, duration_text, field, outcome, quoted, trigger};
 use zabsim_simulator::plan::Plan;

@@ -69,8 +69,8 @@ fn properties(text: &str) -> Properties {
         let end = line.find(['=', ':', ' ', '\t']).unwrap_or(line.len());
         let value = line[end..].trim_start();
         let value = value.strip_prefix(['=', ':']).unwrap_or(value).trim();
-        // Remove the prefix `zookeeper.`, which the server adds to unknown keys to make them system
-        // properties.
+        // A real server turns each unknown key into a system property by adding the prefix
+        // `zookeeper.`. Remove that prefix, so that a key may be written with or without it.
         let key = line[..end].trim_start_matches("zookeeper.");
         found.insert(key.to_owned(), (number, value.replace('\\', "")));
     }

@@ -103,7 +103,8 @@ fn recorded(data: &[u8]) -> Vec<u8> {
     let result = Ok(Reply::Created { path, stat });
     let zxid = Zxid(2);
     fixture.server_sends(ServerFrame::Reply { xid, zxid, result });
-    // Client libraries restart their xids at 1 on each connection.
+    // This request gets no response. On the next connection, the xids restart at 1, as they do in
+    // client libraries.
     let (xid, op) = (Xid(2), create("/b"));
     fixture.client_sends(&ClientFrame::Request { xid, op });
     fixture.recorder.close(fixture.id);

@@ -1,5 +1,5 @@
-//! Checks on claims that need the scenario in addition to the history. A claim records that a
-//! client assumes that it holds a resource.
+//! Checks on claims that need both the scenario and the history. A claim records a client's
+//! assumption that it holds a resource.
 //!
 //! The checks verify that a resource has a holder during fault-free periods (`held`), and that an
 //! operation is issued by the current holder (`as_holder_of`). This module also explains the
@@ -105,8 +105,9 @@ fn stale_write(
 /// Evaluates `as_holder_of` and `held`. Returns the violations, each with its time and verdict, and
 /// descriptions of what could not be evaluated.
 ///
-/// `timing` has the periods in which faults were active and the planned end of the programs. It is
-/// `None` if the run ended early, in which case `held` is left to the caller.
+/// `timing` has the periods in which faults were active, and the planned end of the programs.
+/// `timing` is `None` if the run ended early. `held` is then not evaluated, which the caller must
+/// report.
 pub(crate) fn check_claims(
     generated: &Scenario,
     history: &[HistoryEvent],
@@ -127,8 +128,8 @@ pub(crate) fn check_claims(
         return (found, unchecked);
     };
     for held in &generated.expect.held {
-        // Scripted clients release everything when the fault period ends, but programs keep
-        // running.
+        // Choose the time up to which the resource must have a holder. Scripted clients release
+        // everything when the fault period ends, but programs keep running.
         let end = match generated
             .programs
             .iter()
@@ -172,8 +173,8 @@ pub(crate) fn waits_for_itself(
             return None;
         }
         let lost = create_without_response(generated, *client, before, history);
-        // A second node that was created after a lost reply gets a different fingerprint than one
-        // that the client created deliberately.
+        // Put the cause of the second node into the fingerprint. A retry after a lost reply is a
+        // different failure than a second node that the client created deliberately.
         let reply = if lost.is_some() { "lost" } else { "received" };
         let reason = match lost {
             Some(at) => format!(

@@ -14,7 +14,7 @@ const SCHEMA: u32 = 1;
 
 const BYTES_MAX: u64 = 16 << 20;
 
-/// The `PATH` of all runs that were saved by versions that did not write `commands.json`.
+/// The fixed `PATH` that runs used in the versions of zabsim that did not write `commands.json`.
 const FORMER_PATH: &str = "/usr/local/bin:/usr/bin:/bin";
 
 /// The contents of `commands.json`.

@@ -104,7 +104,8 @@ pub(super) fn evaluate(
         run.check_final_state(outcome, ended_early, &processed, &mut findings);
         let subjects = Subject::all(scenario);
         let missed = Subject::missed(&subjects, &outcome.report, &outcome.history);
-        // `RunReport::untriggered` already lists the faults.
+        // Add a note for each part of the scenario that the run did not exercise. Skip the faults,
+        // because `RunReport::untriggered` already lists them.
         let missed = missed.into_iter().map(|index| &subjects[index]);
         let missed = missed.filter(|subject| subject.fault().is_none());
         let notes = missed.map(|subject| subject.complaint().to_string());
@@ -405,7 +406,7 @@ impl Run<'_> {
 
 /// Whether `reach` and `examine` come from a scenario that ships with zabsim. These keys describe
 /// the built-in servers, and a user cannot remove them when running that scenario on real servers
-/// with `--zookeeper`. Missing them is then only a note.
+/// with `--zookeeper`. An unmet `reach` or `examine` then causes only a note instead of a failure.
 fn has_built_in_coverage(scenario: &Scenario) -> bool {
     let library = LIBRARY.iter().map(|entry| (entry.name, entry.text));
     let shipped = library.chain(BUG_SCRIPTS.iter().copied());

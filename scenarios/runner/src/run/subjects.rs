@@ -1,9 +1,9 @@
 //! *Subjects* are the parts of a scenario that a run may fail to exercise: scripted faults,
 //! operations, holds, claims and application properties.
 //!
-//! If a single run misses a subject, it only gets a note, because random faults can legitimately
-//! prevent the subject. If every run of a series of seeds misses a subject, the series fails,
-//! because the scenario does not test what it describes.
+//! If a single run misses a subject, the report only gets a note, because random faults can
+//! legitimately prevent the subject. If every run of a series of seeds misses a subject, the series
+//! fails, because the scenario does not test what it describes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_format::format::{FaultOutcome, Scenario};

@@ -155,8 +155,8 @@ pub(crate) fn wrong_final_nodes(
             NodeInTheEnd::With(_) => quoted(value),
             _ => value.to_string(),
         };
-        // The state is part of the fingerprint. Otherwise the shrinker could replace a lost node
-        // with one that no client creates.
+        // Put the node's state into the fingerprint. Otherwise the shrinker could turn a failure in
+        // which a node was lost into one in which no client creates the node.
         let state = match (found, last) {
             (Some(_), _) => "present",
             (None, Some(_)) => "deleted",

@@ -1,9 +1,10 @@
 //! Replaces workloads with explicit operations, which the shrinker can remove one by one.
 //!
 //! The explicit operations send the same requests at the same times. They omit everything else that
-//! a program does, such as holding a lock, writing to a guarded resource or recording recipe
-//! events. If a recipe check failed, the recipe workloads therefore become [`Hold`]s. If that does
-//! not reproduce the failure either, those workloads stay.
+//! a workload does, such as holding a lock, writing to a guarded resource or recording recipe
+//! events. The checks of recipes need those events, so they cannot fail with explicit operations
+//! alone. A second candidate therefore turns the recipe workloads into [`Hold`]s, and a third
+//! candidate keeps those workloads.
 
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_format::format::{self, Scenario};

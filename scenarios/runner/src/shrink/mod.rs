@@ -16,25 +16,27 @@
 //!
 //! # How the search works
 //!
-//! Each link, disk, client and fault has its own random stream, so removing one changes little
-//! else. It can still change which seed fails, which is why candidates get 16 seeds.
+//! Each link, disk, client and fault has its own random stream, so removing one of them changes
+//! little else in the run. A removal can still change which seeds fail, so each candidate is tried
+//! with up to 16 seeds.
 //!
 //! The search starts with *coarse* rounds, which divide a fixed number of runs among the
 //! candidates. *Fine* rounds follow, which try all 16 seeds, until a round changes nothing.
 //!
 //! - A [`Runner`] executes the runs, in threads if every run is known to terminate, and otherwise
 //!   in worker processes. A run that hangs or aborts counts only if that is the failure being
-//!   shrunk. Such a run reports no failure time and no history, so its workload cannot be converted
-//!   to explicit operations. It can only be removed entirely.
+//!   shrunk. Such a run reports no failure time and no history. Its workloads therefore cannot be
+//!   converted to explicit operations, and can only be removed entirely.
 //! - User programs stay because they are under test, but their number of copies is reduced.
-//! - Permission to lose data (`data_loss`) is removed first, because with it a few wiped disks can
-//!   imitate any bug. A setting only moves toward its default or decreases. The tick stays because
-//!   guarantees are expressed in ticks.
+//! - Permission to lose data (`data_loss`) is removed first, because with that permission a few
+//!   wiped disks can imitate any bug. A setting only moves toward its default or decreases. The
+//!   tick is never shortened, because the checks' time limits are expressed in ticks, and even a
+//!   correct ensemble fails with a tiny tick.
 //! - Every change makes the scenario smaller, earlier or simpler in a well-founded order, so the
 //!   search terminates.
-//! - A fault that waited for a removed fault inherits its trigger. A fault that waits for the 200th
-//!   reply would prevent the removal of 200 operations, so its count is reduced as operations are
-//!   removed.
+//! - A fault that waited for a removed fault inherits the removed fault's trigger. A fault that
+//!   waits for the 200th reply needs 200 operations, so the count in its trigger is reduced as
+//!   operations are removed.
 //! - Explicit operations come from the history of the last run. They do not capture everything that
 //!   a recipe does, so if a recipe check fails, the workload may stay and be reduced instead.
 
@@ -248,16 +250,16 @@ struct Shrinker<'a> {
 impl Shrinker<'_> {
     /// Runs the whole search, and leaves the result in `self.best`.
     fn shrink(&mut self) {
-        // Remove irrelevant expectations first, so that the search cannot drift to another one that
-        // fails in a similar way.
+        // Remove irrelevant expectations first, so that the search cannot drift to a scenario that
+        // misses a different expectation in a similar way.
         self.remove_chunks(|_| 1, expectations::count, expectations::without);
         // If data loss is allowed, a few wiped disks can imitate any bug. Most failures do not need
         // that permission, so try to remove it before the search can exploit it.
         self.try_candidates(SEEDS, |best, at| {
             (at == 0).then(|| without_data_loss(&best.scenario))
         });
-        // Runs are expensive while the scenario is large, so use few seeds. Later rounds retry
-        // whatever remains.
+        // Runs are expensive while the scenario is large, so the coarse rounds use few seeds. The
+        // fine rounds retry the parts that remain.
         while self.run_round(Shrinker::coarse_round) {}
         // A round that changes nothing has tried every candidate.
         while self.run_round(Shrinker::fine_round) {}

@@ -61,7 +61,8 @@ pub fn attempt(candidate: &Scenario, seed: u64, target: Option<&Fingerprint>) ->
     let finished = run_scenario(candidate, &candidate.plan.name, seed, false);
     let report = finished.report;
     // Do not shrink a run that failed only because something did not happen, such as a coverage
-    // mark or an expected violation. An empty scenario would fail in the same way.
+    // mark or an expected violation. Even an empty scenario would fail in the same way, so the
+    // result would show nothing.
     let is_absence = |check: &str| {
         check == NOT_EXERCISED
             || (check == EXPECTATION && candidate.expect.verdict != Verdict::Pass)

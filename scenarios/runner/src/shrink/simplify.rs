@@ -87,7 +87,8 @@ fn simplify_settings(all: &mut Changes) {
         out.plan.ensemble.groups.clear();
         out.plan.ensemble.weights.clear();
     });
-    // Skip the clock settings, because no skew is simpler than the default skew.
+    // Reset each setting individually, except for the clock settings. The changes above set the
+    // clock skew to zero, which is simpler than its default.
     let settings = SETTINGS.iter().chain(ENVIRONMENT);
     for setting in settings.filter(|setting| !setting.key.starts_with("clock_")) {
         all.add(move |out| {
@@ -131,8 +132,8 @@ fn simpler_targets(scenario: &Scenario, fault: usize) -> Vec<(usize, Target)> {
             .iter()
             .any(|member| member.as_hosts().is_some())
         {
-            // Replace a program only with another program. Otherwise `all` and `rest` would select
-            // different hosts.
+            // Replace a program only with another program. In a fault that names no program, the
+            // targets `all` and `rest` select only servers, so their meaning would change.
             let exposed = scenario
                 .programs
                 .iter()

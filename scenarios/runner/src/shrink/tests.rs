@@ -321,7 +321,8 @@ fn assert_same_requests_when_explicit(scenario: &Scenario, least: usize) -> Vec<
     };
     let first = run_scenario(scenario, "as programs", 3, false);
     let mut generated = first.drawn;
-    // The runner derives this setting for the operator, and the file format does not store it.
+    // The runner derives this setting for workloads that reconfigure the ensemble. The file format
+    // does not store the setting, so it would break the round trip below.
     generated.plan.ensemble.rules.first_configuration = None;
     let written = explicit::explicit_candidates(&generated, &first.history);
     let [written] = written.as_slice() else {

@@ -42,8 +42,8 @@ pub(super) fn alternative(
         Model::Object(Object::Queue) if is_inferred => {
             suggest(Model::Object(Object::UnorderedQueue), effort)
         }
-        // Suggest alternatives even if the user passed `--model mutex`, because the Knossos checker
-        // uses that name for a mutex without an owner.
+        // Suggest alternatives even if the user passed `--model mutex`. In the Knossos checker that
+        // name means a mutex without an owner, so the user may have meant a different model.
         Model::Object(Object::Mutex) => suggest(Model::Object(Object::OwnerlessMutex), effort)
             .or_else(|| suggest(Model::Lock(CountingLock::Reentrant), effort))
             .or_else(|| suggest(smallest_semaphore(calls, effort)?, effort)),

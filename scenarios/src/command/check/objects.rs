@@ -161,8 +161,8 @@ fn read(inputs: Inputs, model: Option<Model>, output: &mut Output<'_>) -> Result
     let name = files.join(", ");
     let (mut calls, mut pairs) = (Calls::default(), Pairs::new(model.map(Model::object)));
     let (mut format, mut marks_end) = (Format::Edn, true);
-    // The entries of all files, each with its time and its file's index. The times never decrease
-    // within a file, so sorting by time preserves each file's order.
+    // The entries of all files, each with a sort time and its file's index. An entry's sort time is
+    // the highest time in its file so far, so sorting preserves the order within each file.
     let mut timed: Vec<(i64, usize, Entry)> = Vec::new();
     let is_single_file = inputs.len() == 1;
     for (file_index, input) in inputs.into_iter().enumerate() {

@@ -8,8 +8,8 @@ use zabsim_types::text::quoted;
 /// The `duration` of the starter scenario and of the trial run.
 pub(super) const DURATION: &str = "60s";
 
-/// The maximum duration of a job that can restart and still finish in the 30 s after the faults
-/// end, in milliseconds.
+/// The maximum duration of a job that is required to finish, in milliseconds. Programs get 30 s
+/// after the faults end, and a longer job could not start again and finish in that time.
 const JOB_MAX_MS: u64 = 25_000;
 
 /// Word prefixes in a line that announces a lock or leadership.
@@ -30,7 +30,7 @@ pub(super) fn scenario(name: &str, program: &str, seen: &Observations<'_>) -> St
         text += &format!("# - {fact}\n");
     }
     let has_failed = seen.failure.is_some();
-    // A program that failed may have stopped before it could connect.
+    // Keep the servers if the program failed, because it may have stopped before it could connect.
     let needs_servers = seen.uses_zookeeper || has_failed || program.contains("{servers}");
     let servers = if needs_servers { 3 } else { 0 };
     let profile = if has_failed { "calm" } else { "standard" };

@@ -63,7 +63,8 @@ fn render_page(journal: &Path, file: &Path, remarks: &mut Vec<String>) -> Result
         let text = read_minimal(campaign_dir, failure.minimal.as_deref()?)?;
         Some((failure.fingerprint.clone(), text))
     });
-    // Links to the runs' reports are relative, so they work only from the campaign's directory.
+    // The page links to the runs' reports with relative paths, which work only if the page is in
+    // the campaign's directory. Otherwise skip those reports.
     let rendered = match dir_of(file)
         .canonicalize()
         .is_ok_and(|dir| dir == canonical_dir)

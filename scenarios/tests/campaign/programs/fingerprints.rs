@@ -127,8 +127,9 @@ fn failures_of_a_released_campaign_are_recognized() {
         let output = test_dir.campaign_of(script, keys, out, after);
         assert_eq!(output.status.code(), Some(code), "{out}: {output:?}");
     }
-    // The released campaign has three crashes. Only one of them has a saved run, from which its
-    // error can be recovered, so the other two keep a coarse fingerprint.
+    // The released campaign has three crashed runs. Recomputing a crash's fingerprint needs the
+    // program's error output, which only a saved run has. Only one of the three runs was saved, so
+    // the other two keep a coarse fingerprint.
     for (merged, inputs) in [("all", "released/programs crash claim"), ("again", "all")] {
         let output = test_dir.assert_exit(1, &format!("merge {inputs} --out {merged}"));
         let failures = test_dir.summary(merged).failures;

@@ -126,7 +126,8 @@ fn every_object_is_split_by_key() {
     }
 }
 
-/// The model is inferred from the values without their keys.
+/// Model inference must look at the value in each `[key, value]` pair. The whole pair is a list,
+/// which would suggest a set.
 #[test]
 fn a_keyed_counter_is_not_mistaken_for_a_set() {
     let entries = [

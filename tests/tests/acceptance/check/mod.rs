@@ -141,8 +141,9 @@ fn a_stale_read_is_shown_with_what_it_contradicts() {
     );
 }
 
-/// A stale read of a frequently written value is shown with only the write that it contradicts.
-/// With a low effort limit, the output does not claim that the counterexample is minimal.
+/// If a read returns a stale value that was written many times, the counterexample shows only the
+/// read and the write that it contradicts. With a low effort limit, the output does not claim that
+/// the counterexample is minimal.
 #[test]
 fn counterexamples_are_small_and_report_the_effort_limit() {
     let mut entries = Vec::new();
@@ -605,7 +606,7 @@ fn client_ids_must_be_non_negative_integers() {
         };
         [line("invoke"), line("ok")].concat()
     };
-    // Some tools store all numbers as strings.
+    // A numeric string is accepted as a client ID, because some tools store all numbers as strings.
     assert_output(&check(history("\"0\""), &[]), 0, &["1 operation: 1 ok"]);
     for name in ["\"alice\"", "-1"] {
         let named = history(name);
@@ -616,7 +617,8 @@ fn client_ids_must_be_non_negative_integers() {
     }
 }
 
-/// Jepsen accepts histories without client operations, and its samples include some.
+/// A history without client operations is valid. Jepsen accepts such histories, and some of its
+/// sample histories have no client operations.
 #[test]
 fn a_history_with_only_nemesis_entries_passes() {
     let notes = "{:process :nemesis, :type :info, :f :start, :value nil}\n";

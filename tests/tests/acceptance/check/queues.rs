@@ -180,8 +180,8 @@ fn elements_left_by_a_drain_are_noted() {
         none.starts_with("3 acknowledged elements were never dequeued (1, 2, 3), "),
         "{none}"
     );
-    // Another process may take the rest before or after the drain. Elements enqueued after the
-    // drain are not counted.
+    // Another process may dequeue the remaining elements before or after the drain. Elements
+    // enqueued after the drain are not counted.
     assert_eq!(
         note(&after_enqueues(&[
             taken("ok", "1"),
@@ -213,8 +213,8 @@ fn elements_left_by_a_drain_are_noted() {
             ),
         "{uncertain_note}"
     );
-    // An element enqueued twice and dequeued once is missing once. Without a completed drain there
-    // is no note.
+    // An element that is enqueued twice and dequeued once counts as one missing element. Without a
+    // completed drain there is no note.
     let twice = note(&[put("5"), put("5"), drained("[5]")]).expect("a note reports one element");
     assert!(twice.starts_with("1 acknowledged element was"), "{twice}");
     let crashed = [(1, "invoke", "drain", "null"), (1, "info", "drain", "null")];

@@ -75,8 +75,8 @@ fn saved_runs_are_reported_and_explained() {
     }
 }
 
-/// The runs with programs are skipped, because `replay` starts the programs again, so its result
-/// depends on the machine.
+/// Skips the runs with programs. `replay` starts the programs again, so the result for those runs
+/// would depend on the machine.
 #[test]
 fn built_in_and_served_runs_reproduce() {
     for (run, _) in RUNS
@@ -97,7 +97,8 @@ fn scenarios_with_programs_run_and_a_diverging_replay_names_the_version() {
         assert_eq!(old["verdict"], new["verdict"]);
         assert_eq!(old["violation"]["check"], new["violation"]["check"]);
     }
-    // Commit 4983420 started all copies of a program simultaneously, so the replay diverges.
+    // Commit 4983420 started all copies of a program simultaneously, whereas this build staggers
+    // them. The replay therefore diverges.
     let replayed = copy.call("replay /two").out;
     for text in ["DIVERGED", "saved by zabsim 0.1.0+unknown.e18fd21ebfba107b"] {
         assert!(replayed.contains(text), "{replayed}");

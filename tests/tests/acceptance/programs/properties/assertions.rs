@@ -8,8 +8,8 @@ fn write_record(record: &str) -> String {
     format!("echo '{record}' >>$ANTITHESIS_SDK_LOCAL_OUTPUT; ")
 }
 
-/// Returns a shell command that writes an assertion record in the Antithesis SDK's format. The
-/// three flags set the record's fields of the same names.
+/// Returns a shell command that writes an assertion record in the Antithesis SDK's format.
+/// `must_hit`, `hit` and `condition` set the record's fields of the same names.
 fn assertion(kind: &str, message: &str, [must_hit, hit, condition]: [bool; 3]) -> String {
     let record = serde_json::json!({ "antithesis_assert": {
         "assert_type": kind, "message": message, "id": message,

@@ -121,8 +121,8 @@ fn polling_leaves_the_environment_intact() {
     assert_eq!(outcome.printed("app"), "a");
 }
 
-/// Polls see a change late, so a poll may report the new holder before another poll reports that
-/// the old holder has stopped.
+/// A poll reports a change only after a delay. The new holder's poll may therefore report its claim
+/// before the old holder's poll reports the release.
 #[test]
 fn a_polled_handover_is_not_an_overlap() {
     for (seconds, expected) in [("3.9", Ok(2)), ("8", Err("too-many-holders"))] {
