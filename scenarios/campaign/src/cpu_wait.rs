@@ -22,7 +22,7 @@ pub(super) struct CpuWait {
     /// The estimated total time spent waiting for a CPU.
     waited: Duration,
     /// Whether the worker had child processes at the last sample.
-    has_programs: bool,
+    had_children: bool,
 }
 
 impl CpuWait {
@@ -33,7 +33,7 @@ impl CpuWait {
             sampled_at: clock::now(),
             cpu_time: None,
             waited: Duration::ZERO,
-            has_programs: false,
+            had_children: false,
         }
     }
 
@@ -41,7 +41,7 @@ impl CpuWait {
     /// the whole time since the last sample. Call this often to keep the error small.
     pub(super) fn update(&mut self) {
         let elapsed = self.sampled_at.elapsed();
-        if self.has_programs && elapsed < SAMPLE_INTERVAL {
+        if self.had_children && elapsed < SAMPLE_INTERVAL {
             return;
         }
         let sample = take_sample(Path::new("/proc"), self.process);
@@ -51,7 +51,7 @@ impl CpuWait {
             self.waited += elapsed.saturating_sub(sample.cpu_time.saturating_sub(before));
         }
         (self.sampled_at, self.cpu_time) = (clock::now(), Some(sample.cpu_time));
-        self.has_programs = sample.has_children;
+        self.had_children = sample.has_children;
     }
 
     /// Returns the estimated time spent waiting for a CPU, up to the last sample.

@@ -84,7 +84,7 @@ impl Campaign {
     ) -> Result<(), String> {
         let saved = ended.summary.failures.iter();
         let saved = saved.filter_map(|failure| failure.saved.as_ref());
-        let mut todo = Vec::new();
+        let mut pending = Vec::new();
         for ToSave {
             scenario,
             seed,
@@ -97,19 +97,19 @@ impl Campaign {
             if let Some(index) = index
                 && !shrink::is_final(&file)
             {
-                todo.push((index, scenario, seed, file));
+                pending.push((index, scenario, seed, file));
             }
         }
-        todo.sort();
-        let files: Vec<PathBuf> = todo.iter().map(|(.., file)| file.clone()).collect();
-        let (all, end) = (todo.len(), clock::now() + time);
-        for (at, (_, named, seed, file)) in todo.into_iter().enumerate() {
+        pending.sort();
+        let files: Vec<PathBuf> = pending.iter().map(|(.., file)| file.clone()).collect();
+        let (total, end) = (pending.len(), clock::now() + time);
+        for (at, (_, named, seed, file)) in pending.into_iter().enumerate() {
             // Divide the remaining time equally among the remaining failures.
-            let left = end.saturating_duration_since(clock::now());
-            if stop.is_set() || left.is_zero() {
+            let time_left = end.saturating_duration_since(clock::now());
+            if stop.is_set() || time_left.is_zero() {
                 break;
             }
-            let until = clock::now() + left / (all - at) as u32;
+            let until = clock::now() + time_left / (total - at) as u32;
             let shrink_runs = ShrinkRuns::new(config, stop, Some(until));
             let (_, scenario) = self.scenario(&named)?;
             let scenario = self.draw(&scenario, seed);
@@ -121,7 +121,7 @@ impl Campaign {
                 hands: &shrink_runs,
             };
             let label = format!(
-                "shrinking {} of {all}: {named}, seed {}",
+                "shrinking {} of {total}: {named}, seed {}",
                 at + 1,
                 display_seed(seed)
             );
@@ -137,7 +137,7 @@ impl Campaign {
             cut_short = Some("interrupted while shrinking failures".to_string());
         } else if unfinished > 0 && !time.is_zero() {
             ended.remarks.push(format!(
-                "shrinking reached its time limit for {unfinished} of {all} failures\n\
+                "shrinking reached its time limit for {unfinished} of {total} failures\n\
                  hint: raise --shrink-for, or continue with `zabsim shrink`"
             ));
         }

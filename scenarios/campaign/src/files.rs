@@ -154,8 +154,8 @@ pub fn journal_in(dir: &Path) -> PathBuf {
 /// Whether `dir` holds a completely saved run. Saving writes `scenario.toml` last, so that file is
 /// missing if the process was killed while saving.
 pub fn is_saved(dir: &Path) -> bool {
-    let holds = |name: &str| dir.join(name).exists();
-    holds(WHY) || holds("run.json") && holds("scenario.toml")
+    let has_file = |name: &str| dir.join(name).exists();
+    has_file(WHY) || has_file("run.json") && has_file("scenario.toml")
 }
 
 /// Writes the JSON, text and JUnit summaries, each atomically.
@@ -211,10 +211,10 @@ mod tests {
     fn a_campaign_directory_is_locked_exclusively() {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let path = dir.path().join("campaign");
-        let held = Directory::open(&path).expect("the directory is unlocked");
+        let locked_dir = Directory::open(&path).expect("the directory is unlocked");
         let error = Directory::open(&path).expect_err("the directory is locked");
         assert!(error.contains("in use by another campaign"), "{error}");
-        drop(held);
+        drop(locked_dir);
         Directory::open(&path).expect("the directory is unlocked");
     }
 }

@@ -41,15 +41,15 @@ impl HeaderIndex {
     /// Builds the lookup tables for a header.
     pub fn of(spec: &CampaignSpec) -> HeaderIndex {
         let names = spec.scenarios.iter().map(|subject| subject.name.clone());
-        let read = spec.scenarios.iter().map(CampaignScenario::scenario);
-        let read: Vec<Option<Scenario>> = read.map(Result::ok).collect();
-        let plans = || read.iter().map(|one| Some(&one.as_ref()?.plan));
+        let parsed = spec.scenarios.iter().map(CampaignScenario::scenario);
+        let parsed: Vec<Option<Scenario>> = parsed.map(Result::ok).collect();
+        let plans = || parsed.iter().map(|one| Some(&one.as_ref()?.plan));
         let bugs = |plan: &Plan| plan.bugs.iter().map(|bug| bug.to_string()).collect();
         HeaderIndex {
             scenarios: names.collect(),
             marks: spec.probes.iter().map(|n| n.as_str().into()).collect(),
             corpus: spec.corpus.as_ref().map(|corpus| corpus.hash.clone()),
-            is_fully_generated: read
+            is_fully_generated: parsed
                 .iter()
                 .map(|one| one.as_ref().is_some_and(|one| one.whole))
                 .collect(),
@@ -62,7 +62,7 @@ impl HeaderIndex {
             subjects: HeaderSubjects::of(spec),
             commit: spec.commit.clone(),
             identities: (0..spec.scenarios.len())
-                .filter_map(|place| Some(format!("{:016x}", spec.identity(place)?)))
+                .filter_map(|index| Some(format!("{:016x}", spec.identity(index)?)))
                 .collect(),
         }
     }

@@ -109,7 +109,7 @@ impl Hunt {
                 recheck: false,
             })
         };
-        let seen = |line: &RunLine| locked().record_run(self, line);
+        let observe = |line: &RunLine| locked().record_run(self, line);
         let config = WorkerConfig {
             scenarios: vec![self.subject.clone()],
             corpus: None,
@@ -119,7 +119,7 @@ impl Hunt {
             test_failures: Vec::new(),
         };
         let mut reported_at: Instant = clock::now();
-        pool::run_all(&config, stop, next, seen, |_| {
+        pool::run_all(&config, stop, next, observe, |_| {
             if reported_at.elapsed() >= PROGRESS_INTERVAL {
                 reported_at = clock::now();
                 let state = locked();

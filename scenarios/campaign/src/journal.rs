@@ -142,13 +142,13 @@ pub fn read(
     mut take: impl FnMut(Line) -> Result<(), String>,
 ) -> Result<Extent, String> {
     let name = path.display();
-    let cannot = |error: io::Error| match error.kind() {
+    let describe_error = |error: io::Error| match error.kind() {
         io::ErrorKind::Unsupported => format!("{name}: this is {error}"),
         _ => format!("cannot read {name}: {error}"),
     };
-    let mut reader = open(path).map_err(cannot)?;
-    let mut is_edited =
-        reader.is_changed().map_err(cannot)? || !reader.get_mut().is_verbatim().map_err(cannot)?;
+    let mut reader = open(path).map_err(describe_error)?;
+    let mut is_edited = reader.is_changed().map_err(describe_error)?
+        || !reader.get_mut().is_verbatim().map_err(describe_error)?;
     let (mut bytes, mut number, mut text) = (0, 0_u64, Vec::new());
     let (mut damaged, mut state, mut has_header) = (Vec::new(), HeaderState::Start, false);
     let torn = loop {
@@ -156,10 +156,10 @@ pub fn read(
         let limit = LINE_BYTES_MAX as u64;
         let length = io::Read::take(&mut reader, limit)
             .read_until(b'\n', &mut text)
-            .map_err(cannot)?;
+            .map_err(describe_error)?;
         if text.last() != Some(&b'\n') {
-            let is_whole = length > 0 && length < LINE_BYTES_MAX && parse(&text).is_ok();
-            if !is_whole {
+            let is_complete = length > 0 && length < LINE_BYTES_MAX && parse(&text).is_ok();
+            if !is_complete {
                 break !text.trim_ascii().is_empty();
             }
             is_edited = true;
@@ -267,23 +267,23 @@ fn parse(text: &[u8]) -> Result<Line, ParseError> {
 /// Rewrites an edited journal as plain UTF-8 JSON Lines. Keeps only the first `bytes` bytes of the
 /// converted text, which drops a torn last line.
 fn normalize(path: &Path, bytes: u64) -> Result<(), String> {
-    let cannot = |error: io::Error| format!("cannot write {}: {error}", path.display());
+    let describe_error = |error: io::Error| format!("cannot write {}: {error}", path.display());
     let new = path.with_extension("jsonl.new");
-    let lines = io::Read::take(open(path).map_err(cannot)?, bytes);
-    let mut file = BufWriter::new(File::create(&new).map_err(cannot)?);
+    let lines = io::Read::take(open(path).map_err(describe_error)?, bytes);
+    let mut file = BufWriter::new(File::create(&new).map_err(describe_error)?);
     for line in lines.split(b'\n') {
-        let line = line.map_err(cannot)?;
+        let line = line.map_err(describe_error)?;
         let line = line.trim_ascii();
         if !line.is_empty() {
-            file.write_all(line).map_err(cannot)?;
-            file.write_all(b"\n").map_err(cannot)?;
+            file.write_all(line).map_err(describe_error)?;
+            file.write_all(b"\n").map_err(describe_error)?;
         }
     }
     let file = file
         .into_inner()
-        .map_err(|error| cannot(error.into_error()))?;
-    file.sync_all().map_err(cannot)?;
-    std::fs::rename(&new, path).map_err(cannot)
+        .map_err(|error| describe_error(error.into_error()))?;
+    file.sync_all().map_err(describe_error)?;
+    std::fs::rename(&new, path).map_err(describe_error)
 }
 
 /// A journal that is open for appending.
@@ -299,19 +299,22 @@ impl Journal {
     /// Creates a journal. The file appears atomically, with its header already in it.
     pub fn begin(path: &Path, spec: &CampaignSpec) -> Result<Journal, String> {
         let new = path.with_extension("jsonl.new");
-        let cannot = |error: io::Error| format!("cannot write {}: {error}", path.display());
-        File::create(&new).map_err(cannot)?;
+        let describe_error = |error: io::Error| format!("cannot write {}: {error}", path.display());
+        File::create(&new).map_err(describe_error)?;
         // In append mode, every write goes to the end of the file, even after a failed `append` has
         // truncated the file.
-        let file = OpenOptions::new().append(true).open(&new).map_err(cannot)?;
+        let file = OpenOptions::new()
+            .append(true)
+            .open(&new)
+            .map_err(describe_error)?;
         let mut journal = Journal {
             path: path.to_path_buf(),
             file,
             bytes: 0,
         };
         journal.append(&Line::Charter(spec.clone()))?;
-        journal.file.sync_all().map_err(cannot)?;
-        std::fs::rename(&new, path).map_err(cannot)?;
+        journal.file.sync_all().map_err(describe_error)?;
+        std::fs::rename(&new, path).map_err(describe_error)?;
         Ok(journal)
     }
 
@@ -321,13 +324,16 @@ impl Journal {
         if extent.is_edited {
             normalize(path, extent.bytes)?;
         }
-        let cannot = |error: io::Error| format!("cannot write {}: {error}", path.display());
-        let file = OpenOptions::new().append(true).open(path).map_err(cannot)?;
+        let describe_error = |error: io::Error| format!("cannot write {}: {error}", path.display());
+        let file = OpenOptions::new()
+            .append(true)
+            .open(path)
+            .map_err(describe_error)?;
         let bytes = match extent.is_edited {
-            true => file.metadata().map_err(cannot)?.len(),
+            true => file.metadata().map_err(describe_error)?.len(),
             false => extent.bytes,
         };
-        file.set_len(bytes).map_err(cannot)?;
+        file.set_len(bytes).map_err(describe_error)?;
         Ok(Journal {
             path: path.to_path_buf(),
             file,

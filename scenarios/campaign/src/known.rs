@@ -41,10 +41,11 @@ impl Known {
                 true => campaign.join(SUMMARY),
                 false => campaign.clone(),
             };
-            let cannot = |reason: String| format!("--after {}: {reason}", file.display());
-            let text = read_bounded(&file, BYTES_MAX, "campaign summary").map_err(cannot)?;
+            let describe_error = |reason: String| format!("--after {}: {reason}", file.display());
+            let text =
+                read_bounded(&file, BYTES_MAX, "campaign summary").map_err(describe_error)?;
             let earlier: Summary = serde_json::from_str(&text)
-                .map_err(|error| cannot(format!("invalid campaign summary: {error}")))?;
+                .map_err(|error| describe_error(format!("invalid campaign summary: {error}")))?;
             let mut failures = earlier.failures;
             // One failure of an old summary may cover runs that now have different fingerprints,
             // but the summary stores only one run's message. The journal has every run's message,

@@ -197,7 +197,7 @@ pub fn run(options: &Wanted, log: &mut dyn Write) -> Result<Ended, String> {
     let broken = campaign.execute_runs(options, &config, &stop, log).err();
     let cut_short = campaign.early_end_reason(options, &stop, broken.as_deref());
     // Write the summary even after an error, so that the results so far are not lost.
-    let mut ended = campaign.conclude(&dir, &config, &stop, cut_short);
+    let mut ended = campaign.write_results(&dir, &config, &stop, cut_short);
     ended.broken = broken.or(ended.broken);
     ended.remarks.append(&mut campaign.warnings);
     ended.remarks.extend(finished_remark);
@@ -276,8 +276,8 @@ impl Campaign {
             ));
         }
         spec.check_programs()?;
-        let endless = (seeds.last == u64::MAX).then_some(DEFAULT_DURATION);
-        let duration = options.duration.or(endless);
+        let default_limit = (seeds.last == u64::MAX).then_some(DEFAULT_DURATION);
+        let duration = options.duration.or(default_limit);
         spec.for_ms = duration.map(|d| d.as_millis() as u64);
         let corpus = match &options.corpus {
             Some(corpus) => {
@@ -332,10 +332,10 @@ impl Campaign {
                 "the campaign has already finished all {} runs",
                 self.totals.runs()
             )),
-            Some(all) if self.before_ms >= all => Some(format!(
+            Some(limit_ms) if self.before_ms >= limit_ms => Some(format!(
                 "the campaign has already finished: its time limit was {}\n\
                  hint: extend it by passing a longer total time with --for",
-                duration_text(all * 1_000)
+                duration_text(limit_ms * 1_000)
             )),
             _ => None,
         }
@@ -351,7 +351,7 @@ impl Campaign {
         let is_complete = self.totals.runs() == self.items.count();
         let is_past_time_limit = self
             .time_limit_ms(options)
-            .is_some_and(|all| self.elapsed_ms() >= all);
+            .is_some_and(|limit_ms| self.elapsed_ms() >= limit_ms);
         match broken {
             Some(reason) => Some(reason.to_string()),
             None if stop.is_set() => Some("interrupted by a signal".to_string()),
@@ -381,7 +381,8 @@ impl Campaign {
         };
         let before = (self.totals.runs(), self.before_ms);
         let mut progress = Progress::new(goal, before, log);
-        let left = for_ms.map(|all| Duration::from_millis(all.saturating_sub(self.before_ms)));
+        let time_left =
+            for_ms.map(|limit_ms| Duration::from_millis(limit_ms.saturating_sub(self.before_ms)));
         let fail_fast_stop = Stop::default();
         if options.fail_fast && self.totals.failures() > 0 {
             fail_fast_stop.set();
@@ -396,9 +397,10 @@ impl Campaign {
         // without testing anything.
         let mut has_begun = self.totals.runs() > 0;
         let next = || {
-            let over = has_begun && left.is_some_and(|left| started.elapsed() >= left);
+            let is_past_limit =
+                has_begun && time_left.is_some_and(|time_left| started.elapsed() >= time_left);
             has_begun = true;
-            if over || fail_fast_stop.is_set() {
+            if is_past_limit || fail_fast_stop.is_set() {
                 return None;
             }
             let item = pending.next()?;
@@ -408,13 +410,13 @@ impl Campaign {
             })
         };
         let mut synced_ms = 0;
-        let seen = |line: &RunLine| {
+        let observe = |line: &RunLine| {
             if options.fail_fast && line.failure.is_some() {
                 fail_fast_stop.set();
             }
         };
         let mut reported = ReportedWarnings::default();
-        let result = pool::run_all(config, stop, next, seen, |run| {
+        let result = pool::run_all(config, stop, next, observe, |run| {
             if let Some((line, warnings)) = run {
                 let (name, seed) = (&self.spec.scenarios[line.scenario].name, line.seed);
                 for warning in warnings.iter().filter(|warning| reported.insert(warning)) {
@@ -448,7 +450,7 @@ impl Campaign {
 
     /// Writes the summary, saves the failed runs, and writes the summary again. The first write
     /// ensures that there is a summary even if saving fails.
-    fn conclude(
+    fn write_results(
         &self,
         dir: &Directory,
         config: &WorkerConfig,
@@ -492,7 +494,7 @@ impl Campaign {
     /// campaign's directory. This happens only at the end of the campaign, so that no run depends
     /// on the results of other runs.
     fn add_to_corpus(&self, dir: &Directory) -> Result<(), String> {
-        let Some(of) = &self.spec.corpus else {
+        let Some(stored_corpus) = &self.spec.corpus else {
             return Ok(());
         };
         for found in self.totals.discoveries() {
@@ -500,7 +502,7 @@ impl Campaign {
             let generated = self.draw(&scenario, found.seed);
             let reached: Vec<String> = found.reached.iter().map(|mark| mark.to_string()).collect();
             corpus::add(&dir.path.join(DISCOVERIES), &generated, reached.clone())?;
-            corpus::add(&of.dir, &generated, reached)?;
+            corpus::add(&stored_corpus.dir, &generated, reached)?;
         }
         Ok(())
     }
@@ -510,13 +512,17 @@ impl Campaign {
     /// an uninterrupted campaign would.
     fn remove_corpus_additions(&self, dir: &Directory) -> Result<(), String> {
         let discoveries = dir.path.join(DISCOVERIES);
-        let Some(of) = &self.spec.corpus else {
+        let Some(stored_corpus) = &self.spec.corpus else {
             return Ok(());
         };
         if !discoveries.is_dir() {
             return Ok(());
         }
-        corpus::take_back(&of.dir, &discoveries, &corpus_snapshot(&dir.path, &of.hash))
+        corpus::take_back(
+            &stored_corpus.dir,
+            &discoveries,
+            &corpus_snapshot(&dir.path, &stored_corpus.hash),
+        )
     }
 
     /// Returns the index and the parsed scenario for a name in the header.

@@ -128,16 +128,16 @@ fn in_canonical_order(inputs: &[PathBuf]) -> Result<Vec<PathBuf>, String> {
 
 /// Hashes the contents of the file at `path`.
 fn hash_of(path: &Path) -> Result<u128, String> {
-    let cannot = |error| {
+    let describe_error = |error| {
         format!(
             "cannot read {}: {error}\nhint: pass a campaign's directory or its campaign.jsonl",
             path.display()
         )
     };
-    let mut file = File::open(path).map_err(cannot)?;
+    let mut file = File::open(path).map_err(describe_error)?;
     let (mut hash, mut bytes) = (Xxh3::new(), vec![0; 1 << 16]);
     loop {
-        match file.read(&mut bytes).map_err(cannot)? {
+        match file.read(&mut bytes).map_err(describe_error)? {
             0 => return Ok(hash.digest128()),
             length => hash.update(&bytes[..length]),
         }
@@ -196,25 +196,25 @@ impl Resolved {
         let is_duplicate =
             |(of, seed): Key| duplicates.get(&of).is_some_and(|seeds| seeds.has(seed));
         let (mut hashes, mut conflicting) = (BTreeMap::new(), BTreeSet::new());
-        let each = |take: &mut dyn FnMut(Key, RunLine)| -> Result<(), String> {
+        let for_each_duplicate = |visit: &mut dyn FnMut(Key, RunLine)| -> Result<(), String> {
             for path in journals.iter().filter(|_| !duplicates.is_empty()) {
                 each_run(path, |key, run| {
                     if is_duplicate(key) {
-                        take(key, run);
+                        visit(key, run);
                     }
                 })?;
             }
             Ok(())
         };
-        each(&mut |key, run| {
-            let what = hash_without_times(&run);
-            if *hashes.entry(key).or_insert(what) != what {
+        for_each_duplicate(&mut |key, run| {
+            let content_hash = hash_without_times(&run);
+            if *hashes.entry(key).or_insert(content_hash) != content_hash {
                 conflicting.insert(key);
             }
         })?;
         let mut resolved: BTreeMap<Key, RunLine> = BTreeMap::new();
         if !conflicting.is_empty() {
-            each(&mut |key, run| {
+            for_each_duplicate(&mut |key, run| {
                 if conflicting.contains(&key) {
                     let winner = match resolved.remove(&key) {
                         Some(other) => worse_result(other, run),
@@ -228,8 +228,8 @@ impl Resolved {
     }
 }
 
-/// Calls `take` with each run in the journal at `path`.
-fn each_run(path: &Path, mut take: impl FnMut(Key, RunLine)) -> Result<journal::Extent, String> {
+/// Calls `visit` with each run in the journal at `path`.
+fn each_run(path: &Path, mut visit: impl FnMut(Key, RunLine)) -> Result<journal::Extent, String> {
     let mut spec: Option<CampaignSpec> = None;
     journal::read(path, |line| {
         match line {
@@ -237,7 +237,7 @@ fn each_run(path: &Path, mut take: impl FnMut(Key, RunLine)) -> Result<journal::
             Line::Run(run) => {
                 let of = spec.as_ref().and_then(|spec| spec.identity(run.scenario));
                 let of = of.ok_or("the run's scenario is not in the journal's header")?;
-                take((of, run.seed), run);
+                visit((of, run.seed), run);
             }
         }
         Ok(())
@@ -265,13 +265,16 @@ fn canonical_bytes(run: &RunLine) -> Vec<u8> {
 /// `diverged`, whatever its verdicts. The operation is commutative and associative.
 fn worse_result(one: RunLine, other: RunLine) -> RunLine {
     let rechecked = one.rechecked || other.rechecked;
-    let differ = one.hash != other.hash && !one.hash.is_empty() && !other.hash.is_empty();
-    let order = |run: &RunLine| match differ {
+    let hashes_differ = one.hash != other.hash && !one.hash.is_empty() && !other.hash.is_empty();
+    let order = |run: &RunLine| match hashes_differ {
         true => (0, canonical_bytes(run)),
         false => (severity(run), canonical_bytes(run)),
     };
-    let (mut kept, discarded) = match (differ, one.hash < other.hash, order(&one) <= order(&other))
-    {
+    let (mut kept, discarded) = match (
+        hashes_differ,
+        one.hash < other.hash,
+        order(&one) <= order(&other),
+    ) {
         (true, true, _) | (false, _, true) => (one, other),
         _ => (other, one),
     };
@@ -288,7 +291,7 @@ fn worse_result(one: RunLine, other: RunLine) -> RunLine {
             ..kept
         };
     }
-    if differ {
+    if hashes_differ {
         let message = format!(
             "trace hash {} ({} events) differs from another execution of the same run",
             kept.hash, kept.events
@@ -450,9 +453,9 @@ impl<'a> Merger<'a> {
     }
 }
 
-/// Returns the sorted subdirectories of `within`, or nothing if it cannot be read.
-fn directories(within: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(within).into_iter().flatten().flatten();
+/// Returns the sorted subdirectories of `parent_dir`, or nothing if it cannot be read.
+fn directories(parent_dir: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(parent_dir).into_iter().flatten().flatten();
     let mut paths: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
     paths.retain(|path| path.is_dir());
     paths.sort();
@@ -462,18 +465,18 @@ fn directories(within: &Path) -> Vec<PathBuf> {
 /// Copies the regular files in the directory `from` to the directory `to`, which it creates. Skips
 /// subdirectories.
 fn copy_files(from: &Path, to: &Path) -> Result<(), String> {
-    let cannot = |error| {
+    let describe_error = |error| {
         format!(
             "cannot copy {} to {}: {error}",
             from.display(),
             to.display()
         )
     };
-    fs::create_dir_all(to).map_err(cannot)?;
-    for entry in fs::read_dir(from).map_err(cannot)? {
-        let entry = entry.map_err(cannot)?;
-        if entry.file_type().map_err(cannot)?.is_file() {
-            fs::copy(entry.path(), to.join(entry.file_name())).map_err(cannot)?;
+    fs::create_dir_all(to).map_err(describe_error)?;
+    for entry in fs::read_dir(from).map_err(describe_error)? {
+        let entry = entry.map_err(describe_error)?;
+        if entry.file_type().map_err(describe_error)?.is_file() {
+            fs::copy(entry.path(), to.join(entry.file_name())).map_err(describe_error)?;
         }
     }
     Ok(())

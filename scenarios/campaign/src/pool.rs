@@ -76,15 +76,15 @@ pub(super) fn run_all(
         drop(report);
         let mut result = Ok(());
         loop {
-            let taken = match receiver.recv_timeout(POLL_INTERVAL) {
+            let event_result = match receiver.recv_timeout(POLL_INTERVAL) {
                 Ok(SupervisorEvent::Run(line, warnings)) => consume(Some((*line, warnings))),
                 Ok(SupervisorEvent::Fatal(reason)) => Err(reason),
                 Err(RecvTimeoutError::Timeout) => consume(None),
                 Err(RecvTimeoutError::Disconnected) => return result,
             };
-            if result.is_ok() && taken.is_err() {
+            if result.is_ok() && event_result.is_err() {
                 failed.set();
-                result = taken;
+                result = event_result;
             }
         }
     })
@@ -157,8 +157,8 @@ pub(super) fn save_all(
     let mut worker: Option<Worker> = None;
     let mut results = Vec::new();
     for (item, dir) in runs {
-        let left = until.map(|until| until.saturating_duration_since(clock::now()));
-        let limit = left.unwrap_or(Duration::MAX).min(config.watchdog);
+        let time_left = until.map(|until| until.saturating_duration_since(clock::now()));
+        let limit = time_left.unwrap_or(Duration::MAX).min(config.watchdog);
         if limit.is_zero() {
             results.push(Some(
                 "the shutdown time limit passed\nhint: save it with --resume".to_string(),
@@ -197,7 +197,7 @@ fn line_without_report(
     job: Job,
     started: Instant,
     verdict: &str,
-    (identity, message): Unreported,
+    (fingerprint, message): Unreported,
 ) -> RunLine {
     RunLine {
         scenario: job.item.scenario,
@@ -211,6 +211,6 @@ fn line_without_report(
         rechecked: false,
         marks: Vec::new(),
         measures: Measures::default(),
-        failure: Some(failure_of(identity, message)),
+        failure: Some(failure_of(fingerprint, message)),
     }
 }

@@ -51,25 +51,25 @@ impl<'a> Progress<'a> {
 
     /// Reports the current progress, unless the last report is too recent.
     pub(super) fn report(&mut self, totals: &Totals, elapsed_ms: u64) {
-        let every = if self.bar.is_some() {
+        let interval = if self.bar.is_some() {
             BAR_EVERY
         } else {
             LINE_EVERY
         };
-        if self.reported_at.elapsed() < every {
+        if self.reported_at.elapsed() < interval {
             return;
         }
         self.reported_at = clock::now();
         let rate = self.rate_milli(totals.runs(), elapsed_ms);
-        let (parts, left_ms) = estimate(self.goal, totals.runs(), elapsed_ms, rate);
+        let (position, left_ms) = estimate(self.goal, totals.runs(), elapsed_ms, rate);
         let line = status_line(totals, rate, left_ms);
         match &self.bar {
             Some(bar) => {
                 bar.set_message(line);
-                bar.set_position(parts);
+                bar.set_position(position);
             }
             None => {
-                let _ = writeln!(self.log, "{}% {line}", parts * 100 / PROGRESS_MAX);
+                let _ = writeln!(self.log, "{}% {line}", position * 100 / PROGRESS_MAX);
             }
         }
     }
@@ -96,11 +96,13 @@ const PROGRESS_MAX: u64 = 1_000;
 fn estimate(goal: Goal, runs: u64, elapsed_ms: u64, rate_milli: u64) -> (u64, u64) {
     let left_runs = goal.runs.saturating_sub(runs);
     let by_runs_ms = left_runs.saturating_mul(1_000_000) / rate_milli.max(1);
-    let by_time_ms = goal.for_ms.map(|all| all.saturating_sub(elapsed_ms));
+    let by_time_ms = goal
+        .for_ms
+        .map(|limit_ms| limit_ms.saturating_sub(elapsed_ms));
     let left_ms = by_time_ms.map_or(by_runs_ms, |by_time| by_time.min(by_runs_ms));
     let all_ms = u128::from(left_ms) + u128::from(elapsed_ms);
-    let parts = u128::from(elapsed_ms) * u128::from(PROGRESS_MAX) / all_ms.max(1);
-    (parts as u64, left_ms)
+    let position = u128::from(elapsed_ms) * u128::from(PROGRESS_MAX) / all_ms.max(1);
+    (position as u64, left_ms)
 }
 
 fn status_line(totals: &Totals, rate_milli: u64, left_ms: u64) -> String {

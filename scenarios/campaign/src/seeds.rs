@@ -36,23 +36,23 @@ impl FromStr for Shard {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Shard, String> {
-        let wrong = || {
+        let invalid = || {
             format!(
                 "invalid shard \"{text}\"\n\
                  hint: use INDEX/COUNT, as in 2/4 for the second of four shards"
             )
         };
-        let (index, of) = text.split_once('/').ok_or_else(wrong)?;
+        let (index, of) = text.split_once('/').ok_or_else(invalid)?;
         let (index, of) = (index.parse().ok(), of.parse().ok());
         // Treat 0 as the last shard, to support 0-based job indices such as those of Kubernetes.
-        let counted = |index, of| if index == 0 { of } else { index };
+        let one_based = |index, of| if index == 0 { of } else { index };
         let shard = index.zip(of).map(|(index, of)| Shard {
-            index: counted(index, of),
+            index: one_based(index, of),
             of,
         });
         shard
             .filter(|shard| (1..=shard.of).contains(&shard.index))
-            .ok_or_else(wrong)
+            .ok_or_else(invalid)
     }
 }
 
@@ -110,11 +110,13 @@ impl Items {
     /// Returns the number of a run, or `None` if it does not belong to this shard.
     pub fn number(&self, item: Item) -> Option<u64> {
         let offset = item.seed.checked_sub(self.seeds.first)?;
-        let past = offset.checked_sub(u64::from(self.shard.index) - 1)?;
+        let shard_offset = offset.checked_sub(u64::from(self.shard.index) - 1)?;
         let is_in_shard = item.seed <= self.seeds.last
-            && past.is_multiple_of(u64::from(self.shard.of))
+            && shard_offset.is_multiple_of(u64::from(self.shard.of))
             && (item.scenario as u64) < self.scenarios;
-        is_in_shard.then(|| past / u64::from(self.shard.of) * self.scenarios + item.scenario as u64)
+        is_in_shard.then(|| {
+            shard_offset / u64::from(self.shard.of) * self.scenarios + item.scenario as u64
+        })
     }
 }
 

@@ -101,8 +101,8 @@ impl Runner for ShrinkRuns<'_> {
         target: Option<&Fingerprint>,
     ) -> Attempt {
         let mut slot = self.lock_slot(worker);
-        let mut busy = match slot.take() {
-            Some(busy) => busy,
+        let mut active = match slot.take() {
+            Some(active) => active,
             None => match Worker::spawn(&self.config) {
                 Ok(worker) => Slot {
                     worker,
@@ -115,9 +115,9 @@ impl Runner for ShrinkRuns<'_> {
             },
         };
         let text = candidate.to_toml();
-        if busy.candidate != text {
-            busy.worker.send(&Request::Candidate(text.clone()));
-            busy.candidate = text;
+        if active.candidate != text {
+            active.worker.send(&Request::Candidate(text.clone()));
+            active.candidate = text;
         }
         let watchdog = self.config.watchdog;
         let limit = match target {
@@ -129,24 +129,24 @@ impl Runner for ShrinkRuns<'_> {
             seed,
             wanted: target.cloned(),
         };
-        match busy.worker.call(&request, limit, Some(self.stop)) {
+        match active.worker.call(&request, limit, Some(self.stop)) {
             Outcome::Response(Response::Tried(tried)) => {
-                *slot = Some(busy);
+                *slot = Some(active);
                 tried
             }
             Outcome::TimedOut => {
-                busy.worker.kill();
+                active.worker.kill();
                 to_attempt(candidate, hung(limit), target)
             }
             Outcome::Exited => {
-                let exit = busy.worker.diagnose_exit();
-                match busy.worker.exited_on_shutdown(self.stop) {
+                let exit = active.worker.diagnose_exit();
+                match active.worker.exited_on_shutdown(self.stop) {
                     true => Attempt::NoRun,
                     false => to_attempt(candidate, exit, target),
                 }
             }
             Outcome::Response(_) | Outcome::Stopped => {
-                busy.worker.kill();
+                active.worker.kill();
                 Attempt::NoRun
             }
         }

@@ -114,17 +114,21 @@ impl CampaignSpec {
     /// determine a run. Returns `None` if the index is out of range.
     pub fn identity(&self, scenario: usize) -> Option<u64> {
         let subject = self.scenarios.get(scenario)?;
-        let mut all = format!("{}\n{}\n{}", self.commit, subject.name, subject.toml);
+        let mut hashed_text = format!("{}\n{}\n{}", self.commit, subject.name, subject.toml);
         if let Some(corpus) = &self.corpus {
-            all.push_str(&corpus.hash);
+            hashed_text.push_str(&corpus.hash);
         }
-        Some(xxh3_64(all.as_bytes()))
+        Some(xxh3_64(hashed_text.as_bytes()))
     }
 
     /// Describes the first difference from `requested` that prevents resuming, or returns `None`.
     pub fn difference(&self, requested: &CampaignSpec) -> Option<String> {
-        let other = |what: &str, was: &dyn std::fmt::Display, is: &dyn std::fmt::Display| {
-            Some(format!("its {what} is {was}, not {is}"))
+        let other = |what: &str,
+                     stored_value: &dyn std::fmt::Display,
+                     requested_value: &dyn std::fmt::Display| {
+            Some(format!(
+                "its {what} is {stored_value}, not {requested_value}"
+            ))
         };
         if self.commit != requested.commit {
             return other("commit", &self.commit, &requested.commit);
@@ -142,12 +146,12 @@ impl CampaignSpec {
             let share = |spec: &CampaignSpec| format!("{} in 1,000", spec.recheck_per_mille);
             return other("recheck rate", &share(self), &share(requested));
         }
-        let same_time = CampaignSpec {
+        let comparable = CampaignSpec {
             for_ms: self.for_ms,
             corpus: self.corpus.clone(),
             ..requested.clone()
         };
-        (*self != same_time).then(|| "another build of this commit started it".to_string())
+        (*self != comparable).then(|| "another build of this commit started it".to_string())
     }
 
     /// Describes how the requested scenarios differ from the stored ones, or returns `None`.

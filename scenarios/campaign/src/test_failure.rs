@@ -97,8 +97,8 @@ impl TestFailure {
 
     /// Aborts or hangs the process. Does nothing for `ZeroDelay`, `Panic` and `Diverge`.
     pub(super) fn abort_or_hang(&self) {
-        let on_its_own_thread = |act: fn()| {
-            let thread = std::thread::spawn(act);
+        let on_its_own_thread = |action: fn()| {
+            let thread = std::thread::spawn(action);
             let _ = thread.join();
         };
         match self.kind {

@@ -281,7 +281,7 @@ impl Totals {
     /// Counts a failed run under its fingerprint, and keeps it as an example if it is among the
     /// smallest.
     fn add_failure(&mut self, run: FailedRun, line: &RunLine, failure: &FailureLine) {
-        let failing = self
+        let failure_totals = self
             .failures
             .entry(failure.fingerprint.clone())
             .or_insert_with(|| FailureTotals {
@@ -290,14 +290,14 @@ impl Totals {
                 runs: 0,
                 seeds: BTreeMap::new(),
             });
-        failing.runs += 1;
+        failure_totals.runs += 1;
         let details = (failure.message.clone(), line.verdict.clone());
-        failing.seeds.insert(run, details);
+        failure_totals.seeds.insert(run, details);
         // Keep each scenario's smallest run too, because reports use the examples to determine
         // which scenarios failed. `retain` visits the runs in ascending order.
         let mut scenarios = BTreeSet::new();
         let mut rank = 0;
-        failing.seeds.retain(|run, _| {
+        failure_totals.seeds.retain(|run, _| {
             rank += 1;
             let is_smallest_of_scenario = scenarios.insert(run.scenario.clone());
             is_smallest_of_scenario || rank <= SEEDS_KEPT
@@ -334,12 +334,12 @@ impl Totals {
     pub fn to_save(&self) -> Vec<ToSave> {
         let failures = self.failures.iter();
         failures
-            .filter_map(|(fingerprint, failing)| {
-                let (run, (message, verdict)) = failing.seeds.first_key_value()?;
+            .filter_map(|(fingerprint, failure_totals)| {
+                let (run, (message, verdict)) = failure_totals.seeds.first_key_value()?;
                 let abort_reason = (run.events == 0).then(|| {
                     format!(
                         "{} ({verdict}): {message}\nReproduce: {}",
-                        failing.line.check,
+                        failure_totals.line.check,
                         typed(&run.reproduce)
                     )
                 });
@@ -366,12 +366,12 @@ impl Totals {
         });
         let failures = self.failures.values();
         let mut failures: Vec<Failure> = failures
-            .map(|failing| failing.summarize(campaign_dir))
+            .map(|failure_totals| failure_totals.summarize(campaign_dir))
             .collect();
         failures.extend(self.unexercised.failures());
         failures.sort_by(|a, b| (b.runs, &a.fingerprint).cmp(&(a.runs, &b.fingerprint)));
         let marks = self.marks.iter();
-        let never = marks.clone().filter(|(_, count)| **count == 0);
+        let unreached = marks.clone().filter(|(_, count)| **count == 0);
         let commits: Vec<&str> = self.commits.iter().map(String::as_str).collect();
         Summary {
             schema: CAMPAIGN_SCHEMA,
@@ -384,7 +384,7 @@ impl Totals {
             scenarios: scenarios.collect(),
             failures,
             new_failures: None,
-            never_reached: never.map(|(mark, _)| mark.to_string()).collect(),
+            never_reached: unreached.map(|(mark, _)| mark.to_string()).collect(),
             probes: marks.map(|(mark, n)| (mark.to_string(), *n)).collect(),
             pairs: self.pairs.len() as u64,
             discovered: self.discoveries().len() as u64,

@@ -121,8 +121,8 @@ impl Worker {
 
     /// Starts a worker, sends it the scenarios and the corpus, and waits until it is ready.
     pub(super) fn spawn(config: &WorkerConfig) -> Result<Worker, String> {
-        let cannot = |error| format!("cannot start a worker: {error}");
-        let mut command = Command::new(executable().map_err(cannot)?);
+        let describe_error = |error| format!("cannot start a worker: {error}");
+        let mut command = Command::new(executable().map_err(describe_error)?);
         command.arg("worker");
         command.args(["--memory-mib", &config.memory_mib.to_string()]);
         for test_failure in &config.test_failures {
@@ -136,7 +136,7 @@ impl Worker {
         // so that it can finish its run.
         #[cfg(unix)]
         std::os::unix::process::CommandExt::process_group(&mut command, 0);
-        let mut process = command.spawn().map_err(cannot)?;
+        let mut process = command.spawn().map_err(describe_error)?;
         let (requests, output) = (process.stdin.take(), process.stdout.take());
         let errors = process.stderr.take();
         let (sender, responses) = mpsc::channel();
@@ -220,7 +220,7 @@ impl Worker {
     fn receive(&mut self, limit: Duration, stop: Option<&Stop>) -> Outcome {
         let started = clock::now();
         let mut cpu_wait = CpuWait::since_now(self.process.id());
-        let mut stopping: Option<Instant> = None;
+        let mut stop_seen_at: Option<Instant> = None;
         loop {
             match self.responses.recv_timeout(POLL_INTERVAL) {
                 // Ignore stray output. It does not extend the time limit.
@@ -237,7 +237,7 @@ impl Worker {
                 return Outcome::TimedOut;
             }
             if stop.is_some_and(Stop::is_set)
-                && stopping.get_or_insert_with(clock::now).elapsed() >= GRACE
+                && stop_seen_at.get_or_insert_with(clock::now).elapsed() >= GRACE
             {
                 return Outcome::Stopped;
             }

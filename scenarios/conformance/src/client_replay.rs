@@ -19,7 +19,7 @@ pub(super) struct Replay {
     attempt: Attempt,
     /// Whether the case resumes a session. If so, each sleep step lasts [`RESUMED_SLEEP`] instead
     /// of its recorded duration.
-    resumes: bool,
+    resumes_session: bool,
     comparison: Comparison,
     conns: BTreeMap<String, Conn>,
 }
@@ -58,11 +58,11 @@ impl Conn {
 }
 
 impl Replay {
-    pub(super) fn new(sim: Sim, attempt: Attempt, resumes: bool) -> Replay {
+    pub(super) fn new(sim: Sim, attempt: Attempt, resumes_session: bool) -> Replay {
         Replay {
             sim,
             attempt,
-            resumes,
+            resumes_session,
             comparison: Comparison::by_rank(),
             conns: BTreeMap::new(),
         }
@@ -85,7 +85,7 @@ impl Replay {
             Action::Sleep { ms, .. } => {
                 any_order = true;
                 let recorded = Duration::from_millis(*ms);
-                let time = if self.resumes {
+                let time = if self.resumes_session {
                     RESUMED_SLEEP
                 } else {
                     recorded

@@ -154,9 +154,9 @@ impl<L: Connection> Conn<L> {
 /// Checks the reply to a request sent after `closeSession`. The server may drop or reject such a
 /// request, or serve a read, but must not apply a write.
 fn check_after_close(request: &Request, response: &Response) -> Result<(), Mismatch> {
-    let writes = matches!(request, Request::Op(op) if op.is_update());
+    let is_write = matches!(request, Request::Op(op) if op.is_update());
     match &response.result {
-        Some(Ok(reply)) if writes => Err(Mismatch::new(
+        Some(Ok(reply)) if is_write => Err(Mismatch::new(
             "a write after closeSession",
             "none",
             text::result(Ok(reply)),
@@ -205,7 +205,7 @@ impl<P: Transport> Replay<P> {
     pub(super) async fn step(&mut self, step: &Step) -> Result<(), Mismatch> {
         self.keep_alive(&step.conn);
         let mut any_order = false;
-        let mut are_silent: &[String] = &[];
+        let mut silent_connections: &[String] = &[];
         match &step.action {
             Action::Connect(connect) => self.connect(step, connect).await?,
             Action::Drop => {
@@ -215,7 +215,7 @@ impl<P: Transport> Replay<P> {
             Action::Restart => self.restart().await,
             Action::Sleep { ms, silent } => {
                 any_order = true;
-                are_silent = silent;
+                silent_connections = silent;
                 self.sleep(Duration::from_millis(*ms), silent).await;
             }
             Action::Request(request) => {
@@ -230,7 +230,7 @@ impl<P: Transport> Replay<P> {
         }
         self.ensemble.sleep(SETTLE).await;
         let connections = self.conns.iter();
-        let connections = connections.filter(|(name, _)| !are_silent.contains(name));
+        let connections = connections.filter(|(name, _)| !silent_connections.contains(name));
         for wire in connections.filter_map(|(_, conn)| conn.wire.as_ref()) {
             wire.settle();
         }
@@ -241,8 +241,8 @@ impl<P: Transport> Replay<P> {
     fn keep_alive(&mut self, except: &str) {
         let now = self.ensemble.now();
         for (name, conn) in &mut self.conns {
-            let quiet = Duration::from_micros(now.since(conn.last_sent));
-            if name != except && conn.wire.is_some() && quiet * 3 > conn.timeout {
+            let idle_time = Duration::from_micros(now.since(conn.last_sent));
+            if name != except && conn.wire.is_some() && idle_time * 3 > conn.timeout {
                 conn.send_frame(now, ClientFrame::Ping);
             }
         }

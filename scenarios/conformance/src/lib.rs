@@ -121,14 +121,14 @@ fn run_attempts(
     let mut attempts = (0..if case.racy { RACES_MAX } else { 1 })
         .map(|number| run_once(case, &rules, Attempt::new(placement, seed, number)));
     let first = attempts.next().expect("there is at least one attempt");
-    let is_settled = |run: &AttemptResult| !run.is_legal || run.differences.is_empty();
-    let settled = match is_settled(&first) {
+    let is_conclusive = |run: &AttemptResult| !run.passed_checks || run.differences.is_empty();
+    let conclusive = match is_conclusive(&first) {
         true => None,
-        false => attempts.find(is_settled),
+        false => attempts.find(is_conclusive),
     };
     OnEnsemble::Played(Outcome {
         steps: case.steps.len(),
-        differences: settled.unwrap_or(first).differences,
+        differences: conclusive.unwrap_or(first).differences,
     })
 }
 
@@ -156,7 +156,7 @@ impl Attempt {
 struct AttemptResult {
     differences: Vec<Difference>,
     /// Whether the run passed the simulator's checks.
-    is_legal: bool,
+    passed_checks: bool,
 }
 
 /// Makes one attempt in the simulator, with the client library if that can replay the case.
@@ -211,7 +211,7 @@ fn run_once_over_tcp(case: &Case, rules: &Rules, attempt: Attempt) -> AttemptRes
         let mut replayer = frame_replay::Replay::new(served, attempt);
         let steps = case.steps.iter().enumerate();
         let compared = steps.filter_map(|(at, step)| {
-            let mismatch = tcp::finish(replayer.step(step)).err()?;
+            let mismatch = tcp::block_on(replayer.step(step)).err()?;
             Some(Difference::at_step(at, step, mismatch))
         });
         compared.collect::<Vec<Difference>>()
@@ -226,8 +226,8 @@ fn with_verdict(
     mut differences: Vec<Difference>,
     report: &RunReport,
 ) -> AttemptResult {
-    let is_legal = report.verdict == Verdict::Pass;
-    if !is_legal {
+    let passed_checks = report.verdict == Verdict::Pass;
+    if !passed_checks {
         let actual = match &report.violation {
             Some(violation) => format!("{}: {}", violation.check, violation.message),
             None => report.verdict.word().to_owned(),
@@ -240,7 +240,7 @@ fn with_verdict(
     }
     AttemptResult {
         differences,
-        is_legal,
+        passed_checks,
     }
 }
 

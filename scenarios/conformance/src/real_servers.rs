@@ -6,7 +6,7 @@
 //! that can observe those counters therefore runs only if the user gives a command for resetting
 //! the servers.
 
-use super::tcp::{Host, Socket, finish};
+use super::tcp::{Host, Socket, block_on};
 use super::transport::{Connection, Transport};
 use super::{Attempt, Placement, RACES_MAX, frame_replay};
 use std::cell::RefCell;
@@ -164,10 +164,10 @@ impl RealServers {
         let Some(reset_command) = &self.reset_command else {
             return Ok(());
         };
-        let ended = Command::new("sh").args(["-c", reset_command]).status();
-        match ended {
-            Ok(ended) if ended.success() => Ok(()),
-            Ok(ended) => Err(format!("`{reset_command}` failed: {ended}")),
+        let exit_status = Command::new("sh").args(["-c", reset_command]).status();
+        match exit_status {
+            Ok(exit_status) if exit_status.success() => Ok(()),
+            Ok(exit_status) => Err(format!("`{reset_command}` failed: {exit_status}")),
             Err(error) => Err(format!("cannot run `{reset_command}`: {error}")),
         }
     }
@@ -236,7 +236,7 @@ impl RealServers {
         let mut replayer = frame_replay::Replay::with_comparison(self, attempt, comparison);
         let mut differences = Vec::new();
         for (at, step) in case.steps.iter().enumerate() {
-            let compared = finish(replayer.step(step));
+            let compared = block_on(replayer.step(step));
             let first_error = self.first_error.borrow_mut().take();
             let mismatch = match (compared, first_error) {
                 (_, Some(what)) => Some(Mismatch::new("reply", "a valid ZooKeeper reply", what)),
@@ -410,8 +410,8 @@ impl AdminSession<'_> {
         match self.call(get)? {
             Ok(Reply::Children { names, .. }) => {
                 let names = names.iter().map(ToString::to_string);
-                let is_own = |name: &String| path.len() == 1 && name == "zookeeper";
-                Ok(names.filter(|name| !is_own(name)).collect())
+                let is_system_node = |name: &String| path.len() == 1 && name == "zookeeper";
+                Ok(names.filter(|name| !is_system_node(name)).collect())
             }
             Ok(_) | Err(ErrorCode::NoNode) => Ok(Vec::new()),
             Err(error) => Err(format!(
@@ -427,9 +427,9 @@ impl AdminSession<'_> {
         let mut at = 0;
         while let Some(node) = nodes.get(at).cloned() {
             at += 1;
-            let below = if node.len() == 1 { "" } else { &*node };
+            let prefix = if node.len() == 1 { "" } else { &*node };
             for name in self.children(&node)? {
-                nodes.push(format!("{below}/{name}").into());
+                nodes.push(format!("{prefix}/{name}").into());
             }
         }
         // Children come after their parents in the list, so delete in reverse.

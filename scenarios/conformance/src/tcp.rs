@@ -53,7 +53,7 @@ impl Host for Served {
 
 /// Returns the result of a future that uses this module's connections, which never return
 /// `Pending`.
-pub(super) fn finish<T>(future: impl Future<Output = T>) -> T {
+pub(super) fn block_on<T>(future: impl Future<Output = T>) -> T {
     match pin!(future).poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(done) => done,
         Poll::Pending => unreachable!("socket futures are always ready"),

@@ -52,10 +52,10 @@ impl Corpus {
     /// Reads the `.toml` files in `dir` and ignores all other files.
     pub fn read(dir: &Path) -> Result<Corpus, String> {
         let name = dir.display();
-        let cannot = |error| format!("{name}: cannot read the corpus: {error}");
+        let describe_error = |error| format!("{name}: cannot read the corpus: {error}");
         let mut files: Vec<PathBuf> = Vec::new();
-        for entry in fs::read_dir(dir).map_err(cannot)? {
-            let path = entry.map_err(cannot)?.path();
+        for entry in fs::read_dir(dir).map_err(describe_error)? {
+            let path = entry.map_err(describe_error)?.path();
             if has_extension(&path, "toml") {
                 files.push(path);
             }
@@ -152,8 +152,8 @@ impl Corpus {
         let base = *stream.pick(&all);
         let from = mutation::begin(base, scenario);
         let changes = 1 + stream.below(MUTATIONS_MAX);
-        let varied = mutation::change(from, &all, changes, &mut stream);
-        mutation::finish(varied, scenario, seed)
+        let mutated = mutation::change(from, &all, changes, &mut stream);
+        mutation::finish(mutated, scenario, seed)
     }
 }
 

@@ -107,10 +107,10 @@ fn mutate_fault(fault: &mut Fault, tick_us: u64, stream: &mut Stream) {
     let scale = |us: u64, stream: &mut Stream| us * *stream.pick(&[1, 2, 3, 6, 8, 16]) / 4;
     match (&mut fault.trigger, stream.below(3)) {
         (Trigger::At(at), 0 | 1) => {
-            let ticks = stream.range((0, 10)) * tick_us / 2;
+            let shift_us = stream.range((0, 10)) * tick_us / 2;
             at.0 = match stream.per_mille(500) {
-                true => at.0 + ticks,
-                false => at.0.saturating_sub(ticks).max(1_000),
+                true => at.0 + shift_us,
+                false => at.0.saturating_sub(shift_us).max(1_000),
             };
         }
         (Trigger::On { nth, .. }, 0) => *nth = 1 + stream.below(u64::from(*nth) * 2) as u32,
@@ -146,10 +146,10 @@ fn copy_faults(out: &mut Scenario, from: &[Fault], number: u64, stream: &mut Str
                 continue;
             }
             // Label the copy as a random fault, with the number of the mutation that added it.
-            let plain = fault
+            let base_label = fault
                 .label
                 .trim_start_matches(zabsim_simulator::RANDOM_PREFIX);
-            let mut label = format!("{}{plain}-g{number}", zabsim_simulator::RANDOM_PREFIX);
+            let mut label = format!("{}{base_label}-g{number}", zabsim_simulator::RANDOM_PREFIX);
             while out.plan.faults.iter().any(|fault| fault.label == label) {
                 label.push('x');
             }

@@ -157,11 +157,11 @@ impl OpGenerator {
     /// Schedules the reconfigurations, authentication and quotas. Configures the super user in
     /// `ensemble` if any of these operations needs one.
     fn schedule_all(&mut self, ensemble: &mut Ensemble) {
-        let may_change = ensemble.joiners > 0;
-        if may_change || self.stream.per_mille(100) {
+        let has_joiners = ensemble.joiners > 0;
+        if has_joiners || self.stream.per_mille(100) {
             ensemble.rules.super_digest = Some(SUPER_DIGEST.into());
         }
-        if may_change {
+        if has_joiners {
             self.schedule_reconfigurations(ensemble);
         } else if ensemble.rules.super_digest.is_some() {
             let (client, at_us) = (self.random_client(), self.random_time_us());
@@ -249,7 +249,7 @@ impl OpGenerator {
     /// Sets quotas on the mixed workload's nodes. Some are low enough to be exceeded.
     fn schedule_quotas(&mut self) {
         let (client, at_us) = (self.random_client(), self.random_time_us() / 2);
-        let hard = if self.stream.per_mille(500) {
+        let limits = if self.stream.per_mille(500) {
             "count=-1,bytes=-1=;byteHardLimit=40;countHardLimit=12"
         } else {
             "count=10,bytes=100"
@@ -270,7 +270,7 @@ impl OpGenerator {
         self.schedule(
             client,
             at_us,
-            create(&format!("{quota_path}/zookeeper_limits"), hard),
+            create(&format!("{quota_path}/zookeeper_limits"), limits),
         );
         self.schedule(
             client,
@@ -342,11 +342,11 @@ fn sample_workloads(stream: &mut Stream, clients: u32, tick_us: u64) -> Vec<Work
     let count = sample_weighted(stream, &[(4, 1), (5, 2), (3, 3), (1, 5)]) as usize;
     kinds.truncate(count);
     // Lengthen the pauses, so that several workloads together add no more load than one.
-    let slower = count as u64 * u64::from(clients).div_ceil(2);
+    let slowdown = count as u64 * u64::from(clients).div_ceil(2);
     let one = |kind| {
         let think_us = *stream.pick(&[(0, 30_000), (20_000, 150_000), (100_000, 600_000)]);
-        let alone = stream.per_mille(150);
-        let clients = match alone {
+        let has_single_client = stream.per_mille(150);
+        let clients = match has_single_client {
             true => vec![1 + stream.below(u64::from(clients)) as u32],
             false => Vec::new(),
         };
@@ -359,7 +359,7 @@ fn sample_workloads(stream: &mut Stream, clients: u32, tick_us: u64) -> Vec<Work
             ops,
             keys: *stream.pick(&[1, 2, 4, 12, 40]),
             clients,
-            think_us: (think_us.0 * slower, think_us.1 * slower),
+            think_us: (think_us.0 * slowdown, think_us.1 * slowdown),
             is_open: false,
             // The longest holds overlap faults and session expiry, but still let every waiter
             // acquire the lock within the recovery time limit.

@@ -18,10 +18,10 @@ static SITUATIONS: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/situati
 
 /// The number of seeds per 1,000 that start from a given situation. The goal is to reach the
 /// situation's state in 20 runs per 1,000. The margin allows for mutations that prevent that state.
-const EACH_PER_MILLE: u32 = 24;
+const SHARE_PER_MILLE: u32 = 24;
 /// The number of seeds per 1,000 for a situation that targets a coverage mark. It is higher because
 /// only some of those runs reach the mark.
-const FOR_A_MARK_PER_MILLE: u32 = 36;
+const MARK_SHARE_PER_MILLE: u32 = 36;
 /// The number of mutations to apply to a situation is picked uniformly from this list. The numbers
 /// are low so that the situation's state is usually still reached.
 const MUTATION_COUNTS: [u64; 5] = [0, 0, 0, 1, 2];
@@ -60,8 +60,8 @@ static GENERATED: LazyLock<Vec<Scenario>> = LazyLock::new(|| {
 /// Returns how many of 1,000 generated scenarios start with `situation`.
 pub fn share(situation: &Scenario) -> u32 {
     match situation.expect.reach.is_empty() {
-        true => EACH_PER_MILLE,
-        false => FOR_A_MARK_PER_MILLE,
+        true => SHARE_PER_MILLE,
+        false => MARK_SHARE_PER_MILLE,
     }
 }
 
@@ -76,8 +76,8 @@ pub fn draw(scenario: &Scenario, seed: u64) -> Option<Scenario> {
     })?;
     let from = mutation::begin(situation, scenario);
     let changes = *stream.pick(&MUTATION_COUNTS);
-    let varied = mutation::change(from, &all, changes, &mut stream);
-    let mut out = mutation::finish(varied, scenario, seed);
+    let mutated = mutation::change(from, &all, changes, &mut stream);
+    let mut out = mutation::finish(mutated, scenario, seed);
     out.plan.about.clone_from(&situation.plan.about);
     let has_random_faults = stream.per_mille(RANDOM_FAULTS_PER_MILLE);
     out.random = scenario.random.clone().filter(|_| has_random_faults);
@@ -92,7 +92,7 @@ mod tests {
 
     /// Seeds without a situation are needed to find the states that no situation anticipates.
     #[test]
-    fn a_fifth_of_the_seeds_have_no_situation() {
+    fn at_least_a_fifth_of_the_seeds_have_no_situation() {
         assert!(all().iter().map(share).sum::<u32>() <= 800);
     }
 

@@ -70,7 +70,7 @@ fn create(session: &mut Session) -> Result<Option<Chroot>, String> {
 }
 
 /// Prepends `root` to the paths in a client's frame.
-pub(crate) fn enter(root: &str, frame: &mut ClientFrame) {
+pub(crate) fn add_root(root: &str, frame: &mut ClientFrame) {
     let prepend = |path: &mut ZPath| match &**path {
         "/" => *path = root.into(),
         _ => *path = format!("{root}{path}").into(),
@@ -93,7 +93,7 @@ pub(crate) fn enter(root: &str, frame: &mut ClientFrame) {
 }
 
 /// Removes `root` from the paths in a server's frame.
-pub(crate) fn leave(root: &str, frame: &mut ServerFrame) {
+pub(crate) fn strip_root(root: &str, frame: &mut ServerFrame) {
     let strip = |path: &mut ZPath| match path.strip_prefix(root) {
         Some("") => *path = "/".into(),
         Some(rest) => *path = rest.into(),

@@ -252,11 +252,11 @@ impl Driver {
                 zxid,
                 mut result,
             } => {
-                let took = started.map_or(0, |started| shared.now().since(started));
+                let latency_us = started.map_or(0, |started| shared.now().since(started));
                 shared
                     .load
                     .latencies_us
-                    .push(u32::try_from(took).unwrap_or(u32::MAX));
+                    .push(u32::try_from(latency_us).unwrap_or(u32::MAX));
                 zabsim_simulator::put_in_order(&mut result);
                 match result {
                     Ok(_) => shared.load.ok += 1,

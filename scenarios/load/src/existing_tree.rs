@@ -64,7 +64,7 @@ fn walk(
             return Err(InvalidTree::TooLarge.to_string());
         }
         let batch: Vec<ZPath> = paths[nodes.len()..].iter().take(1_000).cloned().collect();
-        let ops: Vec<Op> = batch.iter().flat_map(reads_of).collect();
+        let ops: Vec<Op> = batch.iter().flat_map(read_requests).collect();
         for (path, results) in batch.into_iter().zip(session.call(&ops)?.chunks(3)) {
             let (data, stat, acl, names) = match results {
                 [
@@ -104,7 +104,7 @@ fn walk(
     Ok(Some(nodes))
 }
 
-fn reads_of(path: &ZPath) -> [Op; 3] {
+fn read_requests(path: &ZPath) -> [Op; 3] {
     let (watch, with_stat) = (false, false);
     let [one, two, three] = [(); 3].map(|()| path.clone());
     [

@@ -177,22 +177,22 @@ pub fn run_in(
         for driver in &mut drivers {
             driver.run_until_blocked(&mut shared);
         }
-        let passed = shared.began.elapsed() - began;
-        let are_done = drivers.iter().all(Driver::is_done);
-        if !stopping.is_set() && (passed >= setup.duration || is_over()) {
-            shared.load.elapsed = passed;
+        let running_time = shared.began.elapsed() - began;
+        let all_done = drivers.iter().all(Driver::is_done);
+        if !stopping.is_set() && (running_time >= setup.duration || is_over()) {
+            shared.load.elapsed = running_time;
             stopping.set();
-            until = passed + TIME_LIMIT;
+            until = running_time + TIME_LIMIT;
         }
-        if are_done && !is_closing {
+        if all_done && !is_closing {
             // Close the sessions, so that their ephemeral nodes are deleted without waiting for a
             // timeout.
             is_closing = true;
-            until = passed + Duration::from_secs(1);
+            until = running_time + Duration::from_secs(1);
             drivers.iter_mut().for_each(Driver::close);
             continue;
         }
-        if are_done || stopping.is_set() && passed >= until {
+        if all_done || stopping.is_set() && running_time >= until {
             break;
         }
         poller.wait(&mut drivers, shared.now())?;

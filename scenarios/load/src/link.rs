@@ -65,7 +65,7 @@ impl Link {
     pub(super) fn send(&mut self, frame: &ClientFrame) {
         let mut frame = std::borrow::Cow::Borrowed(frame);
         if let Some(root) = &self.root {
-            crate::chroot::enter(root, frame.to_mut());
+            crate::chroot::add_root(root, frame.to_mut());
         }
         let encoded = self.wire.send(&frame);
         encoded.expect("workloads issue only standard ZooKeeper requests");
@@ -105,7 +105,7 @@ impl Link {
             match self.wire.poll_frame() {
                 Ok(Some(mut frame)) => {
                     if let Some(root) = &self.root {
-                        crate::chroot::leave(root, &mut frame);
+                        crate::chroot::strip_root(root, &mut frame);
                     }
                     return Some(LinkEvent::Frame(frame));
                 }

@@ -89,15 +89,17 @@ impl Session {
 
     /// Sends the pending output, and waits for the next frame.
     fn receive(&mut self) -> Result<ServerFrame, String> {
-        let lost = |error| format!("lost the connection to the server: {error}");
+        let connection_error = |error| format!("lost the connection to the server: {error}");
         let output = self.wire.take_output();
-        (&self.socket).write_all(&output).map_err(lost)?;
+        (&self.socket)
+            .write_all(&output)
+            .map_err(connection_error)?;
         let mut buffer = [0; 16 * 1024];
         loop {
             if let Some(frame) = self.wire.poll_frame().map_err(|error| error.to_string())? {
                 return Ok(frame);
             }
-            match (&self.socket).read(&mut buffer).map_err(lost)? {
+            match (&self.socket).read(&mut buffer).map_err(connection_error)? {
                 0 => return Err("the server closed the connection".to_owned()),
                 bytes => self.wire.receive(&buffer[..bytes]),
             }

@@ -193,9 +193,9 @@ mod tests {
         let inject = |text| faults.inject(&Command::read(text, 1).expect("a command"));
         inject("cut");
         std::thread::scope(|scope| {
-            let passes = scope.spawn(|| faults.block(0, &|| false));
+            let forwarding_thread = scope.spawn(|| faults.block(0, &|| false));
             std::thread::sleep(Duration::from_millis(20));
-            assert!(!passes.is_finished());
+            assert!(!forwarding_thread.is_finished());
             inject("heal");
         });
         // Shutdown overrides a cut.

@@ -381,7 +381,7 @@ impl<W: Write> Recorder<W> {
                     HistoryKind::answered(call, (xid, conn, zxid), result),
                 );
                 if is_closed {
-                    self.lose_requests(id, session);
+                    self.record_pending_as_lost(id, session);
                     self.record_session_change(session, SessionChange::Closed);
                     self.end_session(session);
                 }
@@ -399,10 +399,12 @@ impl<W: Write> Recorder<W> {
             // session, so record an expiry only if the client sent the right password.
             let has_valid_password =
                 known.is_some_and(|client| client.password == request.password);
-            let former = known.and_then(|client| client.connection_id);
+            let previous_connection = known.and_then(|client| client.connection_id);
             self.set_state(id, State::Detached(None));
             if has_valid_password {
-                former.into_iter().for_each(|id| self.detach(id));
+                previous_connection
+                    .into_iter()
+                    .for_each(|id| self.detach(id));
                 self.record_session_change(request.session, SessionChange::Expired);
                 self.end_session(request.session);
             }
@@ -429,11 +431,13 @@ impl<W: Write> Recorder<W> {
             self.write_error = self.write_error.take().or(written.err());
         }
         // The session has left its previous connection, even if that connection is still open.
-        let former = self
+        let previous_connection = self
             .clients
             .get(&reply.session)
             .and_then(|client| client.connection_id);
-        former.into_iter().for_each(|id| self.detach(id));
+        previous_connection
+            .into_iter()
+            .for_each(|id| self.detach(id));
         let process = ProcessId(self.counts.sessions as u32 + 1);
         let client = self.clients.entry(reply.session).or_insert_with(|| {
             self.counts.sessions += 1;
@@ -490,7 +494,7 @@ impl<W: Write> Recorder<W> {
             return;
         };
         let session = *session;
-        self.lose_requests(id, session);
+        self.record_pending_as_lost(id, session);
         self.set_state(id, State::Detached(Some(session)));
         self.record_session_change(session, SessionChange::Disconnected);
         if let Some(client) = self.clients.get_mut(&session) {
@@ -499,7 +503,7 @@ impl<W: Write> Recorder<W> {
     }
 
     /// Records the connection's pending requests as having an unknown outcome.
-    fn lose_requests(&mut self, id: u64, session: SessionId) {
+    fn record_pending_as_lost(&mut self, id: u64, session: SessionId) {
         let connection = self
             .connections
             .get_mut(&id)

@@ -28,5 +28,7 @@ pub fn explain(file: &Path, replay: &HostActivity) -> String {
     }
     read_bounded(file, RUN_BYTES_MAX, "record of hosts")
         .and_then(|saved| compare(&saved, replay).map_err(|error| error.to_string()))
-        .unwrap_or_else(|why| format!("cannot compare the hosts: {}: {why}\n", file.display()))
+        .unwrap_or_else(|reason| {
+            format!("cannot compare the hosts: {}: {reason}\n", file.display())
+        })
 }

@@ -44,7 +44,7 @@ impl Response {
     }
 
     /// The response to a command that timed out.
-    fn stuck(reason: String) -> Response {
+    fn timed_out(reason: String) -> Response {
         Response {
             is_ok: false,
             body: json!({"error": reason, "exit_code": Verdict::Stuck.exit_code()}),
@@ -229,7 +229,7 @@ impl Task {
                 let (is_met, what) = condition.evaluate(live);
                 match is_met {
                     true => Err(Response::done(what)),
-                    false if now >= until => Err(Response::stuck(format!("timed out: {what}"))),
+                    false if now >= until => Err(Response::timed_out(format!("timed out: {what}"))),
                     false => Ok(Task::Wait(condition, until)),
                 }
             }
@@ -238,7 +238,7 @@ impl Task {
                     let reason = "timed out waiting for the sessions to end\n\
                         hint: check that the ensemble has a quorum"
                         .to_string();
-                    return Err(Response::stuck(reason));
+                    return Err(Response::timed_out(reason));
                 }
                 if !live.is_calm() {
                     return Ok(Task::Sessions(expired, until));
@@ -273,7 +273,7 @@ impl Task {
                 if now >= deadline_after(admin.progress_at, DEFAULT_WAIT_TIMEOUT) =>
             {
                 let reason = "cannot restore the tree: the leader does not respond";
-                Err(Response::stuck(reason.to_string()))
+                Err(Response::timed_out(reason.to_string()))
             }
             Task::Nodes(admin) => Ok(Task::Nodes(admin)),
         }

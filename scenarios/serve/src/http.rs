@@ -30,18 +30,18 @@ pub struct Rejection(pub u16, pub String);
 pub fn read(bytes: &[u8]) -> Result<Option<String>, Rejection> {
     let mut headers = [EMPTY_HEADER; HEADERS_MAX];
     let mut head = Head::new(&mut headers);
-    let bad = |reason: String| Rejection(400, reason);
+    let bad_request = |reason: String| Rejection(400, reason);
     let start = match head.parse(bytes) {
         Ok(Status::Complete(start)) => start,
         Ok(Status::Partial) if bytes.len() <= BYTES_MAX => return Ok(None),
         Ok(Status::Partial) => return Err(too_long()),
-        Err(error) => return Err(bad(format!("not an HTTP request: {error}"))),
+        Err(error) => return Err(bad_request(format!("not an HTTP request: {error}"))),
     };
     check_headers(&head)?;
     let length = match header(&head, "Content-Length") {
         Some(text) => text
             .parse::<usize>()
-            .map_err(|_| bad(format!("invalid Content-Length \"{text}\"")))?,
+            .map_err(|_| bad_request(format!("invalid Content-Length \"{text}\"")))?,
         None => return Err(Rejection(411, "Content-Length is missing".to_string())),
     };
     if length > BYTES_MAX {
@@ -52,7 +52,7 @@ pub fn read(bytes: &[u8]) -> Result<Option<String>, Rejection> {
     };
     let body = String::from_utf8(body.to_vec());
     body.map(Some)
-        .map_err(|_| bad("the body is not UTF-8".to_string()))
+        .map_err(|_| bad_request("the body is not UTF-8".to_string()))
 }
 
 fn too_long() -> Rejection {

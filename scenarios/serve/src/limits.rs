@@ -42,7 +42,7 @@ impl ConnectionLimits {
     }
 
     /// Returns the warning for reaching the connection limit.
-    pub(super) fn too_many(&self) -> String {
+    pub(super) fn limit_warning(&self) -> String {
         let max_connections = self.connections;
         let reason = match max_connections < ConnectionLimits::default().connections {
             true => format!(

@@ -7,7 +7,7 @@
 //! ephemeral nodes are not recreated.
 
 use super::admin::Admin;
-use super::tree::{Nodes, SYSTEM};
+use super::tree::{Nodes, SYSTEM_NODES};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_model::reference::{frame_len, rewind_acl};
 use zabsim_model::{InitialTree, Life};
@@ -16,7 +16,7 @@ use zabsim_types::{Acl, CONFIG_NODE, CreateMode, Op, Perms, ServerId, ZPath, par
 
 /// The path prefix of quota nodes. The servers update their data, so a restore always deletes and
 /// recreates them.
-const QUOTAS: &str = "/zookeeper/quota/";
+const QUOTA_PREFIX: &str = "/zookeeper/quota/";
 
 /// Maximum size of a batch of creates, in bytes. Creates are batched because servers snapshot the
 /// whole tree after a fixed number of transactions. With one transaction per node, loading a tree
@@ -62,10 +62,10 @@ pub(crate) fn requests(live: &Live<'_>, server: ServerId, wanted: &Nodes) -> Vec
     let (mut deleted, mut kept) = (BTreeSet::<ZPath>::new(), BTreeMap::new());
     for node in live.nodes(server) {
         let path = node.path.clone();
-        let is_kept = SYSTEM.contains(&&*path)
+        let is_kept = SYSTEM_NODES.contains(&&*path)
             || wanted.contains_key(&path)
                 && node.is_persistent
-                && !path.starts_with(QUOTAS)
+                && !path.starts_with(QUOTA_PREFIX)
                 && !deleted.contains(parent(&path));
         match is_kept {
             true => _ = kept.insert(path, node),
@@ -77,7 +77,7 @@ pub(crate) fn requests(live: &Live<'_>, server: ServerId, wanted: &Nodes) -> Vec
     let mut creates = Vec::new();
     for (path, data) in wanted
         .iter()
-        .filter(|(path, _)| !SYSTEM.contains(&&***path))
+        .filter(|(path, _)| !SYSTEM_NODES.contains(&&***path))
     {
         let (all, missing) = children.entry(parent(path)).or_default();
         *all += 1;
@@ -147,7 +147,7 @@ fn requests_for_tree(live: &Live<'_>, server: ServerId, tree: &InitialTree) -> V
         match tree.node(&path) {
             Some(wanted) if wanted.owner.0 == 0 => {
                 // Leave the usage counts of quotas alone, because the servers maintain them.
-                let is_usage = path.starts_with(QUOTAS) && path.ends_with("/zookeeper_stats");
+                let is_usage = path.starts_with(QUOTA_PREFIX) && path.ends_with("/zookeeper_stats");
                 if node.data != wanted.data && !is_usage {
                     let (path, data) = (path.clone(), wanted.data.clone());
                     updates.push(Op::SetData {
@@ -162,7 +162,7 @@ fn requests_for_tree(live: &Live<'_>, server: ServerId, tree: &InitialTree) -> V
                 }
                 kept.insert(path);
             }
-            _ if SYSTEM.contains(&&*path) => {}
+            _ if SYSTEM_NODES.contains(&&*path) => {}
             _ => ops.push(Op::Delete { path, version }),
         }
     }
@@ -192,10 +192,10 @@ fn parent(path: &str) -> &str {
 /// Groups requests into multis of at most `bytes_max` bytes. A larger request is sent alone.
 fn group_into_multis(requests: Vec<Op>, bytes_max: usize) -> Vec<Op> {
     /// An upper bound for the header of a multi or of one of its parts, in bytes.
-    const HEADER: usize = 20;
+    const HEADER_BYTES: usize = 20;
     let (mut batches, mut bytes) = (Vec::<Vec<Op>>::new(), 0);
     for request in requests {
-        let request_bytes = HEADER + frame_len(&request);
+        let request_bytes = HEADER_BYTES + frame_len(&request);
         match batches
             .last_mut()
             .filter(|_| bytes + request_bytes <= bytes_max)
@@ -203,7 +203,7 @@ fn group_into_multis(requests: Vec<Op>, bytes_max: usize) -> Vec<Op> {
             Some(batch) => batch.push(request),
             None => {
                 batches.push(vec![request]);
-                bytes = HEADER;
+                bytes = HEADER_BYTES;
             }
         }
         bytes += request_bytes;

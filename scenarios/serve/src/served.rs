@@ -69,12 +69,12 @@ pub(crate) fn serve_tree_in_steps<T>(
         link_us,
     } = setup::read(None, Overrides::default())?;
     change(&mut scenario.plan);
-    let free = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
-    let mut sockets = Sockets::open(&[free; 3], free)?;
-    let steps = sockets.in_steps()?;
+    let any_port = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
+    let mut sockets = Sockets::open(&[any_port; 3], any_port)?;
+    let steps = sockets.use_stepped_clock()?;
     let served = Served {
         servers: sockets.addresses()?,
-        control: sockets.control().unwrap_or(free),
+        control: sockets.control().unwrap_or(any_port),
         steps: steps.clone(),
     };
     let settings = ExternalSettings {

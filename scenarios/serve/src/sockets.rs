@@ -162,7 +162,7 @@ impl Sockets {
     }
 
     /// Switches from the wall clock to stepped time.
-    pub(crate) fn in_steps(&mut self) -> Result<Arc<Steps>, String> {
+    pub(crate) fn use_stepped_clock(&mut self) -> Result<Arc<Steps>, String> {
         let waker = Waker::new(self.poll.registry(), WAKER);
         let waker = waker.map_err(|error| format!("cannot create a waker: {error}"))?;
         let steps = Arc::new(Steps::new(waker));
@@ -266,7 +266,7 @@ impl Sockets {
             };
             if self.clients.len() >= self.bounds.connections {
                 if let Some(warn) = self.on_too_many.take() {
-                    warn(self.bounds.too_many());
+                    warn(self.bounds.limit_warning());
                 }
                 continue;
             }
@@ -432,7 +432,7 @@ impl Sockets {
         live: &mut Live<'_>,
         pace: &Pace,
     ) -> Vec<usize> {
-        let mut touched = Vec::new();
+        let mut tokens = Vec::new();
         for output in outputs.drain(..) {
             let id = match &output {
                 ExternalOutput::Frame(id, _)
@@ -464,13 +464,13 @@ impl Sockets {
                     self.token_by_connection.remove(&id);
                 }
             }
-            if touched.last() != Some(&token) {
-                touched.push(token);
+            if tokens.last() != Some(&token) {
+                tokens.push(token);
             }
         }
-        touched.sort_unstable();
-        touched.dedup();
-        touched
+        tokens.sort_unstable();
+        tokens.dedup();
+        tokens
     }
 
     /// Drops connections that exceeded the handshake or closing timeout.
@@ -482,15 +482,18 @@ impl Sockets {
         let ConnectionLimits {
             handshake, closing, ..
         } = self.bounds;
-        let late = |client: &Client| match client.closing_since {
+        let is_timed_out = |client: &Client| match client.closing_since {
             Some(since) => since.elapsed() >= closing,
             None => {
                 client.wire.codec.awaits_handshake() && client.accepted_at.elapsed() >= handshake
             }
         };
-        let late = self.clients.iter().filter(|(_, client)| late(client));
-        let late: Vec<usize> = late.map(|(token, _)| *token).collect();
-        for token in late {
+        let timed_out = self
+            .clients
+            .iter()
+            .filter(|(_, client)| is_timed_out(client));
+        let timed_out: Vec<usize> = timed_out.map(|(token, _)| *token).collect();
+        for token in timed_out {
             self.drop_client(token, live, pace);
         }
     }

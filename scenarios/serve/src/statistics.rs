@@ -117,10 +117,10 @@ impl ConnectionStatistics {
     pub(crate) fn summary(&self) -> String {
         // In ZooKeeper, the number in brackets is the socket's Java NIO interest set, which is 1
         // while the server reads from the socket.
-        let is_read = u8::from(self.session != SessionId::NONE);
+        let interest_set = u8::from(self.session != SessionId::NONE);
         let Counters { received, sent, .. } = self.counters;
         let (peer, queued) = (self.peer, self.outstanding());
-        format!(" /{peer}[{is_read}](queued={queued},recved={received},sent={sent}")
+        format!(" /{peer}[{interest_set}](queued={queued},recved={received},sent={sent}")
     }
 }
 

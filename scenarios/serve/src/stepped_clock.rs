@@ -65,8 +65,8 @@ impl Steps {
         let pending = state.requested_steps;
         drop(state);
         self.wake();
-        let waits = |state: &mut State| state.completed_steps < pending && !state.is_over;
-        let waited = self.changed.wait_while(self.state(), waits);
+        let is_waiting = |state: &mut State| state.completed_steps < pending && !state.is_over;
+        let waited = self.changed.wait_while(self.state(), is_waiting);
         drop(waited.unwrap_or_else(PoisonError::into_inner));
     }
 

@@ -19,7 +19,7 @@ const NODES_MAX: usize = 2_000_000;
 const CREATE_BYTES: usize = 47;
 
 /// Nodes that the servers create themselves.
-pub(crate) const SYSTEM: [&str; 4] = ["/", "/zookeeper", "/zookeeper/quota", CONFIG_NODE];
+pub(crate) const SYSTEM_NODES: [&str; 4] = ["/", "/zookeeper", "/zookeeper/quota", CONFIG_NODE];
 
 /// The data of each node by path. Every node's parent is included, unless it is a system node.
 pub type Nodes = BTreeMap<ZPath, Data>;
@@ -69,7 +69,7 @@ fn parse(text: &str, frame_bytes_max: usize) -> Result<Nodes, String> {
         nodes.insert(path.as_str().into(), Some(data.as_bytes().into()));
         for parent in std::iter::successors(parent_of(&path), |path| parent_of(path)) {
             let is_known =
-                parent.is_empty() || SYSTEM.contains(&parent) || nodes.contains_key(parent);
+                parent.is_empty() || SYSTEM_NODES.contains(&parent) || nodes.contains_key(parent);
             if is_known || bytes > BYTES_MAX {
                 break;
             }

@@ -240,9 +240,9 @@ impl RobustRunner<'_> {
 
     /// Whether at least `ROBUST_MIN` seeds fail the check, using the worker with this index.
     fn is_robust_on(&self, worker: usize, scenario: &Scenario) -> bool {
-        let spare = SEEDS.count() as u64 - ROBUST_MIN;
+        let allowed_passes = SEEDS.count() as u64 - ROBUST_MIN;
         let mut passing = SEEDS.filter(|seed| !self.fails(worker, scenario, *seed));
-        passing.nth(spare as usize).is_none()
+        passing.nth(allowed_passes as usize).is_none()
     }
 }
 

@@ -175,8 +175,8 @@ fn scenario_file_of(run: &Path) -> Result<PathBuf, String> {
 /// missing or the name is invalid.
 fn regression_path(into: &Path, name: &str) -> Result<PathBuf, String> {
     require_directory(into, "a directory with --into")?;
-    let plain = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
-    match !name.is_empty() && name.chars().all(plain) {
+    let is_valid_char = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
+    match !name.is_empty() && name.chars().all(is_valid_char) {
         true => Ok(into.join(format!("{name}.toml"))),
         false => Err(format!(
             "invalid regression name \"{name}\"\nhint: use only letters, digits, - and _"

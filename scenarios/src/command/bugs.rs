@@ -116,7 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn links_lead_from_the_page_to_the_working_directory() {
+    fn path_to_root_leads_from_a_page_to_the_working_directory() {
         for (file, relative_path) in [
             ("README.md", ""),
             ("./README.md", ""),

@@ -156,8 +156,8 @@ fn print_summary(
 /// With `allow_known`, only the failures that the summary marks as new count.
 pub(super) fn exit_code(summary: &Summary, allow_known: bool) -> u8 {
     let new = summary.new_failures.as_ref().filter(|_| allow_known);
-    let counts = |failure: &&Failure| new.is_none_or(|new| new.contains(&failure.fingerprint));
-    let failures: Vec<&Failure> = summary.failures.iter().filter(counts).collect();
+    let is_counted = |failure: &&Failure| new.is_none_or(|new| new.contains(&failure.fingerprint));
+    let failures: Vec<&Failure> = summary.failures.iter().filter(is_counted).collect();
     let by_severity = [
         ("fail", 1),
         ("pass", 1),

@@ -122,7 +122,7 @@ pub(super) fn check(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
                  hint: pass one file, or combine the files with --together"
                 .to_owned());
         }
-        super::report::may_replace(page, super::report::Format::Html)?;
+        super::report::check_overwrite(page, super::report::Format::Html)?;
     }
     let (mut code, mut printed) = (0, Vec::new());
     for files in histories {

@@ -56,7 +56,7 @@ pub(super) fn compare(arguments: &Arguments, output: &mut Output<'_>) -> Result<
     }
     let run = |scenario: &Scenario, seed, seen: &mut Observations| {
         let finished = run_as(scenario, &name, seed, How::default());
-        seen.add(seed, before_last_reads(&finished));
+        seen.add(seed, before_final_reads(&finished));
         finished.report
     };
     let mut sides = Sides::default();
@@ -101,7 +101,7 @@ pub(super) fn compare(arguments: &Arguments, output: &mut Output<'_>) -> Result<
 
 /// Returns the history up to the final reads. Only runs on real servers end by reading each
 /// server's state, so those reads must not be compared.
-fn before_last_reads(run: &Finished) -> &[HistoryEvent] {
+fn before_final_reads(run: &Finished) -> &[HistoryEvent] {
     let mut lines = run.report.timeline.iter();
     let begin = lines.find(|line| matches!(line.event(), TimelineEvent::FinalReads { .. }));
     let is_before = |event: &HistoryEvent| begin.is_none_or(|line| event.time < line.at);
@@ -285,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn real_only_behavior_differs_until_a_simulated_seed_shows_it() {
+    fn real_only_behavior_is_a_difference_unless_an_extra_seed_reproduces_it() {
         use ErrorCode::{NoAuth, NoNode, SystemError};
         let mut sides = Sides {
             simulated: observations_of_errors(3, &[NoNode, NoAuth]),

@@ -42,25 +42,22 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
             output.print(&format!("same: {} events, {by}\n", finished.report.events));
             return Ok(0);
         }
-        Rerun::Other {
-            finished,
-            why: reason,
-        } => (finished, reason),
+        Rerun::Other { finished, reason } => (finished, reason),
     };
     output.print(&format!(
         "DIVERGED: saved trace hash {} ({} events), now {} ({} events)\n",
         saved.trace_hash, saved.events, finished.report.trace_hash, finished.report.events
     ));
     let hosts_file = run.file.with_file_name(divergence::FILE);
-    let of_hosts = divergence::explain(&hosts_file, &captured.host_activity);
-    output.print(&of_hosts);
+    let host_difference = divergence::explain(&hosts_file, &captured.host_activity);
+    output.print(&host_difference);
     if !run.is_from_this_build() {
         output.print(&format!("{reason}\n"));
         return Ok(Verdict::Diverged.exit_code());
     }
     let difference = match (&finished.trace, fs::read_to_string(&trace_file)) {
         (Some(trace), Ok(old)) => difference(&old, &trace.to_string()),
-        _ if !of_hosts.is_empty() => String::new(),
+        _ if !host_difference.is_empty() => String::new(),
         _ => "no trace was saved with the run\n\
             hint: to see the first difference, save it with `zabsim run … --out DIR --trace`\n"
             .into(),

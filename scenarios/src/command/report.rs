@@ -111,13 +111,13 @@ pub(super) fn report(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     } = arguments;
     let campaign_dir = match path.is_dir() {
         true => path,
-        false => dir_of(path),
+        false => parent_dir(path),
     };
     let out = out
         .clone()
         .unwrap_or_else(|| campaign_dir.join(format.file()));
     // Fail before doing any work.
-    may_replace(&out, *format)?;
+    check_overwrite(&out, *format)?;
     let source = identify_source(path)?;
     let mut remarks = Vec::new();
     replace_with(&out, |file| match &source {
@@ -136,13 +136,13 @@ pub(super) fn report(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
 }
 
 /// Returns the directory of `file`, or `.` for a bare file name.
-fn dir_of(file: &Path) -> &Path {
+fn parent_dir(file: &Path) -> &Path {
     let dir = file.parent().filter(|dir| !dir.as_os_str().is_empty());
     dir.unwrap_or(Path::new("."))
 }
 
 /// Fails if `out` exists and is not an earlier report, so that no unrelated file is overwritten.
-pub(super) fn may_replace(out: &Path, format: Format) -> Result<(), String> {
+pub(super) fn check_overwrite(out: &Path, format: Format) -> Result<(), String> {
     if !out.exists() {
         return Ok(());
     }
@@ -177,7 +177,7 @@ fn identify_source(path: &Path) -> Result<Source, String> {
     if !path.is_dir() {
         let is_journal = has_extension(path, "jsonl");
         return match path.file_name() {
-            Some(name) if name == SUMMARY => Ok(Source::Campaign(journal_in(dir_of(path)))),
+            Some(name) if name == SUMMARY => Ok(Source::Campaign(journal_in(parent_dir(path)))),
             _ if is_journal => Ok(Source::Campaign(path.to_path_buf())),
             _ => saved(),
         };

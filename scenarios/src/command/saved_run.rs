@@ -55,7 +55,7 @@ pub(super) enum Rerun {
     Other {
         finished: Box<Finished>,
         /// A message that names the difference and the two builds.
-        why: String,
+        reason: String,
     },
 }
 
@@ -163,10 +163,7 @@ impl SavedRun {
         let by = match self.compare(&finished) {
             Ok(by) => by,
             Err(reason) => {
-                return Rerun::Other {
-                    finished,
-                    why: reason,
-                };
+                return Rerun::Other { finished, reason };
             }
         };
         // Keep the identifiers of the saved run, because campaign journals refer to them.
@@ -216,10 +213,7 @@ impl SavedRun {
                 finished: *finished,
                 remark: None,
             },
-            Rerun::Other {
-                why: reason,
-                finished,
-            } => {
+            Rerun::Other { reason, finished } => {
                 // Free the diverged run's memory before loading the saved history.
                 drop(finished);
                 let remark = format!("{reason}. Showing the saved data instead");
@@ -311,9 +305,9 @@ impl SavedRun {
     /// Reads the client history and the transaction log from `history.jsonl`.
     fn history(&self) -> Result<znode::Recording, String> {
         let file = self.history_file();
-        let wrong = |reason: &dyn std::fmt::Display| format!("{}: {reason}", file.display());
-        let opened = File::open(&file).map_err(|error| wrong(&error))?;
-        znode::read(opened, &mut |_| {}).map_err(|fault| wrong(&fault))
+        let file_error = |reason: &dyn std::fmt::Display| format!("{}: {reason}", file.display());
+        let opened = File::open(&file).map_err(|error| file_error(&error))?;
+        znode::read(opened, &mut |_| {}).map_err(|fault| file_error(&fault))
     }
 
     /// Reruns the run and records at most `events_max` events around `focus`. Also returns the

@@ -46,8 +46,8 @@ pub(super) fn remarks(scenario: &Scenario) -> impl Iterator<Item = String> {
     ]
     .map(|remark| remark(scenario));
     let loaded = scenario.load_tree().ok().flatten();
-    let of_tree = loaded.map_or(Vec::new(), |loaded| loaded.warnings.clone());
-    all.into_iter().flatten().chain(of_tree)
+    let tree_warnings = loaded.map_or(Vec::new(), |loaded| loaded.warnings.clone());
+    all.into_iter().flatten().chain(tree_warnings)
 }
 
 /// Warns about settings that have no effect on real servers.

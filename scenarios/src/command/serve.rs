@@ -120,7 +120,7 @@ fn load_security(arguments: &Arguments) -> Result<Security, String> {
 }
 
 /// The scenario being served and the directory that its run is saved to.
-struct Session<'a> {
+struct ServedRun<'a> {
     scenario: &'a Scenario,
     /// The scenario's name or path, as the user passed it.
     named: &'a str,
@@ -128,7 +128,7 @@ struct Session<'a> {
     dir: &'a Path,
 }
 
-impl Session<'_> {
+impl ServedRun<'_> {
     fn save(&self, finished: &mut Finished) -> Result<(), String> {
         let dir = shell_word(self.dir);
         finished.report.reproduce = format!("cargo run --release -- replay {dir}");
@@ -217,13 +217,14 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
     sockets.on_auth_warning = Box::new(move |reason| {
         let _ = failures.send(ServeEvent::Warning(reason));
     });
-    let full = sender.clone();
+    let record_full_sender = sender.clone();
     let drive = move |live: &mut Live<'_>| {
         live.outlive_record(move |recorded| {
-            let _ = full.send(ServeEvent::RecordFull(recorded));
+            let _ = record_full_sender.send(ServeEvent::RecordFull(recorded));
         });
-        let is_over =
-            |passed: Duration| stop.is_set() || duration.is_some_and(|duration| passed >= duration);
+        let is_over = |elapsed: Duration| {
+            stop.is_set() || duration.is_some_and(|duration| elapsed >= duration)
+        };
         drive(live, sockets, nodes, &is_over, (began, sender));
     };
     let options = How {
@@ -231,7 +232,7 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
         ..How::default()
     };
     let named = arguments.scenario.as_deref().map(OsStr::to_string_lossy);
-    let session = Session {
+    let served_run = ServedRun {
         scenario: &scenario,
         named: named.as_deref().unwrap_or("serve"),
         seed,
@@ -239,7 +240,7 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
     };
     let (mut failure, mut checked) = (None, None);
     let finished = std::thread::scope(|scope| {
-        let run = scope.spawn(|| run_as(&scenario, session.named, seed, options));
+        let run = scope.spawn(|| run_as(&scenario, served_run.named, seed, options));
         // The loop ends when serving stops and the senders are dropped.
         for event in receiver {
             match event {
@@ -256,7 +257,7 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
                         arguments.record_limit, recorded.end
                     ));
                     let end = recorded.end;
-                    match session.check_recorded(recorded) {
+                    match served_run.check_recorded(recorded) {
                         Ok(mut finished) => {
                             output.note(&format!(
                                 "checked the recorded part ({}) and saved it to {}",
@@ -297,7 +298,7 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
         }
         None => {
             let mut finished = finished;
-            session.save(&mut finished)?;
+            served_run.save(&mut finished)?;
             finished
         }
     };

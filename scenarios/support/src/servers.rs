@@ -82,7 +82,7 @@ fn already_exists(out: &Path) -> String {
 
 /// Creates the history file for `servers` and writes its header. Overwrites only if `force` is set.
 pub fn begin_history(out: &Path, force: bool, servers: &[SocketAddr]) -> Result<History, String> {
-    let cannot = |error| format!("cannot write {}: {error}", out.display());
+    let describe_error = |error| format!("cannot write {}: {error}", out.display());
     let mut open_options = File::options();
     open_options.write(true);
     match force {
@@ -91,7 +91,7 @@ pub fn begin_history(out: &Path, force: bool, servers: &[SocketAddr]) -> Result<
     };
     let file = open_options.open(out).map_err(|error| match error.kind() {
         ErrorKind::AlreadyExists => already_exists(out),
-        _ => cannot(error),
+        _ => describe_error(error),
     })?;
     let options = Options {
         settings: Settings::zookeeper_3_9_5(),
@@ -101,7 +101,7 @@ pub fn begin_history(out: &Path, force: bool, servers: &[SocketAddr]) -> Result<
         servers: servers.len() as u32,
         loopback: servers.iter().all(|address| address.ip().is_loopback()),
     };
-    Writer::begin(BufWriter::new(file), &options, Some(recorded)).map_err(cannot)
+    Writer::begin(BufWriter::new(file), &options, Some(recorded)).map_err(describe_error)
 }
 
 #[cfg(test)]

@@ -1,9 +1,9 @@
 //! "Did you mean" suggestions for unknown names.
 
 /// Minimum length of a substring match. Shorter substrings match too many names to be useful.
-const PART_MIN: usize = 3;
+const SUBSTRING_CHARS_MIN: usize = 3;
 /// Maximum number of suggestions.
-const HINTS_MAX: usize = 4;
+const SUGGESTIONS_MAX: usize = 4;
 
 /// Returns the known names closest to `found`, best first. A name matches if the edit distance is
 /// small or one name contains the other, ignoring case, `_`, `-` and spaces.
@@ -17,7 +17,7 @@ pub(crate) fn nearest<'a>(found: &str, known: impl IntoIterator<Item = &'a str>)
     near.dedup();
     near.into_iter()
         .map(|(_, name)| name)
-        .take(HINTS_MAX)
+        .take(SUGGESTIONS_MAX)
         .collect()
 }
 
@@ -45,7 +45,7 @@ fn rank(found: &str, name: &str) -> Option<usize> {
         return Some(distance);
     }
     // Rank substring matches by the difference in length, and prefer prefixes.
-    let is_long_enough = |part: &str| part.chars().count() >= PART_MIN;
+    let is_long_enough = |part: &str| part.chars().count() >= SUBSTRING_CHARS_MIN;
     let extra = found.chars().count().abs_diff(name.chars().count());
     let is_in = |part: &str, whole: &str, of: fn(&str, &str) -> bool| {
         is_long_enough(part) && of(whole, part)

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn a_directory_resumes_only_its_own_campaign() {
+fn resuming_requires_the_original_scenario_options_and_build() {
     let test_dir = TestDir::new();
     let campaign = "campaign small.toml --seeds 1..4 --out one";
     test_dir.assert_exit(0, campaign);

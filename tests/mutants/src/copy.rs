@@ -152,9 +152,9 @@ pub fn apply(from: &Path, to: &Path, mutants: &[Mutant]) -> Result<(), String> {
             .find(|(directory, _)| file.starts_with(directory))
             .expect("a mutant is in a mutated crate");
         let mut text = fs::read_to_string(from.join(file)).map_err(|error| error.to_string())?;
-        let mut here: Vec<&Mutant> = mutants.iter().filter(|m| m.file == *file).collect();
-        here.sort_by_key(|mutant| std::cmp::Reverse(mutant.site.bytes.start));
-        for Mutant { number, site, .. } in here {
+        let mut file_mutants: Vec<&Mutant> = mutants.iter().filter(|m| m.file == *file).collect();
+        file_mutants.sort_by_key(|mutant| std::cmp::Reverse(mutant.site.bytes.start));
+        for Mutant { number, site, .. } in file_mutants {
             let before = &text[site.bytes.clone()];
             let after = match &site.change {
                 Change::Replace { by, .. } => {

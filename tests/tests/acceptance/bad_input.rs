@@ -475,12 +475,12 @@ fn overwriting_unrelated_files_requires_force() {
 
     for name in ["run.json", "scenario.toml", "history.jsonl", "trace.txt"] {
         let dir = temp_dir();
-        let mine = dir.path().join(name);
-        fs::write(&mine, "{\"mine\": 1}").expect("the file is writable");
+        let user_file = dir.path().join(name);
+        fs::write(&user_file, "{\"mine\": 1}").expect("the file is writable");
         assert_out_rejected(dir.path(), &[name, "not part of a saved run", "--force"]);
         assert_eq!(entries(dir.path()), [name]);
         assert_eq!(
-            fs::read_to_string(&mine).expect("the file is readable"),
+            fs::read_to_string(&user_file).expect("the file is readable"),
             "{\"mine\": 1}"
         );
     }
@@ -735,9 +735,9 @@ fn a_scenario_may_have_a_windows_encoding() {
     let small = concat!(env!("CARGO_MANIFEST_DIR"), "/data/released/small.toml");
     let small = fs::read_to_string(small).expect("a scenario");
     let windows = small.replace('\n', "\r\n");
-    let marked = format!("\u{feff}{windows}");
-    let utf16 = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
-    let saved = [marked.clone().into_bytes(), utf16];
+    let with_bom = format!("\u{feff}{windows}");
+    let utf16 = with_bom.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let saved = [with_bom.clone().into_bytes(), utf16];
     let dir = temp_dir();
     let file = dir
         .path()

@@ -45,8 +45,8 @@ fn no_legal_history_is_refused() {
     }
     spread(&runs, 2, |(scenario, seed)| {
         let checked = check_without_log(&record_history(scenario, *seed));
-        let (verdict, why) = (checked.verdict(), (&checked.conflict, &checked.doubt));
-        assert_eq!(verdict, Verdict::Pass, "{scenario} {seed}: {why:?}");
+        let (verdict, details) = (checked.verdict(), (&checked.conflict, &checked.doubt));
+        assert_eq!(verdict, Verdict::Pass, "{scenario} {seed}: {details:?}");
     });
 }
 
@@ -96,7 +96,7 @@ fn corrupted_histories_are_refused_without_their_log() {
 fn contradictions_are_readable() {
     let recording = record_history("standard", 1);
     let mutator = Mutator::new(&recording.events).expect("a history");
-    for (kind, check, words) in [
+    for (kind, check, expected_text) in [
         (Corruption::WrongVersion, "", "version"),
         (Corruption::WrongData, "snapshot-reads", "data"),
         (Corruption::DuplicateSequence, "", "{ create = "),
@@ -129,7 +129,10 @@ fn contradictions_are_readable() {
                 conflict.check.contains(check),
                 "{kind:?} {seed}: {conflict:?}"
             );
-            assert!(text.contains(words), "{kind:?} {seed}: {conflict:?}");
+            assert!(
+                text.contains(expected_text),
+                "{kind:?} {seed}: {conflict:?}"
+            );
             let count = conflict.parts.len();
             assert!((1..=5).contains(&count), "{kind:?} {seed}: {conflict:?}");
             for dump in ["Stat {", "Some(", "Ok(", "ZPath", "Zxid("] {

@@ -55,7 +55,7 @@ fn assert_agrees_on_every_case(run: fn(&Case, Placement, u64) -> OnEnsemble) {
     for (case, [together, apart]) in cases.iter().zip(played) {
         match together {
             OnEnsemble::StandaloneOnly => standalone_only += 1,
-            OnEnsemble::Unplayable(why) => panic!("{}: {why}", case.id),
+            OnEnsemble::Unplayable(reason) => panic!("{}: {reason}", case.id),
             OnEnsemble::Played(_) => {
                 for outcome in [&together, &apart] {
                     let OnEnsemble::Played(outcome) = outcome else {

@@ -113,12 +113,12 @@ fn runs_reproduce_in_another_process() {
         .output()
         .expect("the test executable starts");
     let out = String::from_utf8(output.stdout).expect("valid UTF-8");
-    let theirs: Vec<&str> = out
+    let child_hashes: Vec<&str> = out
         .lines()
         .filter_map(|l| l.strip_prefix(HASH_PREFIX))
         .collect();
-    let ours: Vec<&str> = sample(4, concurrent_hashes()).map(String::as_str).collect();
-    assert_eq!(theirs, ours, "{out}");
+    let parent_hashes: Vec<&str> = sample(4, concurrent_hashes()).map(String::as_str).collect();
+    assert_eq!(child_hashes, parent_hashes, "{out}");
 }
 
 /// The prefix that distinguishes the child process's hashes from the test harness's output.

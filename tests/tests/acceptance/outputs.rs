@@ -29,8 +29,8 @@ impl Session {
     fn run_command(mut self, line: &str) -> Session {
         let saved = self.saved.path().join("run");
         let saved = saved.to_str().expect("a UTF-8 path");
-        let words = line.split(' ').skip(1);
-        let ran = zabsim(words.map(|word| if word == "saved" { saved } else { word }));
+        let arguments = line.split(' ').skip(1);
+        let ran = zabsim(arguments.map(|word| if word == "saved" { saved } else { word }));
         let transcript = format!("{}{}", ran.err, ran.out).replace(saved, "saved");
         let transcript: String = transcript.lines().map(mask_check_count).collect();
         self.transcript += &format!("$ {line}\n{transcript}[exit code {}]\n\n", ran.code);

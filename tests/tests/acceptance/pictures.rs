@@ -29,7 +29,7 @@ fn the_diagrams_in_the_manual_are_current() {
         let rendered = fs::read_to_string(rendered).expect("the file is written");
         let file = pictures.join(phase).with_extension("svg");
         // `INSTA_UPDATE=always` rewrites the diagrams like snapshots.
-        if std::env::var_os("INSTA_UPDATE").is_some_and(|how| how == "always") {
+        if std::env::var_os("INSTA_UPDATE").is_some_and(|mode| mode == "always") {
             fs::write(&file, &rendered).expect("the file is writable");
         }
         let stored = fs::read_to_string(&file).unwrap_or_default();

@@ -86,9 +86,12 @@ fn text(data: &Data) -> String {
     String::from_utf8(data.as_deref().expect("the node has data").to_vec()).expect("valid UTF-8")
 }
 
-/// Samples from `usual`, and one time in twenty from `odd`.
-fn one_of(usual: &'static [&'static str], odd: &'static [&'static str]) -> BoxedStrategy<String> {
-    prop_oneof![19 => select(usual), 1 => select(odd)]
+/// Samples from `typical`, and one time in twenty from `unusual`.
+fn one_of(
+    typical: &'static [&'static str],
+    unusual: &'static [&'static str],
+) -> BoxedStrategy<String> {
+    prop_oneof![19 => select(typical), 1 => select(unusual)]
         .prop_map(str::to_owned)
         .boxed()
 }
@@ -162,17 +165,17 @@ fn any_server_address() -> BoxedStrategy<String> {
             "|b:8:9",
         ],
     );
-    let usual = (
+    let typical = (
         any_host(),
         any_port(),
         any_port(),
         role,
         any_client_address(),
     );
-    let usual = usual
+    let typical = typical
         .prop_map(|(host, one, two, role, client)| format!("{host}:{one}:{two}{role}{client}"));
     prop_oneof![
-        40 => usual,
+        40 => typical,
         1 => one_of(&["a", "a:1"], &["", ";", "|", "|;3", ";2181", ":", "::", "a:1:2:"]),
     ]
     .boxed()
@@ -187,7 +190,7 @@ fn any_config_line() -> BoxedStrategy<String> {
     let weight = one_of(&["0", "1", "2", "5"], &["-1", "4294967296", "", "x"]);
     let weight = (any_id(), equals(), weight);
     let weight = weight.prop_map(|(id, equals, weight)| format!("weight.{id}{equals}{weight}"));
-    let odd = select(
+    let unusual = select(
         &[
             "version=1f",
             "version=g",
@@ -208,7 +211,7 @@ fn any_config_line() -> BoxedStrategy<String> {
         30 => member,
         2 => group,
         2 => weight,
-        1 => odd.prop_map(str::to_owned),
+        1 => unusual.prop_map(str::to_owned),
     ]
     .boxed()
 }
@@ -250,10 +253,10 @@ fn any_grouped_config() -> BoxedStrategy<String> {
         .boxed()
 }
 
-/// Generates up to `max_len` items from `of`, each followed by a separator.
-fn any_list(of: BoxedStrategy<String>, max_len: usize) -> BoxedStrategy<String> {
+/// Generates up to `max_len` items from `item`, each followed by a separator.
+fn any_list(item: BoxedStrategy<String>, max_len: usize) -> BoxedStrategy<String> {
     let between = one_of(&[",", ", "], &["\n", "\r\n", ",,", " "]);
-    prop::collection::vec((of, between), 0..=max_len)
+    prop::collection::vec((item, between), 0..=max_len)
         .prop_map(|parts| {
             parts
                 .into_iter()

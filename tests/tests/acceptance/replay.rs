@@ -190,7 +190,7 @@ fn a_run_of_a_test_is_shown_from_its_files() {
     for command in ["replay", "shrink"] {
         let ran = zabsim([command, &saved]);
         assert_eq!(ran.code, 2, "{ran:?}");
-        let why = "reproduce it by running the test: ZABSIM_SEED=1 cargo test";
-        assert!(ran.err.contains(why), "{}", ran.err);
+        let expected_hint = "reproduce it by running the test: ZABSIM_SEED=1 cargo test";
+        assert!(ran.err.contains(expected_hint), "{}", ran.err);
     }
 }

@@ -91,7 +91,7 @@ fn verbose_output_has_each_check_and_the_trace_hash() {
 }
 
 #[test]
-fn a_decimal_a_hexadecimal_and_a_commit_can_be_the_same_seed() {
+fn decimal_hexadecimal_and_commit_spellings_give_the_same_seed() {
     let commit = "000000000000002a0123456789abcdef01234567";
     let hash = |seed| {
         run_for_json(&["run", "zookeeper-335", "--json", "--seed", seed])["trace_hash"].clone()

@@ -64,14 +64,14 @@ impl TestDir {
         self.temp.path().join(name)
     }
 
-    /// Runs zabsim with the space-separated arguments in `words`.
-    fn call(&self, words: &str) -> Ran {
+    /// Runs zabsim with the space-separated arguments in `command_line`.
+    fn call(&self, command_line: &str) -> Ran {
         // An argument with a dot or a slash is a path in the test's directory.
         let resolve = |word: &str| match word.contains('.') || word.contains('/') {
             true => path_str(&self.file(word)).to_string(),
             false => word.to_string(),
         };
-        zabsim(words.split(' ').map(resolve))
+        zabsim(command_line.split(' ').map(resolve))
     }
 
     fn read(&self, name: &str) -> String {
@@ -257,7 +257,7 @@ fn unshrinkable_input_is_rejected_with_the_reason() {
     let printed = |key: &str| report[key].as_str().expect(key).to_string();
     edited("hash.json", &printed("trace_hash"), "0123456789abcdef");
     fs::write(test_dir.file("cut.json"), &run[..run.len() / 2]).expect("the directory is writable");
-    for (words, reason) in [
+    for (command_line, reason) in [
         ("shrink leader-crash --seed 1", "the run passes"),
         ("shrink no-such-scenario", "no such scenario or file"),
         ("shrink none.json", "cannot read it"),
@@ -276,9 +276,13 @@ fn unshrinkable_input_is_rejected_with_the_reason() {
             "invalid regression name",
         ),
     ] {
-        let ran = test_dir.call(words);
-        assert_eq!((ran.code, ran.out.as_str()), (2, ""), "{words}: {ran:?}");
-        assert!(ran.err.contains(reason), "{words}: {}", ran.err);
+        let ran = test_dir.call(command_line);
+        assert_eq!(
+            (ran.code, ran.out.as_str()),
+            (2, ""),
+            "{command_line}: {ran:?}"
+        );
+        assert!(ran.err.contains(reason), "{command_line}: {}", ran.err);
     }
     assert_eq!(test_dir.read("loss.toml"), LOSS);
 }

@@ -241,7 +241,7 @@ fn merging_is_commutative_associative_and_idempotent() {
 }
 
 #[test]
-fn the_same_seed_of_another_commit_is_another_run() {
+fn runs_of_different_commits_are_not_deduplicated() {
     let temp_dir = tempfile::tempdir().expect("a temporary directory");
     let own_journal = campaign(temp_dir.path(), "ours", Shard::WHOLE, &[1, 2]);
     let other_journal = temp_dir.path().join("theirs.jsonl");

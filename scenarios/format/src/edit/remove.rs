@@ -50,12 +50,12 @@ fn remove_fault(scenario: &mut Scenario, at: usize) {
 fn inherit_trigger(trigger: &mut Trigger, removed: &Fault) -> bool {
     match trigger {
         Trigger::After { label, delay_us } if *label == removed.label => {
-            let later_us = *delay_us;
+            let extra_delay_us = *delay_us;
             *trigger = match &removed.trigger {
-                Trigger::At(at) => Trigger::At(Time(at.0 + later_us)),
+                Trigger::At(at) => Trigger::At(Time(at.0 + extra_delay_us)),
                 Trigger::After { label, delay_us } => Trigger::After {
                     label: label.clone(),
-                    delay_us: delay_us + later_us,
+                    delay_us: delay_us + extra_delay_us,
                 },
                 Trigger::On { .. } => return false,
             };
@@ -89,7 +89,7 @@ pub fn without_ops(scenario: &Scenario, indices: Range<usize>) -> Scenario {
 pub fn without_holds(scenario: &Scenario, indices: Range<usize>) -> Scenario {
     let mut out = scenario.clone();
     out.retain_holds(|place, _| !indices.contains(&place));
-    out.forget_unclaimed();
+    out.remove_dangling_claim_keys();
     out
 }
 
@@ -98,16 +98,16 @@ pub fn without_holds(scenario: &Scenario, indices: Range<usize>) -> Scenario {
 /// original scenario if no `nth` decreases.
 pub fn without_ops_and_events(scenario: &Scenario, indices: Range<usize>) -> Scenario {
     let mut out = without_ops(scenario, indices);
-    let (few, all) = (out.plan.ops.len(), scenario.plan.ops.len().max(1));
-    let mut is_earlier = false;
+    let (remaining, all) = (out.plan.ops.len(), scenario.plan.ops.len().max(1));
+    let mut lowered_nth = false;
     for fault in &mut out.plan.faults {
         if let Trigger::On { nth, .. } = &mut fault.trigger {
-            let fewer = (*nth as usize * few / all).max(1) as u32;
-            is_earlier |= fewer < *nth;
+            let fewer = (*nth as usize * remaining / all).max(1) as u32;
+            lowered_nth |= fewer < *nth;
             *nth = fewer;
         }
     }
-    match is_earlier {
+    match lowered_nth {
         true => out,
         false => scenario.clone(),
     }
@@ -118,9 +118,9 @@ pub fn without_clients(scenario: &Scenario, indices: Range<usize>) -> Scenario {
     let mut out = scenario.clone();
     let removed = |client: u32| indices.contains(&(client as usize - 1));
     let last = indices.end.min(out.plan.clients as usize);
-    let moved = last.saturating_sub(indices.start) as u32;
+    let removed_count = last.saturating_sub(indices.start) as u32;
     let renumbered = |client: u32| match client as usize > indices.start {
-        true => client - moved,
+        true => client - removed_count,
         false => client,
     };
     let remove_and_renumber = |clients: &mut Vec<u32>| {
@@ -129,7 +129,7 @@ pub fn without_clients(scenario: &Scenario, indices: Range<usize>) -> Scenario {
             .iter_mut()
             .for_each(|client| *client = renumbered(*client));
     };
-    out.plan.clients -= moved;
+    out.plan.clients -= removed_count;
     out.retain_ops(|_, op| !removed(op.client));
     for op in &mut out.plan.ops {
         op.client = renumbered(op.client);
@@ -198,12 +198,12 @@ pub fn handed_over(scenario: &Scenario, pair: usize) -> Option<Scenario> {
 /// copies.
 fn counts_copies(program: &ProgramSpec) -> bool {
     let host = program.host();
-    let is_fixed = |expectation: &Expectation| match expectation {
+    let depends_on_copy_count = |expectation: &Expectation| match expectation {
         Expectation::Znode { path, children, .. } => children.is_some() || !path.contains('{'),
         Expectation::Prints { every_us, .. } => every_us.is_none(),
         _ => false,
     };
-    host.kind == Some(ProgramKind::Check) || host.expectations.iter().any(is_fixed)
+    host.kind == Some(ProgramKind::Check) || host.expectations.iter().any(depends_on_copy_count)
 }
 
 /// Returns the shrinking candidate number `at`, in which one program has fewer copies. There are

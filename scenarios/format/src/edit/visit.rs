@@ -155,7 +155,7 @@ fn visit_duration(field: Field<'_>, visit: &mut dyn FnMut(&mut [&mut u64])) {
             visit(&mut [&mut us]);
             *ms = (us / 1_000) as u32;
         }
-        Field::Range((least, most)) => visit(&mut [least, most]),
+        Field::Range((min, max)) => visit(&mut [min, max]),
         _ => {}
     }
 }

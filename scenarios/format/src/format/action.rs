@@ -81,7 +81,7 @@ fn read_fields(action: &mut Action, table: &Table<'_>) -> Result<(), FormatError
 
 /// Converts a fault on `"any"` client to a fault on any program. Returns `None` if the action names
 /// specific clients or has no equivalent for programs.
-pub(super) fn of_any_program(action: &Action) -> Option<Action> {
+pub(super) fn retarget_to_any_program(action: &Action) -> Option<Action> {
     let mut out = program_action(action.key())?;
     let mut action = action.clone();
     let mut fields = action.fields().into_iter();

@@ -156,7 +156,7 @@ pub(super) fn validate(
 
 impl Scenario {
     /// Removes the `releases` and `as_holder_of` keys whose claims were removed from the scenario.
-    pub(crate) fn forget_unclaimed(&mut self) {
+    pub(crate) fn remove_dangling_claim_keys(&mut self) {
         let mut claimed = claims_by_client(self);
         self.beliefs.retain(|op, claim| {
             let known = claimed.entry(self.plan.ops[*op].client).or_default();

@@ -61,7 +61,7 @@ mod tests {
     use zabsim_simulator::plan::Target;
 
     #[test]
-    fn a_command_is_written_as_in_a_scenario() {
+    fn commands_use_the_fault_syntax_of_scenarios() {
         let (action, duration_us) =
             read_command("pause = \"leader\"\nfor = \"5s\"").expect("valid input");
         let target = Target::Leader;

@@ -119,7 +119,7 @@ fn keyword_of<T: PartialEq>(words: &[(&'static str, T)], value: &T) -> &'static 
 
 /// The default for `within`, in microseconds. It equals the time that an ensemble has to recover
 /// after its faults end.
-const WITHIN_US: u64 = 30_000_000;
+const DEFAULT_WITHIN_US: u64 = 30_000_000;
 
 /// The expected state of a node at the end of a run.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -176,7 +176,7 @@ fn read_held(value: &Value<'_>) -> Result<HeldInCalm, FormatError> {
     if value.is_str() {
         return Ok(HeldInCalm {
             what: name(value)?,
-            within_us: WITHIN_US,
+            within_us: DEFAULT_WITHIN_US,
         });
     }
     let table = value.table("`held`")?;
@@ -184,7 +184,7 @@ fn read_held(value: &Value<'_>) -> Result<HeldInCalm, FormatError> {
         what: name(&table.require("what")?)?,
         within_us: table
             .get("within")
-            .map_or(Ok(WITHIN_US), |v| v.duration_us())?,
+            .map_or(Ok(DEFAULT_WITHIN_US), |v| v.duration_us())?,
     };
     table.finish()?;
     Ok(held)
@@ -299,7 +299,7 @@ impl Expect {
 fn write_held(held: &HeldInCalm) -> String {
     let what = quoted(&held.what);
     match held.within_us {
-        WITHIN_US => what,
+        DEFAULT_WITHIN_US => what,
         us => format!("{{ what = {what}, within = \"{}\" }}", duration_text(us)),
     }
 }
@@ -353,7 +353,7 @@ worked_on_once = true
 "#;
         let scenario = parse(text).expect("valid input");
         assert_eq!(scenario.expect.held.len(), 2);
-        assert_eq!(scenario.expect.held[0].within_us, WITHIN_US);
+        assert_eq!(scenario.expect.held[0].within_us, DEFAULT_WITHIN_US);
         let held = [HoldOutcome::Held, HoldOutcome::Never];
         assert_eq!(scenario.expect.holds[&1], held);
         let again = Scenario::parse("again", &scenario.to_toml());

@@ -56,7 +56,7 @@ pub(super) fn write(field: &Field<'_>) -> Option<String> {
         Field::Range(ends) => range(**ends),
         Field::Number(number, _) => number.get().to_string(),
         Field::Flag(flag) => flag.to_string(),
-        Field::Unsynced(fate) => quoted(UNSYNCED.iter().find(|(_, one)| one == *fate)?.0),
+        Field::Unsynced(unsynced) => quoted(UNSYNCED.iter().find(|(_, one)| one == *unsynced)?.0),
         Field::Word(word, _) => quoted(word),
         Field::File(text) => quoted(text.as_deref()?),
         Field::Text(text) => quoted(text.as_deref()?),

@@ -25,14 +25,14 @@ pub(super) fn validate(
 ) -> Result<(), FormatError> {
     check_random_fault_duration(scenario, locations)?;
     check_slowdown_limit(scenario, locations)?;
-    let everyone: Vec<u32> = (1..=scenario.plan.clients).collect();
+    let all_clients: Vec<u32> = (1..=scenario.plan.clients).collect();
     let workloads = scenario.workloads.iter().zip(&locations.workloads);
-    let workloads = workloads.flat_map(|(workload, place)| {
+    let workloads = workloads.flat_map(|(workload, location)| {
         let clients = match workload.clients.is_empty() {
-            true => &everyone,
+            true => &all_clients,
             false => &workload.clients,
         };
-        clients.iter().map(move |client| (*client, place))
+        clients.iter().map(move |client| (*client, location))
     });
     check_per_client_limit(workloads, WORKLOADS_PER_CLIENT_MAX, "workloads")?;
     let holds = scenario.holds.iter().map(|hold| hold.client);
@@ -51,11 +51,11 @@ fn check_per_client_limit<'a>(
     what: &str,
 ) -> Result<(), FormatError> {
     let mut counts: BTreeMap<u32, usize> = BTreeMap::new();
-    for (client, place) in entries {
+    for (client, location) in entries {
         let count = counts.entry(client).or_default();
         *count += 1;
         if *count > max {
-            return Err(place.error(format!(
+            return Err(location.error(format!(
                 "client {client} exceeds the limit of {max} {what} per client\nhint: spread them over \
                  more clients"
             )));
@@ -82,7 +82,7 @@ fn check_slowdown_limit(
     });
     match slowdowns.nth(SLOWDOWNS_MAX) {
         None => Ok(()),
-        Some((_, place)) => Err(place.error(format!(
+        Some((_, location)) => Err(location.error(format!(
             "the scenario exceeds the limit of {SLOWDOWNS_MAX} faults that add delays or target \
              programs\nhint: use fewer, longer faults"
         ))),

@@ -11,11 +11,11 @@ use zabsim_simulator::plan::{Action, Plan, ProgramFault};
 const COLUMN: usize = 35;
 
 fn document_settings(settings: &[Setting]) -> String {
-    let mut plain = Plan::of(3, 3);
+    let mut defaults = Plan::of(3, 3);
     let line = |setting: &Setting| {
         let line = match setting.example {
             [] => {
-                let default = field::write(&(setting.of)(&mut plain));
+                let default = field::write(&(setting.of)(&mut defaults));
                 format!(
                     "{} = {}",
                     setting.key,

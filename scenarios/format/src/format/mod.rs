@@ -140,7 +140,7 @@ impl Scenario {
             index += 1;
             is_kept
         });
-        self.forget_unclaimed();
+        self.remove_dangling_claim_keys();
     }
 
     /// Keeps only the holds for which `keep` returns true, with their expectations.

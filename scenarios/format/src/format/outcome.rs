@@ -230,9 +230,9 @@ pub fn wrong_outcomes(
     let mut unmet = Vec::new();
     // Index the history only if some operation has an expectation. A shrunk scenario can have
     // thousands of operations without one.
-    let stated = expected.iter().enumerate();
+    let expectations = expected.iter().enumerate();
     let mut calls = None;
-    for (index, allowed) in stated.filter(|(_, allowed)| !allowed.is_empty()) {
+    for (index, allowed) in expectations.filter(|(_, allowed)| !allowed.is_empty()) {
         let calls = calls.get_or_insert_with(|| last_events(history));
         let found = actual_outcome(calls.get(&plan.op_call(index)).copied());
         if allowed.iter().any(|a| found.satisfies(a)) {
@@ -285,6 +285,6 @@ fn reply_outcome(reply: &Reply) -> Actual<'_> {
     let Reply::MultiFailed { errors } = reply else {
         return Actual::Ok(reply);
     };
-    let culprit = errors.iter().find(|error| **error != ErrorCode::Ok);
-    Actual::Error(culprit.copied().unwrap_or(ErrorCode::SystemError))
+    let first_error = errors.iter().find(|error| **error != ErrorCode::Ok);
+    Actual::Error(first_error.copied().unwrap_or(ErrorCode::SystemError))
 }

@@ -83,11 +83,11 @@ pub(super) fn expand_program_names(
         // programs.
         let is_generated = fault.label.starts_with(RANDOM_PREFIX)
             && !matches!(fault.action, Action::ClientExpire { .. });
-        if let Some(of_any) = action::of_any_program(&fault.action)
+        if let Some(program_action) = action::retarget_to_any_program(&fault.action)
             && !is_generated
             && !all.is_empty()
         {
-            fault.action = of_any;
+            fault.action = program_action;
         }
         let Action::Program {
             programs: named, ..
@@ -168,16 +168,16 @@ pub(super) fn read_run(value: &Value<'_>) -> Result<Vec<String>, FormatError> {
              example, [\"python3\", \"{here}/worker.py\"]",
         ));
     }
-    let words = value.list()?;
-    let words: Vec<String> = words
+    let arguments = value.list()?;
+    let arguments: Vec<String> = arguments
         .iter()
         .map(|word| word.str().map(String::from))
         .collect::<Result<_, _>>()?;
-    match words.first().map(String::as_str) {
+    match arguments.first().map(String::as_str) {
         None | Some("") => Err(value.error(
             "`run` names no program\nhint: for example, [\"python3\", \"{here}/worker.py\"]",
         )),
-        _ => Ok(words),
+        _ => Ok(arguments),
     }
 }
 
@@ -282,11 +282,11 @@ fn pattern_groups(
 }
 
 pub(super) fn write(program: &ProgramSpec) -> String {
-    let words: Vec<String> = program.run.iter().map(|word| quoted(word)).collect();
+    let arguments: Vec<String> = program.run.iter().map(|word| quoted(word)).collect();
     let mut out = format!(
         "\n[[program]]\nname = {}\nrun = [{}]\n",
         quoted(&program.name),
-        words.join(", ")
+        arguments.join(", ")
     );
     if program.copies != 1 {
         out.push_str(&format!("copies = {}\n", program.copies));

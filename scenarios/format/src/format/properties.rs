@@ -9,7 +9,7 @@ use zabsim_simulator::plan::{
 };
 
 /// The default of an expectation's `within`, in microseconds.
-const WITHIN_US: u64 = 20_000_000;
+const DEFAULT_WITHIN_US: u64 = 20_000_000;
 
 fn read_text(table: &Table<'_>, key: &'static str) -> Result<Option<String>, FormatError> {
     table
@@ -62,7 +62,7 @@ fn read_expectation(value: &Value<'_>) -> Result<Expectation, FormatError> {
         )));
     };
     let subject = table.require(kind)?.str()?.to_string();
-    let within_us = || read_duration_us(&table, "within").map(|us| us.unwrap_or(WITHIN_US));
+    let within_us = || read_duration_us(&table, "within").map(|us| us.unwrap_or(DEFAULT_WITHIN_US));
     let expectation = match kind {
         "prints" => Expectation::Prints {
             pattern: subject,
@@ -124,11 +124,11 @@ fn read_poll(value: &Value<'_>) -> Result<Poll, FormatError> {
     table.finish()?;
     let mut poll = Poll::new(match (run, http) {
         (Some(run), None) => {
-            let words = run
+            let arguments = run
                 .list()?
                 .into_iter()
                 .map(|word| word.str().map(String::from));
-            PollSource::Command(words.collect::<Result<_, _>>()?)
+            PollSource::Command(arguments.collect::<Result<_, _>>()?)
         }
         (None, Some(url)) => PollSource::Http(url),
         _ => return Err(value.error("`poll` needs either `run` or `http`")),
@@ -226,10 +226,10 @@ fn write_expectation(expectation: &Expectation) -> String {
 /// Formats the `key = value` pairs of the options that are set.
 pub(super) fn write_claim_options(options: &ClaimOptions) -> Vec<String> {
     let poll = options.poll.as_ref().map(|poll| {
-        let words: Vec<String> = poll.command().iter().map(|word| quoted(word)).collect();
+        let arguments: Vec<String> = poll.command().iter().map(|word| quoted(word)).collect();
         let source = match &poll.source {
             PollSource::Http(url) => Pairs::default().text("http", url),
-            _ => Pairs::default().raw("run", Some(format!("[{}]", words.join(", ")))),
+            _ => Pairs::default().raw("run", Some(format!("[{}]", arguments.join(", ")))),
         };
         source.time("every", Some(poll.every_us)).table()
     });

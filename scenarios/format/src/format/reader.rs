@@ -161,12 +161,12 @@ impl<'a> Table<'a> {
     ) -> Result<Option<Value<'a>>, FormatError> {
         // Errors list every requested key as allowed. Request the former name only if the table
         // uses it, so that errors do not suggest that name.
-        let of_former = self.has(former).then(|| self.get(former)).flatten();
-        match (self.get(key), of_former) {
+        let former_value = self.has(former).then(|| self.get(former)).flatten();
+        match (self.get(key), former_value) {
             (Some(_), Some(second)) => Err(second.error(format!(
                 "`{former}` is the former name of `{key}`\nhint: keep one of the two"
             ))),
-            (value, of_former) => Ok(value.or(of_former)),
+            (value, former_value) => Ok(value.or(former_value)),
         }
     }
 

@@ -80,9 +80,9 @@ pub(super) fn write(server: &ForeignServer) -> String {
     let mut out = "\n[server]\n".to_string();
     match &server.program {
         ServerProgram::ZooKeeper(home) => out.push_str(&format!("zookeeper = {}\n", quoted(home))),
-        ServerProgram::Command(words) => {
-            let words: Vec<String> = words.iter().map(|word| quoted(word)).collect();
-            out.push_str(&format!("run = [{}]\n", words.join(", ")));
+        ServerProgram::Command(arguments) => {
+            let arguments: Vec<String> = arguments.iter().map(|word| quoted(word)).collect();
+            out.push_str(&format!("run = [{}]\n", arguments.join(", ")));
         }
     }
     if !server.speaks_zab {

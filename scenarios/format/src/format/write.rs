@@ -119,12 +119,12 @@ impl Scenario {
             ));
             self.expect.write_hold(position, out);
         }
-        let nothing = Vec::new();
+        let no_outcomes = Vec::new();
         for (index, scripted) in plan.ops.iter().enumerate() {
             out.push_str(&format!("\n[[op]]\nclient = {}\n", scripted.client));
             trigger::write(&scripted.at, out);
             out.push_str(&format!("do = {}\n", text::op(&scripted.op)));
-            let allowed = self.expect.outcomes.get(index).unwrap_or(&nothing);
+            let allowed = self.expect.outcomes.get(index).unwrap_or(&no_outcomes);
             if !allowed.is_empty() {
                 out.push_str(&format!("expect = {}\n", outcome::write(allowed)));
             }

@@ -137,9 +137,9 @@ fn proxied_traffic_gives_a_checkable_history() {
         let settings = znode::Settings::default();
         znode::check(&recorded(data)[..], &settings, &mut |_| {}).expect("a history")
     };
-    let right = checked(b"x");
-    assert!(right.is_legal(), "{:?} {:?}", right.conflict, right.doubt);
-    let understood = &right.understood;
+    let legal = checked(b"x");
+    assert!(legal.is_legal(), "{:?} {:?}", legal.conflict, legal.doubt);
+    let understood = &legal.understood;
     assert_eq!(understood.source, "recorded from one server");
     assert_eq!((understood.sessions, understood.unknown), (1, 1));
     assert_eq!(

@@ -115,8 +115,8 @@ pub(super) fn evaluate(
         let note = format!("expectations skipped because the run had already failed: {keys}");
         findings.notes.push(note);
     }
-    let is_wanted = |label: &String| expect.faults.get(label) != Some(&FaultOutcome::Never);
-    outcome.report.untriggered.retain(is_wanted);
+    let may_trigger = |label: &String| expect.faults.get(label) != Some(&FaultOutcome::Never);
+    outcome.report.untriggered.retain(may_trigger);
     findings.write_to(&mut outcome.report);
 }
 
@@ -334,7 +334,7 @@ impl Run<'_> {
              internal state",
             names.join("`, `")
         );
-        match has_built_in_coverage(self.scenario) {
+        match has_shipped_coverage_keys(self.scenario) {
             true => findings.notes.push(finding.message),
             false => findings.unexercised.push(finding),
         }
@@ -407,7 +407,7 @@ impl Run<'_> {
 /// Whether `reach` and `examine` come from a scenario that ships with zabsim. These keys describe
 /// the built-in servers, and a user cannot remove them when running that scenario on real servers
 /// with `--zookeeper`. An unmet `reach` or `examine` then causes only a note instead of a failure.
-fn has_built_in_coverage(scenario: &Scenario) -> bool {
+fn has_shipped_coverage_keys(scenario: &Scenario) -> bool {
     let library = LIBRARY.iter().map(|entry| (entry.name, entry.text));
     let shipped = library.chain(BUG_SCRIPTS.iter().copied());
     let (name, expect) = (&scenario.plan.name, &scenario.expect);

@@ -19,7 +19,7 @@ pub(crate) struct Processed {
 }
 
 /// One period during which a client processed an element.
-struct Work {
+struct WorkPeriod {
     client: ProcessId,
     /// The zxid that created the client's claim node, with which the client reserved the element.
     token: Zxid,
@@ -41,9 +41,9 @@ pub(crate) fn processed(history: &[HistoryEvent], log: &CommittedLog) -> Process
         |txn| matches!(&txn.what, TxnKind::Create { path, .. } if path.contains(CLAIM_MARKER)),
     );
     let claims: BTreeSet<Zxid> = claims.map(|txn| txn.zxid).collect();
-    let mut works: BTreeMap<&ZPath, Vec<Work>> = BTreeMap::new();
+    let mut periods: BTreeMap<&ZPath, Vec<WorkPeriod>> = BTreeMap::new();
     let mut connected: BTreeSet<ProcessId> = BTreeSet::new();
-    // For each duplicate, the indices of its two periods in `works`.
+    // For each duplicate, the indices of its two periods in `periods`.
     let mut twice: BTreeMap<&ZPath, (usize, usize)> = BTreeMap::new();
     for event in history {
         match &event.kind {
@@ -58,16 +58,16 @@ pub(crate) fn processed(history: &[HistoryEvent], log: &CommittedLog) -> Process
             },
             HistoryKind::Recipe(recipe) => match recipe.step {
                 RecipeStep::ShareHeld { token, .. } if claims.contains(&token) => {
-                    let element = works.entry(&recipe.object).or_default();
+                    let element = periods.entry(&recipe.object).or_default();
                     if element.iter().any(|work| work.token == token) {
                         continue;
                     }
-                    let is_unfinished = |work: &Work| work.until.is_none() || work.is_lost;
+                    let is_unfinished = |work: &WorkPeriod| work.until.is_none() || work.is_lost;
                     if let Some(before) = element.iter().rposition(is_unfinished) {
-                        let places = (before, element.len());
-                        twice.entry(&recipe.object).or_insert(places);
+                        let indices = (before, element.len());
+                        twice.entry(&recipe.object).or_insert(indices);
                     }
-                    element.push(Work {
+                    element.push(WorkPeriod {
                         client: event.process,
                         token,
                         from: event.time,
@@ -76,7 +76,7 @@ pub(crate) fn processed(history: &[HistoryEvent], log: &CommittedLog) -> Process
                     });
                 }
                 RecipeStep::ShareEnded { token } => {
-                    let element = works.get_mut(&recipe.object).into_iter().flatten();
+                    let element = periods.get_mut(&recipe.object).into_iter().flatten();
                     for work in element.filter(|work| work.token == token) {
                         work.until = Some(event.time);
                         work.is_lost = !connected.contains(&event.process);
@@ -88,16 +88,16 @@ pub(crate) fn processed(history: &[HistoryEvent], log: &CommittedLog) -> Process
         }
     }
     let descriptions = twice.iter().map(|(element, (first, second))| {
-        let [first, second] = [first, second].map(|place| works[*element][*place].to_string());
+        let [first, second] = [first, second].map(|index| periods[*element][*index].to_string());
         format!("{element} {first} and {second}")
     });
     Processed {
-        elements: works.len(),
+        elements: periods.len(),
         twice: descriptions.collect(),
     }
 }
 
-impl fmt::Display for Work {
+impl fmt::Display for WorkPeriod {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "by client {} from {}", self.client.0, self.from)?;
         match self.until {

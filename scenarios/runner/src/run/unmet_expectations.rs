@@ -70,8 +70,8 @@ pub(crate) fn wrong_hold_outcomes(
     holds: &[Hold],
     hold_records: &[Course],
 ) -> Vec<Diagnosis> {
-    let wrong = expect.holds.iter().filter_map(|(place, allowed)| {
-        let (hold, spans) = (holds.get(*place)?, hold_records.get(*place)?.spans());
+    let wrong = expect.holds.iter().filter_map(|(index, allowed)| {
+        let (hold, spans) = (holds.get(*index)?, hold_records.get(*index)?.spans());
         let found = HoldOutcome::of(&spans);
         if allowed.contains(&found) {
             return None;
@@ -81,7 +81,7 @@ pub(crate) fn wrong_hold_outcomes(
             diagnosis!(
                 "wrong-hold-outcome",
                 "hold-{} (client {}, {} {}, for {}) ended as {found}{}, expected {}",
-                place + 1,
+                index + 1,
                 hold.client,
                 hold.recipe.word(),
                 hold.path,
@@ -197,13 +197,13 @@ fn describe_writer(zxid: Zxid, history: &[HistoryEvent]) -> String {
         HistoryKind::Ok { id, zxid: at, .. } if *at == zxid => Some((event, *id)),
         _ => None,
     });
-    let updates = |id| {
+    let is_update_call = |id| {
         history.iter().any(|event| {
             matches!(&event.kind, HistoryKind::Invoke { id: invoked, request } if *invoked == id && request.kind().is_update())
         })
     };
-    let author = responses.find(|(_, id)| updates(*id));
-    author.map_or(String::new(), |(event, _)| {
+    let writer = responses.find(|(_, id)| is_update_call(*id));
+    writer.map_or(String::new(), |(event, _)| {
         format!(", by client {} at {}", event.process.0, event.time)
     })
 }

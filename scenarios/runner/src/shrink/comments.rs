@@ -26,7 +26,7 @@ pub fn text(shrunk: &Shrunk) -> String {
     let mut remark = |text: String| out.push_str(&comment(&text));
     let (violation, origin) = (&shrunk.violation, &shrunk.origin);
     let (check, phase) = (&violation.check, shrunk.fingerprint.phase);
-    let shows = match phase {
+    let headline = match phase {
         EnsemblePhase::Unknown => format!("Reproduces a run that ended without a report ({check})"),
         _ => format!(
             "Reproduces a violation of {check}, {} ms into the run ({})",
@@ -35,7 +35,7 @@ pub fn text(shrunk: &Shrunk) -> String {
         ),
     };
     remark(format!(
-        "{shows}: {}.",
+        "{headline}: {}.",
         shorten_message(&in_words(violation))
     ));
     remark(format!("Fingerprint {}.", shrunk.fingerprint.id()));

@@ -10,7 +10,7 @@ use zabsim_format::format::{Expect, FaultOutcome, Scenario};
 /// Always keeps the `held` expectation, because the failure may be a violation of it. If the
 /// failure is itself a missed expectation, keeps all expectations about results. The search then
 /// removes the irrelevant ones.
-pub(super) fn relevant(generated: &Scenario, failure: &Fingerprint) -> Scenario {
+pub(super) fn keep_relevant(generated: &Scenario, failure: &Fingerprint) -> Scenario {
     let mut expect = Expect {
         outcomes: vec![Vec::new(); generated.plan.ops.len()],
         held: generated.expect.held.clone(),

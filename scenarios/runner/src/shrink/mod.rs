@@ -184,7 +184,7 @@ pub fn shrink(
         Attempt::NoRun => return Err(NotShrunk::NoRun),
     };
     let mut search = Search::new(runner, fingerprint.clone(), seed, request.budget.max(1));
-    let generated = expectations::relevant(&request.scenario.draw(seed), &fingerprint);
+    let generated = expectations::keep_relevant(&request.scenario.draw(seed), &fingerprint);
     let found = search.first(std::slice::from_ref(&generated), seed, 1);
     let Found { failure, seed, .. } = found.ok_or(NotShrunk::NotAsDrawn)?;
     let origin = Origin {
@@ -263,7 +263,7 @@ impl Shrinker<'_> {
         while self.run_round(Shrinker::coarse_round) {}
         // A round that changes nothing has tried every candidate.
         while self.run_round(Shrinker::fine_round) {}
-        self.best.state = match (self.search.is_stopped, self.search.is_spent()) {
+        self.best.state = match (self.search.is_stopped, self.search.is_budget_exhausted()) {
             (true, _) => State::UnderWay,
             (false, true) => State::Spent,
             (false, false) => State::Minimal,
@@ -275,7 +275,7 @@ impl Shrinker<'_> {
     fn run_round(&mut self, round: fn(&mut Self)) -> bool {
         let before = self.best.scenario.clone();
         round(self);
-        self.best.scenario != before && !self.search.is_spent()
+        self.best.scenario != before && !self.search.is_budget_exhausted()
     }
 
     /// Tries the large reductions, with few seeds for each candidate.
@@ -284,7 +284,7 @@ impl Shrinker<'_> {
         self.make_explicit();
         self.remove_parts(|candidates| (COARSE_RUNS / candidates.max(1) as u64).clamp(1, SEEDS));
         self.try_candidates(SEEDS_FOR_SIMPLER, |best, at| {
-            (at == 0).then(|| shorten::at_half_time(&best.scenario))
+            (at == 0).then(|| shorten::halve_all_times(&best.scenario))
         });
     }
 
@@ -300,11 +300,11 @@ impl Shrinker<'_> {
     /// Tries to end the fault period just after the violation, or at half its length.
     fn cut_fault_period(&mut self, seeds: u64) {
         self.try_candidates(seeds, |best, at| match at {
-            0 => Some(shorten::ended_at(
+            0 => Some(shorten::truncate_at(
                 &best.scenario,
                 (best.violation.at_ms + 1) * 1_000,
             )),
-            1 => Some(shorten::ended_at(
+            1 => Some(shorten::truncate_at(
                 &best.scenario,
                 best.scenario.plan.safety_us / 2,
             )),
@@ -314,9 +314,13 @@ impl Shrinker<'_> {
 
     /// Tries to replace workloads with the operations that they issued.
     fn make_explicit(&mut self) {
-        let mut written = explicit::explicit_candidates(&self.best.scenario, &self.history);
-        if let Some(found) = self.search.first(&written, self.best.seed, SEEDS) {
-            self.accept(written.swap_remove(found.at), found);
+        let mut explicit_scenarios =
+            explicit::explicit_candidates(&self.best.scenario, &self.history);
+        if let Some(found) = self
+            .search
+            .first(&explicit_scenarios, self.best.seed, SEEDS)
+        {
+            self.accept(explicit_scenarios.swap_remove(found.at), found);
         }
     }
 
@@ -353,7 +357,7 @@ impl Shrinker<'_> {
     /// round them.
     fn shorten_times(&mut self) {
         self.try_candidates(SEEDS, |best, at| {
-            (at == 0).then(|| shorten::at_half_time(&best.scenario))
+            (at == 0).then(|| shorten::halve_all_times(&best.scenario))
         });
         self.try_candidates(SEEDS, |best, at| {
             let points = shorten::scheduled_times(&best.scenario).len();
@@ -417,15 +421,15 @@ impl Shrinker<'_> {
         candidate: impl Fn(&Shrunk, usize) -> Option<Option<Scenario>>,
     ) -> bool {
         let (mut at, mut found_any) = (0, false);
-        while !self.search.is_spent() {
-            let (mut batch, mut places) = (Vec::new(), Vec::new());
+        while !self.search.is_budget_exhausted() {
+            let (mut batch, mut indices) = (Vec::new(), Vec::new());
             let mut is_last = false;
             while batch.len() < BATCH && !is_last {
                 match candidate(&self.best, at) {
                     None => is_last = true,
                     Some(Some(scenario)) if self.is_new(&scenario) => {
                         batch.push(scenario);
-                        places.push(at);
+                        indices.push(at);
                     }
                     Some(_) => {}
                 }
@@ -433,7 +437,7 @@ impl Shrinker<'_> {
             }
             match self.search.first(&batch, self.best.seed, seeds) {
                 Some(found) => {
-                    at = places[found.at];
+                    at = indices[found.at];
                     found_any = true;
                     self.accept(batch.swap_remove(found.at), found);
                 }
@@ -447,10 +451,10 @@ impl Shrinker<'_> {
     /// Whether the candidate is valid and differs from the best scenario.
     fn is_new(&self, candidate: &Scenario) -> bool {
         let (new, old) = (candidate, &self.best.scenario);
-        let is_other = (&new.plan, &new.workloads, &new.holds, &new.programs)
+        let differs = (&new.plan, &new.workloads, &new.holds, &new.programs)
             != (&old.plan, &old.workloads, &old.holds, &old.programs)
             || expectations::count(new) != expectations::count(old);
-        is_other && zabsim_simulator::validate(&new.plan).is_ok()
+        differs && zabsim_simulator::validate(&new.plan).is_ok()
     }
 
     /// Makes `scenario` the best one so far and reports it.

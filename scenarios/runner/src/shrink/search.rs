@@ -55,7 +55,7 @@ impl<'a> Search<'a> {
     }
 
     /// Whether the budget is exhausted.
-    pub(super) fn is_spent(&self) -> bool {
+    pub(super) fn is_budget_exhausted(&self) -> bool {
         self.runs_left == 0
     }
 
@@ -87,11 +87,14 @@ impl<'a> Search<'a> {
         let seeds = self.seeds(known_seed, seeds);
         let jobs = (candidates.len() * seeds.len()).min(self.runs_left as usize);
         let next = AtomicUsize::new(0);
-        let won: Mutex<Option<(usize, FailingRun)>> = Mutex::new(None);
+        let earliest_failure: Mutex<Option<(usize, FailingRun)>> = Mutex::new(None);
         let work = |worker: usize| {
             loop {
                 let job = next.fetch_add(1, Ordering::Relaxed);
-                if job >= jobs || winner(&won).is_some_and(|at| at < job) || self.runner.is_over() {
+                if job >= jobs
+                    || winner(&earliest_failure).is_some_and(|at| at < job)
+                    || self.runner.is_over()
+                {
                     return;
                 }
                 let candidate = &candidates[job / seeds.len()];
@@ -104,9 +107,10 @@ impl<'a> Search<'a> {
                 };
                 // Compare and replace under one lock, so that the earlier of two concurrent
                 // failures wins.
-                let mut won = won.lock().expect("the lock is not poisoned");
-                if won.as_ref().is_none_or(|(at, _)| job < *at) {
-                    *won = Some((job, *failure));
+                let mut earliest_failure =
+                    earliest_failure.lock().expect("the lock is not poisoned");
+                if earliest_failure.as_ref().is_none_or(|(at, _)| job < *at) {
+                    *earliest_failure = Some((job, *failure));
                 }
             }
         };
@@ -117,14 +121,16 @@ impl<'a> Search<'a> {
             }
             work(0);
         });
-        let won = won.into_inner().expect("the lock is not poisoned");
-        let runs = won.as_ref().map_or(jobs, |(job, _)| job + 1) as u64;
+        let earliest_failure = earliest_failure
+            .into_inner()
+            .expect("the lock is not poisoned");
+        let runs = earliest_failure.as_ref().map_or(jobs, |(job, _)| job + 1) as u64;
         self.runs += runs;
         self.runs_left -= runs;
         if self.runner.is_over() {
             self.stop();
         }
-        won.map(|(job, failure)| Found {
+        earliest_failure.map(|(job, failure)| Found {
             at: job / seeds.len(),
             seed: seeds[job % seeds.len()],
             failure,
@@ -133,7 +139,7 @@ impl<'a> Search<'a> {
 }
 
 /// Returns the index of the earliest job that has reproduced the failure so far.
-fn winner(won: &Mutex<Option<(usize, FailingRun)>>) -> Option<usize> {
-    let won = won.lock().expect("the lock is not poisoned");
-    won.as_ref().map(|(job, _)| *job)
+fn winner(earliest_failure: &Mutex<Option<(usize, FailingRun)>>) -> Option<usize> {
+    let earliest_failure = earliest_failure.lock().expect("the lock is not poisoned");
+    earliest_failure.as_ref().map(|(job, _)| *job)
 }

@@ -14,27 +14,27 @@ const DURATION_MIN_US: u64 = 1_000;
 const ROUND_US: [u64; 4] = [1_000_000, 100_000, 10_000, 1_000];
 
 /// Ends the fault period at `end_us` and removes everything scheduled later.
-pub(super) fn ended_at(scenario: &Scenario, end_us: u64) -> Option<Scenario> {
+pub(super) fn truncate_at(scenario: &Scenario, end_us: u64) -> Option<Scenario> {
     let end_us = end_us.max(DURATION_MIN_US);
     if end_us >= scenario.plan.safety_us {
         return None;
     }
     let mut out = scenario.clone();
-    let late = |trigger: &Trigger| match trigger {
+    let is_late = |trigger: &Trigger| match trigger {
         Trigger::At(at) => at.0 > end_us,
         _ => false,
     };
-    while let Some(at) = out.plan.faults.iter().position(|f| late(&f.trigger)) {
+    while let Some(at) = out.plan.faults.iter().position(|f| is_late(&f.trigger)) {
         out = without_faults(&out, at..at + 1);
     }
     out.retain_holds(|_, hold| hold.at_us <= end_us);
-    out.retain_ops(|_, op| !late(&op.at));
+    out.retain_ops(|_, op| !is_late(&op.at));
     out.plan.safety_us = end_us;
     Some(out)
 }
 
 /// Halves every scheduled time.
-pub(super) fn at_half_time(scenario: &Scenario) -> Option<Scenario> {
+pub(super) fn halve_all_times(scenario: &Scenario) -> Option<Scenario> {
     let mut out = scenario.clone();
     each_time(&mut out, &mut |at| *at /= 2);
     (out.plan.safety_us >= DURATION_MIN_US).then_some(out)
@@ -78,16 +78,16 @@ pub(super) fn durations(scenario: &Scenario) -> usize {
     count
 }
 
-/// Halves the duration with index `which`.
-pub(super) fn halved(scenario: &Scenario, which: usize) -> Option<Scenario> {
+/// Halves the duration with index `selected`.
+pub(super) fn halved(scenario: &Scenario, selected: usize) -> Option<Scenario> {
     let mut out = scenario.clone();
-    let (mut place, mut is_shorter) = (0, false);
+    let (mut index, mut is_shorter) = (0, false);
     each_duration(&mut out, &mut |ends| {
-        if place == which && ends.iter().any(|end| **end >= 2 * DURATION_MIN_US) {
+        if index == selected && ends.iter().any(|end| **end >= 2 * DURATION_MIN_US) {
             is_shorter = true;
             ends.iter_mut().for_each(|end| **end /= 2);
         }
-        place += 1;
+        index += 1;
     });
     is_shorter.then_some(out)
 }
@@ -99,13 +99,16 @@ pub(super) fn roundings(scenario: &Scenario) -> usize {
     (times + durations(scenario)) * ROUND_US.len()
 }
 
-/// Rounds one time or duration down. `which` selects both the value and the unit.
-pub(super) fn rounded(scenario: &Scenario, which: usize) -> Option<Scenario> {
-    let (which, unit) = (which / ROUND_US.len(), ROUND_US[which % ROUND_US.len()]);
+/// Rounds one time or duration down. `selected` determines both the value and the unit.
+pub(super) fn rounded(scenario: &Scenario, selected: usize) -> Option<Scenario> {
+    let (selected, unit) = (
+        selected / ROUND_US.len(),
+        ROUND_US[selected % ROUND_US.len()],
+    );
     let mut out = scenario.clone();
-    let (mut place, mut is_rounder) = (0, false);
+    let (mut index, mut is_rounder) = (0, false);
     let mut round = |ends: &mut [&mut u64]| {
-        if place == which {
+        if index == selected {
             // Only the finest unit may round a value down to zero.
             let is_large = |end: &u64| *end >= unit || unit == DURATION_MIN_US;
             for end in ends.iter_mut().filter(|end| is_large(end)) {
@@ -113,7 +116,7 @@ pub(super) fn rounded(scenario: &Scenario, which: usize) -> Option<Scenario> {
                 **end -= **end % unit;
             }
         }
-        place += 1;
+        index += 1;
     };
     each_time(&mut out, &mut |time| round(&mut [time]));
     each_duration(&mut out, &mut round);

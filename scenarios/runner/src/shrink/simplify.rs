@@ -181,11 +181,11 @@ fn simplify_fault(scenario: &Scenario, index: usize, all: &mut Changes) {
             *not_before = Time(0);
         }
     });
-    for side in [false, true] {
+    for is_receiver in [false, true] {
         all.add(move |out| {
             if let Trigger::On { event, .. } = &mut out.plan.faults[index].trigger {
                 let (one, other) = ends(event);
-                if let Some(end) = if side { other } else { one } {
+                if let Some(end) = if is_receiver { other } else { one } {
                     *end = None;
                 }
             }

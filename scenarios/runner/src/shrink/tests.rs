@@ -199,7 +199,7 @@ fn operations_move_to_lower_numbered_clients() {
 }
 
 #[test]
-fn shortening_a_gap_moves_later_events_up() {
+fn shortening_a_gap_makes_later_events_earlier() {
     assert_eq!(
         shorten::scheduled_times(&scenario()),
         [1_000_000, 2_000_000, 3_000_000, 10_000_000]
@@ -210,20 +210,20 @@ fn shortening_a_gap_moves_later_events_up() {
         shorten::scheduled_times(&earlier),
         [1_000_000, 1_500_000, 2_500_000, 9_500_000]
     );
-    let half = shorten::at_half_time(&scenario()).expect("the times can be halved");
+    let half = shorten::halve_all_times(&scenario()).expect("the times can be halved");
     assert_eq!(
         shorten::scheduled_times(&half),
         [500_000, 1_000_000, 1_500_000, 5_000_000]
     );
 
     let ended =
-        shorten::ended_at(&scenario(), 2_000_000).expect("the scenario lasts longer than 2 s");
+        shorten::truncate_at(&scenario(), 2_000_000).expect("the scenario lasts longer than 2 s");
     assert_valid(&ended);
     assert_eq!(
         (values_of(&ended, "duration"), ended.plan.ops.len()),
         (vec![r#""2s""#.into()], 2)
     );
-    assert_eq!(shorten::ended_at(&ended, 2_000_000), None);
+    assert_eq!(shorten::truncate_at(&ended, 2_000_000), None);
 }
 
 #[test]
@@ -304,9 +304,12 @@ fn explicit_operations_keep_the_permission_to_reconfigure() {
     assert!(reconfigured.count() > 0, "{history:?}");
 }
 
-/// Asserts that a scenario issues more than `least` requests, and the same ones once its workloads
-/// become explicit operations. Returns the history of the explicit run.
-fn assert_same_requests_when_explicit(scenario: &Scenario, least: usize) -> Vec<HistoryEvent> {
+/// Asserts that a scenario issues more than `min_requests` requests, and the same ones once its
+/// workloads become explicit operations. Returns the history of the explicit run.
+fn assert_same_requests_when_explicit(
+    scenario: &Scenario,
+    min_requests: usize,
+) -> Vec<HistoryEvent> {
     let requests = |history: &[HistoryEvent]| -> Vec<_> {
         let end = scenario.plan.safety_us;
         let before_heal = history.iter().filter(|event| event.time.0 < end);
@@ -331,7 +334,7 @@ fn assert_same_requests_when_explicit(scenario: &Scenario, least: usize) -> Vec<
     assert!(written.workloads.is_empty());
     assert_valid(written);
     let second = run_scenario(written, "written", 3, false);
-    assert!(requests(&first.history).len() > least);
+    assert!(requests(&first.history).len() > min_requests);
     assert_eq!(requests(&second.history), requests(&first.history));
     second.history
 }
@@ -396,7 +399,7 @@ fn a_recipe_may_stay_when_other_workloads_become_explicit() {
     let of_1 = held.holds.iter().filter(|hold| hold.client == 1).count();
     assert!(of_1 > 0);
     assert_eq!(without_1.holds.len(), count - of_1);
-    assert_valid(&shorten::at_half_time(held).expect("the times can be halved"));
+    assert_valid(&shorten::halve_all_times(held).expect("the times can be halved"));
 }
 
 /// Faults that name a removed copy are dropped, and a renamed copy is renamed in its faults.

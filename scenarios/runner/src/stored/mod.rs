@@ -123,7 +123,7 @@ pub fn fails_alike(saved: &RunReport, now: &RunReport) -> bool {
 /// The header comments abbreviate the violation's message. If that message is not recognized, only
 /// the names of the checks are compared.
 pub fn old_remarks_describe(scenario: &str, fingerprint: &Fingerprint) -> bool {
-    static SHOWS: LazyLock<Regex> = LazyLock::new(|| {
+    static OLD_HEADER: LazyLock<Regex> = LazyLock::new(|| {
         let pattern = concat!(
             r"^# Shows (?:a violation of |a run that told nothing of itself \()([a-z-]+)",
             r"[^:]*: (.*)\.$"
@@ -137,7 +137,7 @@ pub fn old_remarks_describe(scenario: &str, fingerprint: &Fingerprint) -> bool {
     if remarks(scenario).any(is_cause) {
         return false;
     }
-    let Some(shows) = remarks(scenario).find_map(|line| SHOWS.captures(line)) else {
+    let Some(shows) = remarks(scenario).find_map(|line| OLD_HEADER.captures(line)) else {
         return false;
     };
     let code = Cause::parse(&fingerprint.shape).map(|cause| cause.code);

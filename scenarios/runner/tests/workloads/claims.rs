@@ -183,7 +183,7 @@ fn a_scripted_lock_passes_between_clients_in_order() {
 
 /// The violation explains that the client is waiting behind its own lock node.
 #[test]
-fn a_client_behind_its_own_node_is_diagnosed() {
+fn a_client_waiting_for_its_own_lock_node_is_diagnosed() {
     let scenario = library::find("lock-waits-for-itself").expect("a library scenario");
     for seed in 1..=5 {
         let report = run_scenario(&scenario, "lock", seed, false).report;

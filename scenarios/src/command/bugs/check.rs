@@ -91,8 +91,8 @@ fn check_unscripted(bug: Bug, unscripted_count: &mut u64) -> Result<Vec<String>,
 /// so a script that meets the threshold for seeds 1 to 20 also meets it for any subset of more than
 /// five of them.
 fn must_fail(count: u64) -> u64 {
-    let spare = SEEDS.count() as u64 - MUST_FAIL;
-    count.saturating_sub(spare.max(count / 4)).max(1)
+    let allowed_passes = SEEDS.count() as u64 - MUST_FAIL;
+    count.saturating_sub(allowed_passes.max(count / 4)).max(1)
 }
 
 #[cfg(test)]

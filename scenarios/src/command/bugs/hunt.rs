@@ -98,8 +98,8 @@ pub(super) fn hunt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
         };
         let measurement = before.measured(seeds, catches);
         output.print(&result_line(&measurement));
-        let was_within_reach = before.seeds_median.is_some_and(|median| median <= seeds);
-        if was_within_reach && !measurement.caught {
+        let was_within_budget = before.seeds_median.is_some_and(|median| median <= seeds);
+        if was_within_budget && !measurement.caught {
             undetected.push(bug.entry().id);
         }
         done += 1;

@@ -40,10 +40,10 @@ pub(super) fn render_object_report(
         // Add the operations nearest to the end of the counterexample, preferring updates to reads.
         let last = core.iter().map(|at| all[*at].call).max().unwrap_or(0);
         let shares_key = |at: &usize| core.iter().any(|of| all[*of].key == all[*at].key);
-        let happened =
+        let is_candidate =
             |at: &usize| !core.contains(at) && all[*at].fate != Fate::Refused && shares_key(at);
         let is_read = |at: usize| matches!(all[at].f.as_str(), "read" | "get" | "contains");
-        let mut others: Vec<usize> = (0..all.len()).filter(happened).collect();
+        let mut others: Vec<usize> = (0..all.len()).filter(is_candidate).collect();
         others.sort_by_key(|at| (is_read(*at), all[*at].call.abs_diff(last)));
         selected.extend(others.into_iter().take(CONTEXT_OPERATIONS));
     }

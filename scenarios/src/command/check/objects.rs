@@ -33,7 +33,7 @@ struct History {
     model: Model,
     object: Object,
     /// Why this model was selected.
-    why: &'static str,
+    model_reason: &'static str,
     calls: Calls,
     /// The numbers of operations that succeeded, failed and have an unknown outcome.
     counts: [usize; 3],
@@ -171,7 +171,7 @@ fn read(inputs: Inputs, model: Option<Model>, output: &mut Output<'_>) -> Result
             true => fault.in_file(file),
             false => format!("{}\n{}", fault.in_file(file), example_hint()),
         };
-        let begins = first_line(&input);
+        let file_start = first_line(&input);
         let mut source = Source::new(input.into_read()).map_err(at(file))?;
         let mut entries = Entries::new(&mut source).map_err(|reason| fault(reason, false))?;
         let mut progress = Progress::new(file, output);
@@ -211,7 +211,8 @@ fn read(inputs: Inputs, model: Option<Model>, output: &mut Output<'_>) -> Result
         if !has_entries {
             return Err(format!(
                 "{file}: unrecognized history format; expected EDN, JSON, a Jepsen log, or CSV \
-                 with a header such as `process,type,f,value`. The file begins with `{begins}`\n\
+                 with a header such as `process,type,f,value`. The file begins with \
+                 `{file_start}`\n\
                  {}",
                 example_hint()
             ));
@@ -259,7 +260,7 @@ fn read(inputs: Inputs, model: Option<Model>, output: &mut Output<'_>) -> Result
         marks_end,
         model: model.unwrap_or(Model::Object(object)),
         object,
-        why: reason,
+        model_reason: reason,
         counts: calls.counts(),
         calls,
     })

@@ -41,11 +41,11 @@ pub(super) fn program_table(
 ) -> String {
     let to_toml = |text: &str| quoted(&ProgramSpec::escape_braces(text));
     // The executable needs no `{here}`, because zabsim resolves its relative path.
-    let words = command.iter().enumerate().map(|(index, word)| match index {
+    let arguments = command.iter().enumerate().map(|(index, word)| match index {
         0 => to_toml(word),
         _ => to_toml(&insert_placeholders(word)),
     });
-    let run = words.collect::<Vec<_>>().join(", ");
+    let run = arguments.collect::<Vec<_>>().join(", ");
     let mut table = format!("[[program]]\nname = \"{name}\"\nrun = [{run}]\n");
     for (name, value) in environment.iter().cloned().collect::<BTreeMap<_, _>>() {
         table += &format!(

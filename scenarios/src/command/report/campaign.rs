@@ -2,7 +2,7 @@
 //! over earlier campaigns, and links to a report of each saved run.
 
 use super::{
-    Format, dir_of, may_replace, page::page as page_of_run, resolve_within, sqlite_export,
+    Format, check_overwrite, page::page as page_of_run, parent_dir, resolve_within, sqlite_export,
 };
 use crate::command::saved_run::excerpt;
 use crate::command::saved_run::{Reopened, SavedRun, lacks_report};
@@ -40,7 +40,7 @@ pub(super) fn write(journal: &Path, format: Format, file: &Path) -> Result<Vec<S
 /// Renders the HTML report that the caller will write to `file`. If `file` is in the campaign's
 /// directory, also writes the reports of the saved runs.
 fn render_page(journal: &Path, file: &Path, remarks: &mut Vec<String>) -> Result<String, String> {
-    let campaign_dir = dir_of(journal);
+    let campaign_dir = parent_dir(journal);
     let summary = match campaign_dir.join(SUMMARY) {
         file if file.exists() => read_summary(&file)?,
         // The campaign is still running or was killed, so compute the summary from the journal.
@@ -65,7 +65,7 @@ fn render_page(journal: &Path, file: &Path, remarks: &mut Vec<String>) -> Result
     });
     // The page links to the runs' reports with relative paths, which work only if the page is in
     // the campaign's directory. Otherwise skip those reports.
-    let rendered = match dir_of(file)
+    let rendered = match parent_dir(file)
         .canonicalize()
         .is_ok_and(|dir| dir == canonical_dir)
     {
@@ -101,7 +101,7 @@ fn write_run_reports(
             continue;
         };
         let file = dir.join(Format::Html.file());
-        let written = may_replace(&file, Format::Html).and_then(|()| {
+        let written = check_overwrite(&file, Format::Html).and_then(|()| {
             let saved = SavedRun::read(&dir)?;
             let focus = excerpt::focus(&saved.report);
             let (Reopened { finished, remark }, window) =

@@ -95,7 +95,7 @@ fn equal_values_may_be_spelled_differently() {
 }
 
 #[test]
-fn a_fully_quoted_files_null_marker_is_inferred_from_read_arguments() {
+fn read_arguments_reveal_the_null_marker_of_a_fully_quoted_file() {
     let table = |argument: &str| {
         let rows = format!("process,type,f,value\n1,invoke,read,{argument}\n1,ok,read,NULL");
         format!("\"{}\"", rows.replace(',', "\",\"").replace('\n', "\"\n\""))

@@ -105,7 +105,7 @@ fn a_semaphore_never_exceeds_its_permits() {
 }
 
 #[test]
-fn a_failed_mutex_names_the_model_that_accepts_the_history() {
+fn a_history_rejected_as_a_mutex_gets_a_hint_for_an_accepting_model() {
     assert_verdicts(
         "--model mutex",
         &[

@@ -346,7 +346,7 @@ fn numbers_beyond_64_bits_stay_distinct() {
 }
 
 #[test]
-fn too_little_effort_is_undecided() {
+fn a_search_that_reaches_the_effort_limit_is_undecided() {
     // Eight concurrent writes, so that refuting the read requires trying all of their orders.
     let mut entries = Vec::new();
     let values: Vec<String> = (0..8).map(|value| (value % 4).to_string()).collect();

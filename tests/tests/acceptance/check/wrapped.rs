@@ -24,11 +24,11 @@ fn keywords_may_have_kept_their_colons() {
     let names = names.replace("\":value\"", "\"value\"");
     let vectors = "[0, \":invoke\", \":write\", 1]\n[0, \":ok\", \":write\", 1]\n\
         [1, \":invoke\", \":read\", null]\n[1, \":ok\", \":read\", null]\n";
-    let bank = "{\"process\": 0, \"type\": \":invoke\", \"f\": \":txn\", \"value\": [[\":w\", \"x\", 1]]}\n\
+    let transactions = "{\"process\": 0, \"type\": \":invoke\", \"f\": \":txn\", \"value\": [[\":w\", \"x\", 1]]}\n\
         {\"process\": 0, \"type\": \":ok\", \"f\": \":txn\", \"value\": [[\":w\", \"x\", 1]]}\n\
         {\"process\": 0, \"type\": \":invoke\", \"f\": \":txn\", \"value\": [[\":r\", \"x\", null]]}\n\
         {\"process\": 0, \"type\": \":ok\", \"f\": \":txn\", \"value\": [[\":r\", \"x\", 2]]}\n";
-    for text in [&history, &names, vectors, bank] {
+    for text in [&history, &names, vectors, transactions] {
         assert_output(
             &check(text, &[]),
             1,

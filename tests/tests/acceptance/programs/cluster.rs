@@ -72,14 +72,14 @@ pub(super) fn python(name: &str, keys: &str, script: &str) -> String {
     format!("[[program]]\nname = '{name}'\nrun = ['python3', '-BSc', '''{script}''']\n{keys}\n")
 }
 
-/// Returns a `[[fault]]` table. `lasts` is its duration, or empty to omit `for`.
-pub(super) fn fault(at: &str, action: &str, lasts: &str) -> String {
-    let lasts = if lasts.is_empty() {
+/// Returns a `[[fault]]` table. If `duration` is empty, the table has no `for`.
+pub(super) fn fault(at: &str, action: &str, duration: &str) -> String {
+    let duration = if duration.is_empty() {
         String::new()
     } else {
-        format!("for = '{lasts}'")
+        format!("for = '{duration}'")
     };
-    format!("[[fault]]\nat = '{at}'\ndo = {{ {action} }}\n{lasts}\n")
+    format!("[[fault]]\nat = '{at}'\ndo = {{ {action} }}\n{duration}\n")
 }
 
 /// Returns the program `web`, which listens on port 80 with the socket `s` and then runs `script`.
@@ -168,7 +168,7 @@ try: result = c.recv(1)
 except OSError as error: result = type(error).__name__
 print(round(time.time() - start), result)",
         );
-    for (action, lasts, seen) in [
+    for (action, duration, seen) in [
         ("crash = 'web', unsynced = 'kept'", "8s", "1 b''"),
         ("reset = { between = 'web' }", "", "1 ConnectionResetError"),
         ("pause = 'web'", "8s", ""),
@@ -177,9 +177,9 @@ print(round(time.time() - start), result)",
     ] {
         let outcome = Outcome::passing(&format!(
             "servers = 0\n{programs}{}",
-            fault("1s", action, lasts)
+            fault("1s", action, duration)
         ));
-        assert_eq!(outcome.printed("caller"), seen, "{action} for {lasts}");
+        assert_eq!(outcome.printed("caller"), seen, "{action} for {duration}");
     }
 }
 
@@ -254,7 +254,7 @@ for _ in range(2):
     except OSError as error: print(error.errno)
 print(time.gmtime().tm_hour)",
     );
-    for (action, lasts, printed, ends_s) in [
+    for (action, duration, printed, ends_s) in [
         ("slow_disk = 'store', extra = '1s'", "4s", "1.1|0.0|0", 7),
         ("disk_full = 'store'", "4s", "28|0.0|0", 6),
         ("fsync_error = 'store'", "", "5|0.0|0", 6),
@@ -263,7 +263,7 @@ print(time.gmtime().tm_hour)",
     ] {
         let outcome = Outcome::passing(&format!(
             "servers = 0\n{store}{}",
-            fault("1s", action, lasts)
+            fault("1s", action, duration)
         ));
         let last = outcome
             .report

@@ -102,7 +102,7 @@ fn a_changed_executable_is_named() {
 }
 
 #[test]
-fn a_changed_source_of_a_hosts_files_is_named() {
+fn a_changed_template_or_copied_directory_is_named() {
     for files in [
         "'data/input' = { template = 'DIR/data/input' }",
         "data = { copy = 'DIR/data' }",
@@ -117,7 +117,7 @@ fn a_changed_source_of_a_hosts_files_is_named() {
 }
 
 #[test]
-fn otherwise_the_earliest_event_is_named_with_its_host_and_system_call() {
+fn if_no_file_changed_the_earliest_differing_event_is_named() {
     let late = program("late", "sleep 2; test -e DIR/data/flag; echo $?");
     let early = program(
         "prompt",
@@ -137,7 +137,7 @@ fn otherwise_the_earliest_event_is_named_with_its_host_and_system_call() {
 }
 
 #[test]
-fn a_run_replays_without_a_valid_record() {
+fn a_run_replays_without_a_valid_hosts_json() {
     let saved = Saved::script("cat DIR/data/input");
     saved.write("saved/hosts.json", "{");
     saved.replay(0);

@@ -79,7 +79,7 @@ fn unmodified_programs_are_checked_and_reproduce() {
 }
 
 #[test]
-fn a_server_at_a_new_address_is_found_by_its_name_alone() {
+fn a_server_with_a_new_address_is_reachable_by_name_but_not_at_the_old_address() {
     let temp = tempfile::tempdir().expect("a temporary directory");
     // The second copy is down while the server moves.
     let programs = r#"
@@ -142,7 +142,7 @@ fn a_supervisor_does_not_hide_a_program_that_never_works() {
 #[test]
 fn a_missing_program_is_neither_a_divergence_nor_a_failure() {
     let temp = tempfile::tempdir().expect("a temporary directory");
-    let [program, scenario, saved, night] =
+    let [program, scenario, saved, campaign_dir] =
         ["true", "programs.toml", "saved", "night"].map(|name| temp.path().join(name));
     std::os::unix::fs::symlink("/bin/true", &program).expect("the directory is writable");
     let programs = format!(
@@ -162,7 +162,7 @@ fn a_missing_program_is_neither_a_divergence_nor_a_failure() {
             "--seeds",
             "1..2",
             "--out",
-            text(&night),
+            text(&campaign_dir),
         ]),
     ] {
         assert!(
@@ -187,7 +187,7 @@ fn a_remark_explains_that_only_programs_restart() {
 #[test]
 fn a_failed_program_determines_the_verdict() {
     let temp = tempfile::tempdir().expect("a temporary directory");
-    for (run_words, code, why) in [
+    for (command_line, code, why) in [
         (
             "\"sh\", \"-c\", \"exit 3\"",
             5,
@@ -205,10 +205,10 @@ fn a_failed_program_determines_the_verdict() {
         ),
         ("\"yes\"", 5, "exceeded the output limit"),
     ] {
-        let programs = format!("[[program]]\nname = \"worker\"\nrun = [{run_words}]\n");
+        let programs = format!("[[program]]\nname = \"worker\"\nrun = [{command_line}]\n");
         let ran = run(temp.path(), &programs, &[]);
-        assert_eq!(ran.code, code, "{run_words}: {}", ran.out);
-        assert!(ran.out.contains(why), "{run_words}: {}", ran.out);
+        assert_eq!(ran.code, code, "{command_line}: {}", ran.out);
+        assert!(ran.out.contains(why), "{command_line}: {}", ran.out);
     }
 }
 

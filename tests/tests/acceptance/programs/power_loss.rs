@@ -7,7 +7,7 @@ const POWER_LOSS: &str = "crash = 'store', unsynced = 'lost'";
 
 #[test]
 fn a_file_from_another_file_system_is_not_durable_without_fsync() {
-    for place in [
+    for create_file in [
         "echo new >/tmp/f; mv /tmp/f f",
         "echo new >/dev/shm/f; ln /dev/shm/f f || cp /dev/shm/f f",
         "echo new >shared/f; mv shared/f f",
@@ -15,7 +15,7 @@ fn a_file_from_another_file_system_is_not_durable_without_fsync() {
         "mkdir /tmp/d; echo new >/tmp/d/f; mv /tmp/d d/; ln -s d/f f; sync .",
     ] {
         for (sync, after) in [("", ""), ("sync f;", "new")] {
-            let script = format!("echo \"[$(cat f)]\"; {place}; {sync} sleep 99");
+            let script = format!("echo \"[$(cat f)]\"; {create_file}; {sync} sleep 99");
             let store = shell("store", "volumes = ['shared']", &script);
             let outcome = Outcome::passing(&format!(
                 "servers = 0\n{store}{}",
@@ -51,7 +51,7 @@ fn machine_faults_reach_a_host_whose_process_is_killed() {
     let killed =
         shell("store", "", script) + &fault("1s", "crash = 'store', unsynced = 'kept'", "3s");
     // The host stays down until both faults have ended.
-    for (action, lasts, after) in [
+    for (action, duration, after) in [
         (POWER_LOSS, "1s", "00:04 synced"),
         (POWER_LOSS, "5s", "00:07 synced"),
         ("wipe = 'store'", "1s", "00:04"),
@@ -60,12 +60,12 @@ fn machine_faults_reach_a_host_whose_process_is_killed() {
     ] {
         let outcome = Outcome::passing(&format!(
             "servers = 0\n{killed}{}",
-            fault("2s", action, lasts)
+            fault("2s", action, duration)
         ));
         assert_eq!(
             outcome.printed("store"),
             format!("00:00|{after}"),
-            "{action} for {lasts}"
+            "{action} for {duration}"
         );
     }
 }
@@ -159,7 +159,7 @@ fn a_file_renamed_or_linked_from_tmp_is_as_durable_as_its_fsyncs() {
 }
 
 #[test]
-fn a_rename_from_tmp_ahead_of_a_kill_is_rolled_back() {
+fn a_rename_from_tmp_is_undone_by_a_kill_at_an_earlier_virtual_time() {
     // A host that does not use the network runs up to 100 ms ahead of the simulator's clock. The
     // host may therefore execute the rename at 1080 ms before the simulator injects the kill at
     // 1040 ms, in which case the rename must be undone.

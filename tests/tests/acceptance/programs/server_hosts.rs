@@ -33,7 +33,7 @@ echo up; sleep 999 & wait";
 }
 
 #[test]
-fn a_power_loss_includes_a_server_that_is_killed() {
+fn a_power_loss_drops_the_unsynced_data_of_an_already_killed_server() {
     let script =
         "cat data/log 2>&-; echo synced >data/log; sync; echo cached >>data/log; sleep 999";
     let faults = fault("1s", "crash = 's1', unsynced = 'kept'", "3s")

@@ -21,8 +21,8 @@ fn commands() -> Vec<Vec<&'static str>> {
     let calls = COMMANDS.lines().filter_map(|line| {
         let call = line.strip_prefix("cargo run --release -- ")?;
         let call = call.split_once(" #").map_or(call, |(call, _)| call);
-        let words = call.split_whitespace();
-        Some(words.map(|word| word.trim_matches('\'')).collect())
+        let arguments = call.split_whitespace();
+        Some(arguments.map(|word| word.trim_matches('\'')).collect())
     });
     calls.collect()
 }
@@ -32,12 +32,12 @@ fn every_command_parses() {
     let commands = commands();
     assert_eq!(commands.len(), 50);
     for command in commands {
-        let words = ["zabsim"].iter().chain(&command);
-        parse(words.map(Into::into)).unwrap_or_else(|why| panic!("{command:?}: {why}"));
+        let arguments = ["zabsim"].iter().chain(&command);
+        parse(arguments.map(Into::into)).unwrap_or_else(|error| panic!("{command:?}: {error}"));
         if let ["run", name, ..] = command[..]
             && !name.ends_with(".toml")
         {
-            library::find(name).unwrap_or_else(|why| panic!("{why}"));
+            library::find(name).unwrap_or_else(|error| panic!("{error}"));
         }
     }
 }

@@ -44,24 +44,24 @@ impl SampleCopy {
     }
 
     /// Runs a command. Arguments that start with `/` are paths in the copy.
-    pub(super) fn call(&self, words: &str) -> Ran {
+    pub(super) fn call(&self, command_line: &str) -> Ran {
         let word = |word: &str| match word.strip_prefix('/') {
             Some(part) => self.path(part),
             None => word.into(),
         };
-        zabsim(words.split(' ').map(word))
+        zabsim(command_line.split(' ').map(word))
     }
 
     /// Runs a command and returns its stdout. Asserts success and no errors, apart from remarks
     /// about the scenario.
-    pub(super) fn assert_succeeds(&self, words: &str) -> String {
-        let ran = self.call(words);
+    pub(super) fn assert_succeeds(&self, command_line: &str) -> String {
+        let ran = self.call(command_line);
         let errors = ran
             .err
             .lines()
             .filter(|line| !line.starts_with("note: ") && !line.starts_with("hint: "));
-        assert_eq!(errors.collect::<Vec<_>>(), [""; 0], "{words}");
-        assert_eq!(ran.code, 0, "{words}: {}", ran.out);
+        assert_eq!(errors.collect::<Vec<_>>(), [""; 0], "{command_line}");
+        assert_eq!(ran.code, 0, "{command_line}: {}", ran.out);
         ran.out
     }
 }
@@ -203,7 +203,7 @@ fn campaigns_are_reported_and_merged() {
 /// This build accepts stored corpora and regression scenarios. A stored shrunk scenario still
 /// fails, with the fingerprint that its comment records.
 #[test]
-fn corpora_and_scenarios_run() {
+fn stored_corpora_and_scenarios_are_accepted() {
     let copy = SampleCopy::of(&[
         "corpus",
         "merged",

@@ -20,7 +20,7 @@ impl History {
             self.name,
             self.format.name(),
             self.model.title(),
-            self.why,
+            self.model_reason,
             pluralize(calls.processes, "process", "processes"),
             pluralize(calls.calls.len(), "operation", "operations"),
         );
@@ -221,7 +221,7 @@ impl History {
             "file": self.file,
             "format": self.format.name(),
             "model": self.model.name(),
-            "model_because": self.why,
+            "model_because": self.model_reason,
             "processes": calls.processes,
             "operations": { "all": calls.calls.len(), "ok": ok, "failed": failed, "unknown": unknown },
             "open_at_end": calls.open(),

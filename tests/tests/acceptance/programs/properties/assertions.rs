@@ -81,7 +81,7 @@ fn setup_complete_starts_the_dependent_programs() {
 }
 
 #[test]
-fn a_record_needs_no_newline_and_only_a_crash_excuses_a_cut_one() {
+fn an_unterminated_record_is_read_and_a_truncated_one_is_allowed_only_after_a_crash() {
     let whole = assertion("always", "m", [true, true, false]).replace("echo", "echo -n");
     let cut = whole.replace("}'", "'");
     let crash = fault("2s", "crash = 'app'", "1s");
