@@ -9,7 +9,8 @@
 //!
 //! A server may always close a client's connection if:
 //!
-//! - the session has ended or moved, even because of a delayed earlier reattach;
+//! - the session has ended or moved to another connection, even if the move results from an earlier
+//!   reattach that reached the leader late;
 //! - the client failed to authenticate, exceeded a limit or sent an unknown operation;
 //! - the client has already disconnected.
 //!

@@ -90,7 +90,8 @@ impl ClientConnections {
                 older.may_close |= is_concurrent_reattach || older.session == Some(request.session);
                 has_concurrent_reattach |= is_concurrent_reattach;
             }
-            // Ignore a second connect request, for which the server closes the connection.
+            // A second connect request on one connection is ignored here, because the server
+            // responds by closing the connection.
             self.connections.entry(conn).or_insert_with(|| Connection {
                 server,
                 began: clock,

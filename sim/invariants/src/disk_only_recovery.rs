@@ -154,7 +154,8 @@ impl DiskOnlyRecovery {
                 return;
             }
         };
-        // `files` contains only durable data.
+        // `files` contains only durable data, so recovery must end at the durable tail unless a
+        // pending operation can still change that tail.
         let tail = server.disk.history.durable_tail();
         let (low, high) = server.disk.tail_range_after_crash();
         let has_pending_change = low < tail || high > server.disk.history.tail();
@@ -173,8 +174,8 @@ impl DiskOnlyRecovery {
         check_rebuilt_tree(ensemble, check_log, id, &offline);
     }
 
-    /// Checks that a newly written fuzzy snapshot and the log rebuild a correct tree. Restarts use
-    /// few snapshots, so most would otherwise go unchecked.
+    /// Checks that a newly written fuzzy snapshot and the log rebuild a correct tree. Most
+    /// snapshots are never loaded by a restart, so no other check would read them.
     pub(super) fn at_snapshot(
         &mut self,
         ensemble: &mut ObservedEnsemble,

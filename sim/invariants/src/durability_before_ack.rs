@@ -269,8 +269,9 @@ fn check_commit(
     });
 }
 
-/// Checks that a learner's history is durable when it issues the write of currentEpoch, which may
-/// become durable at any time afterward.
+/// Checks that a learner's history is already durable when the learner issues the write of
+/// currentEpoch. That write may become durable at any time afterward, so a later check could miss a
+/// wrong order.
 pub(super) fn on_current_epoch(
     ensemble: &ObservedEnsemble,
     check_log: &mut CheckLog,

@@ -2,8 +2,8 @@
 //! position and durability.
 //!
 //! A history consists of a *base*, the zxid that a snapshot covers, and the later entries in append
-//! order. Lookups guess a position from the zxid's counter, which works if the log has no gaps, and
-//! fall back to binary search.
+//! order. A lookup first computes the position from the zxid's counter, which works if the log has
+//! no gaps. Otherwise it uses binary search.
 
 use zab::{FileName, Zxid};
 

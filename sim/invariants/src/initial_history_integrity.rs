@@ -34,8 +34,8 @@ impl InitialHistoryIntegrity {
         epoch: Epoch,
         end: Zxid,
     ) {
-        // If the acknowledgments were delayed, a later epoch may already have commits. This leader
-        // needs only those of earlier epochs.
+        // If this leader's acknowledgments were delayed, a later epoch may already have commits.
+        // This leader needs only the commits of earlier epochs.
         let log = ensemble.transactions.committed();
         let earlier = log.partition_point(|zxid| zxid.epoch() < epoch);
         let committed = match earlier {

@@ -127,7 +127,8 @@ impl KnownTransactions {
         }
         let mut newest_first = self.configs.range(..=end).rev();
         let last = newest_first.find(|(zxid, _)| self.chain_includes(end, **zxid));
-        // A configuration is proposed only when the one before it is committed.
+        // A configuration is proposed only after its predecessor is committed, so the predecessor
+        // is the newest committed configuration below `last`.
         let before = last.and_then(|_| newest_first.find(|(zxid, _)| self.is_committed(**zxid)));
         (
             last.map(|(_, config)| config),

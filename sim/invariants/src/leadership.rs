@@ -77,8 +77,9 @@ impl Leadership {
             }
             Message::NewLeader { epoch } => {
                 self.check_sole_leader(ensemble, check_log, from, *epoch);
-                // A late learner is joining. The quorum was checked earlier, and the voters may
-                // have changed since.
+                // The leader is already established, so this NEWLEADER is for a late learner. Skip
+                // the quorum check, which passed earlier, because the voters may have changed since
+                // then.
                 if ensemble.server(from).established == Some(*epoch) {
                     return;
                 }

@@ -357,8 +357,9 @@ impl ObservedEnsemble {
         let server = self.server_mut(id);
         let mut history = server.disk.history.clone();
         history.drop_unsynced();
-        // Keep earlier entries too. A leader may have advanced the log since the previous damage,
-        // while an unread flipped bit remained.
+        // Add to `before_damage` instead of replacing it. The server may have logged more since the
+        // previous damage without being resynchronized, for example if it never read the flipped
+        // bit.
         let current = server.disk.current;
         server
             .before_damage
@@ -491,8 +492,8 @@ impl ObservedEnsemble {
 }
 
 /// Whether a transaction whose predecessor is `prev` may directly follow the zxid `position`.
-/// Normally the two must be equal. A `position` with counter 0 is not a transaction but the start
-/// of an epoch, so it stands for any earlier `prev`.
+/// Normally the two must be equal. A `position` with counter 0 marks the start of an epoch instead
+/// of a transaction, so it matches any lower `prev`.
 #[inline]
 pub(super) fn follows(prev: Zxid, position: Zxid) -> bool {
     prev == position || position.counter() == 0 && prev < position && position != Zxid::ZERO

@@ -44,7 +44,8 @@ impl PrimaryIntegrity {
         self.first_broadcasts
             .entry(zxid.epoch())
             .or_insert((leader, applied));
-        // A later epoch may already have commits. This leader needs only those of earlier epochs.
+        // A later epoch may already have commits. This leader needs only the commits of earlier
+        // epochs.
         let log = ensemble.transactions.committed();
         let earlier = log.partition_point(|committed| committed.epoch() < zxid.epoch());
         let committed = ensemble.transactions.committed_before(earlier);

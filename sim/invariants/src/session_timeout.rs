@@ -161,8 +161,8 @@ impl SessionTimeout {
         connection: &Connection,
         frame: &ServerFrame,
     ) {
-        // Use the connection's session, not `last_session`, because an auth reply can be queued
-        // behind a write.
+        // Use the connection's session, not `last_session`. An auth reply can be queued behind a
+        // write, and a frame of another session may arrive in the meantime.
         if let (ServerFrame::Reply { result, .. }, Some(session)) = (frame, connection.session)
             && matches!(result, Err(ErrorCode::AuthFailed))
         {
@@ -276,7 +276,8 @@ impl SessionTimeout {
             return;
         };
         let last_sweep = std::mem::replace(&mut term.last_sweep, ensemble.server(server).clock);
-        // A pending request may be upgrading its session from local to global.
+        // Skip connections with a pending request, which may be upgrading the session from local to
+        // global.
         let idle = connections
             .connected_to(server)
             .filter(|connection| connection.pending.is_empty());

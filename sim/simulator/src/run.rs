@@ -6,8 +6,9 @@
 //!    get its next response, within 60 ticks plus the longest election backoff.
 //! 4. The servers converge, and the end-of-run checks execute.
 //!
-//! A run that gets stuck reports what each process is waiting for. Each run has its own OS thread,
-//! because madsim fixes the `HashMap` keys per thread.
+//! A run that gets stuck reports what each process is waiting for. Each run has its own OS thread.
+//! madsim seeds the `HashMap` keys only once per thread, so a reused thread would keep the keys of
+//! an earlier run.
 
 pub(crate) mod catalog;
 pub(crate) mod commands;
@@ -256,8 +257,8 @@ pub(crate) fn finish(simulator: &mut Simulator) -> Ending {
         Ending::Finished { .. } if simulator.backend.start_final_reads(simulator) => {
             settle(simulator)
         }
-        // A run that was cut short is not stuck: scripted clients may be waiting for a time that it
-        // never reached.
+        // A run that was cut short by the history limit is not stuck. Its clients may be waiting
+        // for scripted operations whose time the run never reached.
         Ending::Stuck(_) if simulator.history_limit_violation().is_some() => {
             Ending::LivenessWaived("the run ended early at the history limit".to_string())
         }

@@ -75,7 +75,8 @@ fn detects_a_broadcast_from_a_lagging_tree() {
     );
 }
 
-/// A later epoch already has commits. This leader must still have applied those of earlier epochs.
+/// A later epoch already has commits. The deposed leader must still have applied the commits of the
+/// epochs before its own.
 #[test]
 fn detects_a_deposed_leader_broadcasting_from_a_lagging_tree() {
     let mut ensemble = TestEnsemble::serving();

@@ -62,8 +62,9 @@ impl Directed {
         }
         let options = RunOptions {
             draw,
-            // A placeholder, which `drive` replaces with the test's executor. It must not be
-            // madsim, because the first madsim runtime on a thread fixes that thread's hash keys.
+            // A placeholder, which `drive` replaces with the test's executor. The first madsim
+            // runtime on a thread fixes that thread's hash keys. The placeholder must not be
+            // madsim, so that the test's seeded runtime comes first.
             runtime: Runtime::Bare,
             ..RunOptions::default()
         };

@@ -88,7 +88,7 @@ impl PartialOrd for Entry {
     fn partial_cmp(&self, other: &Entry) -> Option<Ordering> {
         Some(self.cmp(other))
     }
-    // Specialized because the heap compares only with `<=`.
+    // `BinaryHeap` compares only with `<=`, so a direct implementation speeds up the queue.
     #[inline]
     fn le(&self, other: &Entry) -> bool {
         other.sort_key() <= self.sort_key()

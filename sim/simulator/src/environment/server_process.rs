@@ -44,8 +44,8 @@ pub(crate) trait Software {
     fn start(&self, config: &zabsim_server::Config) -> Box<dyn Machine>;
 }
 
-/// A resettable timer. Postponing the timer schedules no new event. When the event that is already
-/// queued arrives too early, `fires` reschedules it.
+/// A resettable timer. Postponing the timer schedules no new event. The event that is already
+/// queued then arrives before the new deadline, and `fires` schedules another one.
 #[derive(Debug, Default)]
 pub(crate) struct TimerSlot {
     /// The deadline on the local clock in microseconds, or `None` if the timer is not set.

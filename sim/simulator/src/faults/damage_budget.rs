@@ -11,9 +11,9 @@
 //!   still votes.
 //! - A voter counts as damaged until a leader has resynchronized it, no flipped bit remains, and a
 //!   blank disk is durably marked as fit to vote.
-//! - The *owed* transactions are those that must not be lost. They are the committed ones, plus
-//!   those that the damaged voter logged in the newest established epoch. The latter count because
-//!   the voter's in-flight ACK may still commit them.
+//! - The *owed* transactions are those that must not be lost. They are the committed transactions,
+//!   plus those that the damaged voter logged in the newest established epoch. Such a logged
+//!   transaction counts because the voter's in-flight ACK may still commit it.
 //!
 //! # Conditions
 //!
@@ -41,8 +41,9 @@
 //! # Timing
 //!
 //! Silent damage is injected only while a server is down. A running server would keep acknowledging
-//! on top of a log that has already lost its tail, which is never safe. Such damage is therefore
-//! deferred to the server's next crash ([`Decision::AtNextCrash`]) and evaluated then.
+//! transactions that a restart cannot recover, because recovery truncates the log at the damage.
+//! Such damage is therefore deferred to the server's next crash ([`Decision::AtNextCrash`]) and
+//! evaluated then.
 //!
 //! # Reconfiguration
 //!
@@ -151,7 +152,8 @@ fn check_no_lossy_leader(
         let Some(vote) = best_vote_without(owed, voter_state) else {
             continue;
         };
-        // Quorums are monotonic, so it suffices to check the largest possible set of followers.
+        // Any superset of a quorum is a quorum, so it suffices to check the largest possible set of
+        // followers.
         let mut followers: BTreeSet<ServerId> = voters
             .iter()
             .filter(|(_, other)| worst_vote(other).is_some_and(|worst| worst <= vote))

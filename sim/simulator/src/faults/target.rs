@@ -1,7 +1,8 @@
 //! Resolves symbolic fault targets, such as the leader, to servers.
 //!
 //! Each fault uses its own random stream, so removing another fault does not change its choices.
-//! `Majority` and `Minority` recreate the same stream each time, so they are always complementary.
+//! `Majority` and `Minority` shuffle the voters with a stream that is recreated for each use. Both
+//! therefore see the same order, and are always complementary.
 
 use super::pattern::Ends;
 use crate::plan::random::Stream;

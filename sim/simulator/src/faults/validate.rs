@@ -68,7 +68,8 @@ pub fn validate_entries(plan: &Plan) -> Result<(), Invalid> {
         entry: None,
         message,
     };
-    // Programs that bring their own consensus need no ensemble.
+    // A plan without servers or simulated clients is valid, because its programs may implement
+    // their own consensus.
     if plan.ensemble.servers() > 0 || plan.clients > 0 || plan.ensemble.foreign.is_some() {
         check_ensemble(&plan.ensemble).map_err(plan_error)?;
     }
@@ -558,8 +559,8 @@ fn check_file_prefix(prefix: &str) -> CheckResult {
     })
 }
 
-/// Accepts the name of a known note (server event) or any kebab-case word. The latter may be a
-/// coverage mark, and there is no fixed list of those.
+/// Accepts the name of a known note (server event) or any kebab-case word. Any such word may name a
+/// coverage mark, because there is no fixed list of marks.
 fn check_note_or_mark(name: &str) -> CheckResult {
     let in_kebab_case = !name.is_empty()
         && name

@@ -1,9 +1,9 @@
 //! Working directories for the programs of a run.
 //!
-//! A program may read or hash the path of its directory, so consecutive runs reuse the same
-//! directory, and only concurrent runs get different ones. A run owns its directory through a file
-//! lock, which the kernel releases even if the process is killed. The next run removes whatever a
-//! killed run left behind.
+//! A program may read or hash the path of its directory, so a different path could change the run.
+//! Consecutive runs therefore reuse the same directory, and only concurrent runs get different
+//! ones. A run owns its directory through a file lock, which the kernel releases even if the
+//! process is killed. The next run removes whatever a killed run left behind.
 
 use std::fs::{self, DirBuilder, File};
 use std::io;
@@ -26,8 +26,8 @@ impl RunDirectory {
     /// Locks the first free directory and empties it.
     pub(crate) fn take() -> Result<RunDirectory, String> {
         let user = rustix::process::geteuid().as_raw();
-        // Use the canonical path, because the paths of the files that programs report are
-        // canonical.
+        // Use the canonical path, so that it is a prefix of the file paths that programs report,
+        // which are canonical.
         let temporary = std::env::temp_dir();
         let home = temporary
             .canonicalize()
@@ -55,7 +55,8 @@ impl RunDirectory {
     /// Returns `None` if another run holds the lock.
     fn lock(home: &Path, path: PathBuf, user: u32) -> io::Result<Option<RunDirectory>> {
         loop {
-            // If other users can write to the parent, they could redirect our paths with symlinks.
+            // Check the owner and mode of `home`. Another user who could write to it could redirect
+            // this run's paths with symlinks.
             create(home)?;
             let found = match fs::symlink_metadata(home) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,

@@ -291,7 +291,7 @@ impl Disk {
                 let Some(path) = inodes.path_of(*file, self)? else {
                     return Ok(());
                 };
-                // The program may have made the file read-only since.
+                // The program may have made the file read-only after the write.
                 let permissions = fs::metadata(&path)?.permissions();
                 fs::set_permissions(&path, fs::Permissions::from_mode(0o600))?;
                 let open = OpenOptions::new().write(true).open(path)?;

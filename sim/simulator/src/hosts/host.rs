@@ -172,7 +172,8 @@ impl Host {
             HostOrder::Resume => self.pause_count = self.pause_count.saturating_sub(1),
             HostOrder::MoveClock(by_us) => {
                 self.wall_offset_us = self.wall_offset_us.saturating_add_signed(by_us);
-                // A thread may be waiting for an absolute time.
+                // Run a step, because the jump may have passed the deadline of a thread that waits
+                // for a wall-clock time.
                 self.request_step();
             }
             HostOrder::Drift { injection, ppm } => self.clock.drift(now, injection, ppm),

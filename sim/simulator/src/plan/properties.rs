@@ -16,8 +16,8 @@ const INTERVALS_US: std::ops::RangeInclusive<u64> = 10_000..=3_600_000_000;
 /// The scenario key of an invalid setting, and the problem.
 type Problem = (&'static str, String);
 
-/// Validates a program's expectations, log files and history model, and the options that conflict
-/// with the kind `check`. Charges each pattern to `budget`.
+/// Validates a program's expectations, log files and history model. Also rejects `ready` and
+/// `after` for a program of the kind `check`. Charges each pattern to `budget`.
 pub(super) fn validate_host(host: &HostOptions, budget: &mut PatternBudget) -> Result<(), Problem> {
     for (key, count) in [
         ("expect", host.expectations.len()),

@@ -33,8 +33,8 @@ pub(crate) fn merge(
         let clients = program.clients.iter();
         clients.map(|client| (*client, program.name.as_str()))
     });
-    // A session can outlive the leader that tried to expire it, so count only the expiries that the
-    // session's client saw.
+    // If a leader is deposed before its expiry of a session commits, the session survives. Count
+    // only the expiries that the session's client saw.
     let seen_expired = history.iter().filter(|event| {
         let change = &event.kind;
         matches!(

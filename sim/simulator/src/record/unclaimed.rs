@@ -25,8 +25,9 @@ impl Unclaimed {
 
     /// Marks the patterns that made a claim in `history` as matched.
     ///
-    /// A zero-length claim does not count if its resource has several claimants. When a program
-    /// buffers its output, every claim has zero length, which hides overlaps.
+    /// A claim that is released at the time it was made does not count if its resource has several
+    /// claimants. A program that buffers its output prints each claim together with its release, so
+    /// no overlap between holders could be detected.
     pub fn see(&mut self, history: &[HistoryEvent]) {
         let claims = history.iter().filter_map(|event| match &event.kind {
             HistoryKind::Claim(claim) => Some((event, claim)),

@@ -76,7 +76,8 @@ pub(super) fn check_options(simulator: &Simulator, ending: &Ending) -> Options {
         // A real leader responds to its own clients' syncs from its applied tree, which can lag a
         // follower's tree. The checks allow this lag only for an ensemble of real servers.
         leader_may_lag: ensemble.foreign.is_some() && ensemble.servers() > 1,
-        // If the servers do not use ZAB, zabsim cannot tell when everything has been delivered.
+        // If the servers do not use ZAB, zabsim cannot tell whether every response and watch event
+        // has been delivered.
         quiet_end: !ensemble.is_opaque() && *ending == Ending::Finished { quiet: true },
         staleness: Some(Staleness {
             bound_ms: staleness_bound_us(&simulator.plan).div_ceil(1_000),

@@ -1,8 +1,8 @@
 //! Checks the history of a run in which the servers lost all their data and formed a new ensemble.
 //!
 //! Each session belongs to one ensemble, and its events are checked against that ensemble's log.
-//! Claims to hold a resource are statements of the application, not of the servers. They are
-//! therefore all checked together, with the last ensemble.
+//! Claims to hold a resource are made by the application, and can outlast an ensemble. All claims
+//! are therefore checked together, with the events of the last ensemble.
 
 use crate::record::committed_log::LostEnsemble;
 use std::sync::Arc;

@@ -111,7 +111,7 @@ fn run_phases(live: &mut Live<'_>, programs: Vec<ProgramSpec>, recovery_us: u64)
     let deadline = live.simulator.start_checks();
     continue_while(live, deadline, Simulator::has_running_checks);
     live.simulator.finish_programs();
-    // Handle the remaining events of the last instant, because a replay does so too.
+    // Handle the events that are still due at the current time, because a replay handles them too.
     live.advance(live.now());
 }
 

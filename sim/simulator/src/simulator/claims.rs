@@ -277,9 +277,9 @@ impl Simulator {
 
     /// Starts an `UnawareSpan` for each connected holder whose session expired early.
     pub(super) fn begin_early_expiry_spans(&mut self) {
-        // This runs after every event, so return early unless there are claims. Also return early
-        // if sessions are local, because the committed log does not show whether a local session is
-        // open.
+        // This runs after every event, so return early if no claim is open. Also return early if
+        // the ensemble has local sessions, because the committed log does not show whether a local
+        // session is open.
         let is_early = self.now <= self.claims.early_until;
         if !is_early || !self.claims.has_open() || self.plan.ensemble.local_sessions {
             return;

@@ -191,8 +191,8 @@ impl Simulator {
             }
             Effect::CloseClient { conn } => {
                 let link = conn.0 as u32;
-                // Closing a connection is harmless if the client has already disconnected, so do
-                // not report the ensemble as quiet then.
+                // Closing a connection is harmless if the client has already disconnected. Report
+                // the ensemble as not quiet in that case, so that the checks allow the close.
                 let quiet = self.is_quiet() && self.net.is_open(link, self.net.initiator(link));
                 self.check_observation(server, &Observed::Client(&AtClients::Closes(*conn, quiet)));
             }

@@ -92,8 +92,9 @@ impl Simulator {
                 let index = usize::from(id.0) - 1;
                 !broken.contains(&index) && !self.damage_budget.is_damaged(*id)
             });
-            // `can_elect` also requires a quorum of the previous configuration, because only the
-            // leader may have known that a reconfiguration completed.
+            // `can_elect` also requires a quorum of the previous configuration. The remaining
+            // servers may still use it, if only the leader knew that a reconfiguration had
+            // completed.
             if !self.memberships.can_elect(rest) {
                 broken.pop();
             }
@@ -159,7 +160,8 @@ impl Simulator {
         let servers = &self.servers;
         self.damage_budget
             .clear_recovered(&|id| servers[usize::from(id.0) - 1].disk.is_corrupt());
-        // A leader can add a server to a configuration before it notices that the server is gone.
+        // A server that stays broken also counts as lost, because a leader can add it to a
+        // configuration before noticing that it is gone.
         let is_lost = |id: &ServerId| {
             self.damage_budget.is_damaged(*id) || servers[usize::from(id.0) - 1].stays_broken
         };

@@ -238,7 +238,8 @@ impl Simulator {
         program.has_peers |= matches!(event, HostEvent::Connected(_) | HostEvent::Contacted);
         let name = program.name.clone();
         match event {
-            // The next three events contain prose, so they return without being added to the trace.
+            // The next three events contain prose, which must not affect the trace hash. Return
+            // without adding them to the trace.
             HostEvent::Limitation(why) => return self.halt_at_limitation(&name, &why),
             HostEvent::Warning(summary) => {
                 return self.log_event(Topic::Process, name, &TimelineEvent::Warning { summary });
@@ -370,8 +371,8 @@ impl Simulator {
         let latency_us = external.settings.link_us.0;
         let in_flight = external.connections.values();
         let in_flight = in_flight.filter_map(|open| self.net.next_at_initiator(open.link));
-        // A new frame takes one hop after a server's next event, or two hops if another client's
-        // request causes it.
+        // A new frame reaches a client no earlier than one link latency after the next event. If
+        // another client's new request causes the frame, it takes two link latencies from now.
         let next = self.queue.next_at().map(|at| at.plus(latency_us));
         let others = self.now.plus(2 * latency_us);
         in_flight.chain(next).fold(others, Time::min)

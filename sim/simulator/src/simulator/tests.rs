@@ -305,8 +305,8 @@ fn programs_that_wake_others_have_the_same_trace_bare_and_under_madsim() {
 
 #[test]
 fn a_crash_between_two_effects_performs_only_the_first() {
-    // The stub responds with one effect, so a crash before that effect leaves the client without a
-    // response.
+    // The stub's response is a single effect. A crash before that effect must leave the client
+    // without a response.
     let mut plan = plan(1, 1);
     plan.ops.push(ScriptedOp {
         client: 1,

@@ -208,7 +208,8 @@ impl Disk {
         result
     }
 
-    /// Removes the oldest queued operation, which is never a successful append.
+    /// Removes and returns the oldest queued operation. That operation always has a completion,
+    /// because an accepted append is applied as soon as it reaches the front of the queue.
     fn next_with_completion(&mut self) -> Queued {
         let next = self.queue.pop_front();
         next.expect("a completion has an in-flight operation")
@@ -540,8 +541,8 @@ impl Disk {
         if candidates.is_empty() {
             return None;
         }
-        // Pick the file first. Otherwise the long logs would take nearly every flip, and the epoch
-        // files none.
+        // Pick the file first. If every byte were equally likely, nearly every flip would hit the
+        // long logs, and almost none the epoch files.
         let name = *self.crash_stream.pick(&candidates);
         let file = self.files.get_mut(&name)?;
         let len = file.durable().len();

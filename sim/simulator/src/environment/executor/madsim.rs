@@ -45,7 +45,8 @@ pub(crate) struct Madsim {
     tasks: Vec<Task>,
     /// The managed tasks that have been woken, as indexes into `tasks`.
     run_queue: RunQueue,
-    /// The reference count tracks the live managed tasks, each of which holds a clone.
+    /// Counts the live managed tasks through its reference count. Each of those tasks holds a
+    /// clone.
     managed: Arc<()>,
     has_unmanaged_tasks: bool,
     watchdog: Watchdog,

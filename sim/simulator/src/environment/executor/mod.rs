@@ -109,7 +109,8 @@ impl StepCounter {
     /// Starts the next simulator step.
     #[inline]
     pub(crate) fn next_step(&self) {
-        // Only the simulator writes the counter, and an atomic add would slow down every event.
+        // Only the simulator writes the counter, so a separate load and store are safe. An atomic
+        // add would slow down every event.
         self.0
             .steps
             .store(self.current_step() + 1, Ordering::Relaxed);

@@ -502,7 +502,8 @@ impl Net {
         to: Node,
     ) {
         let path = self.paths.index(from, to);
-        // A connection that is closed at both ends has nothing to deliver.
+        // Consider only connections that are live at either process, because one that is closed at
+        // both ends has nothing to deliver.
         let mut links = self.connections.live[from as usize].clone();
         links.extend_from_slice(&self.connections.live[to as usize]);
         links.compact_sort();

@@ -1,6 +1,7 @@
 //! Election messages, modeled as datagrams. Faults can drop or duplicate them, and a blocked path
 //! keeps only the newest message. A duplicate can arrive long after its sender has changed its
-//! vote. This tests that ZAB stays safe whichever server is elected.
+//! vote. Such stale votes can make the wrong server win, which tests that ZAB stays safe whichever
+//! server is elected.
 
 use super::{Net, Node};
 use crate::environment::event_queue::{Event, Queue};

@@ -332,8 +332,8 @@ fn a_blank_disk_counts_as_damaged_until_it_is_marked_as_fit_to_vote() {
     assert_eq!(decide(&mut budget, 3, Damage::Wipe, true), Decision::Inject);
 }
 
-/// Replacing a damaged voter's disk keeps a survivable state survivable, so it needs no budget
-/// check.
+/// Wiping the disk of a voter with silent damage keeps a survivable state survivable, so such a
+/// wipe needs no budget check.
 #[test]
 fn replacing_a_damaged_disk_stays_within_the_budget() {
     each_state(3, &[1, 2], &[0, 1, 2], &mut Vec::new(), &mut |voters| {
@@ -388,7 +388,8 @@ fn an_in_flight_acknowledgment_is_owed() {
     for server in [1, 2] {
         observe_logged(&mut budget, ServerId(server), 6);
     }
-    // ⟨1,6⟩ is uncommitted, but s2's ACK may still arrive, and s2 and s3 could elect without it.
+    // ⟨1,6⟩ is uncommitted, but s2's in-flight ACK may still commit it. After the damage, s2 and s3
+    // could elect a leader that lacks ⟨1,6⟩.
     assert!(is_refused(&decide(&mut budget, 2, Damage::Rot, false)));
     let established = Note::Established {
         epoch: Epoch(2),

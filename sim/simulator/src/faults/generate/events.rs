@@ -90,8 +90,8 @@ fn receive_pattern(message: &str) -> EventPattern {
 }
 
 /// Crashes a server at a protocol event, or a few effects (such as sends and disk writes) later.
-/// The target is the server where the event occurred, because no other server is performing effects
-/// at that moment.
+/// The target is the server where the event occurred. Only that server is in the middle of a step,
+/// so only it can crash between two effects.
 pub(super) fn crash_at_effect(g: &mut Generator<'_>) {
     let (event, max, target) = match g.stream.below(4) {
         0 => {

@@ -187,8 +187,8 @@ fn slow_disk(g: &mut Generator<'_>) {
     );
 }
 
-/// Adds clock drift. Leases assume bounded drift, so it is at most 1,000 ppm, twice NTP's
-/// correction limit.
+/// Adds clock drift of at most 1,000 ppm, which is twice NTP's correction limit. A larger drift
+/// could break a correct program, because leases assume bounded drift.
 fn clock_drift(g: &mut Generator<'_>) {
     let (target, ppm) = (
         random_program(g),

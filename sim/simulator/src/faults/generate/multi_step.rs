@@ -201,7 +201,8 @@ pub(super) fn pause_election_winner(g: &mut Generator<'_>) {
     let lasts = g.duration(8_000, 14_000);
     then(g, "votes", 0, votes, Some(lasts));
 
-    // With equal histories the highest ID wins, and a vote is final after 200 ms.
+    // With equal histories the highest ID wins, so pick the last follower. A vote is final after
+    // 200 ms, so pause the winner before then.
     let winner = Target::Follower(voters - 1);
     let pause_after_us = g.stream.range((10_000, 190_000));
     let pause_us = 600_000 + g.duration(3_000, 5_000);

@@ -75,7 +75,8 @@ pub(super) fn reconnect_during_expiry(g: &mut Generator<'_>) {
         true => (1..=g.plan.clients).collect(),
         false => vec![one],
     };
-    // The timeout runs from the last heartbeat, which may be well before the fault.
+    // The session timeout runs from the last heartbeat, which may be well before the fault. The
+    // silence can therefore be shorter than the timeout.
     let session = u64::from(g.plan.session_timeout_ms) * 1_000;
     let silent = session * 5 / 6 + g.duration(0, 4_000);
     let silence = match g.stream.per_mille(750) {

@@ -471,7 +471,8 @@ fn fuzzy_snapshot(g: &mut Generator<'_>) {
     } else {
         g.random_server()
     };
-    // Include short delays: with few concurrent changes, a later change cannot mask a missed one.
+    // Include short delays, during which the tree changes only a few times. With many changes, a
+    // later change can hide one that the snapshot missed.
     let min = g.duration(1, 60);
     let extra_us = (min, min + g.duration(1, 200));
     let lasts = g.duration(2_000, 8_000);

@@ -190,8 +190,8 @@ impl Network {
             return;
         };
         // A close with unread data must reset the connection, because a blocked sender would
-        // otherwise wait forever. Reads are reported in batches, so only a large remainder is
-        // certainly unread.
+        // otherwise wait forever. The process reports its reads in batches, so a small `unread`
+        // count may be data that it has already read. Reset only if the count is large.
         if self.end(socket).unread >= WINDOW / 2 {
             return self.abort(now, host, number);
         }

@@ -52,7 +52,8 @@ pub(crate) fn program_host(
     if let Some(limit) = options.watchdog_us.map(Duration::from_micros) {
         (launch.limits.silence, launch.limits.busy) = (limit, limit);
     }
-    // Always use ten digits, because the length of the environment affects memory addresses.
+    // Always use ten digits. The length of the environment affects memory addresses, and it should
+    // not vary with the seed.
     let hash_seed = 1_000_000_000 + stream.below(3_000_000_000);
     set(launch, "PYTHONHASHSEED".to_string(), hash_seed.to_string());
     for volume in &options.volumes {

@@ -22,8 +22,8 @@ pub(crate) struct EnsembleConnection {
     /// Whether the program has been told that its connection attempt succeeded.
     pub(crate) is_accepted: bool,
     /// Whether the server rejected the connection because it is not serving. The close is deferred
-    /// until the program sends its first bytes, because ZooKeeper still responds to four-letter
-    /// words.
+    /// until the program sends its first bytes. Those may be a four-letter word, to which ZooKeeper
+    /// responds even while it is not serving.
     is_rejected: bool,
     /// A four-letter word (an admin command such as `srvr`) that the server has not responded to
     /// yet.

@@ -99,7 +99,8 @@ fn zoo_cfg_entries(
         "globalOutstandingLimit",
         ensemble.rules.outstanding_max.to_string(),
     );
-    // ZooKeeper turns an unknown key into a system property with the prefix `zookeeper.`.
+    // The next keys are system properties. ZooKeeper accepts them here, because it turns an unknown
+    // key into a system property with the prefix `zookeeper.`.
     set("snapCount", ensemble.snap_count.max(2).to_string());
     set("commitLogCount", ensemble.commit_log_count.to_string());
     set(

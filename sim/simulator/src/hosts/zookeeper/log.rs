@@ -33,8 +33,8 @@ impl ObservedLog {
         self.proposed.get(&zxid)
     }
 
-    /// Adds the transactions in a new leader's log files as proposals. Packets may never reveal
-    /// them, because the leader can transfer them in a snapshot.
+    /// Adds the transactions in a new leader's log files as proposals. These transactions may never
+    /// appear in a packet, because the leader can transfer them in a snapshot.
     pub(crate) fn add_logged_proposals(&mut self, logged: Vec<CommittedTxn>) {
         for txn in logged.into_iter().filter(|txn| txn.zxid > self.last) {
             self.proposed.entry(txn.zxid).or_insert(txn);

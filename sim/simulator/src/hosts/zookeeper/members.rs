@@ -20,8 +20,8 @@ const ELECTION_PORT: u16 = 3888;
 
 /// The `zoo.cfg` key that names the dynamic configuration file.
 pub(super) const FILE_KEY: &str = "dynamicConfigFile";
-/// The name of a non-member's dynamic file. The name has no version, so any member's configuration
-/// is newer.
+/// The name of a non-member's dynamic file. ZooKeeper takes a configuration's version from the file
+/// name. This name has none, so any member's configuration is newer.
 const JOINER_FILE: &str = "zoo.cfg.joining";
 
 /// Returns the name of the initial dynamic file. ZooKeeper takes the configuration's version from
@@ -68,8 +68,8 @@ pub(crate) fn configuration_of(txn: &CommittedTxn) -> Option<Configuration> {
         return None;
     };
     let text = std::str::from_utf8(data.as_deref().filter(|_| &**path == CONFIG_NODE)?).ok()?;
-    // A reconfiguration ends with its own zxid as the version. An ordinary write to the node does
-    // not.
+    // The data of a reconfiguration ends with a version line that holds the transaction's own zxid.
+    // The data of an ordinary write to the node does not.
     let members = text.strip_suffix(&format!("\nversion={:x}", txn.zxid.0))?;
     let change = Change {
         joining: None,

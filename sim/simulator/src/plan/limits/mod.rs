@@ -18,8 +18,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 /// Maximum number of processes in a run, counting every copy of every program.
 pub const PROCESSES_MAX: usize = 1_000;
 
-/// Maximum duration, in ticks, of a run with random faults. The limit exists because all faults are
-/// generated before the run.
+/// Maximum duration, in ticks, of a run with random faults. All faults are generated before the
+/// run, so their memory grows with its duration.
 pub const RANDOM_FAULT_TICKS_MAX: u64 = 500_000;
 
 /// Maximum total number of down-and-up cycles of the `flap` faults in one plan.

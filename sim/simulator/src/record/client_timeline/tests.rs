@@ -220,7 +220,8 @@ fn a_hold_and_its_loss_each_get_one_entry() {
     );
 }
 
-/// A paused client still assumes that it holds a lock that another client can acquire.
+/// A client that is paused past its session's expiry still assumes that it holds the lock, although
+/// another client can now acquire it.
 #[test]
 fn a_hold_ends_when_its_session_expires() {
     let token = Zxid::new(1, 1);

@@ -325,8 +325,8 @@ fn parts(txn: &CommittedTxn) -> &[TxnKind] {
     }
 }
 
-/// Replaces each path component that contains a digit with `*`. Such components are usually
-/// sequence numbers, UUIDs, addresses or the names of copies, which vary between runs.
+/// Replaces each path component that contains a digit with `*`. Such a component is usually a
+/// sequence number, a UUID, an address or the name of a program's copy, and so varies between runs.
 pub(super) fn path_shape(path: &str) -> String {
     let components =
         path.split('/')

@@ -43,7 +43,7 @@ pub(super) fn detect_deleted<'a>(activity: &Activity<'a>) -> Findings<'a> {
 
 /// Finds expired ephemeral nodes that their host never restored. Lock nodes need no restoring, so
 /// they are exempt. A node counts as a lock if its program ever asks to delete a node with the same
-/// [`path_shape`], or if another session takes over its path.
+/// [`path_shape`], or if another session later creates a node at the same path.
 pub(super) fn detect_lost<'a>(activity: &Activity<'a>) -> Findings<'a> {
     let mut lock_shapes = BTreeSet::new();
     for call in &activity.calls {

@@ -155,8 +155,8 @@ impl Recorder {
         let evidence = about
             .iter()
             .filter_map(|index| history.get(*index as usize))
-            // Skip the claims of holders that are not clients, because they have no lane. The
-            // violation's message names them.
+            // Skip the claims of holders that are not clients, because those holders have no lane.
+            // The violation's message still names them.
             .filter(|event| event.process != ProcessId(0))
             .map(|event| evidence(event, calls))
             .filter(|evidence| {

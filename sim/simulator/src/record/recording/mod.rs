@@ -238,8 +238,8 @@ impl Recorder {
         queue.push_back(message);
     }
 
-    /// Records the arrival of a message on a link. A message without a recorded send comes from a
-    /// fault that acts on a client's behalf.
+    /// Records the arrival of a message on a link. The message has no recorded send if a fault sent
+    /// it on a client's behalf.
     fn receive_on_link(
         &mut self,
         at: Time,
@@ -525,8 +525,8 @@ impl Recorder {
                 self.awaited.retain(|(of, _), _| *of != lane);
                 self.votes.remove(&lane);
             }
-            // The interrupted step's remaining effects follow the pause, so that step stays
-            // current.
+            // A pause can interrupt a step, whose remaining effects are performed after the resume.
+            // Keep that step current, so that those effects are attributed to it.
             ProcessEvent::Pauses | ProcessEvent::Resumes => {
                 let in_flight = self.current.get(&lane).copied();
                 self.record_step(at, lane, word, None);

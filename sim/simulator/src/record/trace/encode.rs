@@ -257,8 +257,8 @@ impl Encode for ErrorCode {
     }
 }
 
-/// Encodes only the action's number. The scenario already fixes the action's fields, and later
-/// events cover its effects.
+/// Encodes only the action's number. The action's fields are the same in every run of a scenario
+/// and seed, and later events cover its effects.
 impl Encode for Action {
     fn encode(&self, out: &mut Vec<u8>) {
         out.push(self.row().number);

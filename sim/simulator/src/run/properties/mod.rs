@@ -92,7 +92,7 @@ pub struct PropertyCheck {
 
 impl PropertyCheck {
     /// Lists the checks of the properties that `programs` declare. The list omits `never_prints`
-    /// expectations, because a program that prints nothing correctly leaves them with no lines to
+    /// expectations, because a correct program may print nothing and so give them no lines to
     /// examine.
     pub fn all(programs: &[ProgramSpec]) -> Vec<PropertyCheck> {
         let hosts: Vec<_> = programs.iter().map(ProgramSpec::host).collect();
@@ -250,8 +250,8 @@ fn add_results(report: &mut RunReport, results: &[(String, Evaluation)]) {
     let Some((name, first)) = first else { return };
     let becomes_violation = match (&report.violation, first.verdict) {
         (None, _) => true,
-        // Keep a limitation of zabsim, because it stopped the programs before they could meet their
-        // expectations.
+        // If the existing violation is a limitation of zabsim, keep it. The limitation stopped the
+        // programs before they could meet their expectations.
         (Some(existing), _) if existing.check == zabsim_types::run::LIMITATION => false,
         // A program often exits because of the violation that it has just reported. A property
         // failure therefore replaces a program failure, unless the program failed first.

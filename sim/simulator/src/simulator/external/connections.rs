@@ -470,7 +470,8 @@ impl Simulator {
         let connection = self.external_mut().connections.get_mut(&id);
         let connection = connection.expect("the connection is open");
         let client = connection.client;
-        // The match is the first pending request, unless a server bug reorders responses.
+        // Search by xid instead of taking the first pending request, because a server bug can
+        // reorder responses.
         let is_match = |pending: &PendingFrame| matches!(pending, PendingFrame::Request { server_xid, .. } if *server_xid == xid);
         let at = connection.pending.iter().position(is_match);
         let Some(PendingFrame::Request {
@@ -537,8 +538,8 @@ impl Simulator {
             }
             return;
         }
-        // A client has one connection, so detach the session from the previous one if it is still
-        // open.
+        // A client has only one connection at a time, so detach the session from its previous
+        // connection if that is still open.
         former.into_iter().for_each(|id| self.detach_session(id));
         let reattached = request.session != SessionId::NONE;
         self.set_state(id, State::Attached);

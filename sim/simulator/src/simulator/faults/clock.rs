@@ -17,7 +17,8 @@ impl Simulator {
         by_us: u64,
     ) -> Option<String> {
         let servers = self.resolve(context, target);
-        // Only a server's clock can expire a session early. A program's clock excuses nothing.
+        // Only a server's clock can expire a session early. If the fault selects only programs,
+        // their jump must not excuse overlapping claims.
         if !servers.is_empty() {
             self.sessions_may_end_early();
         }

@@ -269,7 +269,8 @@ impl Simulator {
     }
 
     /// Resets the connections between two hosts and returns how many were reset. Always returns 1
-    /// if either host runs a program, because a replay does not know a program's connections.
+    /// if either host runs a program. The count appears in the fault's description, which must be
+    /// the same in a replay, and a replay does not know a program's connections.
     pub(super) fn reset_pair(&mut self, host: usize, peer: usize, half_open: bool) -> usize {
         let (servers, of_hosts) = (
             self.servers.len(),

@@ -107,8 +107,8 @@ impl Simulator {
                 return !open.is_empty();
             }
             ProgramFault::Expire => {
-                // Servers that do not use ZAB have no committed log that shows which sessions are
-                // open.
+                // Expire every session that the program has had if the servers do not use ZAB,
+                // because there is then no committed log that shows which sessions are open.
                 let sessions = match self.plan.ensemble.is_opaque() {
                     true => self.all_sessions_of(index),
                     false => self.sessions_of(index),
@@ -117,9 +117,9 @@ impl Simulator {
                     .into_iter()
                     .filter(|id| self.expire_external(*id).is_some());
                 let has_ended = ended.count() > 0;
-                // The program is unaware of the expiry until its connection closes. A program
-                // without a connection needs no such allowance, because it cannot rely on its
-                // session anyway.
+                // The program is unaware of the expiry until its connection closes, so excuse its
+                // claims until then. A program without a connection is not excused, because it must
+                // already assume that its session may have expired.
                 if has_ended && !self.connections_of(index).is_empty() {
                     let faults = &mut self.external_mut().programs[index].faults;
                     if !std::mem::replace(&mut faults.expired, true) {

@@ -10,8 +10,8 @@
 //! `client_port.rs` for programs.
 //!
 //! A saved run must replay without its programs. The programs' events therefore come after all
-//! other events with the same virtual time, and affect the rest of the simulator only through
-//! recorded inputs.
+//! other events with the same virtual time, so that omitting them does not reorder the others.
+//! Programs also affect the rest of the simulator only through recorded inputs.
 
 mod backend;
 mod client_port;
@@ -392,8 +392,8 @@ impl Simulator {
         }
     }
 
-    /// Makes half-open connections respond with resets. Call it when all faults end, because the
-    /// fault that causes them has no duration of its own.
+    /// Makes half-open connections respond with resets. Call it when all faults end. The `reset`
+    /// fault that makes a connection half-open has no duration, so nothing else undoes it.
     pub(super) fn heal_hosts(&mut self) {
         self.change_network(Network::clear_blackholes);
     }

@@ -23,8 +23,9 @@ const DURABILITY: &str = "committed-durability";
 impl Simulator {
     /// Records a real server's inferred role as if a built-in server had reported it.
     pub(super) fn observe_role(&mut self, server: usize, role: Role) {
-        // Skip a standalone server, which opens its port before it has written any data.
-        // `read_standalone_log` marks it as serving at its first transaction.
+        // `observe_serving` makes a server's initial files durable. A standalone server opens its
+        // port before it has written those files, so `read_standalone_log` makes that call at the
+        // server's first transaction instead.
         if role.phase == Phase::Broadcast && self.servers.len() > 1 {
             self.observe_serving(server);
         }
@@ -198,8 +199,8 @@ impl Simulator {
     }
 
     /// Marks a leader as established when it starts to broadcast. Counting acknowledgments is not
-    /// enough, because a leader that is unaware of a pending configuration needs fewer
-    /// acknowledgments than the simulator expects.
+    /// enough. The simulator expects a quorum of the pending configuration too, but a leader that
+    /// is unaware of that configuration starts without one.
     fn observe_broadcast(&mut self, server: usize, packet: &QuorumPacket) {
         let epoch = self.servers[server].role.epoch;
         let serves = match packet.kind {

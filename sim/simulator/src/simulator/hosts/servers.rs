@@ -85,7 +85,8 @@ impl Simulator {
             self.report_log_holes(server);
         }
         if self.hosts().ensemble.standalone_log.is_some() {
-            // A standalone server commits whatever it recovers, so that data must be durable.
+            // A standalone server commits whatever it recovers. Make that data durable, so that a
+            // later crash cannot roll back a commit.
             self.host(server).disk.flush();
             self.read_standalone_log(LogFiles::rest);
         }
@@ -114,7 +115,8 @@ impl Simulator {
         }
     }
 
-    /// Gives the host the offset, drift and jumps of the server's simulated clock.
+    /// Sets the host's wall clock from the server's simulated clock, including its offset, drift
+    /// and jumps.
     fn update_wall_clock(&mut self, server: usize) {
         let start_us = self
             .external
