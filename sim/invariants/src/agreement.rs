@@ -28,7 +28,7 @@ pub(super) fn on_delivered(
     let committed = ensemble
         .transactions
         .get(zxid)
-        .and_then(|f| f.commit_index())
+        .and_then(|known_txn| known_txn.commit_index())
         .is_some();
     check_log.require(ID, committed, || {
         diagnosis!(

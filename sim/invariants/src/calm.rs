@@ -56,7 +56,7 @@ pub(super) fn reconfig_has_quorum(ensemble: &ObservedEnsemble, op: &Op) -> bool 
     else {
         return false;
     };
-    let follows = |id: &str| {
+    let is_leading_or_following = |id: &str| {
         let server = ensemble
             .servers()
             .find(|server| id.parse() == Ok(server.id.0));
@@ -66,7 +66,7 @@ pub(super) fn reconfig_has_quorum(ensemble: &ObservedEnsemble, op: &Op) -> bool 
     let keeps_quorum = |line: &str| {
         let member = line.strip_prefix("server.");
         match member.and_then(|member| member.split_once('=')) {
-            Some((id, address)) => follows(id) || address.contains(":observer"),
+            Some((id, address)) => is_leading_or_following(id) || address.contains(":observer"),
             None => line.starts_with("group."),
         }
     };

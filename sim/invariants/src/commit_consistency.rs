@@ -29,7 +29,7 @@ pub(super) fn on_learned(
         || ensemble
             .transactions
             .get(zxid)
-            .is_some_and(|f| f.commit_index().is_some());
+            .is_some_and(|known_txn| known_txn.commit_index().is_some());
     check_log.require(ID, known, || {
         diagnosis!(
             "unknown-commit",

@@ -150,11 +150,11 @@ impl Checks {
             let transactions = &self.ensemble.transactions;
             let last = transactions.last_committed();
             let next = Zxid(last.max(Zxid::new(epoch, 0)).0 + 1);
-            let own = next <= until
+            let is_own_proposal = next <= until
                 && transactions.get(next).is_some_and(|f| {
                     f.proposer == Some(leader) && f.prev == last && f.commit_index().is_none()
                 });
-            if !own {
+            if !is_own_proposal {
                 return grew;
             }
             self.commit_next(leader, next);

@@ -50,20 +50,21 @@ fn check_quorum(
         .transactions
         .get(last)
         .map(|known_txn| known_txn.hash);
-    let holds = |s: &Server| hash.is_some_and(|hash| ensemble.holds_durably(s, last, hash));
+    let holds_last_commit =
+        |s: &Server| hash.is_some_and(|hash| ensemble.holds_durably(s, last, hash));
     check_log.require(
         ID,
-        ensemble.is_quorum_for(last, Joint::ReconfigOnly, holds),
+        ensemble.is_quorum_for(last, Joint::ReconfigOnly, holds_last_commit),
         || {
             diagnosis!(
                 "not-durable-on-quorum",
                 "{last} is committed but durable only on {}, which is not a quorum; {}",
-                ensemble.format_servers(holds),
+                ensemble.format_servers(holds_last_commit),
                 describe_trigger()
             )
             .with(
                 "holders",
-                if ensemble.servers().any(holds) {
+                if ensemble.servers().any(holds_last_commit) {
                     "some"
                 } else {
                     "none"

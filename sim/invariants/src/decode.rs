@@ -33,13 +33,13 @@ impl Record {
 
 // Magic numbers and lengths from `zab`'s modules `log` and `storage::format`. All integers are
 // little-endian.
-const SEGMENT: &[u8] = b"ZLOG";
-const MARK: &[u8] = b"ZMRK";
-const RECORD: &[u8] = b"ZREC";
-const RECONFIGURATION: &[u8] = b"ZCFG";
+const SEGMENT_MAGIC: &[u8] = b"ZLOG";
+const MARK_MAGIC: &[u8] = b"ZMRK";
+const RECORD_MAGIC: &[u8] = b"ZREC";
+const RECONFIGURATION_MAGIC: &[u8] = b"ZCFG";
 const SEGMENT_LEN: usize = 24;
 const MARK_LEN: usize = 24;
-const RECORD_HEADER: usize = 28;
+const RECORD_HEADER_LEN: usize = 28;
 
 /// Appends the transactions in the complete frames of `bytes` to `into`. Returns the offset at
 /// which the complete frames end.
@@ -47,10 +47,10 @@ pub(super) fn read_records(bytes: &[u8], into: &mut Vec<Record>) -> usize {
     let mut at = 0;
     while let Some(frame) = bytes.get(at..).filter(|rest| rest.len() >= 4) {
         let len = match &frame[..4] {
-            SEGMENT => SEGMENT_LEN,
-            MARK => MARK_LEN,
-            RECORD | RECONFIGURATION if frame.len() >= RECORD_HEADER => {
-                RECORD_HEADER + u64_at(frame, 24, 4) as usize
+            SEGMENT_MAGIC => SEGMENT_LEN,
+            MARK_MAGIC => MARK_LEN,
+            RECORD_MAGIC | RECONFIGURATION_MAGIC if frame.len() >= RECORD_HEADER_LEN => {
+                RECORD_HEADER_LEN + u64_at(frame, 24, 4) as usize
             }
             _ => break,
         };
@@ -58,7 +58,7 @@ pub(super) fn read_records(bytes: &[u8], into: &mut Vec<Record>) -> usize {
             break;
         };
         let zxid = match &frame[..4] {
-            RECORD | RECONFIGURATION => Some(Zxid(u64_at(frame, 8, 8))),
+            RECORD_MAGIC | RECONFIGURATION_MAGIC => Some(Zxid(u64_at(frame, 8, 8))),
             _ => None,
         };
         // A header torn at a sector boundary continues with zeros and looks like an empty
@@ -86,12 +86,12 @@ fn u64_at(bytes: &[u8], at: usize, len: usize) -> u64 {
     u64::from_le_bytes(word)
 }
 
-const EPOCH: &[u8] = b"ZEPO";
+const EPOCH_MAGIC: &[u8] = b"ZEPO";
 const EPOCH_LEN: usize = 16;
 
 /// Decodes an acceptedEpoch or currentEpoch file. Returns `None` if it is malformed.
 pub(super) fn read_epoch(bytes: &[u8]) -> Option<Epoch> {
-    if bytes.len() != EPOCH_LEN || !bytes.starts_with(EPOCH) {
+    if bytes.len() != EPOCH_LEN || !bytes.starts_with(EPOCH_MAGIC) {
         return None;
     }
     Some(Epoch(u64_at(bytes, 12, 4) as u32))

@@ -281,7 +281,7 @@ impl DiskOnlyRecovery {
                 ensemble
                     .transactions
                     .get(r.zxid)
-                    .is_some_and(|f| f.hash == r.hash)
+                    .is_some_and(|known_txn| known_txn.hash == r.hash)
             };
             let record_count = self.scratch.len();
             let valid_count = (self.scratch.iter())

@@ -69,10 +69,10 @@ pub(super) fn on_sent(
             let (established, acknowledged) =
                 (leader.established.is_some(), leader.stream(to).acknowledged);
             check_log.require(ID, established && acknowledged, || {
-                let lacks = if established { "its" } else { "a quorum of" };
+                let missing_ack = if established { "its" } else { "a quorum of" };
                 diagnosis!(
                     "uptodate-before-ack",
-                    "{from} sends UPTODATE to {to} without {lacks} ACK(NEWLEADER)"
+                    "{from} sends UPTODATE to {to} without {missing_ack} ACK(NEWLEADER)"
                 )
                 .with("missing", if established { "learner" } else { "quorum" })
             });
@@ -318,7 +318,7 @@ pub(super) fn on_established(
         )
     });
     let hash = ensemble.transactions.get(end).map_or(0, |f| f.hash);
-    let ready = |s: &Server| {
+    let is_synced = |s: &Server| {
         s.current_and_pre_damage_states().any(|(history, current)| {
             current.is_some_and(|current| current >= epoch)
                 && (end <= history.base()
@@ -326,12 +326,12 @@ pub(super) fn on_established(
                     || history.holds_durably(end, hash))
         })
     };
-    check_log.require(ID, ensemble.is_quorum_for(end, Joint::WhileUncommitted, ready), || {
+    check_log.require(ID, ensemble.is_quorum_for(end, Joint::WhileUncommitted, is_synced), || {
         diagnosis!(
             "established-before-quorum-durable",
             "{leader} has established epoch {epoch} on the history up to {end}; history and epoch \
              are durable only on {}",
-            ensemble.format_servers(ready)
+            ensemble.format_servers(is_synced)
         )
     });
 }

@@ -33,7 +33,7 @@ pub(super) fn on_delivered(
             let index = ensemble
                 .transactions
                 .get(zxid)
-                .and_then(|f| f.commit_index());
+                .and_then(|known_txn| known_txn.commit_index());
             index.is_none_or(|index| follows(ensemble.transactions.committed_before(index), before))
         }
     };

@@ -263,13 +263,13 @@ impl History {
 
     /// Keeps the entries for which `keep` is true, and adjusts the durable and verified counts.
     fn retain(&mut self, keep: impl Fn(&Entry) -> bool) {
-        let gone_before = |end: usize| self.entries[..end].iter().filter(|e| !keep(e)).count();
-        let durable = self.durable - gone_before(self.durable);
+        let removed_before = |end: usize| self.entries[..end].iter().filter(|e| !keep(e)).count();
+        let durable = self.durable - removed_before(self.durable);
         // Entries after a removed one have a new predecessor and must be verified again.
-        let first_gone = self.entries.iter().position(|e| !keep(e));
-        let verified = match first_gone {
+        let first_removed = self.entries.iter().position(|e| !keep(e));
+        let verified = match first_removed {
             // A purge removes entries from the front, which does not affect the rest.
-            Some(0) => self.verified - gone_before(self.verified),
+            Some(0) => self.verified - removed_before(self.verified),
             Some(at) => self.verified.min(at),
             None => self.verified,
         };

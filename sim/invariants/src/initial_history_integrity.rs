@@ -43,8 +43,9 @@ impl InitialHistoryIntegrity {
             count => log[count - 1],
         };
         let history = &ensemble.server(leader).disk.history;
-        let complete = (ensemble.transactions.get(committed))
-            .is_none_or(|f| committed <= end && ensemble.holds(history, committed, f.hash));
+        let complete = (ensemble.transactions.get(committed)).is_none_or(|known_txn| {
+            committed <= end && ensemble.holds(history, committed, known_txn.hash)
+        });
         check_log.require(ID, complete, || {
             diagnosis!(
                 "established-without-committed",

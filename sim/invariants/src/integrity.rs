@@ -28,7 +28,7 @@ pub(super) fn on_delivered(
     let broadcast = ensemble
         .transactions
         .get(zxid)
-        .is_some_and(|f| f.proposer.is_some());
+        .is_some_and(|known_txn| known_txn.proposer.is_some());
     check_log.require(ID, broadcast && zxid > before, || {
         if broadcast {
             diagnosis!(

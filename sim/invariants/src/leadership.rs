@@ -197,25 +197,25 @@ pub(super) fn on_proposed(
     });
 }
 
-/// Checks that the leader and `acks` form a quorum. `what` supplies the start of the violation's
-/// message.
+/// Checks that the leader and `acks` form a quorum. `message_start` supplies the start of the
+/// violation's message.
 fn check_quorum(
     ensemble: &ObservedEnsemble,
     check_log: &mut CheckLog,
     leader: ServerId,
     acks: PeerSet,
-    what: impl Fn() -> Diagnosis,
+    message_start: impl Fn() -> Diagnosis,
 ) {
-    let counts = |s: &Server| s.id == leader || acks.contains(PeerId(s.id.0));
+    let is_counted = |s: &Server| s.id == leader || acks.contains(PeerId(s.id.0));
     let tail = ensemble.server(leader).disk.history.durable_tail();
     check_log.require(
         ID,
-        ensemble.is_quorum_for(tail, Joint::WhileUncommitted, counts),
+        ensemble.is_quorum_for(tail, Joint::WhileUncommitted, is_counted),
         || {
-            what().map_message(|what| {
+            message_start().map_message(|start| {
                 format!(
-                    "{what} {}, which is not a quorum",
-                    ensemble.format_servers(counts)
+                    "{start} {}, which is not a quorum",
+                    ensemble.format_servers(is_counted)
                 )
             })
         },

@@ -327,10 +327,10 @@ impl Checks {
                 self.readers_served.on_crash(server);
             }
             Observed::Paused(paused) => self.ensemble.server_mut(server).paused = paused,
-            Observed::Restless(what, quiet) => {
-                calm::on_disruption(&mut self.check_log, server, what, quiet);
+            Observed::Restless(event, quiet) => {
+                calm::on_disruption(&mut self.check_log, server, event, quiet);
             }
-            Observed::Client(what) => self.on_client_event(server, what),
+            Observed::Client(event) => self.on_client_event(server, event),
             Observed::Damaged(damage) => self.ensemble.on_damage(server, damage),
             Observed::Resynchronized => self.ensemble.on_resynchronized(server),
             Observed::Fatal(reason) => {

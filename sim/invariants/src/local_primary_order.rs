@@ -40,9 +40,9 @@ impl LocalPrimaryOrder {
             .insert(epoch, zxid)
             .unwrap_or(Zxid::new(epoch, 0));
         let established = ensemble.server(leader).established;
-        let own = established == Some(epoch);
-        check_log.require(ID, own && zxid.0 == last.0 + 1, || {
-            if own {
+        let is_established_epoch = established == Some(epoch);
+        check_log.require(ID, is_established_epoch && zxid.0 == last.0 + 1, || {
+            if is_established_epoch {
                 diagnosis!(
                     "broadcast-out-of-order",
                     "{leader} broadcasts {zxid} after {last}; expected ⟨{},{}⟩",

@@ -35,22 +35,22 @@ pub(super) fn on_illegal(
     server: ServerId,
     message: &str,
     phase: Phase,
-    why: IllegalMessage,
+    reason: IllegalMessage,
 ) {
     check_log.violate(ID, || {
         diagnosis!(
             "illegal-message",
-            "{server} received {message} in phase {phase:?}: {why}"
+            "{server} received {message} in phase {phase:?}: {reason}"
         )
         .with("message", message)
         .with("receiver", format_args!("{phase:?}"))
-        .with("reason", reason_code(why))
+        .with("reason", reason_code(reason))
     });
 }
 
 /// Returns the stable name of `why` for a violation's cause.
-const fn reason_code(why: IllegalMessage) -> &'static str {
-    match why {
+const fn reason_code(reason: IllegalMessage) -> &'static str {
+    match reason {
         IllegalMessage::OtherEpoch => "other-epoch",
         IllegalMessage::HistoryMissing => "history-missing",
         IllegalMessage::UnknownBarrier => "unknown-barrier",
@@ -99,14 +99,14 @@ pub(super) fn on_sent(
 ) {
     let server = ensemble.server(from);
     check_log.require(ID, server.up && !server.disk_failed, || {
-        let why = if server.up {
+        let reason = if server.up {
             "after a disk operation has failed; it must stop"
         } else {
             "while it is down"
         };
         diagnosis!(
             "sent-while-stopped",
-            "{from} sends {} to {to} {why}",
+            "{from} sends {} to {to} {reason}",
             message.name()
         )
         .with("message", message.name())

@@ -299,12 +299,12 @@ impl ObservedEnsemble {
         let (Some(config), before) = self.transactions.configs_at(end) else {
             return self.initial_config.is_quorum(set);
         };
-        let both = match joint {
+        let needs_both_quorums = match joint {
             Joint::ReconfigOnly => config.version() == end,
             Joint::WhileUncommitted => !self.transactions.is_committed(config.version()),
         };
         let before = before.map_or(&self.initial_config, |before| before);
-        config.is_quorum(set) && (!both || before.is_quorum(set))
+        config.is_quorum(set) && (!needs_both_quorums || before.is_quorum(set))
     }
 
     /// Whether the server has a nonzero weight in any configuration so far.
@@ -407,8 +407,8 @@ impl ObservedEnsemble {
     pub(super) fn on_role(&mut self, id: ServerId, role: &Role) -> Option<Role> {
         let server = self.server_mut(id);
         let before = server.role.replace(*role);
-        let leaves = matches!(role.phase, Phase::Draining | Phase::Election);
-        if leaves && before.is_some_and(|b| b.phase != role.phase) {
+        let leaves_role = matches!(role.phase, Phase::Draining | Phase::Election);
+        if leaves_role && before.is_some_and(|b| b.phase != role.phase) {
             server.term += 1;
             server.established = None;
             server.acked_epoch = None;

@@ -269,11 +269,11 @@ pub struct ScriptedOp {
 
 /// The first call ID of scripted operations. It is far above the IDs of a client program's own
 /// calls.
-pub(crate) const SCRIPTED: u64 = 1 << 32;
+pub(crate) const FIRST_SCRIPTED_CALL: u64 = 1 << 32;
 
 /// Returns the client-local call ID of the operation at index `op` of [`Plan::ops`].
 pub(crate) fn scripted_call(op: usize) -> CallId {
-    CallId(SCRIPTED + op as u64)
+    CallId(FIRST_SCRIPTED_CALL + op as u64)
 }
 
 /// Returns the ID of a client's call in the history, which is unique across clients.

@@ -169,8 +169,8 @@ type Driver = Box<dyn FnOnce(&mut Simulator) -> Ending + Send>;
 
 /// Creates a simulation on its own thread, drives it with `driver`, and runs the final checks.
 pub(crate) fn simulate(plan: &Plan, seed: u64, options: RunOptions, driver: Driver) -> RunOutcome {
-    if let Err(why) = crate::validate(plan) {
-        panic!("invalid plan '{}': {why}", plan.name);
+    if let Err(problem) = crate::validate(plan) {
+        panic!("invalid plan '{}': {problem}", plan.name);
     }
     let (mut plan, capture) = (plan.clone(), Capture::current());
     let starting_tree = StartingTree::current();
@@ -275,11 +275,11 @@ fn settle(simulator: &mut Simulator) -> Ending {
         .plus((LIVENESS_TICKS + NOTIFY_TICKS_MAX) * tick_us);
     if !run_while(simulator, deadline, tick_us / 2, |simulator| {
         !simulator.all_finished()
-    }) && let Some(why) = simulator.diagnose_stuck()
+    }) && let Some(problem) = simulator.diagnose_stuck()
     {
         let ending = match simulator.blocked_reconfiguration() {
             Some(reason) => Ending::LivenessWaived(reason),
-            None => Ending::Stuck(why),
+            None => Ending::Stuck(problem),
         };
         return ended_early(simulator).unwrap_or(ending);
     }
@@ -296,7 +296,7 @@ fn settle(simulator: &mut Simulator) -> Ending {
             "servers-disagree",
             "all clients finished, but the servers did not converge"
         );
-        let found = found.with_presentation(|shown| shown.timed_out = true);
+        let found = found.with_presentation(|presentation| presentation.timed_out = true);
         return Ending::Stuck(simulator.with_server_waits(found));
     }
     Ending::Finished {

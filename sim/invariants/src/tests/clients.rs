@@ -9,8 +9,8 @@ use zabsim_types::{
 pub(super) const CONN: ConnId = ConnId(1);
 pub(super) const SESSION_TIMER: AtClients<'static> = AtClients::Wakes(Timer::Sessions);
 
-fn observe_client(ensemble: &mut TestEnsemble, server: ServerId, what: AtClients<'_>) {
-    ensemble.observe(server, Observed::Client(&what));
+fn observe_client(ensemble: &mut TestEnsemble, server: ServerId, event: AtClients<'_>) {
+    ensemble.observe(server, Observed::Client(&event));
 }
 
 fn set_clock_ms(ensemble: &mut TestEnsemble, server: ServerId, ms: u64) {

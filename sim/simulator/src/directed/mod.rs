@@ -57,8 +57,8 @@ impl Directed {
             plan.ensemble.servers() > 0,
             "invalid ensemble: an ensemble needs at least one voter"
         );
-        if let Err(why) = crate::validate(plan) {
-            panic!("invalid ensemble: {why}");
+        if let Err(problem) = crate::validate(plan) {
+            panic!("invalid ensemble: {problem}");
         }
         let options = RunOptions {
             draw,

@@ -42,7 +42,7 @@ pub(crate) struct ClientProcess {
     /// Whether the process is up, including while it is paused.
     pub(crate) alive: bool,
     /// Number of active faults that pause the client.
-    pub(crate) paused: u16,
+    pub(crate) pause_count: u16,
     /// The events that arrived while the client was paused.
     pub(crate) inbox: VecDeque<DeferredEvent>,
     /// The client's pending or established connection, if any.

@@ -124,7 +124,7 @@ const SOON_US: u64 = 10_000;
 const SOON_MAX: usize = 64;
 
 /// A flag in a sequence number that orders an event after the ordinary events with the same time.
-const LAST: u64 = 1 << 63;
+const ORDER_LAST_FLAG: u64 = 1 << 63;
 
 impl Queue {
     /// Schedules `event` after all ordinary events at time `at`, even those that are pushed later.
@@ -133,7 +133,7 @@ impl Queue {
         self.scheduled += 1;
         self.later.push(Entry {
             at,
-            number: LAST | self.scheduled,
+            number: ORDER_LAST_FLAG | self.scheduled,
             event,
         });
     }
@@ -141,7 +141,7 @@ impl Queue {
     /// Whether an event from [`push`](Self::push) is due at `now`.
     pub(crate) fn has_ordinary_due(&self, now: Time) -> bool {
         let next = self.soon.last().max(self.later.peek());
-        next.is_some_and(|due| due.at <= now && due.number < LAST)
+        next.is_some_and(|due| due.at <= now && due.number < ORDER_LAST_FLAG)
     }
 
     /// Removes the events for which `keeps` returns false.

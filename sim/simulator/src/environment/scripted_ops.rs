@@ -36,7 +36,7 @@ impl ScriptedOps {
     }
 
     /// Records the outcome of `op`. Returns whether this woke a program.
-    pub(crate) fn done(&self, op: usize, outcome: Outcome) -> bool {
+    pub(crate) fn mark_completed(&self, op: usize, outcome: Outcome) -> bool {
         self.change(|inner| {
             inner.outcomes.insert(op, outcome);
         })
@@ -47,11 +47,12 @@ impl ScriptedOps {
         self.change(|inner| inner.is_over = true)
     }
 
-    /// Applies `how` to the state and wakes all waiting programs. Returns whether there were any.
-    fn change(&self, how: impl FnOnce(&mut Inner)) -> bool {
+    /// Applies `update` to the state and wakes all waiting programs. Returns whether there were
+    /// any.
+    fn change(&self, update: impl FnOnce(&mut Inner)) -> bool {
         let waiting = {
             let mut inner = self.lock();
-            how(&mut inner);
+            update(&mut inner);
             std::mem::take(&mut inner.waiting)
         };
         let has_waiters = !waiting.is_empty();

@@ -202,7 +202,7 @@ pub(crate) struct ServerProcess {
     pub(crate) timers: [TimerSlot; TIMERS.len()],
     pub(crate) stages: [StageSlot; 3],
     /// Number of active faults that pause the server.
-    pub(crate) paused: u16,
+    pub(crate) pause_count: u16,
     /// The remaining effects of the step during which the server was paused.
     pub(crate) suspended: VecDeque<Effect>,
     /// The events that arrived while the server was paused.

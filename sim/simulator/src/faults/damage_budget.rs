@@ -86,7 +86,7 @@ pub(crate) enum Health {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Refusal {
     /// A description of the violated condition.
-    pub(crate) why: String,
+    pub(crate) reason: String,
 }
 
 /// Formats as `would exceed the ensemble's fault tolerance: …`.
@@ -95,7 +95,7 @@ impl fmt::Display for Refusal {
         write!(
             f,
             "would exceed the ensemble's fault tolerance: {}",
-            self.why
+            self.reason
         )
     }
 }
@@ -127,7 +127,7 @@ fn check_intact_quorum(
         return Ok(());
     }
     Err(Refusal {
-        why: format!(
+        reason: format!(
             "{} would be damaged at the same time, and {} not a quorum",
             join_names(&damaged),
             match undamaged.len() {
@@ -162,7 +162,7 @@ fn check_no_lossy_leader(
         followers.insert(candidate);
         if is_quorum(&followers) {
             return Err(Refusal {
-                why: format!(
+                reason: format!(
                     "{candidate} could lead {} in an epoch after {} with a log that ends before {owed}",
                     join_names(&followers),
                     voter_state.epoch,

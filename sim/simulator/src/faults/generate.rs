@@ -283,10 +283,10 @@ impl Generator<'_> {
     }
 
     /// Samples a duration in microseconds from a range given in thousandths of a tick.
-    fn duration(&mut self, least_permille: u64, most_permille: u64) -> u64 {
+    fn duration(&mut self, min_permille: u64, max_permille: u64) -> u64 {
         let tick = self.tick_us();
         self.stream
-            .range((tick * least_permille / 1_000, tick * most_permille / 1_000))
+            .range((tick * min_permille / 1_000, tick * max_permille / 1_000))
             .max(1)
     }
 
@@ -355,7 +355,7 @@ impl Generator<'_> {
     }
 
     /// Adds a further step of this fault, labeled with `suffix`. `at` determines its sort position.
-    fn then(
+    fn add_step(
         &mut self,
         at: u64,
         suffix: &str,
@@ -388,7 +388,7 @@ impl Generator<'_> {
 
 /// Returns a crash of `target` that happens after the server has performed `after_effects` more
 /// effects, such as sends and disk writes.
-fn crash_of(target: Target, after_effects: u32, unsynced: Unsynced) -> Action {
+fn crash_action(target: Target, after_effects: u32, unsynced: Unsynced) -> Action {
     Action::Crash {
         target,
         after_effects,
@@ -397,6 +397,6 @@ fn crash_of(target: Target, after_effects: u32, unsynced: Unsynced) -> Action {
 }
 
 /// Returns a list with one random client number, or `None` if the plan has no clients.
-fn one_client(g: &mut Generator<'_>) -> Option<Vec<u32>> {
+fn random_client(g: &mut Generator<'_>) -> Option<Vec<u32>> {
     (g.plan.clients > 0).then(|| vec![1 + g.stream.below(u64::from(g.plan.clients)) as u32])
 }

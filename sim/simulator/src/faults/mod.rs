@@ -264,9 +264,9 @@ impl Nemesis {
         }
         let mut counts_from = dormant.peek().map_or(NEVER, |Reverse((at, _))| *at);
         let mut firing = Vec::new();
-        self.armed.retain(|&(of, index)| {
+        self.armed.retain(|&(armed_class, index)| {
             let entry = &mut self.faults[index];
-            if of != class {
+            if armed_class != class {
                 return true;
             }
             if entry.count_match(event, view) {
@@ -386,8 +386,9 @@ impl Nemesis {
 
     /// Returns the labels of the scripted faults that never fired.
     pub(crate) fn untriggered(&self) -> Vec<String> {
-        let idle = self.faults.iter().filter(|entry| entry.fired_at.is_none());
-        idle.map(|entry| entry.fault.label.clone())
+        let unfired = self.faults.iter().filter(|entry| entry.fired_at.is_none());
+        unfired
+            .map(|entry| entry.fault.label.clone())
             .filter(|label| !label.starts_with(RANDOM_PREFIX))
             .collect()
     }
@@ -408,18 +409,19 @@ impl Entry {
         if event.at < *not_before || !names_match(pattern, &event.kind) {
             return false;
         }
-        let is = |target: &Option<Target>, server: Option<ServerId>| match (target, server) {
-            (None, _) => true,
-            (Some(target), Some(server)) => self.resolver.includes(target, server, view),
-            (Some(_), None) => false,
-        };
+        let matches_target =
+            |target: &Option<Target>, server: Option<ServerId>| match (target, server) {
+                (None, _) => true,
+                (Some(target), Some(server)) => self.resolver.includes(target, server, view),
+                (Some(_), None) => false,
+            };
         let ends = event.ends();
         let matches = match pattern {
             EventPattern::Send { from, to, .. } | EventPattern::Receive { from, to, .. } => {
-                is(from, ends.sender) && is(to, ends.receiver)
+                matches_target(from, ends.sender) && matches_target(to, ends.receiver)
             }
             EventPattern::Disk { at, .. } | EventPattern::Note { at, .. } => {
-                is(at, Some(event.server))
+                matches_target(at, Some(event.server))
             }
             EventPattern::Reply { .. } | EventPattern::Told { .. } => true,
         };

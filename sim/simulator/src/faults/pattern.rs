@@ -89,15 +89,15 @@ pub(crate) struct Ends {
 }
 
 /// The number of event classes. See `EventKind::class`.
-pub(super) const CLASSES: usize = 6 * LENGTHS;
+pub(super) const CLASSES: usize = 6 * CLASSES_PER_TYPE;
 /// The number of classes for each event type. A name's length selects one of them.
-const LENGTHS: usize = 16;
+const CLASSES_PER_TYPE: usize = 16;
 
 /// Computes the class of an event from the number of its type, `kind`, and the length of its name.
 /// The length distinguishes most names without comparing their bytes.
 #[inline]
 const fn class(kind: usize, name: &str) -> usize {
-    kind * LENGTHS + name.len() % LENGTHS
+    kind * CLASSES_PER_TYPE + name.len() % CLASSES_PER_TYPE
 }
 
 /// Returns the class of the events that a pattern matches.
@@ -121,7 +121,7 @@ pub(super) fn names_match(pattern: &EventPattern, event: &EventKind<'_>) -> bool
             op == name
                 && match (file, on) {
                     (None, _) => true,
-                    (Some(prefix), Some(on)) => begins_with(on, prefix),
+                    (Some(prefix), Some(on)) => name_starts_with(on, prefix),
                     (Some(_), None) => false,
                 }
         }
@@ -136,7 +136,7 @@ pub(super) fn names_match(pattern: &EventPattern, event: &EventKind<'_>) -> bool
 
 /// Whether a file's name starts with `prefix`. This runs for every append, so it formats the full
 /// name only if the prefix extends past the first word.
-fn begins_with(file: &FileName, prefix: &str) -> bool {
+fn name_starts_with(file: &FileName, prefix: &str) -> bool {
     let word = match file {
         FileName::AcceptedEpoch => "acceptedEpoch",
         FileName::CurrentEpoch => "currentEpoch",
@@ -149,7 +149,7 @@ fn begins_with(file: &FileName, prefix: &str) -> bool {
 }
 
 /// The possible prefixes of a file name, up to and including the first dot.
-pub(super) const FILES: &[&str] = &[
+pub(super) const FILE_PREFIXES: &[&str] = &[
     "acceptedEpoch",
     "currentEpoch",
     "configuration",

@@ -4,7 +4,7 @@
 
 mod configuration;
 
-use super::pattern::{DISK_OPS, FILES, MESSAGES, NOTES};
+use super::pattern::{DISK_OPS, FILE_PREFIXES, MESSAGES, NOTES};
 use crate::plan::fields::Field;
 use crate::plan::limits::FLAP_CYCLES_MAX;
 use crate::plan::{Action, EventPattern, Fault, Plan, Target, Trigger};
@@ -54,7 +54,7 @@ pub enum Part {
 
 /// Returns a function that attaches `part` to an error message.
 fn in_part(part: Part) -> impl Fn(String) -> (Part, String) {
-    move |why| (part, why)
+    move |problem| (part, problem)
 }
 
 /// Checks that a plan can run, and returns a message for the first error.
@@ -86,9 +86,9 @@ pub fn validate_entries(plan: &Plan) -> Result<(), Invalid> {
     }
     let named = &plan.read_only_clients;
     if !named.is_empty() && !plan.ensemble.read_only_mode {
-        let why = "read-only clients require servers with read-only mode\n\
+        let problem = "read-only clients require servers with read-only mode\n\
              hint: set `read_only_mode = true`";
-        return Err(plan_error(why.into()));
+        return Err(plan_error(problem.into()));
     }
     if let Some(client) = named.iter().find(|c| !(1..=plan.clients).contains(*c)) {
         return Err(plan_error(format!(
@@ -100,29 +100,30 @@ pub fn validate_entries(plan: &Plan) -> Result<(), Invalid> {
         entry: Some(PlanEntry::Fault(index, part)),
         message,
     };
-    let labels =
-        index_labels(&plan.faults).map_err(|(index, why)| fault_error(index, Part::Label, why))?;
+    let labels = index_labels(&plan.faults)
+        .map_err(|(index, problem)| fault_error(index, Part::Label, problem))?;
     let scope = Scope {
         plan,
         clients: plan.clients,
         labels: &labels,
     };
     for (index, fault) in plan.faults.iter().enumerate() {
-        scope.check_fault(fault).map_err(|(part, why)| {
-            fault_error(index, part, format!("fault `{}`: {why}", fault.label))
+        scope.check_fault(fault).map_err(|(part, problem)| {
+            fault_error(index, part, format!("fault `{}`: {problem}", fault.label))
         })?;
     }
     check_no_cycles(&plan.faults, &labels)
-        .map_err(|(index, why)| fault_error(index, Part::Trigger, why))?;
-    check_flap_cycles(plan).map_err(|(index, why)| fault_error(index, Part::Action, why))?;
+        .map_err(|(index, problem)| fault_error(index, Part::Trigger, problem))?;
+    check_flap_cycles(plan)
+        .map_err(|(index, problem)| fault_error(index, Part::Action, problem))?;
     for (index, op) in plan.ops.iter().enumerate() {
         scope
             .check_client(op.client)
             .map_err(in_part(Part::Client))
             .and_then(|()| scope.check_trigger(&op.at).map_err(in_part(Part::Trigger)))
-            .map_err(|(part, why)| Invalid {
+            .map_err(|(part, problem)| Invalid {
                 entry: Some(PlanEntry::Op(index, part)),
-                message: format!("operation {}: {why}", index + 1),
+                message: format!("operation {}: {problem}", index + 1),
             })?;
     }
     Ok(())
@@ -146,7 +147,7 @@ pub(crate) fn validate_command(
         action: action.clone(),
         lasts_us,
     };
-    scope.check_fault(&fault).map_err(|(_, why)| why)
+    scope.check_fault(&fault).map_err(|(_, problem)| problem)
 }
 
 /// Fails with the message from `otherwise` unless the condition `holds`.
@@ -177,8 +178,8 @@ fn index_labels(faults: &[Fault]) -> Result<Lookup<&str, usize>, (usize, String)
             return Err((index, format!("fault {} has an empty label", index + 1)));
         }
         if labels.insert(fault.label.as_str(), index).is_some() {
-            let why = format!("two faults have the label `{}`", fault.label);
-            return Err((index, why));
+            let problem = format!("two faults have the label `{}`", fault.label);
+            return Err((index, problem));
         }
     }
     Ok(labels)
@@ -523,7 +524,7 @@ impl Scope<'_> {
             for target in group {
                 let rest = true;
                 self.check_target(target, AllowedTargets { rest, ..context })
-                    .map_err(|why| format!("group {number} of the partition: {why}"))?;
+                    .map_err(|problem| format!("group {number} of the partition: {problem}"))?;
             }
         }
         // Random targets in different groups must be distinct, so there must be enough servers.
@@ -551,10 +552,10 @@ fn check_file_prefix(prefix: &str) -> CheckResult {
     let fits = |file: &&str| {
         file.starts_with(prefix) || (file.ends_with('.') && prefix.starts_with(*file))
     };
-    require(!prefix.is_empty() && FILES.iter().any(fits), || {
+    require(!prefix.is_empty() && FILE_PREFIXES.iter().any(fits), || {
         format!(
             "no file name starts with `{prefix}`\nhint: use one of {}",
-            FILES.join(", ")
+            FILE_PREFIXES.join(", ")
         )
     })
 }

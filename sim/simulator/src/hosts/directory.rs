@@ -33,7 +33,7 @@ impl RunDirectory {
             .canonicalize()
             .unwrap_or(temporary)
             .join(format!("zabsim-{user}"));
-        let cannot = |error: io::Error| {
+        let creation_error = |error: io::Error| {
             format!(
                 "cannot be started: cannot create a directory in {}: {error}; check TMPDIR",
                 home.display()
@@ -41,7 +41,9 @@ impl RunDirectory {
         };
         for number in 0..RUNS_MAX {
             let path = home.join(format!("{number:03}"));
-            if let Some(directory) = RunDirectory::lock(&home, path, user).map_err(cannot)? {
+            if let Some(directory) =
+                RunDirectory::lock(&home, path, user).map_err(creation_error)?
+            {
                 return Ok(directory);
             }
         }
@@ -57,19 +59,19 @@ impl RunDirectory {
         loop {
             // Check the owner and mode of `home`. Another user who could write to it could redirect
             // this run's paths with symlinks.
-            create(home)?;
+            create_private(home)?;
             let found = match fs::symlink_metadata(home) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                 found => found?,
             };
             if !found.is_dir() || found.uid() != user || found.mode() & 0o022 != 0 {
-                let why = "it already exists, and other users can write to it";
-                return Err(io::Error::other(why));
+                let reason = "it already exists, and other users can write to it";
+                return Err(io::Error::other(reason));
             }
             // Between any two steps, another run may finish and remove its directory.
-            match create(&path) {
+            match create_private(&path) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-                made => made?,
+                result => result?,
             }
             let lock = match File::open(&path) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
@@ -117,10 +119,10 @@ pub(super) fn create_for_host(path: &Path) -> io::Result<()> {
 }
 
 /// Creates a directory that only this user can access, unless it already exists.
-fn create(path: &Path) -> io::Result<()> {
+fn create_private(path: &Path) -> io::Result<()> {
     match DirBuilder::new().mode(0o700).create(path) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
-        made => made,
+        result => result,
     }
 }
 

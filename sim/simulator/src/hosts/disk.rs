@@ -260,7 +260,7 @@ impl Disk {
     /// Whether all paths in `change` are on this disk, after following links. The source of a
     /// rename may also be a temporary file.
     fn has_paths_of(&self, change: &Output) -> bool {
-        let has = |path: &[u8]| {
+        let is_on_disk = |path: &[u8]| {
             let path = self.path(path);
             let parent = path
                 .ancestors()
@@ -269,9 +269,9 @@ impl Disk {
             parent.is_some_and(|parent| parent.starts_with(&self.directory))
         };
         match change {
-            Output::Made { path } | Output::Removed { path, .. } => has(path),
+            Output::Made { path } | Output::Removed { path, .. } => is_on_disk(path),
             Output::Moved { from, to, .. } => {
-                (has(from) || self.path(from).starts_with(&self.scratch)) && has(to)
+                (is_on_disk(from) || self.path(from).starts_with(&self.scratch)) && is_on_disk(to)
             }
             _ => true,
         }
@@ -389,13 +389,16 @@ fn torn_suffix(change: &Output) -> Option<Output> {
         return None;
     };
     let from = (at + length / 2).next_multiple_of(SECTOR);
-    let whole = from - at;
-    (whole < *length).then(|| Output::Wrote {
+    let surviving_len = from - at;
+    (surviving_len < *length).then(|| Output::Wrote {
         file: *file,
         at: from,
-        length: length - whole,
+        length: length - surviving_len,
         size: (*size).max(from),
-        old: old.get(whole as usize..).unwrap_or_default().to_vec(),
+        old: old
+            .get(surviving_len as usize..)
+            .unwrap_or_default()
+            .to_vec(),
     })
 }
 

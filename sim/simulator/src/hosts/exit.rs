@@ -5,7 +5,7 @@ use crate::environment::external::ProgramEnd;
 use zabsim_programs::{End, Event};
 
 /// The failure message for a program that prints more than the output limit.
-pub(crate) const FLOODED: &str = "was killed: it exceeded the output limit";
+pub(crate) const OUTPUT_LIMIT_MESSAGE: &str = "was killed: it exceeded the output limit";
 
 /// A failure within this many nanoseconds of an unsupported system call is attributed to that call.
 /// Many runtimes probe for optional calls at startup and continue without them, so a later failure
@@ -58,8 +58,8 @@ pub(super) fn program_end(
     Ok(match end {
         End::Exited(code) => ProgramEnd::Exited(code),
         End::Killed(signal) => ProgramEnd::Killed(signal),
-        End::Unknown(why) => return Err(why),
-        End::Flooded => ProgramEnd::Failed(FLOODED.to_string()),
+        End::Unknown(reason) => return Err(reason),
+        End::Flooded => ProgramEnd::Failed(OUTPUT_LIMIT_MESSAGE.to_string()),
         End::Blocked(call) => {
             return Err(format!("{call} blocked outside the simulation"));
         }

@@ -17,7 +17,7 @@ pub(crate) mod shared_files;
 pub(crate) mod zookeeper;
 
 pub(crate) use disk::Loss;
-pub(crate) use exit::FLOODED;
+pub(crate) use exit::OUTPUT_LIMIT_MESSAGE;
 pub(crate) use host::{Effect, Host};
 
 use crate::plan::Plan;

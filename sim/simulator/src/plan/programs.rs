@@ -18,7 +18,7 @@ use zabsim_types::text::quoted;
 /// The key in `ProgramSpec::environment` under which [`HostOptions`] are stored as JSON. No real
 /// variable can have this name. `ProgramSpec` was released with only public fields, so it cannot
 /// gain a field for the options.
-const HOST_OPTIONS: &str = "=host";
+const HOST_OPTIONS_KEY: &str = "=host";
 
 /// Maximum number of copies of one program.
 pub const COPIES_MAX: u32 = 50;
@@ -61,8 +61,8 @@ impl ProgramSpec {
         let is_reserved = name.len() - rest.len() <= 1 && rest.chars().all(|c| c.is_ascii_digit());
         match is_reserved || ["fault", "script"].contains(&name) {
             true => {
-                let why = "that name is reserved; use a longer one, such as \"scheduler\"";
-                Err(why.to_string())
+                let reason = "that name is reserved; use a longer one, such as \"scheduler\"";
+                Err(reason.to_string())
             }
             false => Ok(()),
         }
@@ -73,7 +73,7 @@ impl ProgramSpec {
         let stored = self
             .environment
             .iter()
-            .find(|(name, _)| name == HOST_OPTIONS);
+            .find(|(name, _)| name == HOST_OPTIONS_KEY);
         stored
             .and_then(|(_, json)| serde_json::from_str(json).ok())
             .unwrap_or_default()
@@ -86,7 +86,7 @@ impl ProgramSpec {
             let mut host = host.clone();
             host.protected |= host.kind == Some(ProgramKind::Check);
             let json = serde_json::to_string(&host).expect("the options contain no maps");
-            self.environment.push((HOST_OPTIONS.to_string(), json));
+            self.environment.push((HOST_OPTIONS_KEY.to_string(), json));
         }
     }
 
@@ -95,7 +95,7 @@ impl ProgramSpec {
         let variables = self
             .environment
             .iter()
-            .filter(|(name, _)| name != HOST_OPTIONS);
+            .filter(|(name, _)| name != HOST_OPTIONS_KEY);
         variables.cloned().collect()
     }
 

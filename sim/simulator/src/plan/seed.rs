@@ -90,8 +90,8 @@ mod tests {
             "18446744073709551616",
             "0x+1",
         ] {
-            let why = parse_seed(bad).expect_err(bad);
-            assert!(why.contains("40 digits"), "{why}");
+            let message = parse_seed(bad).expect_err(bad);
+            assert!(message.contains("40 digits"), "{message}");
         }
     }
 

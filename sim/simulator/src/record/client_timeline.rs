@@ -9,7 +9,7 @@
 //! Only the operations that the scenario scripts are shown, with one exception. The deletion of
 //! another holder's node is always shown, because it lets a third client acquire the resource.
 
-use crate::plan::SCRIPTED;
+use crate::plan::FIRST_SCRIPTED_CALL;
 use crate::record::operation_text::{describe_op, describe_reply};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
@@ -625,12 +625,12 @@ fn changes_data(op: &Op) -> bool {
 pub(crate) fn is_scripted(id: CallId) -> bool {
     /// The bits of a history call ID that hold the client-local ID. The higher bits identify the
     /// client.
-    const CALL: u64 = (1 << 40) - 1;
-    id.0 & CALL >= SCRIPTED
+    const LOCAL_CALL_MASK: u64 = (1 << 40) - 1;
+    id.0 & LOCAL_CALL_MASK >= FIRST_SCRIPTED_CALL
 }
 
 /// Formats a duration in microseconds with a suitable unit.
-pub(crate) fn span(us: u64) -> String {
+pub(crate) fn format_duration(us: u64) -> String {
     match us {
         0..1_000 => format!("{us} µs"),
         1_000..1_000_000 => format!("{} ms", us / 1_000),

@@ -101,8 +101,8 @@ impl Log {
             match decoded.map_or_else(|| Txn::decode(txn.payload()), Ok) {
                 Ok(decoded) => self.committed.txns.push(to_committed(txn.zxid, decoded)),
                 Err(error) => {
-                    let why = || format!("{}: {error}", txn.zxid);
-                    self.unreadable.get_or_insert_with(why);
+                    let reason = || format!("{}: {error}", txn.zxid);
+                    self.unreadable.get_or_insert_with(reason);
                 }
             }
         }
@@ -131,14 +131,14 @@ impl Log {
         &self.committed
     }
 
-    /// Like [`forget`](Log::forget), but also frees the allocation.
-    pub(crate) fn forget_all(&mut self) {
-        self.forget();
+    /// Like [`drop_committed`](Log::drop_committed), but also frees the allocation.
+    pub(crate) fn free_committed(&mut self) {
+        self.drop_committed();
         self.committed.txns = Vec::new();
     }
 
     /// Drops the committed transactions but keeps the set of open sessions.
-    pub(crate) fn forget(&mut self) {
+    pub(crate) fn drop_committed(&mut self) {
         self.update_open_sessions();
         self.committed.txns.clear();
         self.searched = 0;
@@ -161,7 +161,7 @@ impl Log {
     /// decoded.
     pub(crate) fn into_witness(self) -> Result<CommittedLog, String> {
         match self.unreadable {
-            Some(why) => Err(why),
+            Some(reason) => Err(reason),
             None => Ok(self.committed),
         }
     }

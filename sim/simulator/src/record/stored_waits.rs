@@ -8,12 +8,12 @@ use zabsim_collections::CompactSort;
 /// client that could unblock it, and healthy servers are omitted. A message that mentions no client
 /// is returned unchanged.
 pub fn longest_first(message: &str) -> String {
-    let (mut why, mut clients) = (Vec::new(), Vec::<(&str, Vec<&str>)>::new());
+    let (mut server_clauses, mut clients) = (Vec::new(), Vec::<(&str, Vec<&str>)>::new());
     for part in message.split("; ") {
         match (part.split_once(": it has "), clients.last_mut()) {
             (Some((who, what)), _) if is_client(who) => clients.push((who, vec![what])),
             (_, Some((_, more))) => more.push(part),
-            (_, None) => why.push(part),
+            (_, None) => server_clauses.push(part),
         }
     }
     // List watchers last, because they may simply be idle.
@@ -24,15 +24,19 @@ pub fn longest_first(message: &str) -> String {
         return message.to_string();
     };
     let is_serving = |part: &&str| part.contains(" waits for nothing: it serves");
-    if why.iter().any(is_serving) {
-        why.retain(|part| !is_serving(part) && !part.ends_with(" leads"));
+    if server_clauses.iter().any(is_serving) {
+        server_clauses.retain(|part| !is_serving(part) && !part.ends_with(" leads"));
     }
     let others = match others.len() {
         0 => String::new(),
         1 => format!("\n{} is also waiting", others[0].0),
         more => format!("\n{more} other clients are also waiting"),
     };
-    format!("{}; {who} has {}{others}", why.join("; "), what.join("; "))
+    format!(
+        "{}; {who} has {}{others}",
+        server_clauses.join("; "),
+        what.join("; ")
+    )
 }
 
 /// The start of the description of a client that is waiting for a watch.

@@ -116,7 +116,9 @@ impl<'a> WaitTracker<'a> {
             return;
         };
         self.last_failure = error.map(|error| match self.last_failure {
-            Some((last, times, since, why)) if why == error && last.path() == op.path() => {
+            Some((last, times, since, last_error))
+                if last_error == error && last.path() == op.path() =>
+            {
                 (op, times + 1, since, error)
             }
             _ => (op, 1, at, error),
@@ -191,11 +193,11 @@ impl<'a> WaitTracker<'a> {
                 is_watch: false,
             });
         }
-        if let Some((op, times @ POLLING_FAILURES_MIN.., since, why)) = self.last_failure {
+        if let Some((op, times @ POLLING_FAILURES_MIN.., since, last_error)) = self.last_failure {
             return Some(Wait {
                 since,
                 what: format!(
-                    "has retried \"{}\" since {since}, and failed {times} times with {why}",
+                    "has retried \"{}\" since {since}, and failed {times} times with {last_error}",
                     describe_op(op)
                 ),
                 blocker: self.describe_creator(op.path(), crashed),

@@ -110,7 +110,7 @@ pub fn checks() -> Vec<(&'static str, &'static str)> {
     let history = zabsim_model::checks::ALL
         .iter()
         .map(|check| (check.name, check.about));
-    let form = (
+    let well_formed = (
         "well-formed",
         "Every outcome in the history matches a request.",
     );
@@ -121,7 +121,7 @@ pub fn checks() -> Vec<(&'static str, &'static str)> {
     STEP_CHECKS
         .iter()
         .copied()
-        .chain([form])
+        .chain([well_formed])
         .chain(history)
         .chain([liveness])
         .chain(zabsim_properties::CHECKS.iter().copied())

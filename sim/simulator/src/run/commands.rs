@@ -154,7 +154,8 @@ impl ProgramSpec {
             }
             load_security(&host)?;
             let hint = "set TMPDIR to a writable directory";
-            RunDirectory::take().map_err(|why| SetupError::new(format!("{owner} {why}"), hint))?;
+            RunDirectory::take()
+                .map_err(|reason| SetupError::new(format!("{owner} {reason}"), hint))?;
         }
         ResolvedCommands::resolve(programs, None).map(drop)
     }

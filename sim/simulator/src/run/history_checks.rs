@@ -138,15 +138,15 @@ pub(super) fn check_history(
     let lost = std::mem::take(&mut simulator.log.lost);
     let witness = match std::mem::take(&mut simulator.log).into_witness() {
         Ok(witness) => witness,
-        Err(why) => {
+        Err(reason) => {
             let found = diagnosis!(
                 "unreadable-transaction",
-                "cannot decode a committed transaction: {why}"
+                "cannot decode a committed transaction: {reason}"
             );
             return Some(violation_of(
                 "committed-log",
                 simulator.now.as_ms(),
-                found.with_error(why),
+                found.with_error(reason),
             ));
         }
     };

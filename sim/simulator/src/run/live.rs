@@ -183,7 +183,7 @@ impl<'a> Live<'a> {
 
     /// Whether a server is paused and therefore unresponsive.
     pub fn is_paused(&self, server: ServerId) -> bool {
-        self.simulator.servers[usize::from(server.0) - 1].paused > 0
+        self.simulator.servers[usize::from(server.0) - 1].pause_count > 0
     }
 
     /// Whether no fault is active and all servers are up, serving and at the same zxid.

@@ -20,7 +20,7 @@ use zabsim_types::{ProgramId, Time, Zxid};
 
 /// The latest virtual time at which programs start, in microseconds. They normally start as soon as
 /// all servers serve, as if the ensemble had been running for a long time.
-const START_US: u64 = 10_000_000;
+const PROGRAM_START_US_MAX: u64 = 10_000_000;
 
 /// Minimum time that programs run after all faults end, in microseconds, unless all programs exit
 /// first.
@@ -67,14 +67,14 @@ fn run_phases(live: &mut Live<'_>, programs: Vec<ProgramSpec>, recovery_us: u64)
     let examines_tree = live.ensemble().servers() > 0
         && !live.ensemble().is_opaque()
         && expectations(&programs).any(|expectation| expectation.path().is_some());
-    if let Err(why) = live.simulator.add_programs(programs) {
-        let failed = HostEvent::Limitation(format!("it {why}")).into();
+    if let Err(reason) = live.simulator.add_programs(programs) {
+        let failed = HostEvent::Limitation(format!("it {reason}")).into();
         live.input(live.now(), ExternalInput::Program(ProgramId(1), failed));
         return;
     }
     let duration_us = live.simulator.plan.safety_us;
     if live.ensemble().servers() > 0 {
-        advance_while(live, Time(START_US.min(duration_us)), |live| {
+        advance_while(live, Time(PROGRAM_START_US_MAX.min(duration_us)), |live| {
             !live.all_serve()
         });
     }

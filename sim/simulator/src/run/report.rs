@@ -63,8 +63,8 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
             history_time = history_started.elapsed();
             violation = violation.take().or(found);
             // A violation in the clients' history takes precedence over one that the backend found.
-            let of_backend = simulator.backend.report_checks(&simulator, &mut checks);
-            violation = violation.take().or(of_backend);
+            let backend_finding = simulator.backend.report_checks(&simulator, &mut checks);
+            violation = violation.take().or(backend_finding);
         }));
         if let Err(message) = check_result {
             ending = Ending::Panicked(
@@ -76,12 +76,19 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
     checks.push(liveness_report(&simulator, &ending));
     let at_ms = simulator.now.as_ms();
     let limitation = simulator.limitation.take();
-    let limitation = limitation.map(|why| violation_of(zabsim_types::run::LIMITATION, at_ms, why));
+    let limitation =
+        limitation.map(|diagnosis| violation_of(zabsim_types::run::LIMITATION, at_ms, diagnosis));
     let (verdict, found) = match (violation, ending) {
-        (_, Ending::Panicked(why)) => (Verdict::Crashed, Some(violation_of("panic", at_ms, why))),
+        (_, Ending::Panicked(diagnosis)) => (
+            Verdict::Crashed,
+            Some(violation_of("panic", at_ms, diagnosis)),
+        ),
         (Some(violation), _) => (Verdict::Fail, Some(violation)),
         (None, _) if limitation.is_some() => (Verdict::Undecided, limitation),
-        (None, Ending::Stuck(why)) => (Verdict::Stuck, Some(violation_of("liveness", at_ms, why))),
+        (None, Ending::Stuck(diagnosis)) => (
+            Verdict::Stuck,
+            Some(violation_of("liveness", at_ms, diagnosis)),
+        ),
         (None, Ending::Finished { .. } | Ending::LivenessWaived(_)) => {
             match simulator
                 .failed_program()
@@ -99,8 +106,8 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
     let (events, virtual_ms) = (simulator.trace.events(), simulator.now.as_ms());
     let mut records = std::mem::take(&mut simulator.records);
     records.reached.extend(history_marks(&records.history));
-    let dead = simulator.clients.iter().filter(|client| !client.alive);
-    let dead = dead.map(|client| client.id).collect();
+    let crashed_clients = simulator.clients.iter().filter(|client| !client.alive);
+    let crashed_clients = crashed_clients.map(|client| client.id).collect();
     let mut timeline = std::mem::take(&mut records.timeline);
     let programs = simulator.program_lanes();
     if let (Verdict::Fail, Some(violation)) = (verdict, &violation) {
@@ -120,14 +127,14 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
             &records.history,
             violation,
             |client| {
-                let of = |program: &&ProgramLane| program.clients.contains(&client);
-                let program = programs.iter().find(of);
+                let owns_client = |program: &&ProgramLane| program.clients.contains(&client);
+                let program = programs.iter().find(owns_client);
                 program.map_or_else(|| format!("c{}", client.0), |program| program.name.clone())
             },
         ));
     }
     timeline.extend(claims::lines(&records.history, &options.unaware));
-    let timeline = client_timeline::merge(timeline, &records.history, &dead, &programs);
+    let timeline = client_timeline::merge(timeline, &records.history, &crashed_clients, &programs);
     // A program counts once, however many sessions it opens over its restarts.
     let reconnects = programs
         .iter()
@@ -234,7 +241,7 @@ fn liveness_report(simulator: &Simulator, ending: &Ending) -> CheckReport {
                 "every client received a response; some programs are still running".to_string();
             (true, clients + 1, detail)
         }
-        Ending::Stuck(why) => (false, clients + 1, why.message.clone()),
+        Ending::Stuck(diagnosis) => (false, clients + 1, diagnosis.message.clone()),
         Ending::LivenessWaived(reason) => (true, 0, format!("not checked: {reason}")),
         Ending::Violated | Ending::Panicked(_) => {
             (true, 0, "not checked: the run ended early".to_string())

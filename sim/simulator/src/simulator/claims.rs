@@ -66,7 +66,7 @@ pub(crate) struct Claims {
 /// How long expiries count as early after a server's clock jumps ahead, in microseconds. The period
 /// is long because an expiry must commit before it is visible, and there may be no leader for a
 /// while.
-const EARLY_US: u64 = 10_000_000;
+const EARLY_EXPIRY_WINDOW_US: u64 = 10_000_000;
 
 /// A period in which a holder could not know that it had lost a claim.
 #[derive(Debug)]
@@ -106,7 +106,7 @@ impl Simulator {
     }
 
     /// Whether the named holder claims `what` now. An expired lease does not count.
-    pub(super) fn holds(&self, who: &Arc<str>, what: &str) -> bool {
+    pub(super) fn holds_claim(&self, who: &Arc<str>, what: &str) -> bool {
         let key = (Claimant::Named(who.clone()), what.into());
         self.claims.open.contains_key(&key)
             && self
@@ -184,7 +184,7 @@ impl Simulator {
         end: Option<ClaimEnd>,
         grace_us: Option<u64>,
     ) -> Option<String> {
-        self.add_to_record(record_size::CLAIM);
+        self.add_to_record(record_size::CLAIM_BYTES);
         let text = quoted(&what);
         let claimant = Claimant::Named(who.clone());
         match end {
@@ -272,7 +272,7 @@ impl Simulator {
 
     /// Records that sessions may expire early, for example because a server's clock jumped ahead.
     pub(super) fn sessions_may_end_early(&mut self) {
-        self.claims.early_until = self.now.plus(EARLY_US);
+        self.claims.early_until = self.now.plus(EARLY_EXPIRY_WINDOW_US);
     }
 
     /// Starts an `UnawareSpan` for each connected holder whose session expired early.

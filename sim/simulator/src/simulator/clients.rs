@@ -9,7 +9,7 @@ use crate::environment::event_queue::Event;
 use crate::environment::executor::Outcome;
 use crate::environment::network::{Arrival, Item, LinkKind, Node, Termination};
 use crate::faults::EventKind;
-use crate::plan::{SCRIPTED, scripted_call};
+use crate::plan::{FIRST_SCRIPTED_CALL, scripted_call};
 use crate::record::trace::{Entry, Place, ProcessEvent};
 use zabsim_client::{Command, Effect, Input, Outcome as CallOutcome};
 use zabsim_collections::CompactSort;
@@ -39,7 +39,7 @@ impl Simulator {
         if !process.alive {
             return;
         }
-        if process.paused > 0 {
+        if process.pause_count > 0 {
             process
                 .inbox
                 .push_back(DeferredEvent::Input { link, input });
@@ -69,7 +69,7 @@ impl Simulator {
     /// Handles a session timer event, or queues it while the client is paused.
     pub(super) fn client_timer(&mut self, client: usize, generation: u32) {
         let process = &mut self.clients[client];
-        if process.paused > 0 {
+        if process.pause_count > 0 {
             process.inbox.push_back(DeferredEvent::Timer { generation });
             return;
         }
@@ -98,8 +98,8 @@ impl Simulator {
         process.session_before = process.session.id();
         let link = process.link;
         process.session.step(self.now, input, &mut effects);
-        if let (Some(why), Some(link)) = (process.session.take_distrust(), link) {
-            self.check_dropped_connection(client, link, why);
+        if let (Some(reason), Some(link)) = (process.session.take_distrust(), link) {
+            self.check_dropped_connection(client, link, reason);
         }
         for effect in effects.drain(..) {
             self.perform_client_effect(client, effect);
@@ -224,9 +224,9 @@ impl Simulator {
         };
         self.record_history_in(client, session, kind);
         let replied = matches!(outcome, CallOutcome::Replied { .. });
-        if call.0 >= SCRIPTED {
-            let op = (call.0 - SCRIPTED) as usize;
-            self.has_runnable_tasks |= self.scripted.done(op, outcome);
+        if call.0 >= FIRST_SCRIPTED_CALL {
+            let op = (call.0 - FIRST_SCRIPTED_CALL) as usize;
+            self.has_runnable_tasks |= self.scripted.mark_completed(op, outcome);
         } else if self.clients[client].external.is_none() {
             self.clients[client].port.complete(call, outcome);
         }
@@ -268,7 +268,7 @@ impl Simulator {
                 Event::Wake {
                     client: client as u32,
                     incarnation: 0,
-                    sleeper: REOPEN,
+                    sleeper: REOPEN_SLEEP_ID,
                 },
             );
         }
@@ -447,11 +447,11 @@ impl Simulator {
         if !process.alive {
             return;
         }
-        if process.paused > 0 {
+        if process.pause_count > 0 {
             process.inbox.push_back(DeferredEvent::Wake { sleeper });
             return;
         }
-        if sleeper == REOPEN {
+        if sleeper == REOPEN_SLEEP_ID {
             self.client_input(client, None, Input::Open);
             return;
         }
@@ -493,7 +493,7 @@ impl Simulator {
         if !process.alive {
             return;
         }
-        if process.paused > 0 {
+        if process.pause_count > 0 {
             process.inbox.push_back(DeferredEvent::Op { op });
             return;
         }
@@ -546,10 +546,10 @@ impl Simulator {
 
     /// Pauses a client process. Its connection stays open but silent.
     pub(crate) fn pause_client(&mut self, client: usize) {
-        if self.clients[client].paused == 0 {
+        if self.clients[client].pause_count == 0 {
             self.begin_unaware_span(Claimant::Client(client));
         }
-        self.clients[client].paused += 1;
+        self.clients[client].pause_count += 1;
         self.record(
             self.client_place(client),
             &Entry::Process(ProcessEvent::Pauses),
@@ -559,16 +559,16 @@ impl Simulator {
     /// Ends one pause of a client. After the last one, the client processes its queued events.
     pub(crate) fn resume_client(&mut self, client: usize) {
         let process = &mut self.clients[client];
-        assert!(process.paused > 0, "c{} is not paused", process.id.0);
-        process.paused -= 1;
-        if process.paused == 0 {
+        assert!(process.pause_count > 0, "c{} is not paused", process.id.0);
+        process.pause_count -= 1;
+        if process.pause_count == 0 {
             self.end_unaware_span(&Claimant::Client(client));
         }
         self.record(
             self.client_place(client),
             &Entry::Process(ProcessEvent::Resumes),
         );
-        while self.clients[client].paused == 0 {
+        while self.clients[client].pause_count == 0 {
             match self.clients[client].inbox.pop_front() {
                 Some(DeferredEvent::Input { link, input }) => {
                     self.client_input(client, link, input);
@@ -600,7 +600,7 @@ impl Simulator {
 const ROUNDS_MAX: u32 = 10_000;
 
 /// A sleep ID that no program uses. A wake-up with this ID reopens the client's session.
-const REOPEN: u32 = u32::MAX;
+const REOPEN_SLEEP_ID: u32 = u32::MAX;
 
 /// Sorts the lists in a result whose order ZooKeeper leaves unspecified.
 pub fn put_in_order(result: &mut OpResult) {

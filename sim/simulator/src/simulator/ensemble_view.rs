@@ -15,7 +15,7 @@ pub(super) struct EnsembleView<'a> {
     /// The voters of the active and pending configurations.
     pub(super) voters: &'a [ServerId],
     /// The servers that are not voters.
-    pub(super) others: &'a [ServerId],
+    pub(super) non_voters: &'a [ServerId],
     /// The configurations that define a quorum.
     pub(super) memberships: &'a MembershipHistory,
 }
@@ -27,7 +27,7 @@ macro_rules! ensemble_view {
         $crate::simulator::ensemble_view::EnsembleView {
             servers: &$simulator.servers,
             voters: &$simulator.voters,
-            others: &$simulator.others,
+            non_voters: &$simulator.non_voters,
             memberships: &$simulator.memberships,
         }
     };
@@ -40,7 +40,7 @@ impl View for EnsembleView<'_> {
     }
 
     fn observers(&self) -> &[ServerId] {
-        self.others
+        self.non_voters
     }
 
     fn leader(&self) -> Option<ServerId> {

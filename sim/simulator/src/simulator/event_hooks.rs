@@ -23,11 +23,11 @@ impl Simulator {
             zab::Input::Message { link, message } => {
                 let peer = self.net.other_end(link.0 as u32, server as Node);
                 let kind = EventKind::Receive(message.name());
-                self.triggered(server, Some(ServerId(peer as u8 + 1)), kind);
+                self.fire_triggers(server, Some(ServerId(peer as u8 + 1)), kind);
             }
             zab::Input::Notification { from, .. } => {
                 let kind = EventKind::Receive("NOTIFICATION");
-                self.triggered(server, Some(ServerId(from.0)), kind);
+                self.fire_triggers(server, Some(ServerId(from.0)), kind);
             }
             _ => {}
         }
@@ -52,7 +52,7 @@ impl Simulator {
                 if let zab::Note::SyncChosen { kind, source, .. } = note {
                     let (kind, from_disk) = sync_marks(*kind, *source);
                     for mark in [Some(kind), from_disk].into_iter().flatten() {
-                        self.triggered(server, note_peer(note), EventKind::Note(mark));
+                        self.fire_triggers(server, note_peer(note), EventKind::Note(mark));
                     }
                 }
                 (note_peer(note), EventKind::Note(note_name(note)))
@@ -60,13 +60,13 @@ impl Simulator {
             Effect::Zab(zab::Effect::Fatal { .. }) => (None, EventKind::Note("fatal")),
             Effect::Note(note) => {
                 if matches!(note, zabsim_server::Note::SessionExpiring { .. }) {
-                    self.triggered(server, None, EventKind::Note("session-expired"));
+                    self.fire_triggers(server, None, EventKind::Note("session-expired"));
                 }
                 (None, EventKind::Note(service_note_name(note)))
             }
             _ => return,
         };
-        self.triggered(server, peer, kind);
+        self.fire_triggers(server, peer, kind);
     }
 
     /// Fires the faults that wait for a client's response or watch notification. `kind` builds the
@@ -80,14 +80,19 @@ impl Simulator {
             && let Some(server) = self.clients[client].attached_to()
         {
             let kind = kind(client as u32 + 1);
-            self.triggered(usize::from(server.0) - 1, None, kind);
+            self.fire_triggers(usize::from(server.0) - 1, None, kind);
         }
     }
 
     /// Fires the faults that wait for this protocol event. `peer` is the other server that the
     /// event involves, if any.
     #[inline]
-    pub(super) fn triggered(&mut self, server: usize, peer: Option<ServerId>, kind: EventKind<'_>) {
+    pub(super) fn fire_triggers(
+        &mut self,
+        server: usize,
+        peer: Option<ServerId>,
+        kind: EventKind<'_>,
+    ) {
         if self.nemesis.waits_for(&kind, self.now) {
             self.notify_nemesis(server, peer, kind);
         }
@@ -252,10 +257,13 @@ impl Simulator {
     }
 
     /// Reports that a client dropped its connection because of an invalid frame.
-    pub(super) fn check_dropped_connection(&mut self, client: usize, link: u32, why: &str) {
+    pub(super) fn check_dropped_connection(&mut self, client: usize, link: u32, reason: &str) {
         let server = self.net.other_end(link, self.client_node(client)) as usize;
         let client = self.clients[client].id;
-        self.check_observation(server, &Observed::Client(&AtClients::GivenUp(client, why)));
+        self.check_observation(
+            server,
+            &Observed::Client(&AtClients::GivenUp(client, reason)),
+        );
     }
 
     /// Reports a disk completion to the checks when it occurs. The data is then durable, even if

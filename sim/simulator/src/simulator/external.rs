@@ -159,8 +159,8 @@ impl Simulator {
     pub(crate) fn allow_external(&mut self, settings: ExternalSettings) {
         let default_start_us = self.clock_start_us();
         for server in &mut self.servers {
-            if let Some(bounds) = settings.session_timeout_ms {
-                server.config.session_timeout_ms = bounds;
+            if let Some(timeout_range_ms) = settings.session_timeout_ms {
+                server.config.session_timeout_ms = timeout_range_ms;
             }
             if let Some(start_us) = settings.clock_start_us {
                 server.clock.start_at(start_us, default_start_us);
@@ -201,7 +201,7 @@ impl Simulator {
                 // The server may have just closed the connection.
                 if let Some(connection) = self.external_mut().connections.get_mut(&id) {
                     connection.held.push_back(frame);
-                    self.pass_held_frames(id);
+                    self.forward_held_frames(id);
                 }
                 None
             }

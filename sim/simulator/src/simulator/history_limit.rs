@@ -48,7 +48,7 @@ impl Simulator {
         let own = new.filter(|event| (1..=self.plan.clients).contains(&event.process.0));
         size.bytes += own.map(record_size::of_history_event).sum::<u64>();
         if self.external.is_none() {
-            size.bytes += record_size::EVENT * (lengths.1 - entries) as u64;
+            size.bytes += record_size::EVENT_BYTES * (lengths.1 - entries) as u64;
         }
         let mib = size.limit_mib;
         if size.bytes >> 20 >= u64::from(mib) && size.limit_reached_at.is_none() {

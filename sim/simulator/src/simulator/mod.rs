@@ -62,9 +62,9 @@ use crate::record::trace::{Entry, Place, Trace};
 use crate::simulator::test_requests::Mailbox;
 use claims::Claims;
 use external::External;
-use faults::ActiveFault;
+use faults::Injection;
 use std::collections::{BTreeMap, VecDeque};
-use test_driver::{TEST_EVENT, TestDriver};
+use test_driver::{TEST_CLIENT_INDEX, TestDriver};
 use zabsim_client::{Calling, Port, Session};
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_invariants::Checks;
@@ -133,15 +133,15 @@ pub(crate) struct Simulator {
     /// The voters of the active and pending configurations.
     voters: Vec<ServerId>,
     /// The servers that are not in `voters`.
-    others: Vec<ServerId>,
+    non_voters: Vec<ServerId>,
     /// Every injection (one firing of a fault) so far, including those that have ended. An
     /// injection's number is its index.
-    active_faults: Vec<ActiveFault>,
+    injections: Vec<Injection>,
     /// The plan indexes of the faults that are waiting for a target, with the time at which each
     /// was due.
-    waits_since: BTreeMap<usize, Time>,
+    awaiting_target_since: BTreeMap<usize, Time>,
     /// The plan indexes of the faults that have taken effect.
-    done: LookupSet<usize>,
+    applied_faults: LookupSet<usize>,
     /// Whether the safety phase is over, so that no more faults fire.
     pub(crate) healed: bool,
     /// The time of the heal.
@@ -233,7 +233,7 @@ impl Simulator {
         let quorum = quorum_config(&plan);
         let memberships = MembershipHistory::new(quorum.clone());
         let voters = memberships.voters();
-        let others: Vec<ServerId> = (ensemble.voters + 1..=servers as u8)
+        let non_voters: Vec<ServerId> = (ensemble.voters + 1..=servers as u8)
             .map(ServerId)
             .collect();
         let joiners = || non_members(&quorum, servers as u8);
@@ -260,10 +260,10 @@ impl Simulator {
             checks: new_checks(&plan),
             memberships,
             voters,
-            others,
-            active_faults: Vec::new(),
-            waits_since: BTreeMap::new(),
-            done: LookupSet::new(),
+            non_voters,
+            injections: Vec::new(),
+            awaiting_target_since: BTreeMap::new(),
+            applied_faults: LookupSet::new(),
             healed: false,
             healed_at: Time::ZERO,
             disturbed_at: Time::ZERO,
@@ -360,7 +360,7 @@ impl Simulator {
             external: None,
             is_test_client: false,
             alive: true,
-            paused: 0,
+            pause_count: 0,
             inbox: VecDeque::new(),
             link: None,
             probe: None,
@@ -514,7 +514,7 @@ impl Simulator {
                 self.client_timer(client as usize, generation);
             }
             Event::Wake {
-                client: TEST_EVENT,
+                client: TEST_CLIENT_INDEX,
                 sleeper,
                 ..
             } => self.wake_test(sleeper),

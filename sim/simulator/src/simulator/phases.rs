@@ -41,7 +41,7 @@ impl Simulator {
         let paused: Vec<usize> = broken
             .iter()
             .copied()
-            .filter(|&server| self.servers[server].paused > 0)
+            .filter(|&server| self.servers[server].pause_count > 0)
             .collect();
         for &server in &paused {
             self.pause_server(server);
@@ -82,7 +82,7 @@ impl Simulator {
             .clear_recovered(&|id| servers[usize::from(id.0) - 1].disk.is_corrupt());
         let mut broken = Vec::new();
         for (server, process) in self.servers.iter().enumerate() {
-            if process.is_up() && process.paused == 0 {
+            if process.is_up() && process.pause_count == 0 {
                 continue;
             }
             broken.push(server);
@@ -186,20 +186,20 @@ impl Simulator {
     }
 
     /// Describes what each client and server is waiting for, after a test has run for more than
-    /// `us_max` microseconds of virtual time.
-    pub(crate) fn test_timeout(&self, us_max: u64) -> Diagnosis {
-        let seconds = us_max / 1_000_000;
+    /// `limit_us` microseconds of virtual time.
+    pub(crate) fn test_timeout(&self, limit_us: u64) -> Diagnosis {
+        let seconds = limit_us / 1_000_000;
         let overdue = format!("the test is still waiting after {seconds} s of virtual time");
         let leader = self.established_leader();
         let leadership = match leader {
             Some(leader) => format!("{leader} leads"),
             None => self.diagnose_no_leader().message,
         };
-        let dead = self.dead_clients();
+        let crashed = self.crashed_clients();
         let alive = self.clients.iter().filter(|client| client.alive);
         let waits: Vec<_> = alive
             .filter_map(|client| {
-                let wait = describe_wait(&self.records.history, client.id, &dead)?;
+                let wait = describe_wait(&self.records.history, client.id, &crashed)?;
                 Some((client.name(), wait))
             })
             .collect();
@@ -247,18 +247,18 @@ impl Simulator {
             .copied()
             .filter(|id| {
                 let server = &self.servers[usize::from(id.0) - 1];
-                server.is_up() && server.paused == 0
+                server.is_up() && server.pause_count == 0
             })
             .collect();
         let names: Vec<String> = up.iter().map(ServerId::to_string).collect();
         let has_quorum = self.memberships.is_quorum(up.iter().copied());
-        let why = match has_quorum {
+        let reason = match has_quorum {
             true => "although a quorum of the voters is up",
             false => "because too few voters are up to form a quorum",
         };
         diagnosis!(
             "no-leader",
-            "no leader is established, {why} ({} of {}: {})",
+            "no leader is established, {reason} ({} of {}: {})",
             up.len(),
             self.voters.len(),
             match names.is_empty() {
@@ -282,7 +282,7 @@ impl Simulator {
             1 => "has received 1 response".to_string(),
             more => format!("has received {more} responses"),
         };
-        let wait = describe_wait(&self.records.history, client.id, &self.dead_clients());
+        let wait = describe_wait(&self.records.history, client.id, &self.crashed_clients());
         let (waits, since, what) = match wait {
             Some(wait) => (wait.describe(&who), Some(wait.since), wait.what),
             None => {
@@ -302,9 +302,9 @@ impl Simulator {
         })
     }
 
-    fn dead_clients(&self) -> BTreeSet<ProcessId> {
-        let dead = self.clients.iter().filter(|client| !client.alive);
-        dead.map(|client| client.id).compact_collect()
+    fn crashed_clients(&self) -> BTreeSet<ProcessId> {
+        let crashed = self.clients.iter().filter(|client| !client.alive);
+        crashed.map(|client| client.id).compact_collect()
     }
 
     /// Appends to the diagnosis what each server is waiting for, unless all servers are idle.
@@ -320,9 +320,9 @@ impl Simulator {
 
     fn describe_server_wait(&self, server: &ServerProcess) -> String {
         match (&server.machine, &server.fatal) {
-            (Some(_), _) if server.paused > 0 => format!("{} is paused", server.id),
+            (Some(_), _) if server.pause_count > 0 => format!("{} is paused", server.id),
             (Some(_), _) => self.backend.describe(server),
-            (None, Some(why)) => format!("{} has stopped: {why}", server.id),
+            (None, Some(reason)) => format!("{} has stopped: {reason}", server.id),
             (None, None) => format!("{} is down", server.id),
         }
     }
@@ -344,7 +344,7 @@ impl Simulator {
             let paths = [(node(leader), node(*id)), (node(*id), node(leader))];
             let is_reached =
                 *id == leader || !paths.iter().any(|(from, to)| self.net.is_cut(*from, *to));
-            server.is_up() && server.paused == 0 && is_reached
+            server.is_up() && server.pause_count == 0 && is_reached
         });
         let reached: Vec<ServerId> = reached.collect();
         let leads = reached.contains(&leader) && self.memberships.is_quorum(reached);
@@ -410,5 +410,5 @@ fn is_idle(process: &ServerProcess) -> bool {
         .machine
         .as_ref()
         .and_then(|machine| machine.server());
-    process.paused == 0 && server.is_some_and(|server| server.waits_for_nothing())
+    process.pause_count == 0 && server.is_some_and(|server| server.waits_for_nothing())
 }

@@ -57,7 +57,7 @@ pub(super) struct ActiveFaults {
     /// The numbers of the fault injections that keep the program down.
     pub(super) crashed_by: Vec<usize>,
     /// Number of active pause faults.
-    pub(super) paused: u16,
+    pub(super) pause_count: u16,
     /// Number of active stall faults.
     pub(super) stalls: u16,
     /// Whether a fault has expired a session and the program has not learned of it yet.
@@ -74,7 +74,7 @@ pub(super) struct PathFault {
     pub(super) server: Node,
     /// Whether the fault affects what the program sends, as opposed to what it receives.
     pub(super) is_outbound: bool,
-    pub(super) how: Impairment,
+    pub(super) impairment: Impairment,
 }
 
 impl PathFault {
@@ -205,10 +205,10 @@ impl Simulator {
 
     /// Halts the run because a limitation of zabsim or of the real machine prevents simulating
     /// `host`. This does not count as a failure of the host's program.
-    pub(super) fn halt_at_limitation(&mut self, host: &str, why: &str) {
-        let message = format!("zabsim cannot simulate {host}: {why}");
+    pub(super) fn halt_at_limitation(&mut self, host: &str, reason: &str) {
+        let message = format!("zabsim cannot simulate {host}: {reason}");
         self.limitation
-            .get_or_insert(Diagnosis::new("not-simulated", message).with_error(why));
+            .get_or_insert(Diagnosis::new("not-simulated", message).with_error(reason));
     }
 
     /// Handles a host's event. `recorded` is the same event in its encoded form, for the trace.
@@ -240,7 +240,7 @@ impl Simulator {
         match event {
             // The next three events contain prose, which must not affect the trace hash. Return
             // without adding them to the trace.
-            HostEvent::Limitation(why) => return self.halt_at_limitation(&name, &why),
+            HostEvent::Limitation(reason) => return self.halt_at_limitation(&name, &reason),
             HostEvent::Warning(summary) => {
                 return self.log_event(Topic::Process, name, &TimelineEvent::Warning { summary });
             }
@@ -294,7 +294,7 @@ impl Simulator {
             _ => (Verdict::Crashed, "not-running"),
         };
         let violation = Violation {
-            check: PROGRAM.to_string(),
+            check: PROGRAM_CHECK.to_string(),
             at_ms: at.as_ms(),
             message: format!(
                 "{} {}",
@@ -411,15 +411,15 @@ impl Simulator {
             ProgramEnd::Hung(_) => Verdict::Stuck,
             _ => Verdict::Crashed,
         };
-        let how = describe_program_event(&ProgramEvent::Ends(end.clone()));
+        let ending = describe_program_event(&ProgramEvent::Ends(end.clone()));
         let again = match program.end {
             Some(_) => "",
             None => "; despite restarts, it never connected to a server or another host",
         };
         let violation = Violation {
-            check: PROGRAM.to_string(),
+            check: PROGRAM_CHECK.to_string(),
             at_ms: at.as_ms(),
-            message: format!("{} {how}{again}", program.name),
+            message: format!("{} {ending}{again}", program.name),
         };
         let all = ended.map(|(_, program, end, error)| failure_cause(&program.name, end, error));
         let mut cause = failure_cause(&program.name, end, error).together_with(all);
@@ -439,14 +439,14 @@ fn failure_cause(name: &str, end: &ProgramEnd, error: &str) -> Cause {
         ProgramEnd::Killed(signal) => Cause::new("killed")
             .with("signal", signal)
             .with("error", error),
-        ProgramEnd::Failed(why) => {
+        ProgramEnd::Failed(reason) => {
             Diagnosis::new("not-runnable", String::new())
-                .with_error(fingerprint_text(why))
+                .with_error(fingerprint_text(reason))
                 .cause
         }
-        ProgramEnd::Hung(why) => {
+        ProgramEnd::Hung(reason) => {
             Diagnosis::new("hung", String::new())
-                .with_error(fingerprint_text(why))
+                .with_error(fingerprint_text(reason))
                 .cause
         }
     };
@@ -454,7 +454,7 @@ fn failure_cause(name: &str, end: &ProgramEnd, error: &str) -> Cause {
 }
 
 /// The check name for the failure of an unmodified program.
-const PROGRAM: &str = "program";
+const PROGRAM_CHECK: &str = "program";
 
 /// Phrases in the reasons for a program's end, as (current wording, original wording). A failure's
 /// fingerprint uses the original wording, so that rewording a message does not change the identity

@@ -42,20 +42,20 @@ impl Simulator {
     /// observer, and only a timer or a client can cause further work.
     pub(super) fn is_idle(&self) -> bool {
         let is_work = |event: &Event| matches!(event, Event::Stage { .. } | Event::Disk { .. });
-        let rests = |server: &ServerProcess| {
+        let has_no_pending_work = |server: &ServerProcess| {
             server.serves()
-                && server.paused == 0
+                && server.pause_count == 0
                 && server.inbox.is_empty()
                 && self.net.are_zab_links_idle(Node::from(server.id.0 - 1))
         };
         let leads = |server: &&ServerProcess| server.role.state == PeerState::Leading;
-        let votes = |id: &ServerId| {
+        let is_not_observing = |id: &ServerId| {
             let server = self.servers.get(usize::from(id.0) - 1);
             server.is_some_and(|server| server.role.state != PeerState::Observing)
         };
         let mut leaders = self.servers.iter().filter(leads);
-        self.servers.iter().all(rests)
-            && self.voters.iter().all(votes)
+        self.servers.iter().all(has_no_pending_work)
+            && self.voters.iter().all(is_not_observing)
             && matches!((leaders.next(), leaders.next()), (Some(one), None) if self.voters.contains(&one.id))
             && !self.queue.events().any(is_work)
     }

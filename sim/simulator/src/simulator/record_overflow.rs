@@ -19,7 +19,7 @@ impl Simulator {
         self.recorder = None;
         // Free the allocations too, since they may account for most of the memory.
         self.records.history = Vec::new();
-        self.log.forget_all();
+        self.log.free_committed();
         recorded
     }
 
@@ -33,14 +33,14 @@ impl Simulator {
         records.timeline.clear();
         records.faults.clear();
         records.refused.clear();
-        self.log.forget();
+        self.log.drop_committed();
         self.external_mut().forget_inputs();
     }
 
     /// Resets a client of `program` whose session has ended, and returns its index for reuse.
     /// Returns `None` if there is no such client. Also returns `None` while recording, because the
     /// record must keep clients distinct.
-    pub(super) fn vacant_client(&mut self, program: Option<ProgramId>) -> Option<usize> {
+    pub(super) fn reuse_ended_client(&mut self, program: Option<ProgramId>) -> Option<usize> {
         if self.is_recorded {
             return None;
         }

@@ -4,17 +4,17 @@ use crate::environment::external::ProgramEvent;
 use zabsim_types::{ClientFrame, Data, HistoryEvent, HistoryKind, Op, OpResult, Reply, ZPath};
 
 /// Size of an event without data, including its numbers and names.
-pub(super) const EVENT: u64 = 300;
+pub(super) const EVENT_BYTES: u64 = 300;
 
 /// Size of a claim, which is saved as an input and in the history.
-pub(super) const CLAIM: u64 = 2 * EVENT;
+pub(super) const CLAIM_BYTES: u64 = 2 * EVENT_BYTES;
 
 /// Extra size charged for a `Connect`, which may create a client. A client is kept in memory until
 /// the run ends, and takes several times more space there than in the saved files.
-const CLIENT: u64 = 1_000;
+const CLIENT_BYTES: u64 = 1_000;
 
 /// Size of one data byte in JSON: up to three digits and a comma.
-const DATA: u64 = 4;
+const JSON_BYTES_PER_DATA_BYTE: u64 = 4;
 
 /// Estimates the size of a client frame, which is saved as an input and in the history.
 pub(super) fn of_frame(frame: &ClientFrame) -> u64 {
@@ -32,10 +32,10 @@ pub(super) fn of_frame(frame: &ClientFrame) -> u64 {
                 .into_iter()
                 .flatten(),
         ),
-        ClientFrame::Connect(_) => CLIENT,
+        ClientFrame::Connect(_) => CLIENT_BYTES,
         ClientFrame::Ping => 0,
     };
-    2 * (EVENT + more)
+    2 * (EVENT_BYTES + more)
 }
 
 /// Estimates the size of a program event, which is saved as an input and in the timeline.
@@ -45,17 +45,17 @@ pub(super) fn of_program(event: &ProgramEvent) -> u64 {
         ProgramEvent::Claims { line, .. } => line.len() as u64,
         _ => 0,
     };
-    2 * (EVENT + line)
+    2 * (EVENT_BYTES + line)
 }
 
 /// Estimates the size of a request's result.
 pub(super) fn of_result(result: &OpResult) -> u64 {
-    EVENT + result.as_ref().map_or(0, of_reply)
+    EVENT_BYTES + result.as_ref().map_or(0, of_reply)
 }
 
 /// Estimates the size of a history event.
 pub(super) fn of_history_event(event: &HistoryEvent) -> u64 {
-    EVENT
+    EVENT_BYTES
         + match &event.kind {
             HistoryKind::Invoke { request, .. } => of_op(request),
             HistoryKind::Ok { result, .. } => of_reply(result),
@@ -65,7 +65,8 @@ pub(super) fn of_history_event(event: &HistoryEvent) -> u64 {
 
 /// Estimates the size of a node's data.
 fn of_data(data: &Data) -> u64 {
-    data.as_ref().map_or(0, |data| DATA * data.len() as u64)
+    data.as_ref()
+        .map_or(0, |data| JSON_BYTES_PER_DATA_BYTE * data.len() as u64)
 }
 
 /// Estimates the size of a list of paths, each with two quotes and a comma.
@@ -77,7 +78,9 @@ fn of_paths<'a>(paths: impl Iterator<Item = &'a ZPath>) -> u64 {
 fn of_op(op: &Op) -> u64 {
     match op {
         Op::Create { data, .. } | Op::SetData { data, .. } => of_data(data),
-        Op::Multi { ops } | Op::MultiRead { ops } => ops.iter().map(|op| EVENT + of_op(op)).sum(),
+        Op::Multi { ops } | Op::MultiRead { ops } => {
+            ops.iter().map(|op| EVENT_BYTES + of_op(op)).sum()
+        }
         _ => 0,
     }
 }
@@ -88,7 +91,10 @@ fn of_reply(reply: &Reply) -> u64 {
         Reply::Data { data, .. } | Reply::Reconfigured { data, .. } => of_data(data),
         Reply::Children { names, .. } => of_paths(names.iter()),
         Reply::Ephemerals { paths } => of_paths(paths.iter()),
-        Reply::Multi { results } => results.iter().map(|part| EVENT + of_reply(part)).sum(),
+        Reply::Multi { results } => results
+            .iter()
+            .map(|part| EVENT_BYTES + of_reply(part))
+            .sum(),
         Reply::MultiRead { results } => results.iter().map(of_result).sum(),
         _ => 0,
     }

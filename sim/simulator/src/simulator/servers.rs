@@ -52,7 +52,7 @@ impl Simulator {
         if process.machine.is_none() {
             return;
         }
-        if process.paused > 0 {
+        if process.pause_count > 0 {
             process.inbox.push_back(DeferredEvent::Input(input));
             return;
         }
@@ -62,7 +62,7 @@ impl Simulator {
     /// Handles a timer event, or queues it while the server is paused.
     pub(super) fn server_timer(&mut self, server: usize, slot: u8, generation: u32) {
         let process = &mut self.servers[server];
-        if process.paused > 0 {
+        if process.pause_count > 0 {
             process
                 .inbox
                 .push_back(DeferredEvent::Timer { slot, generation });
@@ -127,7 +127,7 @@ impl Simulator {
             if self.servers[server].incarnation != incarnation {
                 return;
             }
-            if self.servers[server].paused > 0 {
+            if self.servers[server].pause_count > 0 {
                 self.servers[server].suspended.extend(effects);
                 return;
             }
@@ -294,7 +294,7 @@ impl Simulator {
         self.voters = self.memberships.voters();
         let voters = &self.voters;
         let ids = self.servers.iter().map(|server| server.id);
-        self.others = ids.filter(|id| !voters.contains(id)).collect();
+        self.non_voters = ids.filter(|id| !voters.contains(id)).collect();
         let what = match note {
             Note::ConfigurationPending(config) => format!("proposes the configuration {config}"),
             Note::ConfigurationActive(config) => format!("activates the configuration {config}"),
@@ -495,7 +495,7 @@ impl Simulator {
 
     /// Pauses a server. It stays paused until every call has been matched by `resume_server`.
     pub(crate) fn pause_server(&mut self, server: usize) {
-        self.servers[server].paused += 1;
+        self.servers[server].pause_count += 1;
         self.order_host(server, HostOrder::Pause);
         let id = self.servers[server].id;
         self.record(Place::Server(id.0), &Entry::Process(ProcessEvent::Pauses));
@@ -507,12 +507,12 @@ impl Simulator {
     /// processes its queued inputs.
     pub(crate) fn resume_server(&mut self, server: usize) {
         let process = &mut self.servers[server];
-        assert!(process.paused > 0, "{} is not paused", process.id);
-        process.paused -= 1;
+        assert!(process.pause_count > 0, "{} is not paused", process.id);
+        process.pause_count -= 1;
         let id = process.id;
         self.record(Place::Server(id.0), &Entry::Process(ProcessEvent::Resumes));
         self.record_disturbance();
-        if self.servers[server].paused == 0 {
+        if self.servers[server].pause_count == 0 {
             self.check_observation(server, &Observed::Paused(false));
         }
         let suspended: VecDeque<Effect> = std::mem::take(&mut self.servers[server].suspended);
@@ -522,7 +522,7 @@ impl Simulator {
         self.perform_effects(server, suspended.into_iter());
         self.stepping = stepping;
         self.order_host(server, HostOrder::Resume);
-        while self.servers[server].paused == 0 {
+        while self.servers[server].pause_count == 0 {
             match self.servers[server].inbox.pop_front() {
                 Some(DeferredEvent::Input(input)) => self.server_input(server, input),
                 Some(DeferredEvent::Timer { slot, generation }) => {

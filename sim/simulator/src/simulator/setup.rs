@@ -140,7 +140,7 @@ pub(super) fn new_server(
             stream: Stream::new(seed, name, index),
             delays: Vec::new(),
         }),
-        paused: 0,
+        pause_count: 0,
         suspended: VecDeque::new(),
         inbox: VecDeque::new(),
         crash: None,

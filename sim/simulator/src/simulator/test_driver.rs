@@ -32,16 +32,16 @@ pub(super) const TEST_PROCESS: u32 = 0;
 
 /// A reserved client index. A wake-up event with this index ends a sleep of the test instead of a
 /// client's.
-pub(super) const TEST_EVENT: u32 = u32::MAX;
+pub(super) const TEST_CLIENT_INDEX: u32 = u32::MAX;
 
 impl Simulator {
-    /// Runs a test until it ends or the run halts. Fails if it exceeds `us_max` microseconds of
+    /// Runs a test until it ends or the run halts. Fails if it exceeds `limit_us` microseconds of
     /// virtual time.
     pub(crate) fn run_test(
         &mut self,
         channel: TestChannel,
         body: BoxFuture,
-        us_max: u64,
+        limit_us: u64,
     ) -> Result<(), Ending> {
         let (future, outcome) = guarded(body, &self.step_counter);
         self.test_driver = Some(TestDriver {
@@ -53,18 +53,18 @@ impl Simulator {
         self.executor.spawn(TEST_PROCESS, future);
         self.has_runnable_tasks = true;
         self.run_programs();
-        let end = self.now.plus(us_max);
+        let end = self.now.plus(limit_us);
         while !outcome.ended() && !self.halted() {
             if !self.fire_executor_timers(end) && !self.handle_next(end) {
-                return Err(self.timeout_ending(us_max));
+                return Err(self.timeout_ending(limit_us));
             }
         }
         Ok(())
     }
 
-    /// Returns the ending of a test that is still waiting after `us_max` microseconds.
-    fn timeout_ending(&self, us_max: u64) -> Ending {
-        Ending::Stuck(self.test_timeout(us_max))
+    /// Returns the ending of a test that is still waiting after `limit_us` microseconds.
+    fn timeout_ending(&self, limit_us: u64) -> Ending {
+        Ending::Stuck(self.test_timeout(limit_us))
     }
 
     /// Performs the test's pending requests. A request for the leader waits until one is
@@ -129,7 +129,7 @@ impl Simulator {
             }
             TestRequest::Sleep(micros) => {
                 let event = Event::Wake {
-                    client: TEST_EVENT,
+                    client: TEST_CLIENT_INDEX,
                     incarnation: 0,
                     sleeper: request_id,
                 };
@@ -220,7 +220,7 @@ impl Simulator {
         test_driver.faults += 1;
         let label = format!("test-{}", test_driver.faults);
         let result = self.inject_unplanned(label, action, lasts_us)?;
-        Some(result.unwrap_or_else(|why| why))
+        Some(result.unwrap_or_else(|reason| reason))
     }
 
     /// Injects a fault that is not in the plan. Returns a description of its effect or the reason

@@ -502,7 +502,7 @@ impl Disk {
     /// Arms or disarms a bad read: one random read during the next startup returns short or wrong
     /// data, and a retry succeeds. The fault expires at the process's first write, even if it has
     /// not fired.
-    pub(crate) fn bad_read_next(&mut self, bad: bool) {
+    pub(crate) fn set_bad_read(&mut self, bad: bool) {
         self.bad_read_in = bad.then(|| self.crash_stream.below(4));
     }
 

@@ -13,7 +13,7 @@ const NEXT_LOG: FileName = FileName::Log {
     first: Zxid::new(Epoch(1), 9),
 };
 /// A snapshot that is still being written.
-const PART: FileName = FileName::SnapshotPart {
+const SNAPSHOT_PART: FileName = FileName::SnapshotPart {
     generation: 0,
     zxid: Zxid::new(Epoch(1), 5),
 };
@@ -128,7 +128,7 @@ fn a_crash_keeps_synced_data_and_loses_unsynced_appends() {
 }
 
 #[test]
-fn a_sync_covers_what_was_appended_before_it_only() {
+fn a_sync_covers_only_earlier_appends() {
     let mut disk = disk(1);
     submit_append(&mut disk, append(1, 100));
     let due = disk.submit(Time(10), sync(1), &environment()).unwrap();
@@ -176,7 +176,7 @@ fn an_early_completion_panics() {
 }
 
 #[test]
-fn a_torn_append_ends_at_a_sector_and_those_before_it_are_whole() {
+fn a_torn_append_ends_at_a_sector_boundary_and_earlier_appends_survive() {
     let mut lengths = BTreeSet::new();
     for seed in 0..40 {
         let mut disk = disk(seed);
@@ -389,16 +389,28 @@ fn a_snapshot_is_visible_only_after_its_rename() {
     let mut disk = disk(1);
     for fill in 1..=3 {
         let bytes = bytes(fill, 100);
-        submit_append(&mut disk, DiskOp::Append { file: PART, bytes });
+        submit_append(
+            &mut disk,
+            DiskOp::Append {
+                file: SNAPSHOT_PART,
+                bytes,
+            },
+        );
     }
     let ticket = Ticket(1);
     assert_eq!(
-        submit_and_complete(&mut disk, DiskOp::Sync { file: PART, ticket }),
+        submit_and_complete(
+            &mut disk,
+            DiskOp::Sync {
+                file: SNAPSHOT_PART,
+                ticket
+            }
+        ),
         disk_done(1)
     );
-    assert_eq!(disk.durable().keys().collect::<Vec<_>>(), [&PART]);
+    assert_eq!(disk.durable().keys().collect::<Vec<_>>(), [&SNAPSHOT_PART]);
     let rename = DiskOp::Rename {
-        from: PART,
+        from: SNAPSHOT_PART,
         to: SNAPSHOT,
         ticket,
     };
@@ -454,7 +466,7 @@ fn a_bad_read_fires_once() {
         assert_eq!(submit_and_complete(&mut disk, replace(9, 1)), disk_done(1));
         submit_append(&mut disk, append(1, 3_000));
         assert_eq!(submit_and_complete(&mut disk, sync(2)), disk_done(2));
-        disk.bad_read_next(true);
+        disk.set_bad_read(true);
         for _ in 0..6 {
             assert_eq!(
                 read_bytes(&mut disk, LOG),
@@ -490,7 +502,7 @@ fn the_first_write_disarms_a_bad_read() {
         let mut disk = disk(seed);
         assert_eq!(submit_and_complete(&mut disk, replace(9, 1)), disk_done(1));
         disk.crash(Unsynced::Lost);
-        disk.bad_read_next(true);
+        disk.set_bad_read(true);
         assert_eq!(submit_and_complete(&mut disk, replace(8, 1)), disk_done(1));
         disk.crash(Unsynced::Lost);
         for _ in 0..6 {
@@ -524,7 +536,7 @@ fn crashes_are_deterministic() {
     assert_eq!(run(), run());
 }
 
-/// A step of the property test. `log` selects the file: `LOG` if true, otherwise `PART`.
+/// A step of the property test. `log` selects the file: `LOG` if true, otherwise `SNAPSHOT_PART`.
 #[derive(Clone, Debug)]
 enum Step {
     Append {
@@ -562,7 +574,7 @@ proptest! {
         let mut in_flight = VecDeque::new();
         let mut fill = 0_u8;
         for step in script {
-            let file = |log| if log { LOG } else { PART };
+            let file = |log| if log { LOG } else { SNAPSHOT_PART };
             match step {
                 Step::Append { log, len } => {
                     fill = fill % 250 + 1;

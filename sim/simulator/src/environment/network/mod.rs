@@ -124,11 +124,11 @@ impl Net {
 
     /// Describes the effects of faults that remain in the network.
     pub(crate) fn remaining_fault_effects(&self) -> Vec<String> {
-        let mut left = self.paths.remaining_fault_effects();
+        let mut remaining = self.paths.remaining_fault_effects();
         if !self.datagrams.loss.is_empty() {
-            left.push("election messages are lost".to_string());
+            remaining.push("election messages are lost".to_string());
         }
-        left
+        remaining
     }
 
     /// Resumes delivery on a path if it is now open.

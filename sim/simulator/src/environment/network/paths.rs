@@ -136,15 +136,15 @@ impl Paths {
 
     /// Describes the effects of faults that remain on any path.
     pub(super) fn remaining_fault_effects(&self) -> Vec<String> {
-        let mut left = Vec::new();
+        let mut remaining = Vec::new();
         for (index, path) in self.paths.iter().enumerate() {
             if !path.is_open() || !path.delays.is_empty() || !path.limits.is_empty() {
-                left.push(format!("path {index} has an active fault"));
+                remaining.push(format!("path {index} has an active fault"));
             }
             if path.is_open() && path.waiting.is_some() {
-                left.push(format!("path {index} holds an election message back"));
+                remaining.push(format!("path {index} holds an election message back"));
             }
         }
-        left
+        remaining
     }
 }

@@ -151,7 +151,7 @@ fn a_partition_holds_traffic_without_breaking_connections() {
 }
 
 #[test]
-fn a_partition_times_out_a_connect_and_a_crashed_process_refuses_it() {
+fn a_connect_times_out_across_a_partition_and_is_refused_by_a_crashed_process() {
     let mut fixture = Fixture::new();
     fixture.net.block(1, 0);
     fixture.connect(0, 1);

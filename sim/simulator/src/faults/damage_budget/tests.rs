@@ -383,7 +383,7 @@ fn bit_rot_on_a_running_server_is_deferred_until_it_crashes() {
 }
 
 #[test]
-fn an_in_flight_acknowledgment_is_owed() {
+fn a_transaction_with_an_in_flight_ack_must_not_be_lost() {
     let mut budget = healthy_budget();
     for server in [1, 2] {
         observe_logged(&mut budget, ServerId(server), 6);
@@ -404,7 +404,7 @@ fn an_in_flight_acknowledgment_is_owed() {
 }
 
 #[test]
-fn a_server_that_refuses_its_own_disk_has_no_vote() {
+fn a_server_that_stops_on_a_damaged_disk_counts_as_known_bad() {
     let mut budget = healthy_budget();
     assert_eq!(
         decide(&mut budget, 2, Damage::BadRead, false),
@@ -443,7 +443,7 @@ fn config(counter: u32, voters: &[u8]) -> std::sync::Arc<zab::Configuration> {
 /// Servers that missed a reconfiguration still need the servers that it removed. A joiner counts as
 /// damaged until its disk is marked as fit to vote.
 #[test]
-fn each_configuration_has_its_budget() {
+fn damage_must_be_survivable_in_every_configuration() {
     let mut budget = healthy_budget();
     let first = QuorumConfig::majority([1, 2, 3].map(PeerId));
     let mut blank = DamageBudget::new(first, [4, 5].map(ServerId), false).servers;

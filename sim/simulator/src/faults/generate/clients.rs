@@ -1,10 +1,10 @@
 //! Generators for the random faults of simulated clients.
 
-use super::{Generator, one_client};
+use super::{Generator, random_client};
 use crate::plan::{Action, Target};
 
 pub(super) fn client_crash(g: &mut Generator<'_>) {
-    if let Some(clients) = one_client(g) {
+    if let Some(clients) = random_client(g) {
         let lasts = g.duration(500, 6_000);
         g.inject(Action::ClientCrash { clients }, Some(lasts));
     }
@@ -23,7 +23,7 @@ pub(super) fn near_session_timeout(g: &mut Generator<'_>) -> u64 {
 }
 
 pub(super) fn client_pause(g: &mut Generator<'_>) {
-    if let Some(clients) = one_client(g) {
+    if let Some(clients) = random_client(g) {
         let lasts = match g.stream.below(4) {
             0 => g.short_duration(),
             1 => near_session_timeout(g),
@@ -35,7 +35,7 @@ pub(super) fn client_pause(g: &mut Generator<'_>) {
 
 /// Makes one client reconnect. Half of the faults also choose the new server.
 pub(super) fn client_move(g: &mut Generator<'_>) {
-    if let Some(clients) = one_client(g) {
+    if let Some(clients) = random_client(g) {
         let to = g.stream.per_mille(500).then_some(Target::Random(1));
         g.inject(Action::ClientMove { clients, to }, None);
     }
@@ -52,7 +52,7 @@ pub(super) fn reconnect_storm(g: &mut Generator<'_>) {
 
 /// Cuts off one client from the servers, or all clients briefly.
 pub(super) fn client_cut(g: &mut Generator<'_>) {
-    let Some(one) = one_client(g) else { return };
+    let Some(one) = random_client(g) else { return };
     let (clients, lasts) = match g.stream.below(5) {
         0 => (Vec::new(), g.short_duration()),
         1 => (one, g.short_duration()),
@@ -64,7 +64,7 @@ pub(super) fn client_cut(g: &mut Generator<'_>) {
 
 /// Opens a second connection for one client's session.
 pub(super) fn client_duplicate(g: &mut Generator<'_>) {
-    if let Some(clients) = one_client(g) {
+    if let Some(clients) = random_client(g) {
         g.inject(Action::ClientDuplicate { clients }, None);
     }
 }

@@ -1,7 +1,7 @@
 //! Faults triggered by protocol events, between the steps of an election, synchronization or
 //! commit. A random time rarely falls in those windows, yet most real ZooKeeper bugs occur there.
 
-use super::{Generator, crash_of};
+use super::{Generator, crash_action};
 use crate::plan::{Action, EventPattern, Target, Trigger, Unsynced};
 use zabsim_types::Time;
 
@@ -129,7 +129,7 @@ pub(super) fn crash_at_effect(g: &mut Generator<'_>) {
     let down = g.duration(300, 5_000);
     let (at, trigger) = sample_trigger(g, event, max);
     let label = g.label.clone();
-    let crash = crash_of(target, after_effects, unsynced);
+    let crash = crash_action(target, after_effects, unsynced);
     g.push(at, label, trigger, crash, Some(down));
 }
 
@@ -157,7 +157,7 @@ pub(super) fn fault_in_reconfig(g: &mut Generator<'_>) {
     };
     let (after_effects, lasts) = (g.stream.below(4) as u32, g.any_duration());
     let action = match g.stream.below(3) {
-        0 | 1 => crash_of(target, after_effects, Unsynced::Drawn),
+        0 | 1 => crash_action(target, after_effects, Unsynced::Drawn),
         _ => Action::Partition {
             groups: vec![vec![target], vec![Target::Rest]],
         },
@@ -261,15 +261,15 @@ pub(super) fn cut_in_rare_sync(g: &mut Generator<'_>) {
         and: Target::Receiver,
         half_open: g.stream.per_mille(200),
     };
-    g.then(at, "cut", during_sync, reset, None);
+    g.add_step(at, "cut", during_sync, reset, None);
     let delay_us = g.duration(100, 5_000);
     let again = Trigger::After {
         label: format!("{}-cut", g.label),
         delay_us,
     };
-    let crash = crash_of(Target::AnyFollower, 0, Unsynced::Drawn);
+    let crash = crash_action(Target::AnyFollower, 0, Unsynced::Drawn);
     let down = g.short_duration();
-    g.then(at + delay_us, "again", again, crash, Some(down));
+    g.add_step(at + delay_us, "again", again, crash, Some(down));
 }
 
 /// Pauses one side during synchronization, until shortly before or after the other side times out.

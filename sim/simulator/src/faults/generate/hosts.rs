@@ -4,7 +4,7 @@
 
 use super::clients::beyond_session_timeout;
 use super::templates::{Template, timed};
-use super::{Generator, crash_of};
+use super::{Generator, crash_action};
 use crate::plan::{Action, HostTarget, Target, Unsynced};
 
 /// Faults in the network between hosts. `host-isolate` separates a program from its peers but not
@@ -164,7 +164,7 @@ fn power_loss(g: &mut Generator<'_>, target: Target) {
     let unsynced = *g
         .stream
         .pick(&[Unsynced::Drawn, Unsynced::Lost, Unsynced::Torn]);
-    inject_lasting(g, crash_of(target, 0, unsynced));
+    inject_lasting(g, crash_action(target, 0, unsynced));
 }
 
 fn restart(g: &mut Generator<'_>) {

@@ -2,7 +2,7 @@
 //! state. Examples are a deposed leader that still receives requests, and a client that moves to
 //! another server as it receives a watch notification.
 
-use super::{Generator, crash_of, one_client};
+use super::{Generator, crash_action, random_client};
 use crate::plan::{Action, EventPattern, Target, Trigger, Unsynced};
 use zabsim_types::Time;
 
@@ -36,7 +36,9 @@ fn on_notification(client: u32, nth: u32, at: u64, after: Option<String>) -> Tri
 /// Moves a client to another server just as it receives a watch notification. The client has not
 /// sent its next request yet, and further notifications may be in flight.
 pub(super) fn move_on_notification(g: &mut Generator<'_>) {
-    let Some(clients) = one_client(g) else { return };
+    let Some(clients) = random_client(g) else {
+        return;
+    };
     let at = g.start_time();
     let mut nth = 0;
     for suffix in ["first", "second", "third", "fourth"] {
@@ -44,7 +46,7 @@ pub(super) fn move_on_notification(g: &mut Generator<'_>) {
         let to = g.stream.per_mille(300).then_some(Target::Random(1));
         let clients = clients.clone();
         let on_notification = on_notification(clients[0], nth, at, None);
-        g.then(
+        g.add_step(
             at,
             suffix,
             on_notification,
@@ -76,7 +78,7 @@ pub(super) fn deposed_leader(g: &mut Generator<'_>) {
     if stays {
         let (clients, to) = (vec![one], Some(Target::Leader));
         let trigger = after(g, 0);
-        g.then(
+        g.add_step(
             at,
             "stay",
             trigger,
@@ -89,7 +91,7 @@ pub(super) fn deposed_leader(g: &mut Generator<'_>) {
         groups: vec![vec![Target::Leader], vec![Target::Rest]],
     };
     let (trigger, lasts) = (after(g, cut_after_us), g.beyond_sync_limit());
-    g.then(at + cut_after_us, "cut", trigger, cut, Some(lasts));
+    g.add_step(at + cut_after_us, "cut", trigger, cut, Some(lasts));
 
     let delay_us = cut_after_us + g.duration(20, 200);
     let limit = u64::from(g.plan.ensemble.sync_limit) * 1_000;
@@ -101,11 +103,11 @@ pub(super) fn deposed_leader(g: &mut Generator<'_>) {
         }
         false => {
             let down = g.duration(50, 500);
-            (crash_of(target, 0, Unsynced::Drawn), Some(down))
+            (crash_action(target, 0, Unsynced::Drawn), Some(down))
         }
     };
     let trigger = after(g, delay_us);
-    g.then(at + delay_us, "anew", trigger, restart, lasts);
+    g.add_step(at + delay_us, "anew", trigger, restart, lasts);
 
     let established = Trigger::On {
         event: EventPattern::Note {
@@ -119,13 +121,13 @@ pub(super) fn deposed_leader(g: &mut Generator<'_>) {
     let clients = others.clone();
     let to = Some(Target::Sender);
     let move_onward = Action::ClientMove { clients, to };
-    g.then(at + delay_us, "go-on", established, move_onward, None);
+    g.add_step(at + delay_us, "go-on", established, move_onward, None);
     for client in others {
         let on_notification =
             on_notification(client, 1, at + delay_us, Some(format!("{}-go-on", g.label)));
         let (clients, to) = (vec![client], None);
         let back = Action::ClientMove { clients, to };
-        g.then(
+        g.add_step(
             at + delay_us,
             &format!("back-{client}"),
             on_notification,
@@ -154,7 +156,7 @@ pub(super) fn truncate_acknowledged(g: &mut Generator<'_>) {
     g.inject_at(at, slow(Target::Leader, fsync_delay_us), Some(lasts));
     let trigger = after(g, 0);
     let others = followers(fast_followers + 1, voters - 1);
-    g.then(
+    g.add_step(
         at,
         "later",
         trigger,
@@ -170,7 +172,7 @@ pub(super) fn truncate_acknowledged(g: &mut Generator<'_>) {
             half_open: false,
         };
         let trigger = after(g, delay_us);
-        g.then(at + delay_us, suffix, trigger, reset, None);
+        g.add_step(at + delay_us, suffix, trigger, reset, None);
     }
 }
 
@@ -188,11 +190,11 @@ pub(super) fn pause_election_winner(g: &mut Generator<'_>) {
         and: Target::All,
         half_open: false,
     };
-    let crash = || crash_of(followers(1, voters - 2), 0, Unsynced::Drawn);
+    let crash = || crash_action(followers(1, voters - 2), 0, Unsynced::Drawn);
     let at = g.inject(reset(), None);
     let then = |g: &mut Generator<'_>, suffix: &str, delay_us: u64, action, lasts| {
         let trigger = after(g, delay_us);
-        g.then(at + delay_us, suffix, trigger, action, lasts);
+        g.add_step(at + delay_us, suffix, trigger, action, lasts);
     };
     let votes = Action::ElectionLoss {
         lost_per_mille: g.stream.below(100) as u32,

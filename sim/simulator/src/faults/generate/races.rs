@@ -2,7 +2,7 @@
 //! example, a client moves to another server while its request is in flight, or a session sends a
 //! heartbeat while it is being expired.
 
-use super::{Generator, crash_of};
+use super::{Generator, crash_action};
 use crate::plan::{Action, EventPattern, Target, Trigger, Unsynced};
 use zabsim_types::Time;
 
@@ -55,7 +55,7 @@ pub(super) fn move_during_request(g: &mut Generator<'_>) {
     let to = g.stream.per_mille(600).then_some(Target::Leader);
     let trigger = Trigger::After { label, delay_us };
     let clients = Vec::new();
-    g.then(
+    g.add_step(
         at + delay_us,
         "move",
         trigger,
@@ -96,7 +96,7 @@ pub(super) fn reconnect_during_expiry(g: &mut Generator<'_>) {
             to: Target::Sender,
         },
     };
-    g.then(at, "slow", trigger, slow, Some(lasts));
+    g.add_step(at, "slow", trigger, slow, Some(lasts));
 }
 
 /// Isolates a leader whose clock is slow. After the others elect a new leader, clients that have
@@ -118,7 +118,7 @@ pub(super) fn move_to_deposed_leader(g: &mut Generator<'_>) {
     };
     let groups = vec![vec![Target::Leader], vec![Target::Rest]];
     let action = Action::Partition { groups };
-    g.then(at + delay_us, "cut", trigger, action, Some(cut));
+    g.add_step(at + delay_us, "cut", trigger, action, Some(cut));
     let event = EventPattern::Send {
         message: "PING".into(),
         from: Some(Target::Deposed),
@@ -127,7 +127,7 @@ pub(super) fn move_to_deposed_leader(g: &mut Generator<'_>) {
     let nth = 1 + g.stream.below(8) as u32;
     let trigger = after_first_step(g, at, event, nth);
     let (clients, to) = (Vec::new(), Some(Target::Sender));
-    g.then(
+    g.add_step(
         at,
         "news",
         trigger,
@@ -162,9 +162,9 @@ pub(super) fn cut_after_snapshot(g: &mut Generator<'_>) {
     let label = g.label.clone();
     g.push(at, label, trigger, reset, None);
     let trigger = after_first_step(g, at, note_pattern("learner-up-to-date"), 1);
-    let crash = crash_of(Target::Receiver, 0, Unsynced::Drawn);
+    let crash = crash_action(Target::Receiver, 0, Unsynced::Drawn);
     let down = g.short_duration();
-    g.then(at, "down", trigger, crash, Some(down));
+    g.add_step(at, "down", trigger, crash, Some(down));
 }
 
 /// Crashes all followers as the leader sends a proposal, so that only the leader logs it. The
@@ -190,7 +190,7 @@ pub(super) fn unreplicated_tail(g: &mut Generator<'_>) {
     };
     let followers = Target::Several((1..voters).map(Target::Follower).collect());
     let (label, down) = (g.label.clone(), g.duration(300, 4_000));
-    let crash = crash_of(followers, 0, Unsynced::Lost);
+    let crash = crash_action(followers, 0, Unsynced::Lost);
     g.push(at, label, trigger, crash, Some(down));
     let (message, target) = match g.stream.below(4) {
         0 => ("DIFF", Target::Sender),
@@ -203,9 +203,9 @@ pub(super) fn unreplicated_tail(g: &mut Generator<'_>) {
     };
     let trigger = after_first_step(g, at, sent(message), 1);
     let after_effects = g.stream.below(2) as u32;
-    let crash = crash_of(target, after_effects, Unsynced::Drawn);
+    let crash = crash_action(target, after_effects, Unsynced::Drawn);
     let down = g.duration(3_000, 9_000);
-    g.then(at, "amid", trigger, crash, Some(down));
+    g.add_step(at, "amid", trigger, crash, Some(down));
 }
 
 /// Crashes a prospective leader after it has sent its epoch to only some learners. The next leader
@@ -229,7 +229,7 @@ pub(super) fn partly_announced_epoch(g: &mut Generator<'_>) {
     };
     let after_effects = 1 + g.stream.below(2) as u32;
     let label = g.label.clone();
-    let crash = crash_of(Target::Sender, after_effects, Unsynced::Drawn);
+    let crash = crash_action(Target::Sender, after_effects, Unsynced::Drawn);
     let down = g.duration(2_000, 8_000);
     g.push(at, label, trigger, crash, Some(down));
     let nth = 1 + g.stream.below(3) as u32;
@@ -239,5 +239,5 @@ pub(super) fn partly_announced_epoch(g: &mut Generator<'_>) {
         target: Target::Receiver,
         extra_us: (min, min + g.tick_us()),
     };
-    g.then(at, "slow", trigger, slow, Some(lasts));
+    g.add_step(at, "slow", trigger, slow, Some(lasts));
 }

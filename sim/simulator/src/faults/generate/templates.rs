@@ -2,7 +2,7 @@
 //! some kinds, and an enabled kind may fire once in each *burst*, a period in which faults overlap.
 //! `Generator::duration` takes its bounds in thousandths of a tick.
 
-use super::{Generator, clients, crash_of, events, multi_step, one_client, races};
+use super::{Generator, clients, crash_action, events, multi_step, races, random_client};
 use crate::plan::{Action, EventPattern, Target, Trigger, Unsynced};
 use zabsim_types::{ServerId, Time};
 
@@ -127,13 +127,13 @@ fn crash(g: &mut Generator<'_>, unsynced: Unsynced) {
         g.random_server()
     };
     let lasts = downtime(g);
-    g.inject(crash_of(target, 0, unsynced), lasts);
+    g.inject(crash_action(target, 0, unsynced), lasts);
 }
 
 /// Crashes a server, then crashes it again during recovery, which must be restartable at any point.
 fn crash_in_recovery(g: &mut Generator<'_>) {
     let (server, down) = (g.random_server_id(), g.duration(200, 2_000));
-    let crash = crash_of(Target::Server(server), 0, Unsynced::Drawn);
+    let crash = crash_action(Target::Server(server), 0, Unsynced::Drawn);
     let at = g.inject(crash, Some(down));
     let ops = ["read", "list"];
     let event = EventPattern::Disk {
@@ -153,8 +153,8 @@ fn crash_in_recovery(g: &mut Generator<'_>) {
         after: Some(g.label.clone()),
     };
     let again = g.short_duration();
-    let crash = crash_of(Target::Sender, 0, Unsynced::Drawn);
-    g.then(at, "again", trigger, crash, Some(again));
+    let crash = crash_action(Target::Sender, 0, Unsynced::Drawn);
+    g.add_step(at, "again", trigger, crash, Some(again));
 }
 
 /// Crashes a majority of the voters, or all servers, at the same time.
@@ -172,7 +172,7 @@ fn crash_quorum(g: &mut Generator<'_>) {
     ];
     let unsynced = *g.stream.pick(&all);
     let down = g.duration(500, 4_000);
-    g.inject(crash_of(target, 0, unsynced), Some(down));
+    g.inject(crash_action(target, 0, unsynced), Some(down));
 }
 
 fn rolling_restart(g: &mut Generator<'_>) {
@@ -346,13 +346,13 @@ fn disk_full(g: &mut Generator<'_>) {
 
 /// Whether the ensemble can survive the loss of durable data on any voter. With one or two voters
 /// it cannot, so the damage budget would refuse every such fault.
-fn may_be_damaged(g: &Generator<'_>) -> bool {
+fn can_survive_damage(g: &Generator<'_>) -> bool {
     g.plan.ensemble.voters > 2
 }
 
 /// Replaces a server's disk with an empty one.
 fn wipe(g: &mut Generator<'_>) {
-    if !may_be_damaged(g) {
+    if !can_survive_damage(g) {
         return;
     }
     let (target, down) = (g.random_server(), g.short_duration());
@@ -362,12 +362,12 @@ fn wipe(g: &mut Generator<'_>) {
 /// Flips a bit on the disk of a crashed server. The server may refuse to start, so its disk is
 /// replaced later, as an operator would do.
 fn bit_rot(g: &mut Generator<'_>) {
-    if !may_be_damaged(g) {
+    if !can_survive_damage(g) {
         return;
     }
     let server = Target::Server(g.random_server_id());
     let down = g.duration(1_500, 3_000);
-    let crash = crash_of(server.clone(), 0, Unsynced::Drawn);
+    let crash = crash_action(server.clone(), 0, Unsynced::Drawn);
     let at = g.start_time();
     let first = format!("{}-down", g.label);
     g.push(at, first.clone(), Trigger::At(Time(at)), crash, Some(down));
@@ -395,17 +395,17 @@ fn bit_rot(g: &mut Generator<'_>) {
 
     let delay_us = down + g.duration(3_000, 6_000);
     let (wipe, down) = (Action::Wipe { target: server }, g.short_duration());
-    g.then(at + delay_us, "replaced", after(delay_us), wipe, Some(down));
+    g.add_step(at + delay_us, "replaced", after(delay_us), wipe, Some(down));
 }
 
 /// Crashes a server and corrupts one disk read during its recovery.
 fn bad_read(g: &mut Generator<'_>) {
-    if !may_be_damaged(g) {
+    if !can_survive_damage(g) {
         return;
     }
     let server = Target::Server(g.random_server_id());
     let down = g.duration(600, 2_000);
-    let crash = crash_of(server.clone(), 0, Unsynced::Drawn);
+    let crash = crash_action(server.clone(), 0, Unsynced::Drawn);
     let at = g.start_time();
     let first = format!("{}-down", g.label);
     g.push(at, first.clone(), Trigger::At(Time(at)), crash, Some(down));
@@ -504,9 +504,9 @@ fn fuzzy_snapshot(g: &mut Generator<'_>) {
     let unsynced = *g
         .stream
         .pick(&[Unsynced::Drawn, Unsynced::Lost, Unsynced::Kept]);
-    let crash = crash_of(Target::Sender, after_effects, unsynced);
+    let crash = crash_action(Target::Sender, after_effects, unsynced);
     let down = downtime(g);
-    g.then(at, "down", trigger, crash, down);
+    g.add_step(at, "down", trigger, crash, down);
 }
 
 /// Keeps a follower down until it lags far behind. The follower restarts while the leader's tree
@@ -516,7 +516,7 @@ fn late_joiner(g: &mut Generator<'_>) {
         return;
     }
     let down = g.duration(2_000, 9_000);
-    let crash = crash_of(Target::AnyFollower, 0, Unsynced::Drawn);
+    let crash = crash_action(Target::AnyFollower, 0, Unsynced::Drawn);
     let at = g.inject(crash, Some(down));
     let before = g.duration(0, 1_000);
     let delay_us = down.saturating_sub(before);
@@ -531,7 +531,7 @@ fn late_joiner(g: &mut Generator<'_>) {
         extra_us: (min, min + g.duration(2, 150)),
     };
     let lasts = g.duration(1_000, 4_000);
-    g.then(at + delay_us, "lag", trigger, slow, Some(lasts));
+    g.add_step(at + delay_us, "lag", trigger, slow, Some(lasts));
 }
 
 /// Stalls the link between a server and the leader for less than syncLimit. Meanwhile, clients
@@ -561,9 +561,9 @@ fn move_around_stall(g: &mut Generator<'_>) {
     };
     let clients = match g.stream.per_mille(600) {
         true => Vec::new(),
-        false => one_client(g).unwrap_or_default(),
+        false => random_client(g).unwrap_or_default(),
     };
-    g.then(
+    g.add_step(
         at + delay_us,
         "move",
         trigger,
@@ -589,7 +589,7 @@ fn slow_leader(g: &mut Generator<'_>) {
         delay_us,
     };
     let groups = vec![vec![Target::Leader], vec![Target::Rest]];
-    g.then(
+    g.add_step(
         at + delay_us,
         "cut",
         trigger,

@@ -34,9 +34,9 @@ fn median(mut numbers: Vec<u64>) -> u64 {
 fn every_kind_occurs_in_a_hundred_seeds() {
     let mut seen: BTreeMap<&str, u32> = BTreeMap::new();
     let programs = ["one".to_string(), "two".to_string()];
-    let of_programs =
+    let program_faults =
         |seed| draw_program_faults(seed, "standard", &plan(5, 0, 0, Vec::new()), &programs);
-    let faults = (1..=100).flat_map(|seed| [standard(seed), of_programs(seed)].concat());
+    let faults = (1..=100).flat_map(|seed| [standard(seed), program_faults(seed)].concat());
     for fault in faults {
         *seen.entry(fault.kind()).or_default() += 1;
     }
@@ -90,7 +90,7 @@ fn disrupts_leader(fault: &Fault) -> bool {
 /// Clients need fault-free periods to make progress.
 #[test]
 fn much_of_a_standard_run_is_fault_free() {
-    let mut calm = Vec::new();
+    let mut fault_free_counts = Vec::new();
     for seed in 1..=100 {
         let faults = standard(seed);
         let mut has_fault = [false; 600];
@@ -101,10 +101,10 @@ fn much_of_a_standard_run_is_fault_free() {
                 has_fault[tenth as usize] = true;
             }
         }
-        calm.push(has_fault.iter().filter(|t| !**t).count() as u64);
+        fault_free_counts.push(has_fault.iter().filter(|t| !**t).count() as u64);
     }
-    let min = *calm.iter().min().unwrap();
-    let median = median(calm);
+    let min = *fault_free_counts.iter().min().unwrap();
+    let median = median(fault_free_counts);
     assert!(
         median >= 200,
         "median: {median} of 600 intervals are fault-free"
@@ -185,12 +185,12 @@ fn a_run_ten_times_as_long_has_ten_times_the_faults() {
 #[test]
 fn swarm_has_more_faults_and_more_event_triggers() {
     let plan = plan(5, 0, 5, Vec::new());
-    let count = |profile, of: fn(&Fault) -> bool| -> usize {
+    let count = |profile, predicate: fn(&Fault) -> bool| -> usize {
         (1..=100)
             .map(|seed| {
                 draw_faults(seed, profile, &plan)
                     .iter()
-                    .filter(|f| of(f))
+                    .filter(|f| predicate(f))
                     .count()
             })
             .sum()

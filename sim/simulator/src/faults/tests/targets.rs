@@ -61,7 +61,7 @@ fn the_majority_includes_the_leader_and_the_minority_is_the_rest() {
 }
 
 #[test]
-fn random_targets_are_up_unless_the_fault_starts_them() {
+fn random_targets_prefer_running_servers_unless_the_fault_is_a_restart() {
     let mut view = FakeView::new(5, 0);
     view.down = [2, 3].map(ServerId).into();
     for seed in 0..20 {
@@ -140,7 +140,7 @@ fn the_ends_of_a_link_are_distinct() {
 }
 
 #[test]
-fn client_faults_default_to_one_client_and_moves_to_all() {
+fn a_client_crash_defaults_to_one_client_and_a_cut_to_all_clients() {
     let none = Vec::new;
     let generated = nemesis_of(Action::ClientCrash { clients: none() }).clients(0);
     assert!(generated.len() == 1 && (1..=4).contains(&generated[0]));

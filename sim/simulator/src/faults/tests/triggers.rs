@@ -205,7 +205,7 @@ fn every_event_type_matches_its_pattern() {
 }
 
 #[test]
-fn operations_are_timed_by_the_clock_and_by_faults() {
+fn operations_are_due_at_a_fixed_time_or_after_a_fault() {
     let mut plan = plan(3, 0, 2, vec![fault("cut", at_ms(5), Action::Heal)]);
     let op = |at| crate::plan::ScriptedOp {
         client: 1,

@@ -16,31 +16,31 @@ fn an_error_identifies_the_invalid_part() {
             .expect_err("the plan is invalid")
             .entry
     };
-    let fine = || fault("fine", at_ms(1), Action::Mark);
-    let second = |second: Fault| invalid_entry(&plan(3, 1, 2, vec![fine(), second]));
+    let valid_fault = || fault("fine", at_ms(1), Action::Mark);
+    let second = |second: Fault| invalid_entry(&plan(3, 1, 2, vec![valid_fault(), second]));
     let pause_unknown = || pause(Target::Server(ServerId(9)));
-    let of_second = |part| Some(PlanEntry::Fault(1, part));
+    let in_second_fault = |part| Some(PlanEntry::Fault(1, part));
 
     assert_eq!(
         second(fault("f", at_ms(1), pause_unknown())),
-        of_second(Part::Action)
+        in_second_fault(Part::Action)
     );
     let late = fault("f", Trigger::At(Time(u64::MAX)), Action::Mark);
-    assert_eq!(second(late), of_second(Part::Trigger));
+    assert_eq!(second(late), in_second_fault(Part::Trigger));
     let itself = Trigger::After {
         label: "f".into(),
         delay_us: 0,
     };
     assert_eq!(
         second(fault("f", itself, Action::Mark)),
-        of_second(Part::Trigger)
+        in_second_fault(Part::Trigger)
     );
-    assert_eq!(second(fine()), of_second(Part::Label));
+    assert_eq!(second(valid_fault()), in_second_fault(Part::Label));
     let lasting = Fault {
         lasts_us: Some(1),
         ..fault("f", at_ms(1), Action::Mark)
     };
-    assert_eq!(second(lasting), of_second(Part::Lasts));
+    assert_eq!(second(lasting), in_second_fault(Part::Lasts));
 
     let op = |client, at| crate::plan::ScriptedOp {
         client,
@@ -51,28 +51,28 @@ fn an_error_identifies_the_invalid_part() {
         },
     };
     let with_op = |op| {
-        let mut plan = plan(3, 1, 2, vec![fine()]);
+        let mut plan = plan(3, 1, 2, vec![valid_fault()]);
         plan.ops.push(op);
         invalid_entry(&plan)
     };
-    let of_op = |part| Some(PlanEntry::Op(0, part));
-    assert_eq!(with_op(op(3, at_ms(1))), of_op(Part::Client));
+    let in_first_op = |part| Some(PlanEntry::Op(0, part));
+    assert_eq!(with_op(op(3, at_ms(1))), in_first_op(Part::Client));
     let never = Trigger::At(Time(u64::MAX));
-    assert_eq!(with_op(op(1, never)), of_op(Part::Trigger));
+    assert_eq!(with_op(op(1, never)), in_first_op(Part::Trigger));
 
-    assert_eq!(invalid_entry(&plan(0, 0, 2, vec![fine()])), None);
+    assert_eq!(invalid_entry(&plan(0, 0, 2, vec![valid_fault()])), None);
 }
 
 fn pause(target: Target) -> Action {
     Action::Pause { target }
 }
 
-/// Asserts that a fault with this action is rejected with the message `why`.
+/// Asserts that a fault with this action is rejected with the message `error`.
 #[track_caller]
-fn assert_rejected(action: Action, why: &str) {
+fn assert_rejected(action: Action, error: &str) {
     assert_eq!(
         error_of(vec![fault("f", at_ms(1), action)]),
-        format!("fault `f`: {why}")
+        format!("fault `f`: {error}")
     );
 }
 
@@ -119,32 +119,32 @@ fn targets_without_their_context_are_rejected() {
         "`rest` is valid only as a group of a partition or as one end of a link",
     );
     let reply = on(EventPattern::Reply { client: None }, 1);
-    let why = error_of(vec![fault("f", reply, pause(Target::Receiver))]);
+    let error = error_of(vec![fault("f", reply, pause(Target::Receiver))]);
     assert!(
-        why.contains("`receiver` is valid only in the action of a fault that a message triggers"),
-        "{why}"
+        error.contains("`receiver` is valid only in the action of a fault that a message triggers"),
+        "{error}"
     );
     let from_sender = on(send("PROPOSAL", Some(Target::Sender), None), 1);
-    let why = error_of(vec![fault("f", from_sender, Action::Mark)]);
-    assert!(why.contains("is valid only in the action"), "{why}");
-    let fine = on(send("PROPOSAL", None, None), 1);
-    let fine = fault("f", fine, pause(Target::Receiver));
-    assert_eq!(validate(&plan(3, 0, 0, vec![fine])), Ok(()));
+    let error = error_of(vec![fault("f", from_sender, Action::Mark)]);
+    assert!(error.contains("is valid only in the action"), "{error}");
+    let trigger = on(send("PROPOSAL", None, None), 1);
+    let valid_fault = fault("f", trigger, pause(Target::Receiver));
+    assert_eq!(validate(&plan(3, 0, 0, vec![valid_fault])), Ok(()));
 }
 
 #[test]
 fn unknown_names_are_rejected() {
-    let why = error_of(vec![fault(
+    let error = error_of(vec![fault(
         "f",
         on(send("NEWLEADR", None, None), 1),
         Action::Mark,
     )]);
     assert!(
-        why.starts_with(
+        error.starts_with(
             "fault `f`: unknown packet type `NEWLEADR`\n\
              hint: use one of FOLLOWERINFO, OBSERVERINFO,"
         ),
-        "{why}"
+        "{error}"
     );
     let disk = |op: &str, file: &str| {
         let (op, file) = (op.into(), Some(file.into()));
@@ -164,17 +164,17 @@ fn unknown_names_are_rejected() {
          hint: use one of acceptedEpoch, currentEpoch, configuration, initialized, log., snapshot."
     );
     let (note, at) = ("Established".into(), None);
-    let why = error_of(vec![fault(
+    let error = error_of(vec![fault(
         "f",
         on(EventPattern::Note { note, at }, 1),
         Action::Mark,
     )]);
     assert!(
-        why.starts_with(
+        error.starts_with(
             "fault `f`: unknown note `Established`\n\
              hint: use the name of a coverage mark, or one of recovered,"
         ),
-        "{why}"
+        "{error}"
     );
     let slow = Action::SlowStage {
         target: Target::Leader,
@@ -309,7 +309,7 @@ fn invalid_ensembles_are_rejected() {
             .collect()
     };
     let mut grouped = plan(3, 1, 2, Vec::new());
-    for (given, why) in [
+    for (given, error) in [
         (
             groups(&[&[1, 2]]),
             "s3 is not in a quorum group\nhint: put every voter in exactly one group",
@@ -322,7 +322,7 @@ fn invalid_ensembles_are_rejected() {
         ),
     ] {
         grouped.ensemble.groups = given;
-        assert_eq!(validate(&grouped), Err(why.into()));
+        assert_eq!(validate(&grouped), Err(error.into()));
     }
     let weight = error_of(|p| p.ensemble.weights = [(ServerId(4), 2)].into());
     assert_eq!(weight, "s4 has a weight, but the voters are s1 to s3");

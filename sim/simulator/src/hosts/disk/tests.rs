@@ -4,20 +4,20 @@ use super::*;
 use crate::hosts::directory::RunDirectory;
 
 /// A disk in a temporary directory. File names are relative to the disk's `data` directory.
-struct Bench {
+struct Fixture {
     directory: RunDirectory,
     disk: Disk,
 }
 
-impl Bench {
-    fn new() -> Bench {
+impl Fixture {
+    fn new() -> Fixture {
         let directory = RunDirectory::take().unwrap();
         let [data, kept, scratch] = ["s1", "kept", "tmp"].map(|name| directory.path().join(name));
         fs::create_dir_all(data.join("data")).unwrap();
         fs::create_dir(&kept).unwrap();
         fs::create_dir(&scratch).unwrap();
         let disk = Disk::new(data, kept, scratch, Stream::new(1, "test", 0), false);
-        Bench { directory, disk }
+        Fixture { directory, disk }
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -62,80 +62,84 @@ impl Bench {
 
 #[test]
 fn a_crash_leaves_files_outside_the_disk_alone() {
-    let mut bench = Bench::new();
-    std::os::unix::fs::symlink(bench.directory.path(), bench.path("link")).unwrap();
+    let mut fixture = Fixture::new();
+    std::os::unix::fs::symlink(fixture.directory.path(), fixture.path("link")).unwrap();
     for name in ["../../outside", "link/linked"] {
-        bench.append(name, "one");
-        assert_eq!(bench.disk.crash(Unsynced::Lost).unwrap(), Loss::default());
-        assert_eq!(bench.read(name).as_deref(), Some("one"));
+        fixture.append(name, "one");
+        assert_eq!(fixture.disk.crash(Unsynced::Lost).unwrap(), Loss::default());
+        assert_eq!(fixture.read(name).as_deref(), Some("one"));
     }
 }
 
 #[test]
 fn a_crash_leaves_a_file_with_a_hard_link_outside_the_disk_alone() {
-    let mut bench = Bench::new();
-    bench.append("log", "one ");
-    bench.sync("log");
-    fs::hard_link(bench.path("log"), bench.path("../../outside")).unwrap();
-    bench.append("log", "two");
-    bench.disk.crash(Unsynced::Lost).unwrap();
-    assert_eq!(bench.read("../../outside").as_deref(), Some("one two"));
+    let mut fixture = Fixture::new();
+    fixture.append("log", "one ");
+    fixture.sync("log");
+    fs::hard_link(fixture.path("log"), fixture.path("../../outside")).unwrap();
+    fixture.append("log", "two");
+    fixture.disk.crash(Unsynced::Lost).unwrap();
+    assert_eq!(fixture.read("../../outside").as_deref(), Some("one two"));
 }
 
 #[test]
 fn a_power_loss_drops_unsynced_writes() {
-    let mut bench = Bench::new();
-    bench.append("log", "one ");
-    bench.sync("log");
-    bench.append("log", "two ");
-    bench.append("log", "three");
-    bench.append("new", "x");
-    let loss = bench.disk.crash(Unsynced::Lost).unwrap();
+    let mut fixture = Fixture::new();
+    fixture.append("log", "one ");
+    fixture.sync("log");
+    fixture.append("log", "two ");
+    fixture.append("log", "three");
+    fixture.append("new", "x");
+    let loss = fixture.disk.crash(Unsynced::Lost).unwrap();
     assert_eq!((loss.lost, loss.kept), (4, 0));
-    assert_eq!(bench.read("log").as_deref(), Some("one "));
-    assert_eq!(bench.read("new"), None);
-    bench.append("log", "two");
-    assert_eq!(bench.disk.crash(Unsynced::Kept).unwrap().kept, 1);
-    assert_eq!(bench.read("log").as_deref(), Some("one two"));
-    bench.disk.crash(Unsynced::Lost).unwrap();
-    assert_eq!(bench.read("log").as_deref(), Some("one "));
+    assert_eq!(fixture.read("log").as_deref(), Some("one "));
+    assert_eq!(fixture.read("new"), None);
+    fixture.append("log", "two");
+    assert_eq!(fixture.disk.crash(Unsynced::Kept).unwrap().kept, 1);
+    assert_eq!(fixture.read("log").as_deref(), Some("one two"));
+    fixture.disk.crash(Unsynced::Lost).unwrap();
+    assert_eq!(fixture.read("log").as_deref(), Some("one "));
 }
 
 #[test]
 fn a_lost_rename_restores_the_replaced_file() {
-    let mut bench = Bench::new();
-    bench.append("epoch", "1");
-    bench.sync("epoch");
-    bench.append("epoch.tmp", "2");
-    bench.sync("epoch.tmp");
-    fs::hard_link(bench.path("epoch"), bench.directory.path().join("kept/1")).unwrap();
-    fs::rename(bench.path("epoch.tmp"), bench.path("epoch")).unwrap();
+    let mut fixture = Fixture::new();
+    fixture.append("epoch", "1");
+    fixture.sync("epoch");
+    fixture.append("epoch.tmp", "2");
+    fixture.sync("epoch.tmp");
+    fs::hard_link(
+        fixture.path("epoch"),
+        fixture.directory.path().join("kept/1"),
+    )
+    .unwrap();
+    fs::rename(fixture.path("epoch.tmp"), fixture.path("epoch")).unwrap();
     let moved = Output::Moved {
         from: b"data/epoch.tmp".to_vec(),
         to: b"data/epoch".to_vec(),
         kept: 1,
     };
-    bench.disk.record(moved);
-    bench.disk.crash(Unsynced::Lost).unwrap();
-    assert_eq!(bench.read("epoch").as_deref(), Some("1"));
-    assert_eq!(bench.read("epoch.tmp").as_deref(), Some("2"));
+    fixture.disk.record(moved);
+    fixture.disk.crash(Unsynced::Lost).unwrap();
+    assert_eq!(fixture.read("epoch").as_deref(), Some("1"));
+    assert_eq!(fixture.read("epoch.tmp").as_deref(), Some("2"));
 }
 
 #[test]
 fn writes_ahead_of_the_simulator_are_rolled_back() {
-    let mut bench = Bench::new();
-    bench.append("log", "one ");
+    let mut fixture = Fixture::new();
+    fixture.append("log", "one ");
     let size = 4;
-    fs::write(bench.path("log"), "one two").unwrap();
+    fs::write(fixture.path("log"), "one two").unwrap();
     let ahead = Output::Wrote {
-        file: bench.inode("log"),
+        file: fixture.inode("log"),
         at: size,
         length: 3,
         size,
         old: Vec::new(),
     };
-    bench.disk.roll_back(vec![ahead]).unwrap();
-    assert_eq!(bench.read("log").as_deref(), Some("one "));
+    fixture.disk.roll_back(vec![ahead]).unwrap();
+    assert_eq!(fixture.read("log").as_deref(), Some("one "));
 }
 
 #[test]
@@ -146,32 +150,32 @@ fn a_new_file_may_need_the_sync_of_its_own_directory() {
         (true, "..", false),
         (true, ".", true),
     ] {
-        let mut bench = Bench::new();
-        bench.disk.directory_sync = directory_sync;
-        bench.append("log", "one");
-        bench.sync("log");
-        bench.sync(synced);
-        bench.disk.crash(Unsynced::Lost).unwrap();
+        let mut fixture = Fixture::new();
+        fixture.disk.directory_sync = directory_sync;
+        fixture.append("log", "one");
+        fixture.sync("log");
+        fixture.sync(synced);
+        fixture.disk.crash(Unsynced::Lost).unwrap();
         let expected = is_there.then_some("one");
-        assert_eq!(bench.read("log").as_deref(), expected, "{synced}");
+        assert_eq!(fixture.read("log").as_deref(), expected, "{synced}");
     }
 }
 
 #[test]
 fn a_renamed_log_does_not_overwrite_its_synced_successor() {
-    let mut bench = Bench::new();
-    bench.disk.directory_sync = true;
-    bench.append("log", "old");
-    bench.disk.flush();
-    fs::rename(bench.path("log"), bench.path("../aside")).unwrap();
-    bench.disk.record(Output::Moved {
+    let mut fixture = Fixture::new();
+    fixture.disk.directory_sync = true;
+    fixture.append("log", "old");
+    fixture.disk.flush();
+    fs::rename(fixture.path("log"), fixture.path("../aside")).unwrap();
+    fixture.disk.record(Output::Moved {
         from: b"data/log".to_vec(),
         to: b"aside".to_vec(),
         kept: 0,
     });
-    bench.append("log", "new");
-    bench.sync("log");
-    bench.sync(".");
-    bench.disk.crash(Unsynced::Lost).unwrap();
-    assert_eq!(bench.read("log").as_deref(), Some("new"));
+    fixture.append("log", "new");
+    fixture.sync("log");
+    fixture.sync(".");
+    fixture.disk.crash(Unsynced::Lost).unwrap();
+    assert_eq!(fixture.read("log").as_deref(), Some("new"));
 }

@@ -49,8 +49,8 @@ pub(crate) fn resolve(
                 "there is no such file; build it, or run zabsim in the directory that the path starts from",
             )
         }
-        Error::Unfit(why) => SetupError::new(
-            format!("{owner} cannot start: {why}"),
+        Error::Unfit(reason) => SetupError::new(
+            format!("{owner} cannot start: {reason}"),
             "build it for x86-64 Linux",
         ),
         error => SetupError::new(

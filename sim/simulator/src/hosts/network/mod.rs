@@ -191,8 +191,13 @@ impl Network {
 
     /// Applies a fault to the path from one host to another. The fault lasts until
     /// [`restore`](Self::restore) is called with the same `injection` ID.
-    pub(crate) fn impair(&mut self, injection: u32, path: (HostId, HostId), how: Impairment) {
-        self.paths.impair(injection, path, how);
+    pub(crate) fn impair(
+        &mut self,
+        injection: u32,
+        path: (HostId, HostId),
+        impairment: Impairment,
+    ) {
+        self.paths.impair(injection, path, impairment);
     }
 
     /// Ends all effects of the fault with this injection ID.

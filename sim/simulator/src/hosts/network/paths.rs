@@ -44,8 +44,11 @@ impl Paths {
     }
 
     /// Adds a fault to a path, until `restore` is called with the same `injection` ID.
-    pub(super) fn impair(&mut self, injection: u32, ends: Ends, how: Impairment) {
-        self.faults.entry(ends).or_default().push((injection, how));
+    pub(super) fn impair(&mut self, injection: u32, ends: Ends, impairment: Impairment) {
+        self.faults
+            .entry(ends)
+            .or_default()
+            .push((injection, impairment));
     }
 
     /// Removes the fault with this injection ID from all paths.
@@ -59,7 +62,7 @@ impl Paths {
     /// Whether no fault blocks the path.
     pub(super) fn is_open(&self, ends: Ends) -> bool {
         let mut faults = self.faults.get(&ends).into_iter().flatten();
-        faults.all(|(_, how)| *how != Impairment::Block)
+        faults.all(|(_, impairment)| *impairment != Impairment::Block)
     }
 
     /// Returns the path between `ends`, creating it on first use.
@@ -81,8 +84,8 @@ impl Paths {
         let (faults, base_us) = (self.faults.get(&ends).cloned(), self.latency_us);
         let path = self.path(ends);
         let (mut latency_us, mut sending_us) = (path.stream.range(base_us).max(1), 0);
-        for (_, how) in faults.unwrap_or_default() {
-            match how {
+        for (_, impairment) in faults.unwrap_or_default() {
+            match impairment {
                 Impairment::Delay(extra_us) => latency_us += path.stream.range(extra_us),
                 Impairment::Bandwidth(bytes_per_s) => {
                     let us = ((bytes as u64 + HEADER_BYTES) * 1_000_000).div_ceil(bytes_per_s);

@@ -99,7 +99,7 @@ fn a_half_closed_connection_still_carries_the_response() {
 }
 
 #[test]
-fn closed_ports_and_unassigned_addresses_refuse() {
+fn closed_ports_and_unassigned_addresses_refuse_connections() {
     let mut pair = HostPair::connected(1);
     pair.network.connect(pair.now, 0, 2, 40_001, address(1, 81));
     pair.network.move_host(1);

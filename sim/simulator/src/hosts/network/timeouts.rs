@@ -47,17 +47,18 @@ impl Timers {
             interval_us,
             probes,
         } = self.options;
-        let or = |us, default| if us == 0 { default } else { us };
+        let nonzero_or = |us, default| if us == 0 { default } else { us };
         if !is_established {
             return Some(
                 self.last_received
-                    .plus(or(connect_us, CONNECT_US).min(or(user_us, u64::MAX))),
+                    .plus(nonzero_or(connect_us, CONNECT_US).min(nonzero_or(user_us, u64::MAX))),
             );
         }
         if let Some(since) = self.stalled_since {
-            return Some(since.plus(or(user_us, RETRANSMIT_US)));
+            return Some(since.plus(nonzero_or(user_us, RETRANSMIT_US)));
         }
-        let silence_us = or(user_us, idle_us + probes * interval_us).max(idle_us + interval_us);
+        let silence_us =
+            nonzero_or(user_us, idle_us + probes * interval_us).max(idle_us + interval_us);
         (idle_us > 0).then(|| self.last_received.plus(silence_us))
     }
 

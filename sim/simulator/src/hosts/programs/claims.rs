@@ -72,7 +72,7 @@ impl ClaimReader {
     }
 
     /// Drops all held claims because the program has ended, and returns their [`ClaimChange`]s.
-    pub(crate) fn forget(&mut self) -> Vec<ProgramEvent> {
+    pub(crate) fn release_all(&mut self) -> Vec<ProgramEvent> {
         let mut events = Vec::new();
         for rule in &mut self.rules {
             let held = std::mem::take(&mut rule.held);
@@ -233,12 +233,12 @@ mod tests {
         }];
         let mut reader = ClaimReader::new(&specs, &HostOptions::default(), &BTreeSet::new());
         let events = lines.iter().flat_map(|line| reader.read(line));
-        let words = events.map(|event| match event {
+        let changes = events.map(|event| match event {
             ProgramEvent::Claims { what, .. } => format!("+{what}"),
             ProgramEvent::Releases(what) => format!("-{what}"),
             other => panic!("expected a claim: {other:?}"),
         });
-        words.collect::<Vec<_>>().join(" ")
+        changes.collect::<Vec<_>>().join(" ")
     }
 
     #[test]

@@ -44,14 +44,14 @@ pub(crate) fn provision(
     for volume in &options.volumes {
         let shared = volume_directory(root, volume);
         directory::create_for_host(&shared)?;
-        symlink(shared, prepare(root, volume)?)?;
+        symlink(shared, create_parents(root, volume)?)?;
     }
     let mut sources = Vec::new();
     for (path, source) in &options.files {
         if let FileSource::Template(from) | FileSource::Copy(from) = source {
             sources.push(std::path::absolute(placeholders.expand(from))?);
         }
-        let path = prepare(root, path)?;
+        let path = create_parents(root, path)?;
         let text = match source {
             FileSource::Text(text) => placeholders.expand(text),
             FileSource::Template(from) => {
@@ -72,7 +72,7 @@ pub(crate) fn provision(
 /// Creates the parents of `path` in `root` and returns the full path. Fails if the path leads
 /// through a symbolic link, such as one in a copied directory, because writing there could
 /// overwrite the user's own files.
-fn prepare(root: &Path, path: &str) -> io::Result<PathBuf> {
+fn create_parents(root: &Path, path: &str) -> io::Result<PathBuf> {
     let full = root.join(path);
     if full
         .ancestors()

@@ -88,24 +88,24 @@ pub(crate) fn add_pollers(host: &mut Host, options: &HostOptions, placeholders: 
     let mut script = String::new();
     for (index, claim) in options.claims.iter().enumerate() {
         let Some(poll) = &claim.poll else { continue };
-        let words: Vec<_> = poll
+        let argv: Vec<_> = poll
             .command()
             .iter()
             .map(|word| placeholders.expand_lists(word))
             .collect();
-        let words = command(
-            &words,
+        let argv = command(
+            &argv,
             &placeholders.values,
             &env::current_dir().unwrap_or_default(),
         );
-        let words: Vec<_> = words
+        let argv: Vec<_> = argv
             .iter()
             .map(|word| format!("'{}'", word.replace('\'', r"'\''")))
             .collect();
         script += &format!(
             "(while :; do result=$({} 2>/dev/null) || result=; \
              printf '%s\\n{END_OF_POLL}\\n' \"$result\" >{}; command -p sleep {}; done &)\n",
-            words.join(" "),
+            argv.join(" "),
             poll_file(index),
             poll.every_us as f64 / 1e6
         );

@@ -23,7 +23,7 @@ pub(crate) struct Traffic {
 
 impl Traffic {
     /// Records data that the host sent.
-    pub(crate) fn sent(&mut self, now: Time, bytes: &[u8]) {
+    pub(crate) fn record_send(&mut self, now: Time, bytes: &[u8]) {
         self.bytes += bytes.len() as u64;
         self.digest = xxh3_64_with_seed(bytes, self.digest ^ now.0);
     }
@@ -36,12 +36,12 @@ impl Traffic {
     }
 
     /// Records an accepted connection, and returns whether it is the first to `destination`.
-    pub(crate) fn connected(&mut self, destination: String) -> bool {
+    pub(crate) fn record_connection(&mut self, destination: String) -> bool {
         self.refusals.insert(destination, None) != Some(None)
     }
 
     /// Records that `destination` refused a connection.
-    pub(crate) fn refused(&mut self, destination: String) {
+    pub(crate) fn record_refusal(&mut self, destination: String) {
         if let Some(count) = self.refusals.entry(destination).or_insert(Some(0)) {
             *count += 1;
         }

@@ -39,7 +39,7 @@ impl LogFiles {
 
     /// Returns the unread transactions of the file `name` up to the offset `end`. The file may be
     /// longer, because the server can run ahead of the simulator's virtual time.
-    pub(crate) fn up_to(&mut self, name: &str, end: u64) -> io::Result<Vec<CommittedTxn>> {
+    pub(crate) fn read_up_to(&mut self, name: &str, end: u64) -> io::Result<Vec<CommittedTxn>> {
         if !name.starts_with("log.") {
             return Ok(Vec::new());
         }
@@ -59,10 +59,10 @@ impl LogFiles {
     }
 
     /// Returns the unread transactions of all files, in zxid order.
-    pub(crate) fn rest(&mut self) -> io::Result<Vec<CommittedTxn>> {
+    pub(crate) fn read_remaining(&mut self) -> io::Result<Vec<CommittedTxn>> {
         let mut txns = Vec::new();
         for entry in fs::read_dir(&self.directory).into_iter().flatten() {
-            txns.extend(self.up_to(&entry?.file_name().to_string_lossy(), u64::MAX)?);
+            txns.extend(self.read_up_to(&entry?.file_name().to_string_lossy(), u64::MAX)?);
         }
         txns.compact_sort_by_key(|txn| txn.zxid);
         Ok(txns)
@@ -76,7 +76,7 @@ impl LogFiles {
         if committed.peek().is_none() {
             return Ok(Vec::new());
         }
-        let logged: Vec<Zxid> = self.rest()?.iter().map(|txn| txn.zxid).collect();
+        let logged: Vec<Zxid> = self.read_remaining()?.iter().map(|txn| txn.zxid).collect();
         let files = fs::read_dir(&self.directory)
             .into_iter()
             .flatten()
@@ -144,7 +144,7 @@ mod tests {
         let zxids = |txns: io::Result<Vec<CommittedTxn>>| {
             Vec::from_iter(txns.unwrap().iter().map(|txn| txn.zxid.0))
         };
-        assert_eq!(zxids(log.rest()), [0; 0]);
+        assert_eq!(zxids(log.read_remaining()), [0; 0]);
         fs::create_dir_all(&log.directory).unwrap();
         let torn = &encoded_record(3)[..40];
         let bytes = [
@@ -157,13 +157,13 @@ mod tests {
         .concat();
         fs::write(log.directory.join("log.1"), &bytes).unwrap();
         fs::write(log.directory.join("snapshot.0"), &bytes).unwrap();
-        assert_eq!(zxids(log.up_to("log.1", HEADER_BYTES + 60)), [1]);
-        assert_eq!(zxids(log.rest()), [2]);
-        assert_eq!(zxids(log.rest()), [0; 0]);
+        assert_eq!(zxids(log.read_up_to("log.1", HEADER_BYTES + 60)), [1]);
+        assert_eq!(zxids(log.read_remaining()), [2]);
+        assert_eq!(zxids(log.read_remaining()), [0; 0]);
     }
 
     #[test]
-    fn a_hole_is_missing_from_both_log_and_snapshot() {
+    fn a_hole_is_a_commit_that_is_in_neither_log_nor_snapshot() {
         let directory = RunDirectory::take().unwrap();
         let files = || LogFiles::new(directory.path());
         let holes = || files().holes((1..=9).map(Zxid)).unwrap();

@@ -69,7 +69,7 @@ pub(crate) struct ObservedServer {
     pub(crate) by_link: Lookup<u32, u32>,
     /// The packet parsers on the quorum port, by socket number and direction (`true` for sent
     /// bytes).
-    pub(crate) taps: Lookup<(u32, bool), QuorumStream>,
+    pub(crate) quorum_streams: Lookup<(u32, bool), QuorumStream>,
 }
 
 /// A graceful stop in progress.

@@ -29,13 +29,18 @@ pub fn find_servers(foreign: &ForeignServer) -> Result<(), String> {
         }
         ServerProgram::Command(argv) => argv,
     };
-    check_placeholders(OWNER, argv, &foreign.environment, &placeholders(&here, 0))
-        .and_then(|()| executable(foreign).map(drop))
-        .map_err(|error| error.to_string())
+    check_placeholders(
+        SERVERS_NAME,
+        argv,
+        &foreign.environment,
+        &placeholders(&here, 0),
+    )
+    .and_then(|()| executable(foreign).map(drop))
+    .map_err(|error| error.to_string())
 }
 
 /// The name of the real servers in error messages.
-const OWNER: &str = "the servers";
+const SERVERS_NAME: &str = "the servers";
 
 /// Returns the executable that the first server starts. Returns `None` if the executable is in the
 /// server's own directory, which does not exist yet.
@@ -48,7 +53,13 @@ pub(crate) fn executable(foreign: &ForeignServer) -> Result<Option<PathBuf>, Set
         return Ok(None);
     }
     let here = env::current_dir().unwrap_or_default();
-    resolve(OWNER, name, &foreign.environment, &placeholders(&here, 0)).map(Some)
+    resolve(
+        SERVERS_NAME,
+        name,
+        &foreign.environment,
+        &placeholders(&here, 0),
+    )
+    .map(Some)
 }
 
 /// Resolves `home`, which is a directory, a class path or a version number, to a class path.
@@ -148,13 +159,13 @@ mod tests {
             (command("{here}/no-server"), "/no-server is not found"),
             (ServerProgram::ZooKeeper("no.jar".to_string()), "/no.jar,"),
         ] {
-            let why = find(program).unwrap_err();
-            assert!(why.contains(name), "{why}");
+            let message = find(program).unwrap_err();
+            assert!(message.contains(name), "{message}");
         }
     }
 
     #[test]
-    fn a_missing_version_names_its_download() {
+    fn the_error_for_a_missing_version_has_a_download_link() {
         let directory = RunDirectory::take().unwrap();
         let lib = directory.path().join("apache-zookeeper-9.8.7-bin/lib");
         fs::create_dir_all(&lib).unwrap();

@@ -140,13 +140,13 @@ fn a_superseded_session_is_shown_as_previous() {
 #[test]
 fn a_stale_read_shows_the_write_that_it_missed() {
     let response = |id, counter, result| HistoryKind::Ok {
-        id: CallId(SCRIPTED + id),
+        id: CallId(FIRST_SCRIPTED_CALL + id),
         zxid: Zxid::new(1, counter),
         xid: zabsim_types::Xid(1),
         conn: 1,
         result,
     };
-    let invocation = |id, op| invoke(SCRIPTED + id, op);
+    let invocation = |id, op| invoke(FIRST_SCRIPTED_CALL + id, op);
     let create = Op::Create {
         path: "/m/p".into(),
         data: None,
@@ -159,7 +159,7 @@ fn a_stale_read_shows_the_write_that_it_missed() {
         watch: false,
     };
     let missing = |id, counter| HistoryKind::Fail {
-        id: CallId(SCRIPTED + id),
+        id: CallId(FIRST_SCRIPTED_CALL + id),
         zxid: Zxid::new(1, counter),
         xid: zabsim_types::Xid(1),
         conn: 1,
@@ -329,7 +329,7 @@ fn deleting_another_holders_node_is_shown_at_invocation() {
 
 #[test]
 fn only_scripted_operations_are_shown_with_results() {
-    let scripted = 1 << 40 | (SCRIPTED + 1);
+    let scripted = 1 << 40 | (FIRST_SCRIPTED_CALL + 1);
     let invocation = |id| HistoryKind::Invoke {
         id: CallId(id),
         request: Op::Delete {

@@ -46,7 +46,7 @@ pub(super) fn detect_lost<'a>(activity: &Activity<'a>) -> Findings<'a> {
                 && reads
                     .get(&(host, path_shape(path)))
                     .is_none_or(|read| *read <= loss)
-                && is_worth_watching(activity, host, path);
+                && still_needs_watch(activity, host, path);
             is_stale.then(|| Misuse {
                 host,
                 at: activity.end,
@@ -65,7 +65,7 @@ pub(super) fn detect_lost<'a>(activity: &Activity<'a>) -> Findings<'a> {
 
 /// Whether `host` still needs a watch on `path` at the end of the run. A correct lock or barrier
 /// stops watching absent nodes, predecessors in a queue, and nodes that the host now owns.
-fn is_worth_watching(activity: &Activity<'_>, host: usize, path: &str) -> bool {
+fn still_needs_watch(activity: &Activity<'_>, host: usize, path: &str) -> bool {
     let is_sequential =
         path.bytes().rev().take_while(u8::is_ascii_digit).count() >= SEQUENCE_DIGITS;
     let exists = activity.latest_node(path).is_some_and(|node| {

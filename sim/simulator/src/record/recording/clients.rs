@@ -124,15 +124,15 @@ impl Recorder {
         }
     }
 
-    /// Completes the recording of a run that ended at `end`. `about` holds the indexes of the
-    /// history events that are involved in the `violation`.
+    /// Completes the recording of a run that ended at `end`. `cited_events` holds the indexes of
+    /// the history events that are involved in the `violation`.
     pub(crate) fn finish(
         mut self,
         end: Time,
         (servers, clients): (u8, u32),
         history: &[HistoryEvent],
         violation: Option<Violation>,
-        about: &[u32],
+        cited_events: &[u32],
     ) -> Recording {
         for ((from, to), since) in std::mem::take(&mut self.cut) {
             self.recording.cuts.push(Cut {
@@ -152,7 +152,7 @@ impl Recorder {
         }
         let calls = &activity.calls;
         let mut reported = LookupSet::new();
-        let evidence = about
+        let evidence = cited_events
             .iter()
             .filter_map(|index| history.get(*index as usize))
             // Skip the claims of holders that are not clients, because those holders have no lane.

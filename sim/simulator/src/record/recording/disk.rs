@@ -65,7 +65,7 @@ impl Recorder {
             None => self
                 .disk
                 .iter()
-                .filter(|((of, _), _)| *of == lane)
+                .filter(|((owner, _), _)| *owner == lane)
                 .map(|(_, place)| *place)
                 .find(|place| {
                     disk.get(*place)

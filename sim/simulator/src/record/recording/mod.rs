@@ -514,22 +514,22 @@ impl Recorder {
     /// Records the step for a crash, pause or resume. A crash also discards the process's pending
     /// waits and disk operations.
     fn record_process_event(&mut self, at: Time, lane: Lane, event: ProcessEvent) {
-        let word = StepInput::Process(event.word().into());
+        let verb = StepInput::Process(event.verb().into());
         match event {
             // No step is needed, because the `Boot` input that follows is recorded as one.
             ProcessEvent::Starts => {}
             ProcessEvent::Crashes => {
-                self.record_step(at, lane, word, None);
-                self.disk.retain(|(of, _), _| *of != lane);
-                self.appended.retain(|(of, _), _| *of != lane);
-                self.awaited.retain(|(of, _), _| *of != lane);
+                self.record_step(at, lane, verb, None);
+                self.disk.retain(|(owner, _), _| *owner != lane);
+                self.appended.retain(|(owner, _), _| *owner != lane);
+                self.awaited.retain(|(owner, _), _| *owner != lane);
                 self.votes.remove(&lane);
             }
             // A pause can interrupt a step, whose remaining effects are performed after the resume.
             // Keep that step current, so that those effects are attributed to it.
             ProcessEvent::Pauses | ProcessEvent::Resumes => {
                 let in_flight = self.current.get(&lane).copied();
-                self.record_step(at, lane, word, None);
+                self.record_step(at, lane, verb, None);
                 if let Some(step) = in_flight {
                     self.current.insert(lane, step);
                 }

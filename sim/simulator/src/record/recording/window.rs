@@ -116,9 +116,9 @@ impl Window {
     /// Moves the items into `recording` and renumbers them. If the window does not cover the whole
     /// run, reports its bounds to the capture.
     pub(super) fn finish(self, recording: &mut Recording) {
-        let bounds = self.steps.items.front().zip(self.steps.items.back());
-        let bounds = bounds.map(|(first, last)| (first.at, last.at));
-        let (from, until) = bounds.unwrap_or((Time::ZERO, Time::ZERO));
+        let time_range = self.steps.items.front().zip(self.steps.items.back());
+        let time_range = time_range.map(|(first, last)| (first.at, last.at));
+        let (from, until) = time_range.unwrap_or((Time::ZERO, Time::ZERO));
         if self.is_closed || self.steps.dropped > 0 {
             let window = Some(StepWindow { from, until });
             self.capture.update(|captured| captured.window = window);

@@ -118,7 +118,7 @@ pub(crate) enum ProcessEvent {
 
 impl ProcessEvent {
     /// Returns the verb that describes the event.
-    pub(crate) const fn word(self) -> &'static str {
+    pub(crate) const fn verb(self) -> &'static str {
         match self {
             ProcessEvent::Starts => "starts",
             ProcessEvent::Crashes => "crashes",

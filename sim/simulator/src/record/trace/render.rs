@@ -19,7 +19,7 @@ pub(super) fn describe(entry: &Entry<'_>) -> String {
         Entry::ClientEffect(effect) => describe_client_effect(effect),
         Entry::Command(command) => format!("program: {command:?}"),
         Entry::Woken(sleeper) => format!("program: sleeper {sleeper} wakes"),
-        Entry::Process(event) => event.word().to_string(),
+        Entry::Process(event) => event.verb().to_string(),
         Entry::Fault { label, text, .. } => format!("fault {label}: {text}"),
         Entry::Program(event) => program_event(event),
         Entry::Claim(claim) => format!("{} {}", claim.who, text::claim(claim)),
@@ -79,7 +79,7 @@ fn host_event(event: &HostEvent) -> String {
         HostEvent::Traffic { bytes, digest } => {
             format!("sent {bytes} bytes to other hosts, with hash {digest:08x}")
         }
-        HostEvent::Limitation(why) => format!("cannot be simulated: {why}"),
+        HostEvent::Limitation(reason) => format!("cannot be simulated: {reason}"),
         HostEvent::Warning(text) => format!("warning: {text}"),
         HostEvent::Assertion(line) | HostEvent::CutAssertion(line) => {
             format!("reports through its SDK: {line}")
@@ -101,8 +101,8 @@ fn program_end(end: &ProgramEnd) -> String {
         ProgramEnd::Exited(0) => "has finished".to_string(),
         ProgramEnd::Exited(code) => format!("failed with exit code {code}"),
         ProgramEnd::Killed(signal) => format!("was killed by signal {signal}"),
-        ProgramEnd::Failed(why) => why.clone(),
-        ProgramEnd::Hung(why) => why.clone(),
+        ProgramEnd::Failed(reason) => reason.clone(),
+        ProgramEnd::Hung(reason) => reason.clone(),
     }
 }
 

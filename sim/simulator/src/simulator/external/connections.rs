@@ -38,7 +38,7 @@ impl Simulator {
             let index = unused.iter().rposition(is_owned)?;
             Some(unused.remove(index))
         });
-        let client = unused.or_else(|| self.vacant_client(program));
+        let client = unused.or_else(|| self.reuse_ended_client(program));
         let client = match client {
             Some(client) => {
                 // An active fault on all clients may not have been applied to the reused client
@@ -104,7 +104,7 @@ impl Simulator {
         let (link, client) = (connection.link, connection.client);
         let node = self.client_node(client);
         self.net.close(&mut self.queue, self.now, link, node);
-        self.forget_external(id);
+        self.remove_external_connection(id);
         self.external_mut().outputs.push(ExternalOutput::Broken(id));
     }
 
@@ -114,7 +114,7 @@ impl Simulator {
         let node = self.client_node(client);
         self.net
             .terminate(&mut self.queue, self.now, node, Termination::Machine);
-        self.forget_external(id);
+        self.remove_external_connection(id);
     }
 
     /// Adds an entry to the trace under this client.
@@ -123,7 +123,7 @@ impl Simulator {
     }
 
     /// Forwards the held frames that the connection's state allows.
-    pub(in crate::simulator) fn pass_held_frames(&mut self, id: ConnectionId) {
+    pub(in crate::simulator) fn forward_held_frames(&mut self, id: ConnectionId) {
         if self.is_stalled(id) {
             return;
         }
@@ -139,7 +139,7 @@ impl Simulator {
             };
             match frame {
                 ClientFrame::Connect(request) => self.attach_external(id, request),
-                frame => self.pass_frame(id, frame),
+                frame => self.forward_frame(id, frame),
             }
         }
     }
@@ -167,7 +167,7 @@ impl Simulator {
 
     /// Forwards a frame other than `Connect` to the server, and remembers that it awaits a
     /// response.
-    fn pass_frame(&mut self, id: ConnectionId, frame: ClientFrame) {
+    fn forward_frame(&mut self, id: ConnectionId, frame: ClientFrame) {
         let connection = &self.external_mut().connections[&id];
         let (client, is_attached) = (connection.client, connection.state == State::Attached);
         let (pending, frame) = match frame {
@@ -284,7 +284,7 @@ impl Simulator {
             let node = self.client_node(client);
             self.net
                 .close_gracefully(&mut self.queue, self.now, link, node);
-            self.forget_external(id);
+            self.remove_external_connection(id);
         }
     }
 
@@ -314,11 +314,11 @@ impl Simulator {
                 connection.state = State::Fresh;
                 self.record_external(client, &Entry::ClientInput(&Input::Connected));
                 self.on_program_connected(client, id);
-                self.pass_held_frames(id);
+                self.forward_held_frames(id);
             }
             Item::Refused | Item::Broken => {
                 self.record_external(client, &Entry::ClientInput(&Input::Disconnected));
-                self.forget_external(id);
+                self.remove_external_connection(id);
                 self.external_mut().outputs.push(ExternalOutput::Closed(id));
             }
             Item::ToClient(frame) => {
@@ -327,18 +327,18 @@ impl Simulator {
                 let Input::Frame(frame) = input else {
                     unreachable!("the input is a frame");
                 };
-                let frame = self.take_external_frame(id, frame);
+                let frame = self.record_server_frame(id, frame);
                 self.external_mut()
                     .outputs
                     .push(ExternalOutput::Frame(id, frame));
-                self.pass_held_frames(id);
+                self.forward_held_frames(id);
             }
             item => unreachable!("a client should never receive {item:?}"),
         }
     }
 
     /// Removes a connection that is closed at the client's end.
-    fn forget_external(&mut self, id: ConnectionId) {
+    fn remove_external_connection(&mut self, id: ConnectionId) {
         self.detach_session(id);
         let external = self.external_mut();
         let connection = external.connections.remove(&id);
@@ -403,7 +403,7 @@ impl Simulator {
     }
 
     /// Records a server's frame in the history and returns it with the client's own xid.
-    fn take_external_frame(&mut self, id: ConnectionId, frame: ServerFrame) -> ServerFrame {
+    fn record_server_frame(&mut self, id: ConnectionId, frame: ServerFrame) -> ServerFrame {
         let connection = &self.external_mut().connections[&id];
         let client = connection.client;
         if let State::Attaching(request) = &connection.state {

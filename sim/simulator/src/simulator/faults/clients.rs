@@ -81,7 +81,7 @@ impl Simulator {
     pub(super) fn disrupt_clients(
         &mut self,
         context: FaultContext,
-        how: Disruption,
+        disruption: Disruption,
     ) -> Option<String> {
         let targets_all = match &self.plan.faults[context.fault].action {
             Action::ClientCut { clients }
@@ -91,20 +91,22 @@ impl Simulator {
         };
         let clients = self.pick_clients_for_network_fault(context);
         for client in &clients {
-            self.disrupt_client(context.injection, *client, how);
+            self.disrupt_client(context.injection, *client, disruption);
         }
         let mut targets =
             Vec::from_iter((!clients.is_empty()).then(|| self.client_names(&clients)));
         match &mut self.external {
             Some(external) if targets_all => {
-                external.new_client_faults.push((context.injection, how));
+                external
+                    .new_client_faults
+                    .push((context.injection, disruption));
                 self.undo_later(context, Undo::NewClients);
                 targets.push("future clients".to_string());
             }
             _ => {}
         }
         let targets = targets.join(" and ");
-        (!targets.is_empty()).then(|| match how {
+        (!targets.is_empty()).then(|| match disruption {
             Disruption::Cut => format!("cuts off {targets}"),
             Disruption::Delayed(extra_us) => {
                 format!("delays {targets} by {}", format_range(extra_us))
@@ -115,17 +117,17 @@ impl Simulator {
 
     /// Applies a network fault to one client. A client's index can be reused for a later session,
     /// so repeated calls for the same injection and index have no effect.
-    fn disrupt_client(&mut self, injection: usize, client: usize, how: Disruption) {
-        let disrupted = &mut self.active_faults[injection].disrupted;
+    fn disrupt_client(&mut self, injection: usize, client: usize, disruption: Disruption) {
+        let disrupted = &mut self.injections[injection].disrupted;
         if disrupted.contains(&client) {
             return;
         }
         disrupted.push(client);
-        if how == Disruption::Stalled
+        if disruption == Disruption::Stalled
             && let Some(external) = &mut self.clients[client].external
         {
             external.stalls += 1;
-            self.active_faults[injection]
+            self.injections[injection]
                 .undo
                 .push(Undo::UnstallClient(client));
             return;
@@ -133,7 +135,7 @@ impl Simulator {
         let node = self.client_node(client);
         for server in 0..self.servers.len() as Node {
             for (from, to) in [(node, server), (server, node)] {
-                let undo = match how {
+                let undo = match disruption {
                     Disruption::Cut => {
                         self.net.block(from, to);
                         Undo::Unblock(from, to)
@@ -147,11 +149,11 @@ impl Simulator {
                         Undo::Unstall(from, to)
                     }
                 };
-                self.active_faults[injection].undo.push(undo);
+                self.injections[injection].undo.push(undo);
             }
         }
-        if let Disruption::Delayed(_) = how {
-            self.active_faults[injection].undo.push(Undo::ClearDelays);
+        if let Disruption::Delayed(_) = disruption {
+            self.injections[injection].undo.push(Undo::ClearDelays);
         }
     }
 
@@ -159,7 +161,7 @@ impl Simulator {
     /// client that reused the index.
     pub(in crate::simulator) fn is_disrupted(&self, client: usize) -> bool {
         let mut injections = self
-            .active_faults
+            .injections
             .iter()
             .filter(|injection| !injection.is_undone);
         injections.any(|injection| injection.disrupted.contains(&client))
@@ -167,8 +169,8 @@ impl Simulator {
 
     /// Applies to a new external client every active fault that targets all clients.
     pub(in crate::simulator) fn disrupt_new_client(&mut self, client: usize) {
-        for (injection, how) in self.external_mut().new_client_faults.clone() {
-            self.disrupt_client(injection, client, how);
+        for (injection, disruption) in self.external_mut().new_client_faults.clone() {
+            self.disrupt_client(injection, client, disruption);
         }
     }
 
@@ -187,7 +189,7 @@ impl Simulator {
         // Check every connection, because the client's `Connect` may be held on a connection that
         // is not assigned to the client yet.
         let open: Vec<ConnectionId> = self.external_mut().connections.keys().copied().collect();
-        open.into_iter().for_each(|id| self.pass_held_frames(id));
+        open.into_iter().for_each(|id| self.forward_held_frames(id));
     }
 
     /// Describes the effects of faults that remain on external clients.
@@ -197,14 +199,14 @@ impl Simulator {
             let external = client.external.as_deref();
             external.is_some_and(|external| external.stalls > 0)
         });
-        let mut left: Vec<String> = stalls
+        let mut remaining: Vec<String> = stalls
             .map(|client| format!("responses to {} are withheld", client.name()))
             .collect();
         let external = self.external.as_deref();
         if external.is_some_and(|external| !external.new_client_faults.is_empty()) {
-            left.push("a fault applies to future clients".to_string());
+            remaining.push("a fault applies to future clients".to_string());
         }
-        left
+        remaining
     }
 
     /// Expires the sessions of the target clients. Returns `None` if there is no leader or no

@@ -6,7 +6,7 @@ use super::{FaultContext, Undo};
 use crate::environment::event_queue::Event;
 use crate::environment::host_event::HostOrder;
 use crate::plan::Target;
-use crate::record::client_timeline::span;
+use crate::record::client_timeline::format_duration;
 
 impl Simulator {
     /// Moves the clocks of the target servers forward by `by_us`.
@@ -26,7 +26,7 @@ impl Simulator {
             simulator.servers[server].clock.jump(simulator.now, by_us);
             simulator.adjust_timers(server);
         })?;
-        Some(format!("{set} ahead by {}", span(by_us)))
+        Some(format!("{set} ahead by {}", format_duration(by_us)))
     }
 
     /// Makes the clocks of the target servers drift by `ppm` parts per million. A negative value
@@ -48,12 +48,12 @@ impl Simulator {
                 simulator.adjust_timers(server);
                 simulator.undo_later(context, Undo::Drift(server));
             })?;
-        let how = if ppm < 0 { "slow" } else { "fast" };
+        let direction = if ppm < 0 { "slow" } else { "fast" };
         let share = match ppm.unsigned_abs() {
             few @ 0..1_000 => format!("{few} ppm"),
             many => format!("{}.{} %", many / 10_000, many % 10_000 / 1_000),
         };
-        Some(format!("{drifts} {share} too {how}"))
+        Some(format!("{drifts} {share} too {direction}"))
     }
 
     /// Reschedules a server's timers after its clock has jumped or changed its rate.

@@ -87,11 +87,11 @@ impl Simulator {
     fn request_damage(&mut self, fault: usize, server: usize, damage: Damage) -> FaultOutcome {
         let id = self.servers[server].id;
         if damage == Damage::Wipe
-            && let Some(why) = self.backend.refuse_wipe(self, server)
+            && let Some(reason) = self.backend.refuse_wipe(self, server)
         {
             self.count_mark("damage-refused");
             return FaultOutcome {
-                refused: vec![format!("{id}: {why}")],
+                refused: vec![format!("{id}: {reason}")],
                 ..FaultOutcome::default()
             };
         }
@@ -145,7 +145,7 @@ impl Simulator {
                 FaultOutcome::applied(format!("corrupts the disk of {id}: flips {flipped}"))
             }
             Damage::BadRead => {
-                self.servers[server].disk.bad_read_next(true);
+                self.servers[server].disk.set_bad_read(true);
                 FaultOutcome::applied(format!("corrupts one disk read of {id}"))
             }
         }

@@ -45,7 +45,7 @@ impl Simulator {
                         Some(HostTarget::AnyCopy(name)) => {
                             program.is_called(name) && program.is_up() && !taken.contains(index)
                         }
-                        Some(HostTarget::Holder(what)) => self.holds(program.name(), what),
+                        Some(HostTarget::Holder(what)) => self.holds_claim(program.name(), what),
                         Some(HostTarget::Programs) => true,
                         Some(HostTarget::Servers) => false,
                         None => {
@@ -184,12 +184,12 @@ impl Simulator {
         &mut self,
         context: FaultContext,
         paths: &[(Node, Node)],
-        how: Impairment,
+        impairment: Impairment,
     ) -> Vec<(Node, Node)> {
         if !paths.is_empty() {
             self.undo_later(context, Undo::HostPaths);
         }
-        self.impair_hosts(context.injection as u32, paths, how);
+        self.impair_hosts(context.injection as u32, paths, impairment);
         self.server_to_server_paths(paths)
     }
 
@@ -206,10 +206,15 @@ impl Simulator {
     /// Applies a network fault to `paths` in the hosts' network. For a path between a program and a
     /// server, also applies the fault to the program's ZooKeeper clients, whose frames travel
     /// through `self.net`.
-    pub(super) fn impair_hosts(&mut self, injection: u32, paths: &[(Node, Node)], how: Impairment) {
+    pub(super) fn impair_hosts(
+        &mut self,
+        injection: u32,
+        paths: &[(Node, Node)],
+        impairment: Impairment,
+    ) {
         let servers = self.servers.len() as Node;
         for &(from, to) in paths {
-            self.impair_host_path(injection, (from as usize, to as usize), how);
+            self.impair_host_path(injection, (from as usize, to as usize), impairment);
             let (server, other) = (from.min(to), from.max(to));
             if server < servers && other >= servers {
                 let (program, is_outbound) = ((other - servers) as usize, to == server);
@@ -217,7 +222,7 @@ impl Simulator {
                     injection,
                     server,
                     is_outbound,
-                    how,
+                    impairment,
                 };
                 self.external_mut().programs[program]
                     .faults
@@ -240,7 +245,7 @@ impl Simulator {
     /// Applies a fault on a program's path to one of the program's clients.
     fn impair_client(&mut self, client: usize, fault: PathFault) {
         let (from, to) = fault.path(self.client_node(client));
-        match fault.how {
+        match fault.impairment {
             Impairment::Block => self.net.block(from, to),
             Impairment::Delay(extra_us) => self.net.delay(fault.injection, from, to, extra_us),
             Impairment::Bandwidth(bytes_per_s) => {
@@ -257,7 +262,7 @@ impl Simulator {
             let paths = &mut self.external_mut().programs[program].faults.paths;
             let ended = paths.extract_if(.., |fault| fault.injection == injection);
             let blocks: Vec<_> = ended
-                .filter(|fault| fault.how == Impairment::Block)
+                .filter(|fault| fault.impairment == Impairment::Block)
                 .collect();
             for fault in blocks {
                 for client in self.clients_of(program) {
@@ -272,7 +277,7 @@ impl Simulator {
     /// if either host runs a program. The count appears in the fault's description, which must be
     /// the same in a replay, and a replay does not know a program's connections.
     pub(super) fn reset_pair(&mut self, host: usize, peer: usize, half_open: bool) -> usize {
-        let (servers, of_hosts) = (
+        let (servers, host_resets) = (
             self.servers.len(),
             self.reset_host_connections(host, peer, half_open),
         );
@@ -291,7 +296,7 @@ impl Simulator {
             }
         }
         if host.max(peer) < servers {
-            of_hosts + built_in
+            host_resets + built_in
         } else {
             1
         }

@@ -32,7 +32,7 @@ use zabsim_types::timeline::TimelineEvent;
 
 /// One injection of a fault.
 #[derive(Debug)]
-pub(crate) struct ActiveFault {
+pub(crate) struct Injection {
     /// The fault's index in the plan.
     fault: usize,
     /// The steps that revert the injection's lasting effects.
@@ -84,7 +84,7 @@ enum Undo {
 struct FaultContext {
     /// The fault's index in the plan.
     fault: usize,
-    /// The injection's number, which is its index in `Simulator::active_faults`.
+    /// The injection's number, which is its index in `Simulator::injections`.
     injection: usize,
     /// The sender and receiver of the event that triggered the fault.
     ends: Ends,
@@ -135,7 +135,10 @@ impl FaultOutcome {
     }
 
     fn describe(&self) -> String {
-        let refused = self.refused.iter().map(|why| format!("skipped: {why}"));
+        let refused = self
+            .refused
+            .iter()
+            .map(|reason| format!("skipped: {reason}"));
         let all: Vec<String> = self.applied.iter().chain(&self.deferred).cloned().collect();
         all.into_iter()
             .chain(refused)
@@ -149,7 +152,7 @@ impl Simulator {
     /// has the sender and receiver of the triggering event.
     pub(crate) fn fire_fault(&mut self, fault: usize, ends: Ends) {
         if !self.healed && self.apply_fault(fault, ends).is_none() {
-            self.waits_since.entry(fault).or_insert(self.now);
+            self.awaiting_target_since.entry(fault).or_insert(self.now);
             let fault = fault as u32;
             self.queue
                 .push(self.now.plus(RETRY_US), Event::Inject { fault });
@@ -166,8 +169,8 @@ impl Simulator {
         let Fault {
             action, lasts_us, ..
         } = self.plan.faults[fault].clone();
-        let injection = self.active_faults.len();
-        self.active_faults.push(ActiveFault {
+        let injection = self.injections.len();
+        self.injections.push(Injection {
             fault,
             undo: Vec::new(),
             flap: None,
@@ -182,11 +185,11 @@ impl Simulator {
         };
         let line = self.records.timeline.len();
         let Some(outcome) = self.apply_action(context, &action) else {
-            self.active_faults.pop();
+            self.injections.pop();
             return None;
         };
         if !matches!(action, Action::Mark | Action::Heal) {
-            let ActiveFault { undo, flap, .. } = &self.active_faults[injection];
+            let Injection { undo, flap, .. } = &self.injections[injection];
             let lasts = !undo.is_empty() || flap.is_some();
             self.records
                 .fault_periods
@@ -194,7 +197,7 @@ impl Simulator {
             self.record_disturbance();
         }
         self.report_outcome(fault, &outcome, line);
-        self.active_faults[injection].action = outcome.applied.join("; ");
+        self.injections[injection].action = outcome.applied.join("; ");
         self.record_lasting(injection);
         if let Some(lasts) = lasts_us {
             let injection = injection as u32;
@@ -213,9 +216,9 @@ impl Simulator {
 
     /// If an injection has lasting effects, marks it as active in the run's diagram.
     fn record_lasting(&mut self, injection: usize) {
-        let ActiveFault {
+        let Injection {
             fault, undo, flap, ..
-        } = &self.active_faults[injection];
+        } = &self.injections[injection];
         if let Some(recorder) = &mut self.recorder
             && (!undo.is_empty() || flap.is_some())
         {
@@ -228,7 +231,7 @@ impl Simulator {
     fn report_outcome(&mut self, fault: usize, outcome: &FaultOutcome, line: usize) {
         let kind = self.plan.faults[fault].kind();
         let label = self.plan.faults[fault].label.clone();
-        let (now, due_us) = (self.now, self.waits_since.remove(&fault));
+        let (now, due_us) = (self.now, self.awaiting_target_since.remove(&fault));
         let injected = |topic, action: &str| {
             let event = TimelineEvent::FaultInjected {
                 label: label.clone(),
@@ -244,7 +247,7 @@ impl Simulator {
             let is_mark = matches!(self.plan.faults[fault].action, Action::Mark);
             let topic = if is_mark { Topic::Mark } else { Topic::Fault };
             lines.push(injected(topic, &what));
-            self.done.insert(fault);
+            self.applied_faults.insert(fault);
             if !is_mark {
                 if let Some(recorder) = &mut self.recorder {
                     recorder.fault_injected(self.now, &label, kind, &what);
@@ -259,8 +262,8 @@ impl Simulator {
         for what in &outcome.deferred {
             lines.push(injected(Topic::Fault, what));
         }
-        for why in &outcome.refused {
-            let text = self.refuse(fault, why);
+        for reason in &outcome.refused {
+            let text = self.refuse(fault, reason);
             lines.push(TimelineEntry::note(
                 now,
                 String::new(),
@@ -279,41 +282,41 @@ impl Simulator {
     }
 
     /// Records a refused fault and returns the text for the timeline.
-    fn refuse(&mut self, fault: usize, why: &str) -> String {
+    fn refuse(&mut self, fault: usize, reason: &str) -> String {
         let fault = &self.plan.faults[fault];
         self.records.refused.push(RefusalRecord {
             at_ms: self.now.as_ms(),
             fault: fault.label.clone(),
             kind: fault.kind().to_string(),
-            reason: why.to_string(),
+            reason: reason.to_string(),
         });
-        format!("{} is skipped: {why}", fault.label)
+        format!("{} is skipped: {reason}", fault.label)
     }
 
     /// Records a refused fault and adds it to the timeline.
-    pub(super) fn log_refusal(&mut self, fault: usize, why: &str) {
-        let reported = self.refuse(fault, why);
+    pub(super) fn log_refusal(&mut self, fault: usize, reason: &str) {
+        let reported = self.refuse(fault, reason);
         self.log_text(Topic::Refused, "", reported);
     }
 
     /// Performs a fault's action on programs, servers and clients. Returns `None` if it had no
     /// target.
     fn apply_action(&mut self, context: FaultContext, action: &Action) -> Option<FaultOutcome> {
-        let of_hosts = self
+        let host_outcome = self
             .inject_into_hosts(context, action)
             .map(FaultOutcome::applied);
         let others = self.dispatch_action(context, action);
         others
             .into_iter()
-            .chain(of_hosts)
+            .chain(host_outcome)
             .reduce(FaultOutcome::join)
     }
 
     /// Calls the handler for `action`. Returns `None` if it had no target.
     fn dispatch_action(&mut self, context: FaultContext, action: &Action) -> Option<FaultOutcome> {
-        if let Some(why) = self.backend.refuse_action(self, action) {
+        if let Some(reason) = self.backend.refuse_action(self, action) {
             return Some(FaultOutcome {
-                refused: vec![why.to_string()],
+                refused: vec![reason.to_string()],
                 ..FaultOutcome::default()
             });
         }
@@ -406,10 +409,10 @@ impl Simulator {
     /// Performs the next step of a multi-step fault.
     pub(super) fn continue_injection(&mut self, injection: u32, step: u32) {
         let injection = injection as usize;
-        if self.active_faults[injection].is_undone {
+        if self.injections[injection].is_undone {
             return;
         }
-        match self.plan.faults[self.active_faults[injection].fault].action {
+        match self.plan.faults[self.injections[injection].fault].action {
             Action::RollingRestart { .. } => self.restart_next(injection, step),
             Action::Flap { .. } => self.flap_once(injection),
             _ => unreachable!("this fault has only one step"),
@@ -420,21 +423,21 @@ impl Simulator {
 
     /// Registers a step to perform when the injection ends.
     fn undo_later(&mut self, context: FaultContext, undo: Undo) {
-        self.active_faults[context.injection].undo.push(undo);
+        self.injections[context.injection].undo.push(undo);
     }
 
     /// Undoes an injection. Repeated calls have no effect.
     pub(crate) fn undo(&mut self, injection: usize) {
-        if std::mem::replace(&mut self.active_faults[injection].is_undone, true) {
+        if std::mem::replace(&mut self.injections[injection].is_undone, true) {
             return;
         }
         self.records.fault_periods.record_end(injection, self.now);
         self.record_disturbance();
-        let undo = std::mem::take(&mut self.active_faults[injection].undo);
-        let flap = self.active_faults[injection].flap.take();
+        let undo = std::mem::take(&mut self.injections[injection].undo);
+        let flap = self.injections[injection].flap.take();
         let lasts = |undo: &Undo| !matches!(undo, Undo::Duplicate(_));
         if undo.iter().any(lasts) || flap.is_some() {
-            let fault = self.plan.faults[self.active_faults[injection].fault].clone();
+            let fault = self.plan.faults[self.injections[injection].fault].clone();
             let label = fault.label;
             let entry = Entry::Fault {
                 label: &label,
@@ -446,7 +449,7 @@ impl Simulator {
             if let Some(recorder) = &mut self.recorder {
                 recorder.fault_ended(self.now, &label);
             }
-            let action = Some(std::mem::take(&mut self.active_faults[injection].action));
+            let action = Some(std::mem::take(&mut self.injections[injection].action));
             self.log_event(
                 Topic::FaultOver,
                 "",
@@ -499,7 +502,7 @@ impl Simulator {
 
     /// Whether any fault has an active effect.
     pub(crate) fn is_fault_active(&self) -> bool {
-        let mut injections = self.active_faults.iter();
+        let mut injections = self.injections.iter();
         injections.any(|injection| {
             !injection.is_undone && (!injection.undo.is_empty() || injection.flap.is_some())
         })
@@ -507,45 +510,49 @@ impl Simulator {
 
     /// Undoes all active faults.
     pub(crate) fn undo_all(&mut self) {
-        for injection in 0..self.active_faults.len() {
+        for injection in 0..self.injections.len() {
             self.undo(injection);
         }
     }
 
     /// Describes the remaining effects of faults. The result must be empty after the heal.
     pub(crate) fn remaining_fault_effects(&self) -> Vec<String> {
-        let mut left = self.net.remaining_fault_effects();
+        let mut remaining = self.net.remaining_fault_effects();
         for server in self.servers.iter().filter(|server| !server.stays_broken) {
             let id = server.id;
-            if server.paused > 0 {
-                left.push(format!("{id} is paused"));
+            if server.pause_count > 0 {
+                remaining.push(format!("{id} is paused"));
             }
             if server.crash.is_some() {
-                left.push(format!("{id} is about to crash"));
+                remaining.push(format!("{id} is about to crash"));
             }
             if server.stages.iter().any(|stage| !stage.delays.is_empty()) {
-                left.push(format!("a stage of {id} is slow"));
+                remaining.push(format!("a stage of {id} is slow"));
             }
             if server.clock.drifts() {
-                left.push(format!("the clock of {id} drifts"));
+                remaining.push(format!("the clock of {id} drifts"));
             }
             if let Some(what) = server.disk.remaining_fault_effects() {
-                left.push(format!("the disk of {id} {what}"));
+                remaining.push(format!("the disk of {id} {what}"));
             }
         }
-        for client in self.clients.iter().filter(|client| client.paused > 0) {
-            left.push(format!("c{} is paused", client.id.0));
+        for client in self.clients.iter().filter(|client| client.pause_count > 0) {
+            remaining.push(format!("c{} is paused", client.id.0));
         }
-        left.extend(self.remaining_program_effects());
-        left.extend(self.remaining_client_effects());
-        left
+        remaining.extend(self.remaining_program_effects());
+        remaining.extend(self.remaining_client_effects());
+        remaining
     }
 
     /// Asserts that no fault survived the heal. A remaining fault could keep the ensemble from
     /// recovering, which would look like a bug in the ensemble.
     pub(crate) fn assert_healed(&self) {
-        let left = self.remaining_fault_effects();
-        assert!(left.is_empty(), "all faults ended, but {}", left.join(", "));
+        let remaining = self.remaining_fault_effects();
+        assert!(
+            remaining.is_empty(),
+            "all faults ended, but {}",
+            remaining.join(", ")
+        );
     }
 
     // Faults that never fired.
@@ -553,7 +560,7 @@ impl Simulator {
     /// Adds timeline entries for faults that never had a target and for damage that is still
     /// deferred.
     pub(crate) fn log_missed_faults(&mut self) {
-        for (fault, since) in std::mem::take(&mut self.waits_since) {
+        for (fault, since) in std::mem::take(&mut self.awaiting_target_since) {
             let label = &self.plan.faults[fault].label;
             let what = format!("{label} never found a target (due at {since})");
             self.log_text(Topic::Fault, "", what);
@@ -570,7 +577,7 @@ impl Simulator {
         let mut labels = self.nemesis.untriggered();
         for (_, fault) in self.damage_budget.waiting() {
             let label = &self.plan.faults[fault].label;
-            let known = self.done.contains(&fault) || labels.contains(label);
+            let known = self.applied_faults.contains(&fault) || labels.contains(label);
             if !known && !label.starts_with(RANDOM_PREFIX) {
                 labels.push(label.clone());
             }

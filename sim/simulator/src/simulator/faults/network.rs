@@ -99,7 +99,7 @@ impl Simulator {
         (down_us, up_us): (u64, u64),
     ) -> Option<String> {
         let (paths, description) = self.resolve_paths(context, between, and)?;
-        self.active_faults[context.injection].flap = Some(Flap {
+        self.injections[context.injection].flap = Some(Flap {
             paths,
             down_us,
             up_us,
@@ -111,7 +111,7 @@ impl Simulator {
 
     /// Toggles flapping links and schedules the next toggle.
     pub(super) fn flap_once(&mut self, injection: usize) {
-        let Some(mut flap) = self.active_faults[injection].flap.take() else {
+        let Some(mut flap) = self.injections[injection].flap.take() else {
             return;
         };
         flap.down = !flap.down;
@@ -131,7 +131,7 @@ impl Simulator {
             step: 0,
         };
         self.queue.push(self.now.plus(next.max(1)), event);
-        self.active_faults[injection].flap = Some(flap);
+        self.injections[injection].flap = Some(flap);
     }
 
     /// Ends a flap and leaves its links up.
@@ -160,10 +160,10 @@ impl Simulator {
                 broken += self.reset_pair(a, b, half_open);
             }
         }
-        let how = if half_open { "half-opens" } else { "resets" };
+        let verb = if half_open { "half-opens" } else { "resets" };
         let links = if broken == 1 { "link" } else { "links" };
         let (from, to) = (self.host_names(&from), self.host_names(&to));
-        (broken > 0).then(|| format!("{how} {broken} {links} {from} – {to}"))
+        (broken > 0).then(|| format!("{verb} {broken} {links} {from} – {to}"))
     }
 
     /// Adds latency from the range `extra_us` in both directions between two targets.

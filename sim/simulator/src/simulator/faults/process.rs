@@ -99,7 +99,7 @@ impl Simulator {
     /// step.
     pub(super) fn restart_next(&mut self, injection: usize, step: u32) {
         let Action::RollingRestart { gap_us } =
-            self.plan.faults[self.active_faults[injection].fault].action
+            self.plan.faults[self.injections[injection].fault].action
         else {
             unreachable!("the fault is not a rolling restart");
         };

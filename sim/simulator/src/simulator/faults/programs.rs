@@ -154,8 +154,8 @@ impl Simulator {
     /// Pauses a program until the injection ends.
     pub(super) fn pause_program(&mut self, context: FaultContext, index: usize) {
         let program = &mut self.external_mut().programs[index];
-        program.faults.paused += 1;
-        if program.faults.paused == 1 {
+        program.faults.pause_count += 1;
+        if program.faults.pause_count == 1 {
             let claimant = Claimant::Named(program.name().clone());
             self.begin_unaware_span(claimant);
             self.order_program(index, HostOrder::Pause);
@@ -164,7 +164,12 @@ impl Simulator {
     }
 
     /// Applies a network fault to both directions between a program and every server.
-    fn impair_ensemble_paths(&mut self, context: FaultContext, index: usize, how: Impairment) {
+    fn impair_ensemble_paths(
+        &mut self,
+        context: FaultContext,
+        index: usize,
+        impairment: Impairment,
+    ) {
         let (servers, host) = (
             0..self.servers.len() as Node,
             (self.servers.len() + index) as Node,
@@ -172,7 +177,7 @@ impl Simulator {
         let paths: Vec<_> = servers
             .flat_map(|server| [(host, server), (server, host)])
             .collect();
-        self.impair(context, &paths, how);
+        self.impair(context, &paths, impairment);
     }
 
     /// Ends one effect of an injection on a program.
@@ -188,8 +193,8 @@ impl Simulator {
                 }
             }
             ProgramUndo::Resume => {
-                faults.paused -= 1;
-                if faults.paused == 0 {
+                faults.pause_count -= 1;
+                if faults.pause_count == 0 {
                     self.end_unaware_span(&claimant);
                     self.order_program(index, HostOrder::Resume);
                 }
@@ -197,7 +202,7 @@ impl Simulator {
             ProgramUndo::Respond => {
                 faults.stalls -= 1;
                 for id in self.connections_of(index) {
-                    self.pass_held_frames(id);
+                    self.forward_held_frames(id);
                 }
             }
             ProgramUndo::Order(order) => self.order_program(index, order),
@@ -284,7 +289,9 @@ impl Simulator {
         let programs = self.external.iter().flat_map(|external| &external.programs);
         let faults = programs.filter(|program| {
             let faults = &program.faults;
-            program.is_crashed() || faults.paused + faults.stalls > 0 || !faults.paths.is_empty()
+            program.is_crashed()
+                || faults.pause_count + faults.stalls > 0
+                || !faults.paths.is_empty()
         });
         faults
             .map(|program| format!("a fault is active on {}", program.name()))

@@ -31,7 +31,7 @@ impl ServerBackend for HostBackend {
         let observed = simulator.observed_server(server);
         observed.clients.clear();
         observed.by_link.clear();
-        observed.taps.clear();
+        observed.quorum_streams.clear();
         observed.shutdown = None;
         let loss = simulator.stop_host(server, unsynced);
         Crash {

@@ -186,7 +186,7 @@ impl Simulator {
         if !has_word {
             return;
         }
-        if self.servers[usize::from(server.0) - 1].paused > 0
+        if self.servers[usize::from(server.0) - 1].pause_count > 0
             || id.is_some_and(|id| self.is_stalled(id))
         {
             self.hosts().programs.delayed_words.insert((host, number));

@@ -188,7 +188,7 @@ impl Simulator {
         match effect {
             Effect::Output(output) => self.perform_output(host, output),
             Effect::Event(event) => self.perform_event(host, event),
-            Effect::Limitation(why) => self.report_limitation(host, why),
+            Effect::Limitation(reason) => self.report_limitation(host, reason),
             Effect::Exit(_) => unreachable!("supervisors handle exits"),
         }
     }
@@ -282,8 +282,8 @@ impl Simulator {
         let machine = self.host(host);
         (machine.launch.address, machine.launch.names) = (address, names);
         let started = machine.start(now.plus(delay_us), capture);
-        if let Err(Error::Unfit(why)) = &started {
-            self.report_limitation(host, why.clone());
+        if let Err(Error::Unfit(reason)) = &started {
+            self.report_limitation(host, reason.clone());
         }
         started?;
         self.schedule_host(host);
@@ -303,12 +303,12 @@ impl Simulator {
     }
 
     /// Halts the run because zabsim cannot simulate `host` further.
-    fn report_limitation(&mut self, host: HostId, why: String) {
+    fn report_limitation(&mut self, host: HostId, reason: String) {
         if self.is_server(host) {
             let name = self.hosts().names[host].clone();
-            self.halt_at_limitation(&name, &why);
+            self.halt_at_limitation(&name, &reason);
         } else {
-            self.report(host, HostEvent::Limitation(why));
+            self.report(host, HostEvent::Limitation(reason));
         }
     }
 
@@ -364,9 +364,9 @@ impl Simulator {
         &mut self,
         injection: u32,
         path: (HostId, HostId),
-        how: Impairment,
+        impairment: Impairment,
     ) {
-        self.change_network(|network, _| network.impair(injection, path, how));
+        self.change_network(|network, _| network.impair(injection, path, impairment));
     }
 
     /// Drops and duplicates datagrams between hosts. Both rates are per 1,000.

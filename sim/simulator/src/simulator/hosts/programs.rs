@@ -9,7 +9,7 @@ use crate::environment::host_event::HostEvent;
 use crate::hosts::network::{Delivery, Flow, HostId};
 use crate::hosts::programs::{Phase, Programs, Tap, Unit, program_host};
 use crate::hosts::shared_files;
-use crate::hosts::{Effect, FLOODED, Hosts};
+use crate::hosts::{Effect, Hosts, OUTPUT_LIMIT_MESSAGE};
 use crate::plan::programs::ProgramSpec;
 use crate::plan::{ProgramKind, Readiness};
 use crate::simulator::Simulator;
@@ -217,7 +217,7 @@ impl Simulator {
         match effect {
             Effect::Output(Output::Send { bytes, .. })
             | Effect::Event(GuestEvent::Datagram { bytes, .. }) => {
-                self.unit(host).traffic.sent(now, bytes);
+                self.unit(host).traffic.record_send(now, bytes);
             }
             Effect::Output(Output::Listen { port })
             | Effect::Event(GuestEvent::LocalListen { port }) => {
@@ -238,7 +238,7 @@ impl Simulator {
             Effect::Output(Output::Connect { to, .. })
                 if self.hosts().network.host_at(*to.ip()).is_none() =>
             {
-                self.unit(host).traffic.refused(to.to_string());
+                self.unit(host).traffic.record_refusal(to.to_string());
                 self.report(host, ProgramEvent::Misses(to.to_string()));
             }
             Effect::Event(GuestEvent::Unsupported { call }) => {
@@ -267,13 +267,17 @@ impl Simulator {
         match delivery {
             Delivery::Input(Input::Accepted { .. }, Some(flow)) => {
                 let destination = destination(flow);
-                if self.unit(host).traffic.connected(destination.clone()) {
+                if self
+                    .unit(host)
+                    .traffic
+                    .record_connection(destination.clone())
+                {
                     self.report(host, HostEvent::Connected(destination));
                 }
             }
             Delivery::Input(Input::Refused { .. }, Some(flow)) => {
                 let destination = destination(flow);
-                self.unit(host).traffic.refused(destination);
+                self.unit(host).traffic.record_refusal(destination);
             }
             Delivery::Input(Input::Incoming { .. }, _)
             | Delivery::Control(Control::Datagram { .. }) => {
@@ -296,7 +300,7 @@ impl Simulator {
         }
         unit.lines += 1;
         if unit.lines > LINES_MAX {
-            return self.program_exited(host, ProgramEnd::Failed(FLOODED.to_string()));
+            return self.program_exited(host, ProgramEnd::Failed(OUTPUT_LIMIT_MESSAGE.to_string()));
         }
         let line = String::from_utf8_lossy(bytes);
         let line = line.trim_end_matches(['\n', '\r']).to_string();

@@ -4,7 +4,7 @@
 
 use crate::environment::external::ProgramEnd;
 use crate::environment::host_event::HostEvent;
-use crate::hosts::FLOODED;
+use crate::hosts::OUTPUT_LIMIT_MESSAGE;
 use crate::hosts::network::HostId;
 use crate::hosts::programs::{Phase, START_TIMEOUT_US, Tap, Unit, log_streams};
 use crate::plan::{Expectation, ProgramKind, Readiness};
@@ -129,7 +129,7 @@ impl Simulator {
         let unit = self.unit(host);
         unit.tapped_lines += 1;
         if unit.tapped_lines > TAPPED_LINES_MAX {
-            return self.program_exited(host, ProgramEnd::Failed(FLOODED.to_string()));
+            return self.program_exited(host, ProgramEnd::Failed(OUTPUT_LIMIT_MESSAGE.to_string()));
         }
         let line = String::from_utf8_lossy(bytes)
             .trim_end_matches(['\n', '\r'])

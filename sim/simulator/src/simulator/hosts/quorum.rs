@@ -18,7 +18,7 @@ use zabsim_types::{ServerId, Zxid};
 use zabsim_wire::{QuorumPacket, QuorumPacketKind as Kind, Txn};
 
 /// The name of the check that each new leader has all committed transactions.
-const DURABILITY: &str = "committed-durability";
+const DURABILITY_CHECK: &str = "committed-durability";
 
 impl Simulator {
     /// Records a real server's inferred role as if a built-in server had reported it.
@@ -88,7 +88,7 @@ impl Simulator {
             id,
             &TimelineEvent::LeaderEstablished { epoch: epoch.0 },
         );
-        self.emit_note(server, None, "established");
+        self.fire_note_triggers(server, None, "established");
         let mut files = LogFiles::new(&self.host(server).launch.folder);
         let observer = &mut self.hosts.as_mut().expect("the run has hosts").ensemble;
         let candidate = observer.candidates.remove(&server).unwrap_or_default();
@@ -96,7 +96,7 @@ impl Simulator {
         let committed = observer.log.last();
         if history < committed && observer.lost.is_none() {
             observer.lost = Some(Violation {
-                check: DURABILITY.to_string(),
+                check: DURABILITY_CHECK.to_string(),
                 at_ms: self.now.as_ms(),
                 message: format!(
                     "{id} leads epoch {epoch} with a history up to {history}, although {committed} was committed"
@@ -106,7 +106,7 @@ impl Simulator {
         if history > committed {
             observer
                 .log
-                .add_logged_proposals(files.rest().unwrap_or_default());
+                .add_logged_proposals(files.read_remaining().unwrap_or_default());
         }
         for txn in observer.log.establish(epoch.0, history) {
             self.append_committed(server, txn);
@@ -121,7 +121,7 @@ impl Simulator {
     pub(super) fn report_log_holes(&mut self, server: usize) {
         let files = LogFiles::new(&self.host(server).launch.folder);
         let committed = self.log.committed_so_far().txns.iter().map(|txn| txn.zxid);
-        let lacks = match files.holes(committed).unwrap_or_default()[..] {
+        let missing = match files.holes(committed).unwrap_or_default()[..] {
             [] => return,
             [one] => format!("{one}, which was committed"),
             ref all @ [first, .., last] => {
@@ -131,7 +131,7 @@ impl Simulator {
                 )
             }
         };
-        let what = format!("starts with a hole in its log: it lacks {lacks}");
+        let what = format!("starts with a hole in its log: it lacks {missing}");
         self.log_text(Topic::Process, self.servers[server].id, what);
     }
 
@@ -139,7 +139,7 @@ impl Simulator {
     pub(super) fn observed_durability(&self) -> (CheckReport, Option<Violation>) {
         let lost = self.observer().lost.clone();
         let report = CheckReport {
-            name: DURABILITY.to_string(),
+            name: DURABILITY_CHECK.to_string(),
             ok: lost.is_none(),
             examined: u64::from(self.records.elections),
             detail: match &lost {
@@ -163,17 +163,17 @@ impl Simulator {
                 if let Some(candidate) = observer.candidates.get_mut(&server) {
                     candidate.history = packet.zxid.max(candidate.history);
                 }
-                let (mark, how) = match packet.kind {
+                let (mark, sync_mode) = match packet.kind {
                     Kind::Diff => ("sync-diff", "diff"),
                     Kind::Trunc => ("sync-trunc", "trunc"),
                     _ => ("sync-snap", "snap"),
                 };
                 self.count_mark(mark);
                 self.servers[server].synchronizing.insert(learner);
-                let what = format!("synchronizes with {}: {how}", self.servers[server].id);
+                let what = format!("synchronizes with {}: {sync_mode}", self.servers[server].id);
                 self.log_text(Topic::Recovery, learner, what);
-                self.emit_note(server, Some(learner), mark);
-                self.emit_note(server, Some(learner), "sync-chosen");
+                self.fire_note_triggers(server, Some(learner), mark);
+                self.fire_note_triggers(server, Some(learner), "sync-chosen");
             }
             Kind::Proposal => {
                 if let Some(candidate) = observer.candidates.get_mut(&server) {
@@ -192,7 +192,7 @@ impl Simulator {
             }
             Kind::UpToDate => {
                 self.servers[server].synchronizing.remove(&learner);
-                self.emit_note(server, Some(learner), "learner-up-to-date");
+                self.fire_note_triggers(server, Some(learner), "learner-up-to-date");
             }
             _ => {}
         }
@@ -223,9 +223,9 @@ impl Simulator {
     }
 
     /// Fires the faults that wait for `note`, which a built-in server would emit at this point.
-    fn emit_note(&mut self, server: usize, peer: Option<ServerId>, note: &'static str) {
+    fn fire_note_triggers(&mut self, server: usize, peer: Option<ServerId>, note: &'static str) {
         if self.nemesis.has_event_triggers() {
-            self.triggered(server, peer, EventKind::Note(note));
+            self.fire_triggers(server, peer, EventKind::Note(note));
         }
     }
 
@@ -275,9 +275,9 @@ impl Simulator {
                 }
             }
             Err(error) => {
-                let why = diagnosis!("unreadable-log", "the log of s1 cannot be read: {error}")
+                let failure = diagnosis!("unreadable-log", "the log of s1 cannot be read: {error}")
                     .with_error(&error);
-                self.panicked.get_or_insert(why);
+                self.panicked.get_or_insert(failure);
             }
         }
     }
@@ -298,9 +298,11 @@ impl Simulator {
             self.voters_changed(self.servers[server].id, note);
             match note {
                 Note::ConfigurationPending(_) => {
-                    self.emit_note(server, None, CONFIGURATION_PENDING)
+                    self.fire_note_triggers(server, None, CONFIGURATION_PENDING)
                 }
-                Note::ConfigurationActive(_) => self.emit_note(server, None, CONFIGURATION_ACTIVE),
+                Note::ConfigurationActive(_) => {
+                    self.fire_note_triggers(server, None, CONFIGURATION_ACTIVE)
+                }
                 _ => {}
             }
         }
@@ -356,12 +358,12 @@ impl Simulator {
             Kind::Commit | Kind::Inform => self.observe_applied(server, packet.zxid),
             Kind::CommitAndActivate | Kind::InformAndActivate => {
                 self.observe_applied(server, packet.zxid);
-                self.emit_note(server, None, CONFIGURATION_ACTIVE);
+                self.fire_note_triggers(server, None, CONFIGURATION_ACTIVE);
             }
             Kind::Proposal => {
                 let pending = self.memberships.present().nth(1);
                 if pending.is_some_and(|next| next.version().0 == packet.zxid.0) {
-                    self.emit_note(server, None, CONFIGURATION_PENDING);
+                    self.fire_note_triggers(server, None, CONFIGURATION_PENDING);
                 }
             }
             _ => {}

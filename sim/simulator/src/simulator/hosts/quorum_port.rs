@@ -15,7 +15,7 @@ use zabsim_wire::QuorumPacket;
 
 /// A flag in the trace's link numbers. It distinguishes the TCP connections between real servers
 /// from the links of the network that carries the clients' frames.
-const HOST_LINK: u32 = 1 << 31;
+const HOST_LINK_FLAG: u32 = 1 << 31;
 
 impl Simulator {
     /// Whether leaders exchange ZAB packets with their learners on this port.
@@ -54,10 +54,10 @@ impl Simulator {
                 let Some(flow) = self.hosts().network.flow(server, connection) else {
                     return;
                 };
-                for packet in self.tap(server, (connection, true), flow, bytes) {
+                for packet in self.trace_and_parse(server, (connection, true), flow, bytes) {
                     let name = packet_name(&packet, is_incoming(connection));
                     self.record_packet(server, flow, (name, &packet), true);
-                    self.triggered(
+                    self.fire_triggers(
                         server,
                         Some(self.servers[flow.peer].id),
                         EventKind::Send(name),
@@ -92,9 +92,9 @@ impl Simulator {
             }
             _ => return,
         };
-        for packet in self.tap(server, (connection, false), flow, bytes) {
+        for packet in self.trace_and_parse(server, (connection, false), flow, bytes) {
             let name = packet_name(&packet, !is_incoming(connection));
-            self.triggered(
+            self.fire_triggers(
                 server,
                 Some(self.servers[flow.peer].id),
                 EventKind::Receive(name),
@@ -120,7 +120,7 @@ impl Simulator {
 
     /// Adds the bytes that a server sent or received to the trace, and returns the quorum packets
     /// that the bytes complete. Parsing stops at malformed data.
-    fn tap(
+    fn trace_and_parse(
         &mut self,
         server: usize,
         (connection, is_sent): (u32, bool),
@@ -128,7 +128,7 @@ impl Simulator {
         bytes: &[u8],
     ) -> Vec<QuorumPacket> {
         let entry = Entry::Bytes {
-            link: HOST_LINK | flow.id as u32,
+            link: HOST_LINK_FLAG | flow.id as u32,
             is_sent,
             bytes,
         };
@@ -139,7 +139,7 @@ impl Simulator {
         }
         let stream = self
             .observed_server(server)
-            .taps
+            .quorum_streams
             .entry((connection, is_sent))
             .or_default();
         stream.receive(bytes);
@@ -154,7 +154,7 @@ impl Simulator {
         (name, packet): (&'static str, &QuorumPacket),
         is_sent: bool,
     ) {
-        let (link, peer) = (HOST_LINK | flow.id as u32, self.servers[flow.peer].id);
+        let (link, peer) = (HOST_LINK_FLAG | flow.id as u32, self.servers[flow.peer].id);
         let entry = Entry::Packet {
             link,
             peer,
@@ -169,7 +169,7 @@ impl Simulator {
     fn observe_disconnect(&mut self, server: usize, connection: u32, flow: Flow) {
         for is_sent in [false, true] {
             self.observed_server(server)
-                .taps
+                .quorum_streams
                 .remove(&(connection, is_sent));
         }
         let is_leader = |leader: PeerId| usize::from(leader.0) == flow.peer + 1;

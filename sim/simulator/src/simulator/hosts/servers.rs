@@ -35,7 +35,7 @@ impl Simulator {
         };
         let prepared = Hosts::new(&self.plan, self.seed).and_then(|mut hosts| {
             let machines = server_hosts(&self.plan, spec, self.seed, hosts.directory.path(), run);
-            let machines = machines.map_err(|why| format!("cannot be started: {why}"))?;
+            let machines = machines.map_err(|failure| format!("cannot be started: {failure}"))?;
             if let ([only], true) = (&machines[..], spec.speaks_zab) {
                 hosts.ensemble.standalone_log = Some(LogFiles::new(&only.launch.folder));
             }
@@ -52,7 +52,7 @@ impl Simulator {
                 self.backend = &HostBackend;
                 self.checks_invariants = false;
             }
-            Err(why) => self.halt_at_limitation("the servers", &format!("they {why}")),
+            Err(failure) => self.halt_at_limitation("the servers", &format!("they {failure}")),
         }
     }
 
@@ -88,7 +88,7 @@ impl Simulator {
             // A standalone server commits whatever it recovers. Make that data durable, so that a
             // later crash cannot roll back a commit.
             self.host(server).disk.flush();
-            self.read_standalone_log(LogFiles::rest);
+            self.read_standalone_log(LogFiles::read_remaining);
         }
         self.observed_server(server).output.restart();
         self.update_wall_clock(server);
@@ -101,8 +101,8 @@ impl Simulator {
         });
         if let Err(error) = started {
             let id = self.servers[server].id;
-            let why = diagnosis!("server-not-started", "{id} cannot be started: {error}");
-            self.panicked.get_or_insert(why.with_error(&error));
+            let failure = diagnosis!("server-not-started", "{id} cannot be started: {error}");
+            self.panicked.get_or_insert(failure.with_error(&error));
         }
     }
 
@@ -141,7 +141,7 @@ impl Simulator {
         {
             self.crash_server(server, Unsynced::Kept, Some(shutdown.downtime_us));
         }
-        while self.servers[server].is_up() && self.servers[server].paused == 0 {
+        while self.servers[server].is_up() && self.servers[server].pause_count == 0 {
             let pending = self.servers[server].crash;
             if let Some(crash) = pending.filter(|crash| crash.after_effects == 0) {
                 self.crash_server(server, crash.unsynced, crash.restart_after_us);
@@ -250,11 +250,11 @@ impl Simulator {
                 Ok(Some(frame)) => frame,
                 Ok(None) => return,
                 Err(error) => {
-                    let why = diagnosis!(
+                    let failure = diagnosis!(
                         "invalid-client-frame",
                         "{id} sent an invalid frame to a client: {error}"
                     );
-                    self.panicked.get_or_insert(why.with_error(&error));
+                    self.panicked.get_or_insert(failure.with_error(&error));
                     return;
                 }
             };
@@ -353,7 +353,7 @@ impl Simulator {
     fn observe_file_operation(&mut self, server: usize, change: Output) {
         if let Output::Synced { file, name } = &change {
             let end = self.host(server).disk.end_of_unsynced(*file);
-            self.read_standalone_log(|log| log.up_to(name, end.unwrap_or(0)));
+            self.read_standalone_log(|log| log.read_up_to(name, end.unwrap_or(0)));
         }
         let done = match &change {
             Output::Synced { name, .. } => Some(("sync", name.clone())),
@@ -369,7 +369,7 @@ impl Simulator {
         };
         if let Some(file) = file_name(&name) {
             let file = Some(&file);
-            self.triggered(server, None, EventKind::Disk { op, file });
+            self.fire_triggers(server, None, EventKind::Disk { op, file });
         }
         let note = match (op, name.as_str()) {
             ("sync", name) if name.starts_with("log.") => "logged",
@@ -377,7 +377,7 @@ impl Simulator {
             ("replace", "acceptedEpoch") => "accepted-epoch",
             _ => return,
         };
-        self.triggered(server, None, EventKind::Note(note));
+        self.fire_triggers(server, None, EventKind::Note(note));
     }
 }
 

@@ -122,10 +122,10 @@ impl Simulator {
             self.start_host(host, delay_us)
                 .map_err(|error| error.to_string())
         });
-        if let Err(why) = started {
+        if let Err(reason) = started {
             return self.program_exited(
                 host,
-                ProgramEnd::Failed(format!("cannot be started: {why}")),
+                ProgramEnd::Failed(format!("cannot be started: {reason}")),
             );
         }
         let unit = self.unit(host);
@@ -249,7 +249,7 @@ impl Simulator {
         self.record_unfinished_lines(host, |_| true);
         let unit = self.unit(host);
         unit.is_ready = false;
-        for event in unit.claims.forget() {
+        for event in unit.claims.release_all() {
             self.report(host, event);
         }
         let unit = self.unit(host);

@@ -48,10 +48,10 @@ impl Simulator {
         self.log.lost.push(lost);
 
         let quorum = quorum_config(&self.plan);
-        self.others = self.servers.iter().map(|server| server.id).collect();
+        self.non_voters = self.servers.iter().map(|server| server.id).collect();
         self.memberships = MembershipHistory::new(quorum.clone());
         self.voters = self.memberships.voters();
-        self.others.retain(|id| !self.voters.contains(id));
+        self.non_voters.retain(|id| !self.voters.contains(id));
         let joiners = non_members(&quorum, self.servers.len() as u8);
         self.damage_budget = DamageBudget::new(quorum.clone(), joiners, true);
         self.checks = new_checks(&self.plan);
@@ -64,7 +64,7 @@ impl Simulator {
             if quorum.members().any(|member| member.0 == process.id.0) {
                 process.disk.install(self.software.files(accepted));
             }
-            if process.paused > 0 {
+            if process.pause_count > 0 {
                 self.check_observation(server, &Observed::Paused(true));
             }
         }

@@ -25,7 +25,7 @@ impl Host for TaskHost<'_> {
     fn set_time(&self, now: Time) {
         self.step_counter.next_step();
         for client in self.clients {
-            if client.alive && client.paused == 0 {
+            if client.alive && client.pause_count == 0 {
                 client.port.set_now(now);
             }
         }
