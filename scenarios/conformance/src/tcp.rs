@@ -137,7 +137,9 @@ impl Endpoint {
         loop {
             match self.wire.poll_frame() {
                 Ok(Some(frame)) => {
-                    self.pending_pings -= usize::from(matches!(frame, ServerFrame::Pong { .. }));
+                    // A faulty server can send a pong without a ping.
+                    let pongs = usize::from(matches!(frame, ServerFrame::Pong { .. }));
+                    self.pending_pings = self.pending_pings.saturating_sub(pongs);
                     return Some(frame);
                 }
                 Ok(None) => {}

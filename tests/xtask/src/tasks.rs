@@ -188,6 +188,11 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
                 "Check that a split brain in a Curator program is caught",
             ),
             task(
+                "security",
+                "tests/clients/security",
+                "Test SASL and TLS on built-in and real servers",
+            ),
+            task(
                 "session",
                 "tests/clients/session",
                 "Run three client libraries concurrently under faults",

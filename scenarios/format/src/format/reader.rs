@@ -229,8 +229,12 @@ impl<'a> Table<'a> {
                 (given.is_empty() && !hint.is_empty()).then_some(hint)
             })
             .unwrap_or_default();
+        let subject = match self.what {
+            "[[hold]]" => self.what,
+            _ => "`do`",
+        };
         self.error(format!(
-            "`do` must name exactly one {what}, found {found}{hint}; allowed: {}",
+            "{subject} must name exactly one {what}, found {found}{hint}; allowed: {}",
             allowed.join(", ")
         ))
     }

@@ -141,10 +141,7 @@ fn generated_faults_are_valid_sorted_and_uniquely_labeled() {
                             );
                         }
                     }
-                    assert_eq!(
-                        profile == "calm",
-                        plan.faults.is_empty() && profile == "calm"
-                    );
+                    assert!(profile != "calm" || plan.faults.is_empty());
                 }
             }
         }
