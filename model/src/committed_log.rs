@@ -1,9 +1,9 @@
 //! The committed log of a run, which is the *witness* of the order of its updates.
 //!
 //! A client history shows neither the transactions that servers generate, such as session expiries,
-//! nor whether a request without a reply executed. The log shows both. The checks do not trust it:
-//! they replay it through the [`Model`](crate::Model) and compare every response. An accepted log
-//! is a legal sequential order of all updates, and so proves linearizability (Herlihy and Wing,
+//! nor whether a request without a reply executed. The log shows both. The checks do not trust the
+//! log: they replay it through the [`Model`](crate::Model) and compare every response. An accepted
+//! log is a legal sequential order of all updates, and so proves linearizability (Herlihy and Wing,
 //! TOPLAS 1990).
 
 use crate::reference::Life;
@@ -170,8 +170,8 @@ impl fmt::Display for TxnKind {
 const DATA_MAX: usize = 60;
 
 impl TxnKind {
-    /// Whether the transaction is anything other than a createSession or closeSession, which the
-    /// servers may generate without a request.
+    /// Whether the transaction is neither a createSession nor a closeSession. The servers may
+    /// generate those two kinds without a client request.
     pub fn is_of_client(&self) -> bool {
         !matches!(self, TxnKind::CreateSession { .. } | TxnKind::CloseSession)
     }

@@ -1,7 +1,8 @@
 //! Determines who held a resource and when, and finds periods in which it had no holder.
 //!
-//! A resource is either a name that programs claim, or the path of a lock or election. The resource
-//! must have a holder only in fault-free periods, because a fault may leave it vacant for a while.
+//! A resource is either a name that programs claim, or the path of a lock or election. A fault may
+//! leave the resource without a holder for a while, so a holder is required only in fault-free
+//! periods.
 
 use std::fmt;
 use zabsim_collections::{CompactSort, Lookup};

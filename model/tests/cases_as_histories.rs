@@ -16,7 +16,8 @@ const FILES: [&str; 3] = [
 /// cases, for example because they restart the server or re-register watches explicitly.
 const WRITTEN_MIN: usize = 190;
 
-/// The first session ID to assign, because cases refer to sessions only by name.
+/// The ID of a case's first session. Cases refer to sessions only by name, so the conversion
+/// assigns the IDs.
 const FIRST_SESSION: i64 = 0x100;
 
 /// A connection of a case.
@@ -284,7 +285,7 @@ fn check_history(history: &str) -> Result<Judged, String> {
 fn cases() -> impl Iterator<Item = Value> {
     let lines = FILES.into_iter().flat_map(str::lines);
     let cases = lines.map(|line| serde_json::from_str(line).expect("the case is valid"));
-    // A history cannot express non-default settings.
+    // Skip cases with non-default settings, which a history cannot express.
     cases.filter(|case: &Value| case["config"].is_null())
 }
 

@@ -1,7 +1,7 @@
 //! Collects an iterator into a B-tree with less generated code than `collect` needs.
 
 /// An alternative to `collect` that compiles faster. To build a B-tree, `collect` first sorts the
-/// items, so the compiler generates a copy of the sort for each call site.
+/// items. That sort is generic, so the compiler generates a copy of it for each call site.
 pub trait CompactCollect: Iterator + Sized {
     /// Like `collect`, but inserts the items one at a time.
     fn compact_collect<C: Default + Extend<Self::Item>>(self) -> C {

@@ -314,8 +314,8 @@ struct Evidence<'a> {
     /// The replay of the committed log, or `None` if no log is available.
     replay: Option<Replay<'a>>,
     options: &'a Options,
-    /// Violations before this time are ignored. After such a violation, the checks resume from the
-    /// state that the clients observed and the log contains.
+    /// Violations before this time are ignored. After an ignored violation, the checks continue
+    /// from the clients' observed responses, and the replay continues from the log.
     since: Time,
     /// The last transaction of the initial tree, or zero if the servers started empty.
     initial_zxid: Zxid,

@@ -2,8 +2,8 @@
 //! the clients stay connected.
 //!
 //! The caller passes the start time of the period to check, and earlier violations are ignored.
-//! After an ignored violation, the checks resume from the state that the clients observed, and the
-//! replay resumes from the log.
+//! After an ignored violation, the checks continue from the clients' observed responses, and the
+//! replay applies the offending transaction as logged.
 //!
 //! To avoid checking the whole history each time, the caller can split it into *pieces*. A finished
 //! piece is never examined again. A piece may end when no session is open, no request is in flight

@@ -57,7 +57,7 @@ fn run_script(ensemble: &mut TestEnsemble, script: &[(u8, u8)]) {
             continue;
         }
         match what % 16 {
-            // A sync waits for the leader's state, so the replica catches up first.
+            // A sync must return the leader's state, so `execute` lets the replica catch up first.
             0..=6 if ensemble.outstanding(client) < 4 => {
                 let op = op(what.wrapping_mul(31) ^ arg);
                 if matches!(op, Op::Sync { .. }) {
@@ -265,7 +265,8 @@ proptest! {
         let sets: Vec<_> = run.witness.txns.iter().filter(|txn| set(&txn.what)).cloned().collect();
         prop_assume!(!sets.is_empty());
         let mut again = sets[pick.index(sets.len())].clone();
-        // An identical request without a response could legally take effect this late.
+        // Skip runs with a second, identical request. If that request got no response, it could
+        // legally have caused the duplicate transaction.
         let same = |event: &&HistoryEvent| event.session == again.session
             && matches!(&event.kind, HistoryKind::Invoke { request, .. } if again.what.is_effect_of(request));
         prop_assume!(run.history.iter().filter(same).count() == 1);

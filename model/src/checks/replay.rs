@@ -8,8 +8,8 @@
 //!   order limits the candidates to a *gap* in the session's requests. The gap starts after the
 //!   last update that completed at an earlier zxid, and ends before the first request that
 //!   completed at the same or a later zxid. The replay takes the first candidate that could have
-//!   caused the transaction. This choice leaves the most options for later transactions and for
-//!   real-time order, so no legal history is rejected.
+//!   caused the transaction. That candidate was invoked earliest and leaves the most candidates for
+//!   later transactions, so the choice never causes a legal history to be rejected.
 //! - An error transaction belongs to a request that fails with that error in that state. A
 //!   rejection for an expired or moved session may also belong to a request that received that
 //!   error.
@@ -288,8 +288,8 @@ impl<'a> Replay<'a> {
             }
             if let Some(position) = self.witness.position_near(near, call.zxid) {
                 near = position;
-                // If two replies name one transaction, the first wins and `linearizable-writes`
-                // reports the second.
+                // If two replies name one transaction, keep the first match. `linearizable-writes`
+                // reports the second reply.
                 if self.origins[position] == TxnOrigin::Server {
                     self.origins[position] = TxnOrigin::Call(*at);
                 }
@@ -405,7 +405,8 @@ impl<'a> Replay<'a> {
             if watched.is_none() && self.subtrees.is_empty() {
                 continue;
             }
-            // Merge a delete's child trigger with its data trigger, because they yield one event.
+            // Merge a delete's child trigger with its data trigger, because a client receives a
+            // single event for both.
             let same = |fired: &Fired| {
                 fired.kind == WatchKind::NodeDeleted && !fired.child && fired.path == *path
             };

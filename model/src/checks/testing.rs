@@ -305,8 +305,8 @@ impl TestEnsemble {
                 None
             }
         };
-        // Send events only for nodes with the open ACL, which is correct for unauthenticated
-        // clients.
+        // Send events only for nodes with the open ACL. This assumes that the watching clients are
+        // unauthenticated.
         let fired = own
             .watches
             .fire(own.model.triggers(), |_, acl| acl.is_open());

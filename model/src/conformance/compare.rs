@@ -81,7 +81,7 @@ impl Comparison {
         Comparison {
             exact: false,
             events_name_changes: true,
-            // Zxid 0 always denotes the initial tree.
+            // Zxid 0 denotes the initial tree on every server, so it maps to itself.
             ranks: BTreeMap::from([(0, Zxid::ZERO)]),
             sessions: Lookup::new(),
             times: Lookup::new(),
@@ -277,7 +277,7 @@ impl Comparison {
                 &["acl", "stat"]
             }
             Reply::Identities { ids } => {
-                // ZooKeeper returns these in hash table order.
+                // Sort both lists, because ZooKeeper returns identities in hash table order.
                 let mut expected = recorded["clientInfo"]
                     .as_array()
                     .cloned()

@@ -6,8 +6,8 @@
 //!
 //! - On the model, zxids must match exactly, because the model starts from an empty database in
 //!   epoch 0, as the recorded server did. On an ensemble, epochs and extra sessions shift the
-//!   zxids, so only their order must match. An ensemble's header zxids of reads are ignored,
-//!   because a follower may lag.
+//!   zxids, so only their order must match. The zxid in the reply header of an ensemble's read is
+//!   ignored, because a follower may lag.
 //! - Timestamps are compared only on the model.
 //! - Children are compared as sets.
 //! - If the recorded outcome was a race, the model passes if any resolution of the race matches.

@@ -21,8 +21,8 @@ use zabsim_types::{ErrorCode, Op, SessionId, Zxid};
 enum Race {
     /// Each request sees the effects of the previous ones.
     None,
-    /// All requests are prepared before any is applied, so they see the earlier ACLs and the
-    /// ephemerals of closed sessions.
+    /// All requests are prepared before any is applied. Their checks therefore use the earlier
+    /// ACLs, and still see the ephemerals of closed sessions.
     PreparedTogether,
     /// An `addAuth` overtakes the requests before it.
     AuthFirst,
@@ -185,7 +185,8 @@ impl Replay {
         received: &mut Inbox,
     ) -> Result<(), Mismatch> {
         if connect.last_zxid > self.service.model().last_zxid().0 {
-            // The server lags the client, so it closes the connection without a reply.
+            // The client has seen a later zxid than the server's, so the server closes the
+            // connection without a reply.
             self.conns.insert(step.conn.clone(), Conn::default());
             return self.comparison.value("closed", &step.reply["closed"], true);
         }

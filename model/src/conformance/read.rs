@@ -275,7 +275,8 @@ fn parse_connect(args: &Value) -> Result<Connect, String> {
                     .ok_or("connect: `lastZxid` must be a number")?;
             }
             "omitReadOnly" => connect.without_read_only = value == true,
-            // `late` mattered only to the recorder, and a server with a quorum ignores `readOnly`.
+            // Ignore these keys: `late` mattered only to the recorder, and a server with a quorum
+            // ignores `readOnly`.
             "late" | "readOnly" => {}
             other => return Err(format!("connect: unsupported `{other}`")),
         }

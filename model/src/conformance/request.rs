@@ -69,7 +69,7 @@ pub(super) fn parse_request(name: &str, args: &Value) -> Result<Request, String>
 fn malformed_takes_zxid(name: &str, args: &Value) -> Option<bool> {
     if name == "multi" {
         let parts = args["ops"].as_array()?;
-        // ZooKeeper examines ACLs while it parses the parts, before it assigns a zxid.
+        // A null ACL fails while ZooKeeper parses the multi, before it assigns a zxid.
         if parts
             .iter()
             .any(|part| part.get("acl") == Some(&Value::Null))

@@ -1,4 +1,4 @@
-//! Compares a connection's response, handshake and notifications with the recording, for one step
+//! Compares a connection's responses, handshake and notifications with the recording, for one step
 //! of a conformance case. The drivers for the model and for ensembles share this code.
 
 use super::compare::{Comparison, Mismatch};

@@ -41,8 +41,8 @@ impl<'a> Streams<'a> {
         self.0.entry(name).or_insert(Stream(&[]))
     }
 
-    /// Checks that every recorded message has been compared. A stream may still end with a
-    /// connection close, which must then be in `received` and is removed from there.
+    /// Checks that every recorded message has been compared, except for a final connection close.
+    /// Such a close must also be in `received`, and this method removes it from there.
     pub fn end(self, received: &mut Inbox) -> Result<(), Mismatch> {
         for (name, Stream(left)) in self.0 {
             match left {

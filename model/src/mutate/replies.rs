@@ -90,8 +90,8 @@ impl<'a> Mutator<'a> {
         })
     }
 
-    /// Changes a creation time. The leader's clock is unconstrained, so the result is certainly
-    /// illegal only if a client also observed the same transaction's time elsewhere.
+    /// Changes a creation time. The checks accept any value of the leader's clock, so the result is
+    /// certainly illegal only if another `Stat` field shows the same transaction's time.
     pub(super) fn wrong_time(&self, rng: &mut Rng) -> Option<Corrupted> {
         let call = self.random_call(rng);
         let Outcome::Ok(reply) = call.outcome() else {
@@ -144,7 +144,8 @@ impl<'a> Mutator<'a> {
             data: Some(bytes.into()),
             stat: *stat,
         };
-        // The data may have come from a write with an unknown outcome.
+        // If no completed update wrote the data, an update with an unknown outcome may explain the
+        // corrupted data.
         let doubt = (!written).then_some(UNKNOWN_WRITER);
         self.with_reply(call, "wrong data", doubt, reply)
     }

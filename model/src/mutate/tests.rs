@@ -95,8 +95,8 @@ fn tally_corruptions(samples: u64) -> BTreeMap<Corruption, Tally> {
 }
 
 /// Asserts that each of the listed kinds was rejected at least `rejected_min` times. Possibly legal
-/// corruptions count too, because some kinds are rarely certain. For example, the transaction of a
-/// removed update could have deleted a container or created a session instead.
+/// corruptions count too, because some kinds are rarely certain to be illegal. For example, the
+/// transaction of a removed update could have deleted a container or created a session instead.
 fn assert_each_kind_rejected(tallies: &BTreeMap<Corruption, Tally>, rejected_min: u64) {
     for kind in [
         Corruption::StaleRead,

@@ -160,7 +160,8 @@ impl<'a> Mutator<'a> {
         let path = match (&ops[part], &results[part]) {
             (_, Reply::Created { path, .. }) => path,
             (Op::SetData { path, .. }, _) => path,
-            // A delete or check leaves no zxid in any node.
+            // A delete or check leaves no mzxid or czxid from which a read could prove that it
+            // happened.
             _ => return None,
         };
         // The removal is certainly illegal only if a client read this part's effect.

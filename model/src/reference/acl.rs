@@ -28,8 +28,8 @@ pub struct Rights<'a> {
     pub as_of: Option<Zxid>,
 }
 
-/// Whether `acl` grants any of `wanted` to `ids`. An empty ACL, which no request can set, grants
-/// everything.
+/// Whether `acl` grants any of `wanted` to `ids`. An empty ACL grants everything, although no
+/// request can set one.
 pub(crate) fn grants(acl: &Acl, wanted: Perms, ids: &[Id]) -> bool {
     if acl.is_open() || acl.entries().is_empty() {
         return true;
@@ -61,8 +61,8 @@ fn has_provider(scheme: &str, ids: &[Id]) -> bool {
     !(ids.iter()).any(|id| (&*id.scheme, &*id.id) == (MISSING_PROVIDER, scheme))
 }
 
-/// Returns the optional providers (`sasl`, `x509`) that `acl` needs. Returns an empty list if the
-/// ACL could be rejected even by a server that has them.
+/// Returns the optional providers (`sasl`, `x509`) that `acl` needs. Returns an empty list if even
+/// a server with those providers could reject the ACL.
 pub(crate) fn needed_providers(acl: &Acl) -> Vec<&'static str> {
     let ids = || acl.entries().iter().map(|entry| &entry.id);
     let is_needed = |scheme: &&str| ids().all(is_valid) && ids().any(|id| *id.scheme == **scheme);
@@ -214,7 +214,7 @@ pub(super) fn authenticate(
             added.push(Id::new("digest", &digest));
             Ok(added)
         }
-        // The credential is ignored, because the connection already has its address.
+        // Every connection already has its IP address as an identity, so this scheme adds nothing.
         "ip" => Ok(vec![]),
         X509 if ids.iter().any(|id| &*id.scheme == X509) => Ok(vec![]),
         _ => verified_identity(scheme, auth)

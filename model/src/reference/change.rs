@@ -483,7 +483,8 @@ impl Model {
         self.check_permission(self.node(&path)?, Perms::WRITE, rights)?;
         let next = next.or(Err(ErrorCode::BadArguments))?;
         let data: Data = Some(next.to_node(stamp.zxid));
-        // The configuration text carries its own version, so the node's version is −1.
+        // ZooKeeper sets the node's data version to −1. The configuration's own version is part of
+        // its text.
         let stat = self.replace_data(&path, &data, -1, stamp);
         Ok(Reply::Reconfigured { data, stat })
     }
@@ -532,8 +533,8 @@ fn split(path: &str) -> (&str, &str) {
     (if at == 0 { "/" } else { &path[..at] }, &path[at + 1..])
 }
 
-/// Checks an expected version, where −1 matches any. As in ZooKeeper 3.9.5, a request cannot
-/// require exactly version −1, which a node reaches after wraparound.
+/// Checks an expected version, where −1 matches any version. A node's version can wrap around to
+/// −1, but as in ZooKeeper 3.9.5, a request cannot require exactly that version.
 fn check_version(actual: i32, wanted: i32) -> Result<(), ErrorCode> {
     if wanted == -1 || wanted == actual {
         Ok(())

@@ -140,7 +140,8 @@ impl InitialTree {
         if let Some(pair) = nodes.windows(2).find(|pair| pair[0].path == pair[1].path) {
             return Err(InvalidTree::Duplicate(pair[0].path.clone()));
         }
-        // A fuzzy snapshot contains changes that are later than its own zxid.
+        // A fuzzy snapshot may contain changes after its own zxid, so use the latest zxid in any
+        // node if that is higher.
         let latest = |node: &InitialNode| node.czxid.max(node.mzxid).max(node.pzxid);
         let zxid = nodes.iter().map(latest).fold(zxid, Zxid::max);
         if zxid.epoch() > InitialTree::EPOCH_MAX {

@@ -71,7 +71,7 @@ pub struct Model {
     /// The watch triggers of the last transaction.
     pub(super) triggers: Vec<Trigger>,
     /// Whether any ACL was replaced or any session's end deleted a node. While this is false,
-    /// `former_states` can return immediately.
+    /// `former_states` has nothing to find and returns immediately.
     pub(super) has_former_states: bool,
     /// The entries that undo the current transaction.
     pub(super) undo: Vec<Undo>,
@@ -376,8 +376,8 @@ impl Model {
                 })
             }
             Op::Exists { path, .. } => {
-                // ZooKeeper's `exists` validates the path only for NUL characters, and sets no
-                // watch if it finds one.
+                // ZooKeeper's `exists` rejects a path only if it contains a NUL character, and then
+                // sets no watch.
                 if path.contains('\0') {
                     return Err(ErrorCode::BadArguments);
                 }
@@ -458,8 +458,8 @@ impl Model {
     }
 
     /// For a read of the configuration node, a copy of `reply` with the model's `mtime`, and
-    /// otherwise `None`. That `mtime` cannot be compared, because each ZooKeeper server rewrites
-    /// the node with its own clock whenever it finds a leader.
+    /// otherwise `None`. The observed `mtime` is unpredictable, because each ZooKeeper server
+    /// rewrites the node with its own clock whenever it finds a leader.
     fn with_model_mtime(&self, op: &Op, reply: &Reply) -> Option<Reply> {
         let mtime = self.mtime(op.path().filter(|path| &***path == CONFIG_NODE)?)?;
         let mut reply = reply.clone();

@@ -51,7 +51,8 @@ impl QuotaValues {
             .iter()
             .filter(|(key, _)| key != "count" && key != "bytes");
         for (at, (key, value)) in others.enumerate() {
-            // ZooKeeper writes an extra equals sign here, so that its old parsers ignore the rest.
+            // ZooKeeper writes an extra equals sign before the first additional value, so that
+            // parsers in older releases ignore the rest.
             text.push_str(if at == 0 { "=;" } else { ";" });
             text.push_str(&format!("{key}={value}"));
         }

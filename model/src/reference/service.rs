@@ -138,8 +138,8 @@ impl Service {
         notices
     }
 
-    /// Whether the server reads this request, which requires it to be within the frame size limit.
-    /// A larger request closes the connection without a reply.
+    /// Whether the server reads this request. A request that exceeds the frame size limit is not
+    /// read, and the server closes the connection without a reply.
     pub fn reads(&self, op: &Op) -> bool {
         frame_len(op) <= self.model.settings().max_frame
     }

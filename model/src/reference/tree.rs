@@ -108,7 +108,8 @@ impl Node {
 pub(crate) type Nodes = Lookup<ZPath, Node>;
 
 /// A deterministic, nonlinear hash for state digests, based on FNV-1a over 8-byte words. A digest
-/// is a sum of node hashes, so a linear hash could not detect two nodes that swapped fields.
+/// is the sum of all node hashes. With a linear hash, that sum would not change if two nodes
+/// swapped a field.
 #[derive(Clone)]
 pub(crate) struct Fnv(u64);
 

@@ -80,8 +80,8 @@ impl WatchTable {
         self.modes(session, list, path).one_shot = true;
     }
 
-    /// Sets a persistent watch. A recursive one is only in the data list, because it reports no
-    /// child events.
+    /// Sets a persistent or recursive watch. A recursive watch reports no child events, so it goes
+    /// only in the data list.
     pub fn add(&mut self, session: SessionId, path: &ZPath, mode: AddWatchMode) {
         match mode {
             AddWatchMode::Persistent => {
@@ -228,7 +228,7 @@ impl WatchTable {
     }
 }
 
-/// The lists in which watches of that kind are kept.
+/// The lists that store watches of this `kind`.
 fn lists_of(kind: WatcherType) -> &'static [WatchList] {
     match kind {
         WatcherType::Children => &[WatchList::Child],

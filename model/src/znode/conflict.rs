@@ -432,8 +432,8 @@ impl ConflictContext<'_, '_> {
                 let Some(watch_call) = watch_call else { break };
                 let from = history.calls[watch_call as usize].done as usize;
                 let to = call.done as usize;
-                // Any earlier event for the path consumes a one-shot watch, but not a persistent
-                // watch.
+                // Any event for the path consumes a one-shot watch and so excuses the missing
+                // event. A persistent watch needs the event for this exact change.
                 let has_persistent_watch =
                     matches!(history.calls[watch_call as usize].op(), Op::AddWatch { .. });
                 let notification = history.events[from..=to].iter().any(|event| {

@@ -223,8 +223,8 @@ impl Constraints {
     fn note_ephemerals(&mut self, op: &Op, session: SessionId) {
         match op {
             Op::Multi { ops } => ops.iter().for_each(|op| self.note_ephemerals(op, session)),
-            // A sequential node's final name is unknown, but the requested path has the same
-            // parent, which is enough for the search.
+            // For a sequential node, this records the requested path instead of the unknown final
+            // name. Both have the same parent, which is all that the search needs.
             Op::Create { path, mode, .. } if mode.is_ephemeral() => {
                 let made = self.ephemerals.entry(session).or_default();
                 if !made.contains(path) {
@@ -237,7 +237,8 @@ impl Constraints {
 
     /// Adds an observed change to `gap_changes`. `new` later removes those that are not at a gap.
     fn record_change(&mut self, zxid: Zxid, kind: WatchKind, path: &ZPath) {
-        // Most stats repeat a recent one, so checking the last few removes most duplicates.
+        // Most `Stat`s repeat a recent change, so comparing with the last few entries removes most
+        // duplicates.
         let again = |change: &ObservedChange| {
             change.zxid == zxid && change.kind == kind && change.path == *path
         };
@@ -353,8 +354,8 @@ impl Constraints {
                 if call.zxid == Zxid::NO_STATE {
                     continue;
                 }
-                // Only updates bound the creation, because a lagging server may serve a session's
-                // reads before it applies the session's creation.
+                // Only an update proves that the session was created before its zxid. A lagging
+                // server may serve a session's reads before it applies the session's creation.
                 if call.is_update() {
                     life.created_by = life.created_by.min(before(call.zxid));
                 }

@@ -31,9 +31,9 @@
 //! - `Proof::AllLogsFail`: logs exist, but each fails a check or loses a notification.
 //!
 //! Without a proof, the verdict is undecided once the search reaches its *effort* limit, which
-//! counts replayed transactions. Subtree searches cover the nodes at which the main search failed
-//! furthest into the log or most often. They run early with a small effort, and again at the end
-//! with a larger one.
+//! counts replayed transactions. Subtree searches examine two kinds of nodes: those at which the
+//! main search failed furthest into the log, and those at which it failed most often. These
+//! searches run early with a small effort, and again at the end with a larger one.
 
 use super::constraints::Constraints;
 pub use super::search::SearchResult;
@@ -303,8 +303,8 @@ impl SubtreeSearch<'_, '_> {
                     };
                     self.tried.insert(node.clone(), result);
                 }
-                // A larger subtree may reveal more, but is pointless if this one was already too
-                // expensive.
+                // The parent's subtree may reveal more. Skip it if this smaller subtree already
+                // exceeded the effort limit.
                 if matches!(self.tried.get(&node), Some(Some(_))) {
                     break;
                 }

@@ -285,9 +285,9 @@ pub(crate) fn options_for(recording: &Recording) -> Options {
         watches_survive_reconnect: recording.format == Format::Own,
         events_name_changes: name_changes(&recording.events),
         identities: address.into_iter().collect(),
-        // A real ensemble's leader serves its own clients' syncs locally, so it may lag (see
-        // `sync_barrier`). A standalone server cannot lag, because it has no followers. A saved run
-        // sets the flag only if it used real servers, so the built-in ensemble must not lag.
+        // A real ensemble's leader serves its own clients' syncs locally, so it may lag its
+        // followers (see `sync_barrier`). A standalone server has no followers to lag. A saved run
+        // sets the flag only if it used real servers, because the built-in leader must never lag.
         leader_may_lag: recording.end.leader_may_lag || !recording.is_of_run && !recording.alone,
         own_writes_first: false,
         quiet_end: recording.end.quiet,

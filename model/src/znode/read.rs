@@ -12,8 +12,9 @@
 //! A client may have several requests in flight. Responses are matched by `id`, and `xid` gives the
 //! order on a connection.
 //!
-//! Memory grows with the number of operations. Line order defines the order of events. Timestamps
-//! may decrease by at most [`CLOCK_SLACK_MS`], because recorders read the clock before they write.
+//! Memory grows with the number of operations. Line order defines the order of events. A recorder's
+//! threads read the clock before they write a line, so timestamps may decrease between lines, by at
+//! most [`CLOCK_SLACK_MS`].
 
 mod fields;
 pub(super) mod native_format;
@@ -37,8 +38,9 @@ use tree_lines::{PartialTree, TREE};
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::{CallId, HistoryEvent, HistoryKind, Op, ProcessId, Reply, SessionId};
 
-/// The maximum decrease of timestamps between lines, in milliseconds. Threads read the clock and
-/// then wait to write. A larger decrease indicates a clock reset or a second machine.
+/// The maximum decrease of timestamps between lines, in milliseconds. A recorder's thread may be
+/// overtaken between reading the clock and writing its line, which explains small decreases. A
+/// larger decrease indicates a clock reset or a second machine.
 pub const CLOCK_SLACK_MS: u64 = 2_000;
 
 /// The file format of a ZooKeeper history.
@@ -344,8 +346,8 @@ impl Reader {
 
     /// Validates and appends an event of zabsim's own format.
     fn add_event(&mut self, event: HistoryEvent) -> Result<(), Fault> {
-        // Virtual time already starts at zero, so only validate the timestamp and keep it
-        // unchanged.
+        // Ignore the returned offset from the first line, because virtual time already starts at
+        // zero. This call only validates the timestamp.
         let _ = self.advance_clock(event.time.0, 1_000, 0)?;
         match &event.kind {
             HistoryKind::Invoke { id, .. } => {

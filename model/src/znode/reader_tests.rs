@@ -404,7 +404,8 @@ fn in_native_format(events: &[HistoryEvent]) -> Vec<String> {
     text.lines().skip(1).map(str::to_owned).collect()
 }
 
-/// Any truncation either removes the end marker or contradicts its counts.
+/// Truncating a file removes its end marker, and removing an event line contradicts the marker's
+/// count.
 #[test]
 fn a_truncated_native_history_is_rejected() {
     let own = in_native_format(&read_lines(&lines()).expect("the history is valid").events);

@@ -33,8 +33,8 @@ impl ConflictContext<'_, '_> {
     ///
     /// A history does not record which session a client requested, so this looks for two symptoms:
     /// a client's session changed on reconnecting, or a client resumed a session that was never
-    /// opened. The second is a violation because a history includes all clients, and its initial
-    /// tree lists all earlier sessions.
+    /// opened. A history includes all clients, and its initial tree lists all earlier sessions, so
+    /// a session that appears in neither cannot legally be resumed.
     pub fn wrong_session(self) -> Option<DiagnosedConflict> {
         let history = self.history;
         let initial = history

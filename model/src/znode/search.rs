@@ -154,8 +154,8 @@ pub(super) struct Search<'h, 'a> {
     has_backtracked: bool,
     /// Whether any gap had more than one candidate.
     has_branched: bool,
-    /// Whether the search for a log without lost notifications stopped early, at its share of the
-    /// effort.
+    /// Whether the search for a log without lost notifications used up its half of the effort
+    /// before it finished.
     cut_short: bool,
     /// Whether memoization is disabled.
     memo_disabled: bool,
@@ -276,7 +276,8 @@ impl<'h, 'a> Search<'h, 'a> {
             };
             let about = self.record_failure(state.at, why);
             let out_of_effort = self.effort > self.limit;
-            // Reserve half of the effort for logs in which a notification is lost.
+            // Stop pruning by watches at half of the effort limit. The other half is reserved for
+            // logs in which a notification is lost.
             let pruned_by_watches = self.pruned_by_watches.get() && self.unchanged.is_some();
             let enough = out_of_effort || pruned_by_watches && self.effort > self.limit / 2;
             if self.lookahead.is_none() && self.has_branched && !enough {
@@ -290,7 +291,8 @@ impl<'h, 'a> Search<'h, 'a> {
                 continue;
             }
             if self.backjumping_enabled && self.effort > self.limit / 4 {
-                // Backjumping has used its share of the effort.
+                // Backjumping has used its quarter of the effort limit, so abandon its remaining
+                // choices.
                 self.has_backjumped |= !self.choices.is_empty();
                 self.choices.clear();
             }
@@ -388,7 +390,8 @@ impl<'h, 'a> Search<'h, 'a> {
             &self.constraints.unanswered,
             first,
         ));
-        // Acceptance may depend on the whole log, not only on the state.
+        // Memoization treats all logs that reach the same state as equivalent, but `accepts` may
+        // examine the whole log.
         self.memo_disabled = accepts.is_some();
         let mut state = self.start_over();
         loop {
@@ -565,7 +568,7 @@ impl<'h, 'a> Search<'h, 'a> {
                 let goal = update
                     .unwrap_or(Zxid::NO_STATE)
                     .min(Zxid::new(epoch, end as u32));
-                // In a malformed history, the next update may have a lower zxid.
+                // Saturate, because the next update may have a lower zxid in a malformed history.
                 if goal.0.saturating_sub(state.at.0) > LENIENT_GAP_MAX {
                     state.at = goal;
                 }

@@ -90,8 +90,9 @@ impl WholeHistory<'_, '_> {
         limit: u64,
         check: Option<(&str, &Options)>,
     ) -> (SubtreeResult, u64) {
-        // With quotas, writes depend on nodes outside the subtree. The projection also assumes that
-        // the history creates all nodes.
+        // Two cases rule out a projection. With quotas, writes depend on nodes outside the subtree.
+        // With an initial tree, the history does not create all nodes, which the projection
+        // assumes.
         let part = match self.settings.enforce_quota || self.history.initial.is_some() {
             true => None,
             false => Subtree::of(self.history, root),
@@ -315,7 +316,8 @@ impl Subtree {
     fn is_all_inside(&self, op: &Op) -> bool {
         match op {
             Op::Multi { ops } => ops.iter().all(|op| self.is_all_inside(op)),
-            // A sequential name depends on the parent's counter.
+            // A sequential name depends on the parent's counter, so the parent must be in the
+            // subtree too.
             Op::Create { path, mode, .. } if mode.is_sequential() => {
                 parent_of(path).is_some_and(|parent| self.contains(parent))
             }

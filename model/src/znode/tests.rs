@@ -64,8 +64,8 @@ fn recorded_histories_are_accepted() {
 }
 
 /// Quorum loss and session expiry leave many updates with unknown outcomes. Later responses must
-/// guide the search to a log without enumerating all candidates. In the third history, events have
-/// no zxid, and a multi reports a create2 as a create.
+/// guide the search to a log without enumerating all candidates. The third history comes from
+/// ZooKeeper 3.8.0, whose events have no zxid and whose multi replies report a create2 as a create.
 #[test]
 fn many_lost_responses_need_no_exhaustive_search() {
     for (name, effort) in [
@@ -143,7 +143,8 @@ fn the_reconstructed_log_matches_the_servers_log() {
             assert_eq!(describe(&own.what), expected, "{name} at {zxid}");
             compared += 1;
             if kind == "createSession" {
-                // The order in which sessions were created is not observable.
+                // Do not compare the session ID, because clients cannot observe the order in which
+                // sessions were created.
                 continue;
             }
             let session = txn["session"]
@@ -153,7 +154,8 @@ fn the_reconstructed_log_matches_the_servers_log() {
             let session =
                 u64::from_str_radix(session, 16).expect("the session ID is hexadecimal") as i64;
             if failed && own.session.0 != session {
-                // Lost requests that would all have failed are indistinguishable.
+                // If several lost requests would all have failed, the search cannot know which
+                // session's request caused this error.
                 unseen += 1;
                 continue;
             }

@@ -27,8 +27,8 @@ pub(super) struct Case<'c, 'a> {
 
 impl Case<'_, '_> {
     /// Checks the history against its saved log. After a violation, also searches for another log
-    /// with a tenth of the effort, because proving that no log exists gives a smaller and stronger
-    /// counterexample.
+    /// with a tenth of the effort. If that search proves that no log is legal, its counterexample
+    /// is reported instead, because it is smaller and does not depend on the saved log.
     pub fn check_with_saved_log(&self, log: &CommittedLog) -> Judged {
         let filled = Filled::given(self.context.history, log.clone());
         let reports = self.run_checks(&filled);

@@ -124,7 +124,8 @@ impl Acl {
 
     /// Creates an ACL with these entries, in order.
     pub fn new(entries: Vec<AclEntry>) -> Acl {
-        // Normalize the open ACL, so that equal entries imply equal values.
+        // Always represent the open ACL as `Acl::OPEN`, so that ACLs with equal entries compare
+        // equal.
         if entries == *OPEN {
             Acl::OPEN
         } else {

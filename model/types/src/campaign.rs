@@ -166,7 +166,7 @@ pub struct Failure {
     /// The number of runs with this failure.
     pub runs: u64,
     /// Up to [`SEEDS_KEPT`] runs with this failure, in ascending order of their number of events.
-    /// The list then has the shortest such run of each scenario that is not yet represented.
+    /// They are followed by the shortest such run of each scenario that is not yet in the list.
     pub seeds: Vec<FailedRun>,
     /// The violation message of the first run in `seeds`.
     pub message: String,

@@ -61,8 +61,9 @@ impl Cause {
         self
     }
 
-    /// Adds a digest of the run's other causes as a field, so that a known failure cannot hide a
-    /// new one in the same run. Order and repetition do not matter, and `all` may include `self`.
+    /// Adds a digest of the run's other causes as a field. A run with both a known and a new
+    /// failure thus gets a new fingerprint. Order and repetition do not matter, and `all` may
+    /// include `self`.
     #[must_use]
     pub fn together_with(self, all: impl IntoIterator<Item = Cause>) -> Cause {
         let mut others: BTreeSet<String> = all.into_iter().map(|cause| cause.shape()).collect();

@@ -2,8 +2,7 @@
 //! client frames, and the schemas of histories, run reports and campaign summaries.
 //!
 //! The crate contains no service logic, only validation and encoding. The server and the reference
-//! model share these types and nothing else, so a logic bug in the server cannot also be in the
-//! model through shared code.
+//! model share no other code, so a logic bug in one of them cannot affect the other.
 //!
 //! Source: Apache ZooKeeper 3.9 (`zookeeper.jute`, `ZooDefs`, `KeeperException`, `Watcher.Event`).
 
@@ -57,7 +56,8 @@ pub use watch::{AddWatchMode, WatcherType};
 #[doc(hidden)]
 pub use {recording as picture, text as spell};
 
-/// Whether this build has debug assertions. Some crates are compiled without debug assertions to
-/// avoid the cost of the standard library's checks, and test this constant instead.
+/// Whether this crate was built with debug assertions. Some other crates always disable debug
+/// assertions, to avoid the cost of the standard library's checks. They test this constant to
+/// enable their own assertions.
 #[doc(hidden)]
 pub const DEBUG_ASSERTIONS: bool = cfg!(debug_assertions);

@@ -49,8 +49,8 @@ impl std::error::Error for PathError {}
 
 /// Checks that `path` is a valid znode path.
 ///
-/// ZooKeeper rejects the UTF-16 units U+D800–F8FF, which include the surrogates, so no character
-/// above U+FFFF is allowed.
+/// ZooKeeper validates UTF-16 units and rejects U+D800–F8FF. A character above U+FFFF is encoded as
+/// surrogates from that range, so all such characters are invalid.
 pub fn validate(path: &str) -> Result<(), PathError> {
     if is_plain(path) {
         return Ok(());

@@ -15,7 +15,8 @@ pub(crate) fn shape(check: &str, message: &str) -> String {
 }
 
 /// Reduces a message about a mismatch with the reference model to the kinds of the expected and
-/// observed results. The differing fields are dropped, because they depend on the last write.
+/// observed results. The differing fields are dropped, because they depend on the last write to the
+/// node and thus on the seed.
 fn mismatch_shape(words: &str) -> String {
     let (model, found) = ("the model says ", ", but it was ");
     let parts = words
@@ -114,8 +115,9 @@ fn replace_quoted(rest: &str, word: &mut String) -> usize {
 /// Appends a placeholder to `word` for the bracketed text at the start of `rest`, including nested
 /// brackets. Returns the length of that text in bytes.
 ///
-/// Two kinds of text are kept as they are: a single word, as in `Err(BadVersion)`, and a source
-/// location, because two panics may differ in nothing else.
+/// Two kinds of parenthesized text are kept as they are. One is a single word, as in
+/// `Err(BadVersion)`. The other is a source location, which may be the only difference between two
+/// panics.
 fn replace_bracketed(rest: &str, open: char, word: &mut String) -> usize {
     let close = match open {
         '(' => ')',

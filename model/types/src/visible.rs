@@ -35,7 +35,8 @@ pub fn visible_json(json: &str) -> String {
             // CI runners obey commands such as `##[error]` anywhere in a line.
             return text.replace("##", "#\\u0023");
         };
-        // Keep tabs. They occur only outside JSON strings, where an escape is invalid.
+        // Keep literal tabs. In valid JSON they occur only as whitespace outside strings, where an
+        // escape sequence would be invalid.
         match visible_char(letter) == letter || letter == '\t' {
             true => text.push(letter),
             false => text.push_str(&format!("\\u{:04x}", u32::from(letter))),

@@ -38,7 +38,7 @@ pub(super) struct Violation<'a> {
     /// The conflicting calls, in completion order.
     core: Vec<CallInput<'a>>,
     /// The invocation positions of the core's calls, for fast lookup. A counter's core may have
-    /// tens of thousands.
+    /// tens of thousands of calls.
     core_calls: LookupSet<Position>,
     /// The initial state that the user specified, or null.
     initial: &'a Value,
@@ -58,8 +58,8 @@ pub(super) struct Explanation<'a> {
     pub shown: Vec<CallInput<'a>>,
     /// Calls outside the core that the reason mentions.
     pub named: Vec<CallInput<'a>>,
-    /// Whether the reason comes from a pattern for this kind of object. The generic reason is not
-    /// plain, and needs further context.
+    /// Whether the reason comes from a pattern for this kind of object. If not, the reason is
+    /// generic and needs further context.
     pub is_plain: bool,
     /// The calls that replace the core, if the reason is about other or fewer calls than the search
     /// found. Empty to keep the core.
@@ -294,7 +294,8 @@ impl<'a> Violation<'a> {
             .all()
             .filter(|by| by.f != "enqueue" && by.fate == Fate::Unknown && by.call < call.ret);
         let unknown_dequeues: Vec<CallInput<'a>> = unknown_dequeues.collect();
-        // A drain may remove any number of elements.
+        // Each dequeue with an unknown outcome may have removed one element, and such a drain may
+        // have removed all of them.
         if left.len() <= unknown_dequeues.len() || unknown_dequeues.iter().any(|by| by.f == "drain")
         {
             return None;

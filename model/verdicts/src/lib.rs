@@ -64,8 +64,8 @@ pub struct Counterexample {
     pub prefix: Prefix,
 }
 
-/// The first attempt to find a small counterexample gets the effort divided by this number, which
-/// usually suffices.
+/// The first attempt to find a small counterexample gets the effort divided by this number. That
+/// share is usually enough.
 const FIRST_ATTEMPT_DIVISOR: u64 = 20;
 /// The minimum effort per call for the first attempt, because each search visits all calls.
 const FIRST_ATTEMPT_EFFORT_PER_CALL: u64 = 64;
@@ -116,7 +116,8 @@ fn explain(calls: &Calls, part: Refuted, lock: Option<CountingLock>) -> Countere
     let describe = |at: u32| calls.calls[place(at) as usize].to_string();
     let placed = |core: &Core| {
         let mut placed: Vec<u32> = core.calls.iter().copied().map(place).collect();
-        // The search splits a queue's drain into several actions, which all map to one call.
+        // The search splits a queue's drain into several actions that all map to one call, so
+        // remove the duplicates.
         placed.dedup();
         placed
     };

@@ -111,7 +111,8 @@ mod tests {
         ensemble.step(1, "/shard/doc", RecipeStep::Stored { version });
     }
 
-    /// Returns whether the check passes, and the report's detail.
+    /// Marks `run` as ending with a fault-free period. Returns whether the check passes, and the
+    /// report's detail.
     fn run_check(mut run: Run) -> (bool, String) {
         run.options.quiet_end = true;
         let report = report(&run, "documents");

@@ -68,7 +68,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         let changes_by_path = changes_by_path.get_or_insert_with(|| lifetimes_of(replay));
         let changes = changes_by_path.get(node).map_or(&[][..], Vec::as_slice);
         if let Some((change, why)) = find_unavailability(changes, since, newest_at(now)) {
-            // Cite the first response that reflected the change, and the call.
+            // Cite two events: the first response that reflected the change, and the call to the
+            // instance.
             let known = newest.partition_point(|(_, newest, _)| *newest < change);
             let known = newest.get(known).map_or(record.at, |(_, _, done)| *done);
             finding.fail_with_events(history.time(record.at), &[known, record.at], || {

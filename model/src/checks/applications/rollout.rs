@@ -1,9 +1,10 @@
 //! Rollout: a client never installs an older release, and eventually installs the newest.
 //!
 //! Releases are published as versions of a node's data. Each version that a client installs must
-//! have a higher zxid than the client's previous version, even if the client installed that one in
-//! an earlier session. If the run ended with a fault-free period (`Options::quiet_end`), each
-//! client that exited normally must have installed the node's last version.
+//! have a higher zxid than the client's previous version, even if the previous version was
+//! installed in an earlier session. If the run ended with a fault-free period
+//! (`Options::quiet_end`), each client that exited normally must have installed the node's last
+//! version.
 //!
 //! Source: Terry et al., "Session guarantees for weakly consistent replicated data" (PDIS'94),
 //! monotonic reads, applied to processes instead of sessions; Kubernetes' level-triggered

@@ -313,8 +313,8 @@ impl Enumerator<'_, '_> {
 
     /// Whether the assignment skips no unanswered update. A server executes a connection's requests
     /// in order, so if an unanswered update executed, the earlier unanswered updates on its
-    /// connection must have executed too. Two updates are compared only if their session has no
-    /// answered update between them.
+    /// connection must have executed too. This rule applies to two updates only if their session
+    /// has no answered update between them.
     fn skips_no_update(&self, assignment: &Assignment) -> bool {
         let calls = &self.input.history.calls;
         let is_unanswered_update = |at: &u32| {

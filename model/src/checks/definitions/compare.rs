@@ -25,7 +25,8 @@ fn compare(
     let Ok(evidence) = Evidence::new(&run.history, Some(&run.witness), &run.options) else {
         return Ok(());
     };
-    // The checks examine nothing after a transaction that contradicts the model.
+    // The replay stops at a transaction that contradicts the model. The checks then examine no
+    // later events, but the definitions do, so their verdicts may differ.
     if needs_completed_replay && evidence.completed_replay().is_err() {
         return Ok(());
     }
@@ -57,7 +58,7 @@ fn compare(
 }
 
 /// Generates `runs` runs with `make`, from scripts whose length is in the range `length`. Calls
-/// `compare` on each run, intact and with ten different corruptions. Returns the tally.
+/// `compare` on each intact run and on ten corrupted copies. Returns the tally.
 fn compare_all(
     runs: u32,
     length: (usize, usize),

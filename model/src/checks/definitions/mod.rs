@@ -1,7 +1,7 @@
 //! Brute-force definitions of the client guarantees, used as test oracles.
 //!
-//! The definitions try every pair of responses, and every way to match requests without a response
-//! to transactions. They share only the history index and the reference model with the checks, so a
+//! The definitions try every pair of responses, and every way to match unanswered requests to
+//! transactions. They share only the history index and the reference model with the checks, so a
 //! definition and its check are unlikely to have the same bug. [`compare`] runs both on small
 //! histories. If the checks accept a corrupted recording, the definitions must confirm that the
 //! recording is legal.

@@ -230,8 +230,8 @@ pub(super) fn fencing(input: &Input<'_>) -> bool {
         })
 }
 
-/// Whether, for each object that a client still waits for at the end of the run, the oldest
-/// contender holds the object or is disconnected.
+/// Whether no client waits needlessly at the end of the run. If a client still waits for an object,
+/// the owner of the oldest contender must hold the object or be disconnected.
 pub(super) fn no_lost_wakeup(input: &Input<'_>) -> bool {
     if !input.options.quiet_end {
         return true;

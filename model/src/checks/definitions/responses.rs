@@ -50,6 +50,7 @@ pub(super) fn fifo_client_order(input: &Input<'_>) -> bool {
                 return true;
             }
             // A session can move to another client, which numbers its connections independently.
+            // Connection numbers and xids are therefore comparable only within one client.
             let handed_on = first.process() != second.process();
             let numbered = (first.conn, first.xid) < (second.conn, second.xid);
             let made = first.invoked < second.invoked;
@@ -100,9 +101,9 @@ pub(super) fn sync_barrier(input: &Input<'_>) -> bool {
             Op::Sync { mode, .. } => Some((at, *call, *mode)),
             _ => None,
         });
-    // The epoch and server of each lagging sync. ZooKeeper's leader completes its own clients'
-    // syncs from its applied tree, which may lag. Only the leader may do so, so all lagging syncs
-    // of an epoch must come from one server.
+    // The epoch and server of each sync that returned a stale state. ZooKeeper's leader completes
+    // its own clients' syncs from its applied tree, which may lag. Only the leader may lag in this
+    // way, and an epoch has one leader, so all stale syncs of an epoch must come from one server.
     let mut lagging: Vec<(u32, ServerId)> = Vec::new();
     let held = syncs.all(|(at, sync, mode)| {
         let before = answers.iter().filter(|call| call.done < sync.invoked);
@@ -200,7 +201,7 @@ pub(super) fn sequence_names(input: &Input<'_>) -> bool {
         })
     };
     // The sort is stable, so responses with the same zxid stay in arrival order. Another check
-    // reports them.
+    // reports two updates that share a zxid.
     named.sort_by_key(|(when, ..)| *when);
     named
         .iter()

@@ -272,7 +272,7 @@ pub(super) fn watches(input: &Input<'_>) -> bool {
 }
 
 impl Client {
-    /// Records that the client lost its connection, and with it the server's record of its watches.
+    /// Records that the client lost its connection. The server then forgets the client's watches.
     fn detach(&mut self) {
         self.detached = true;
         self.catch_up_events.clear();
@@ -295,8 +295,8 @@ impl Client {
         due.all(|at| !of(fired[at].zxid))
     }
 
-    /// Checks that a response is preceded by all events due up to its zxid, and updates the
-    /// watches.
+    /// Returns whether all events due up to a response's zxid arrived before the response. Also
+    /// applies the request's changes to the client's watches.
     fn check_response(
         &mut self,
         fired: &[Fired],

@@ -2,8 +2,9 @@
 //! brute-force definitions. The inputs are small, mostly corrupted runs.
 //!
 //! If the checker accepts a history, the log that it reconstructed must satisfy the definitions. If
-//! the checker rejects a history, the servers' actual log must violate the definitions, even after
-//! transactions without a response are removed. Undecided histories are only counted.
+//! the checker rejects a history, the servers' actual log must violate the definitions. So must the
+//! variants of that log that omit transactions without a response. Undecided histories are only
+//! counted.
 
 use super::cases::{RequestMix, copy, corrupt_run, generate_run, script};
 use super::violated_guarantees;

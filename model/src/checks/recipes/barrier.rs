@@ -124,7 +124,7 @@ fn barrier_entry<'a>(evidence: &Evidence<'a>, hold: Hold<'a>) -> Option<Entry<'a
 /// client's node. `rounds` maps each node's creation zxid to its round.
 ///
 /// Considers the states from the client's arrival to the last zxid that the client saw. The count
-/// grows only when a client arrives, so only arrivals are examined.
+/// grows only when a node is created, so it suffices to examine the states at those creations.
 fn max_concurrent_nodes(
     entry: &Entry<'_>,
     nodes: &[&Contender],

@@ -247,9 +247,9 @@ impl<'a> ContenderIndex<'a> {
         }
     }
 
-    /// Returns the sorted history positions to cite for a violation by `hold`. In addition to the
-    /// claim itself, each zxid in `relevant_zxids` contributes its request and the latest earlier
-    /// claim that used it as a token.
+    /// Returns the sorted history positions to cite for a violation by `hold`. They include the
+    /// claim itself. For each zxid in `relevant_zxids`, they also include the request that caused
+    /// that transaction, and the latest earlier claim with that zxid as its token.
     pub fn evidence_positions(
         &self,
         hold: &Hold<'_>,

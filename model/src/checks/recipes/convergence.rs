@@ -3,9 +3,10 @@
 //!
 //! - Each version that a view shows for a node is a transaction that changed that node, and is
 //!   newer than the versions shown before.
-//! - A view that reports itself fresh reflects the newest state that any client had seen when the
-//!   refresh was requested. The view shows no version that had been replaced or deleted by then,
-//!   and omits no node that has existed continuously since then.
+//! - A client asks its view to refresh, and the view later reports itself fresh. The view must then
+//!   reflect the newest state that any client had seen at the time of the request. It must show no
+//!   version that had been replaced or deleted in that state, and must omit no node that has
+//!   existed continuously since.
 //! - A configuration setting that a client reads from a view has the version that the view shows.
 //!
 //! Source: Terry et al., "Session guarantees for weakly consistent replicated data" (PDIS'94),

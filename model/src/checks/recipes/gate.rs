@@ -2,8 +2,9 @@
 //! during the client's visit.
 //!
 //! A gate is a node that blocks waiting clients while its data is [`GATE_CLOSED`]. A *visit* lasts
-//! from a client's arrival until the client reports the gate's state. The visit covers all states
-//! from the newest zxid that any client had seen at its start to the newest at its end.
+//! from a client's arrival until the client reports the gate's state. The visit covers a range of
+//! zxids: from the newest that any client had seen at the arrival, to the newest that any client
+//! had seen at the report.
 //!
 //! Source: the barrier in ZooKeeper's recipes; Curator's `DistributedBarrier`.
 

@@ -3,7 +3,7 @@
 //! A *claim* is a client's report that it holds the resource. Each claim specifies the maximum
 //! number of concurrent holders: a semaphore's permits, one for a lock or writer, or unlimited for
 //! a reader. An overlap in real time is not in itself a violation, because a paused or partitioned
-//! client cannot know that it has lost the resource (see `mutual-exclusion`).
+//! client cannot know that it has lost the resource (see the `mutual-exclusion` check).
 //!
 //! A claim becomes active at the newest zxid that its session has seen. It stays active until the
 //! program releases it or the session ends. The number of active claims must never exceed the
@@ -120,8 +120,8 @@ fn holder_limit(evidence: &Evidence<'_>, hold: &Hold<'_>) -> Option<u32> {
 }
 
 /// Finds a state in which the last claim in `open` is active and the active claims exceed a limit.
-/// Returns that state, the active claims and the limit. The count grows only where a claim starts,
-/// so only those states are examined.
+/// Returns that state, the active claims and the limit. The number of active claims grows only when
+/// a claim becomes active, so it suffices to examine those states.
 fn find_excess_holders<'c, 'a>(open: &'c [Claim<'a>]) -> Option<(Zxid, Vec<&'c Claim<'a>>, u32)> {
     let newest = open.last()?;
     let states = open.iter().map(|claim| claim.hold.known);

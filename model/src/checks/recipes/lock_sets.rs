@@ -1,8 +1,8 @@
 //! Lock sets: a client that claims a set of locks holds each one, and acquired them in path order.
 //!
 //! Each lock must have been acquired with the claimed fencing token, and not released or lost
-//! since. A lock with a greater path must have a greater token, which shows that it was acquired
-//! later. Acquiring locks in one global order prevents deadlock.
+//! since. Tokens are zxids and increase over time, so a lock whose path sorts later must have a
+//! greater token. Acquiring locks in one global order prevents deadlock.
 //!
 //! Source: Havender, "Avoiding deadlock in multitasking systems" (IBM Systems Journal 1968).
 

@@ -3,13 +3,14 @@
 //! (`Options::quiet_end`).
 //!
 //! Each waiting client has an ephemeral *contender* node. If any client is waiting, the owner of
-//! the oldest contender must hold the lock or be disconnected, because a crashed or partitioned
-//! client keeps its place until its session expires. If a connected owner is still waiting, it
-//! missed its wakeup. If the owner has stopped or given up, its node is an orphan that blocks all
-//! other clients until the session ends.
+//! the oldest contender must hold the lock or be disconnected. A disconnected owner is exempt
+//! because a crashed or partitioned client keeps its place until its session expires. If a
+//! connected owner is still waiting, it missed its wakeup. If the owner has stopped or given up,
+//! its node is an orphan that blocks all other clients until the session ends.
 //!
 //! Source: ZooKeeper's recipes (watch the next lower node, and recheck when it fires). CURATOR-45,
-//! CURATOR-79 and kazoo #732 are orphans, and kazoo 4a2dce8 is a watch set too late.
+//! CURATOR-79 and kazoo #732 report orphaned nodes. kazoo 4a2dce8 concerns a watch that was set too
+//! late.
 
 use super::claims::{ContenderIndex, Recipe};
 use crate::checks::replay::history::NEVER;

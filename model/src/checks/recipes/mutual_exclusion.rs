@@ -2,9 +2,9 @@
 //! does not delete its node while it still uses the lock.
 //!
 //! A paused or partitioned client may assume that it holds a lock that has passed to another
-//! client. No lock service can prevent that, and `fencing` makes it harmless. The property is
-//! therefore defined on the service's states rather than in real time. A *claim* is a client's
-//! report that it holds the lock, and must follow these rules:
+//! client. No lock service can prevent that assumption, and fencing tokens make it harmless. Mutual
+//! exclusion is therefore defined on the service's states rather than in real time. A *claim* is a
+//! client's report that it holds the lock, and must follow these rules:
 //!
 //! - A claim's token is the zxid that created the claimant's ephemeral child of the lock node, in
 //!   the claimant's session.
@@ -112,8 +112,8 @@ fn check_overlaps(
                         )
                     });
                 }
-                // The older session ended, or its node still exists and `verify_claim` has reported
-                // the newer claim.
+                // Either the older claim's session ended, which is legal, or its node still exists.
+                // In the second case, `verify_claim` has already reported the newer claim.
                 _ => legal += 1,
             }
         }

@@ -3,7 +3,8 @@
 //! A claim is the period in which a party, such as a program under test, assumes that it holds a
 //! resource (see `claim.rs` in `zabsim-types`). A claim has no fencing token or node, so claims are
 //! compared only in virtual time. An overlap is *excused* while either holder is paused, and for a
-//! grace period after it resumes, because that holder cannot yet know that it lost the resource.
+//! grace period after that holder resumes. During that time, the holder cannot know that it has
+//! lost the resource.
 //!
 //! Source: Gray and Cheriton, "Leases" (SOSP'89); Curator's tech note on session loss;
 //! apache/samza#499.
@@ -388,7 +389,8 @@ mod tests {
         // The pause starts after the overlap, or affects another holder.
         assert!(!run_check(&claims(6_000), &[(Some("one"), 5_001, 6_000)]).ok());
         assert!(!run_check(&claims(6_000), &[(Some("three"), 1_000, 6_000)]).ok());
-        // An operator ended a session, which excuses all holders.
+        // An operator ended a session. The resulting period names no holder, so it excuses all of
+        // them.
         assert!(run_check(&claims(5_090), &[(None, 4_995, 4_995)]).ok());
     }
 

@@ -1,7 +1,7 @@
 //! One leader per term: each term has one leader, whose candidate node was the oldest.
 //!
-//! A paused or partitioned client may assume that it still leads. As for `mutual-exclusion`, the
-//! property is therefore defined on the service's states rather than in real time:
+//! A paused or partitioned client may assume that it still leads. Like `mutual-exclusion`, this
+//! check therefore examines the service's states rather than real time:
 //!
 //! - A term is the zxid that created the leader's candidate node, and has one leader.
 //! - In the newest state that the leader's session has seen, that node exists and no older

@@ -1,8 +1,8 @@
 //! IP addresses of individual clients, for `ip` ACLs and `whoAmI`.
 //!
 //! Client N's address is stored in [`Options::identities`] as an identity with the scheme `ip@N`.
-//! All connections share that list of identities. The entry still grants nothing to other clients,
-//! because no ACL can name such a scheme.
+//! That list applies to all connections. An `ip@N` entry nevertheless grants nothing to other
+//! clients, because no valid ACL uses that scheme.
 
 use crate::checks::Options;
 use std::net::Ipv4Addr;

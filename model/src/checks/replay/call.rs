@@ -59,8 +59,8 @@ fn is_refusal(code: ErrorCode) -> bool {
     )
 }
 
-/// A request and its outcome. It fits in one cache line, because the checks scan all calls
-/// repeatedly and the history's events are much larger.
+/// A request and its outcome. The checks scan all calls repeatedly, so this type fits in one cache
+/// line. The history's events are much larger.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Call<'a> {
     invoke_event: &'a HistoryEvent,
@@ -207,9 +207,10 @@ impl<'a> Call<'a> {
             Outcome::Unsent => (End::Unsent, None),
         };
         (self.zxid, self.conn, self.xid) = (zxid, conn, xid);
-        // Use the session in which the request was sent. A request that was queued during a
-        // disconnect may be sent in a later session, because a read-only session ends with its
-        // connection. Only a sent request has an xid.
+        // Record the session in which the request was sent, which may differ from the session in
+        // which it was invoked. For example, a read-only session ends with its connection, so a
+        // request that was queued during the disconnect is sent in a new session. A request was
+        // sent if it has an xid.
         let was_sent = xid != Xid(0);
         if self.is_definite() || was_sent || self.session == SessionId::NONE {
             self.session = session;

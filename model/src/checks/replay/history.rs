@@ -423,9 +423,10 @@ impl<'a> History<'a> {
         )
     }
 
-    /// The identities of a call that got no reply. They include every earlier `addAuth` of its
-    /// client, because servers execute a connection's requests in order and the client
-    /// authenticates again on the next connection.
+    /// The identities of a call that got no reply. They include the identity of every earlier
+    /// `addAuth` of its client, even an unconfirmed one. If the call executed, so did those
+    /// `addAuth` calls: servers execute a connection's requests in order, and the client
+    /// authenticates again on each new connection.
     pub fn identities_of_unanswered(&self, call: &Call<'_>) -> &[Id] {
         let auth_state = self.identities_at(call, call.invoked);
         auth_state.map_or(self.base_identities(call.client), |auth_state| {
@@ -489,8 +490,8 @@ impl<'a> History<'a> {
     }
 
     /// The client index and position of each new connection of an external client, which is a
-    /// client outside the simulator's control. Its earlier identities do not carry over to a new
-    /// connection.
+    /// client outside the simulator's control. Such a client's earlier identities do not carry over
+    /// to a new connection.
     fn external_connects(&self) -> Vec<(u32, At)> {
         let mut is_new = vec![false; self.clients().len()];
         let notified = self

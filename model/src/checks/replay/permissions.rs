@@ -81,8 +81,8 @@ pub(crate) fn sweep(model: &mut Model, path: &ZPath, stamp: Stamp) -> Result<(),
 /// Executes the write `call` on `model` with its client's permissions, and returns the result.
 ///
 /// The permissions can be uncertain, because the leader may not have applied a new ACL yet, and an
-/// `addAuth` may overtake the request. This function uses any possible permissions under which the
-/// result satisfies `fits`.
+/// `addAuth` may overtake the request. Among the possible permissions, this function chooses ones
+/// under which the result satisfies `fits`.
 pub(crate) fn write_with_permissions(
     model: &mut Model,
     history: &History<'_>,
@@ -90,7 +90,7 @@ pub(crate) fn write_with_permissions(
     stamp: Stamp,
     fits: impl Fn(&OpResult) -> bool,
 ) -> OpResult {
-    // Try the current ACLs first, because they almost always fit.
+    // Try the current ACLs first, because their result almost always satisfies `fits`.
     let now = Rights {
         ids: history.identities(call).0,
         as_of: None,
@@ -313,7 +313,7 @@ mod tests {
         ensemble.execute(1, create_with("/t", ttl, Acl::OPEN));
         ensemble.execute(1, create("/c/x"));
         ensemble.sweep("/t");
-        // The container has a child, so the sweep fails but takes a zxid.
+        // The container has a child, so the sweep fails. The failure still consumes a zxid.
         ensemble.sweep("/c");
         ensemble.execute(1, delete("/c/x"));
         ensemble.sweep("/c");

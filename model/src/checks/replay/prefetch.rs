@@ -15,8 +15,8 @@ pub(crate) const BATCH_SIZE: usize = 96;
 
 /// Prefetches the calls' requests and replies.
 pub(crate) fn calls<'h>(calls: impl Iterator<Item = &'h Call<'h>> + Clone) {
-    // Load the events first without branching on them, because mispredictions would serialize the
-    // loads.
+    // First load only the requests and replies. This loop does not branch on their variants,
+    // because mispredicted branches would serialize the loads.
     for call in calls.clone() {
         black_box(discriminant(call.op()));
         if let Outcome::Ok(reply) = call.outcome() {

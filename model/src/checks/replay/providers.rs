@@ -14,7 +14,7 @@ pub(super) fn missing_providers(calls: &[Call<'_>]) -> Vec<Id> {
     let mut missing = Vec::new();
     for op in calls.iter().filter_map(rejected_for_its_acl) {
         if let Op::Create { acl, .. } | Op::SetAcl { acl, .. } = op
-            // If the ACL needs both providers, either could be the missing one.
+            // Skip an ACL that needs both providers, because either could be missing.
             && let [scheme] = needed_providers(acl)[..]
             && !missing.contains(&missing_provider(scheme))
         {

@@ -26,7 +26,8 @@ impl<'a> Replay<'a> {
             time_ms: txn.time_ms,
         };
         if model.settings().local_sessions && txn.session != SessionId::NONE {
-            // A local session has no createSession unless it is upgraded.
+            // The log has no createSession for a local session that was never upgraded, so register
+            // the session with the model here.
             model.meet_local(txn.session);
         }
         match (&txn.what, self.origins[position]) {
@@ -190,8 +191,8 @@ impl<'a> Replay<'a> {
 
 /// Finds the *gap* of calls that session order allows as the cause of the transaction `zxid`. The
 /// gap starts after the session's last update below `zxid`, and ends before its first call that
-/// completed at `zxid` or later. The gap may contain reads at older zxids, from a lagging server to
-/// which the session moved.
+/// completed at `zxid` or later. Reads at older zxids do not narrow the gap, because the session
+/// may have moved to a lagging server.
 ///
 /// Advances `base` to the gap's start and returns its end. Both index the calls of the session with
 /// index `slot`.

@@ -1,8 +1,8 @@
 //! Durability: every transaction that a client has seen stays in the committed log.
 //!
 //! The zxid of each completed update and watch event must be in the log. A read or sync may also
-//! carry zero or the start of an epoch, ⟨e,0⟩, which a newly synchronized server reports although
-//! it is not a transaction.
+//! carry zero or the start of an epoch, ⟨e,0⟩. That zxid belongs to no transaction, but a newly
+//! synchronized server reports it.
 //!
 //! Source: ZooKeeper's guarantee of reliability ("once an update has been applied, it will
 //! persist"); ZAB's committed log durability, as seen by clients.

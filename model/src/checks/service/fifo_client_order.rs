@@ -23,10 +23,12 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     for session in &history.sessions {
-        // The highest zxid of any response so far, and of any update.
+        // `seen` is the highest zxid in any response so far, and `written` the highest in a
+        // response to an update.
         let (mut seen, mut written) = (Zxid::ZERO, Zxid::ZERO);
         // The client index and call index of each client's last response. Order is checked per
-        // client, because a session can move to another client, which numbers its own connections.
+        // client, because a session can move to another client, and connection numbers of different
+        // clients are not comparable.
         let mut last: Vec<(u32, u32)> = Vec::new();
         for at in &session.answered {
             let call = &history.calls[*at as usize];
@@ -65,8 +67,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                         call.zxid
                     )
                 });
-                // Restart from this response, so that one zxid that is too high causes only one
-                // violation.
+                // Discard the earlier zxids, so that a single zxid that is too high does not make
+                // every later response a violation.
                 (seen, written) = (Zxid::ZERO, Zxid::ZERO);
             }
             seen = seen.max(call.zxid);

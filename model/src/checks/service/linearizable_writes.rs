@@ -321,7 +321,8 @@ mod tests {
         ensemble.execute(1, create("/b"));
         let mut run = ensemble.finish();
         assert!(report(&run, NAME).ok());
-        // Move the lost write after the response to the create, which has a higher zxid.
+        // Move the lost write's invocation after the response to the create of `/b`. That create
+        // has the higher zxid, so the log now contradicts real-time order.
         run.history.sort_by_key(|event| match &event.kind {
             HistoryKind::Invoke { id, .. } | HistoryKind::Info { id, .. } => *id == lost,
             _ => false,

@@ -6,9 +6,9 @@
 //! library, watch events count only until the next connection. A session created in read-only mode
 //! ends with its connection, and the client's next session counts as its continuation.
 //!
-//! Differs from ZooKeeper: ZooKeeper's client tracks only the zxids of replies, so it can receive
-//! an event and then read the earlier state from a lagging server. zabsim's built-in client also
-//! tracks the zxids of events.
+//! Differs from ZooKeeper: ZooKeeper's client tracks only the zxids of replies. It can therefore
+//! receive an event, reconnect to a lagging server and read the state from before that event.
+//! zabsim's built-in client also tracks the zxids of events.
 //!
 //! Source: ZooKeeper's guarantee of a single system image; `ZooKeeperServer.processConnectRequest`,
 //! which refuses a client that is ahead of the server; `ClientCnxn.readResponse`.
@@ -107,7 +107,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 HistoryKind::Watch {
                     zxid: Some(zxid), ..
                 } => {
-                    // The `watches` check verifies that the event is not late.
+                    // Only record the event's zxid. The `watches` check reports events that arrive
+                    // late.
                     let seen = seen.of(history, event.session);
                     seen.newest = Some(*zxid).max(seen.newest);
                     continue;
@@ -125,7 +126,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 )
                 .with("source", source)
             });
-            // Restart from this response, to avoid follow-on violations.
+            // Discard the earlier zxids, so that later responses do not repeat this violation.
             *seen = Seen::default();
         }
         seen.record_reply(zxid);
@@ -144,7 +145,7 @@ mod tests {
 
     const NAME: &str = "monotonic-session";
 
-    /// A client moves to a server that lags what it has seen.
+    /// A client moves to a server that has not yet applied a transaction that the client has seen.
     #[test]
     fn moving_to_a_lagging_server_is_found() {
         let mut ensemble = TestEnsemble::new(1, 2);

@@ -5,8 +5,9 @@
 //!   that operation's error, and `RuntimeInconsistency` (−2) after it.
 //! - The log holds one transaction with the same number of operations, or one error transaction.
 //! - No zxid in a response's `Stat` is above the zxid in the response's header.
-//! - A response at or after a multi's zxid shows no older `Stat` for a path that the multi changed.
-//!   The `snapshot-reads` check detects a node that is missing entirely.
+//! - If a multi changed a path, no response at or after the multi's zxid shows a `Stat` of that
+//!   path from before the multi. The `snapshot-reads` check detects a node that is missing
+//!   entirely.
 //!
 //! Source: ZooKeeper's guarantee of atomicity; `MultiOperationRecord`, `DataTree.processTxn`.
 
@@ -214,8 +215,9 @@ fn check_visibility(
     }
 }
 
-/// Whether `stat` predates the multi with zxid `multi`, which changed the node. This also works if
-/// the multi deleted the node, because a recreated node has a newer mzxid.
+/// Whether `stat` predates the multi with zxid `multi`, which changed the node. If the multi
+/// deleted the node, a valid `Stat` must belong to a recreated node, whose mzxid is not below
+/// `multi` either.
 fn is_older(stat: &Stat, multi: Zxid) -> bool {
     stat.mzxid < multi
 }

@@ -1,4 +1,4 @@
-//! No future reads: no response shows an update that was invoked only later.
+//! No future reads: no response shows an update that was invoked after the response arrived.
 //!
 //! If a response, watch event or `SetWatches` reply carries zxid `h`, every client update up to `h`
 //! must have been invoked before that message arrived. Sequential consistency alone does not

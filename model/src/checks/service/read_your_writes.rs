@@ -5,13 +5,13 @@
 //! response in the session must carry at least the lost write's zxid. A client that reads after
 //! reconnecting thus learns the write's final outcome.
 //!
-//! Two kinds of responses are exempt. A response from an epoch before the write's is exempt,
-//! because a deposed leader cannot know of the write. A response from a read-only server is exempt,
-//! because such a server has no leader.
+//! Two kinds of responses are exempt, because their server cannot know of the write. A response
+//! from an epoch before the write's comes from a deposed leader or one of its followers. A response
+//! from a read-only server comes from a server without a leader.
 //!
 //! Differs from ZooKeeper: ZooKeeper orders a lost write only before the session's next *write*, so
-//! a read in between may miss it. zabsim's built-in servers delay a session's reconnect until they
-//! have applied the leader's earlier proposals. The check runs only if
+//! a read in between may miss the lost write. zabsim's built-in servers delay a session's reconnect
+//! until they have applied the leader's earlier proposals. The check runs only if
 //! [`Options::own_writes_first`](crate::checks::Options) is set.
 //!
 //! Source: "read your writes" in Terry et al., "Session guarantees for weakly consistent replicated
@@ -49,7 +49,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         lost.clear();
         for at in &session.invoked_calls {
             let call = &history.calls[*at as usize];
-            // Without an xid, the write could be confused with an identical request.
+            // Consider only writes with a known xid. Without one, the replay may have matched the
+            // write to the transaction of an identical request.
             let is_certain = call.is_unknown() && call.done != NEVER && call.xid != Xid(0);
             if let Some(position) = replay.txn_of[*at as usize].filter(|_| is_certain) {
                 lost.push((call.done, replay.witness.txns[position as usize].zxid, *at));

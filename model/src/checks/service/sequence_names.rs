@@ -138,8 +138,8 @@ fn parent(path: &str) -> &str {
 struct Parents<'a> {
     /// The index of each parent, by path.
     places: Lookup<&'a str, usize>,
-    /// Bit `n` is set if some parent's path length is `n` modulo 64. This filter avoids hashing
-    /// most other paths.
+    /// A filter that lets lookups reject most paths without hashing them. Bit `n` is set if the
+    /// length of some parent's path is `n` modulo 64.
     lengths: u64,
 }
 

@@ -13,7 +13,7 @@
 //! - If a client is notified that its session expired, the close is in the log. This rule applies
 //!   only if the run ended with a fault-free period (`Options::quiet_end`).
 //! - A client that gets `NotReadOnly` was notified on connecting that the server is read-only. The
-//!   client needs to know, because such a server's responses can be arbitrarily stale.
+//!   notification matters because a read-only server's responses can be arbitrarily stale.
 //!
 //! Two kinds of sessions are not in the log. A *local* session exists on one server until it is
 //! upgraded to a global session, and the replay verifies that it has no ephemerals before the
@@ -362,7 +362,8 @@ fn check_notifications(
         } = change
             && unlogged
         {
-            // A read-only server accepts sessions from any other server.
+            // A read-only server accepts a local session from any other server, so this connection
+            // does not count as a move.
             let provisional = handshakes.provisional.contains(&event.session);
             if *read_only && !provisional {
                 continue;

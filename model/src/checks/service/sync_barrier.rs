@@ -2,10 +2,10 @@
 //! was invoked.
 //!
 //! Let `Z` be the highest zxid in any response before the sync's invocation. The sync's response
-//! and all later responses in its session must carry at least `Z`. With [`SyncMode::Quorum`] this
-//! always holds, so together with `no-future-reads` a read after a sync is linearizable. With
-//! [`SyncMode::Leader`], which is ZooKeeper's behavior, a deposed leader may respond from an epoch
-//! before `Z`'s (ZOOKEEPER-1675).
+//! and all later responses in its session must carry at least `Z`. With [`SyncMode::Quorum`], this
+//! rule has no exceptions. Together with `no-future-reads`, it makes a read after a sync
+//! linearizable. With [`SyncMode::Leader`], which is ZooKeeper's behavior, a deposed leader may
+//! respond from an epoch before `Z`'s (ZOOKEEPER-1675).
 //!
 //! ZooKeeper 3.9.5 can also miss `Z` within an epoch. A sync on the leader is a local read, and a
 //! follower may already have served a commit that the leader has not applied. A recorded history
@@ -111,7 +111,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     describe_call(earlier)
                 )
             });
-            // Restart from this response, to avoid follow-on violations.
+            // Lower the bounds to this response's zxid, so that later responses do not repeat this
+            // violation.
             floors[slot] = (call.zxid, Some(sync));
             newest = (call.zxid, *at);
         }

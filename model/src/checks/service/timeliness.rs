@@ -67,7 +67,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     call.zxid
                 )
             });
-            // Restart from this response, to avoid follow-on violations.
+            // Lower the bound to this response's zxid, so that later responses do not repeat this
+            // violation.
             newest = call.zxid;
         }
     }

@@ -11,9 +11,9 @@
 //!   transaction, even if it failed.
 //!
 //! The check decides exactly whether lost requests can be assigned to transactions under these
-//! rules. It examines the transactions between each two consecutive completed updates of a session.
-//! It adds the session's connections one at a time, and computes how many of those transactions
-//! their lost requests can explain.
+//! rules. A session's completed updates divide its other transactions into groups, which are
+//! checked separately. For each group, the check adds the session's connections one at a time, and
+//! computes how many of the transactions their lost requests can explain.
 //!
 //! Source: ZooKeeper's session order with `SessionMovedException`
 //! (`PrepRequestProcessor.checkSession`). The ordering of a lost write before later writes is
@@ -165,8 +165,8 @@ fn unanswered_updates(history: &History<'_>, slot: u32, base: u32) -> Vec<u32> {
 /// Whether `txns` can result from executing a prefix of each connection's `calls`, one connection
 /// after another. A call whose connection is unknown counts as a separate connection.
 ///
-/// A transaction that records a rejection needs no matching call. Its client may have received the
-/// error, and `calls` contains only unanswered requests.
+/// A transaction that records a rejection needs no matching call. The rejected request may have
+/// received its error as a reply, in which case it is not among the unanswered `calls`.
 fn prefixes_explain_txns(
     calls: &[u32],
     conns: &Lookup<u32, u32>,
@@ -363,9 +363,9 @@ mod tests {
         assert!(writes.contains("matches no client request"), "{writes}");
     }
 
-    /// Two identical requests are lost, and only the second executes. The first follows an
-    /// unexecuted request on its connection, so matching the transaction to it would wrongly report
-    /// a skip.
+    /// Two identical requests are lost on different connections, and only the second executes. The
+    /// first was sent after a request that never executed, so matching the transaction to the first
+    /// would wrongly report a skipped request.
     #[test]
     fn a_transaction_may_match_the_later_of_two_equal_requests() {
         let mut ensemble = ensemble_with_lost_requests(&[set("/a", "0"), set("/a", "1")], 0);

@@ -156,9 +156,9 @@ impl<'a> Scan<'_, 'a> {
             HistoryKind::Watch { zxid, event: e, .. } => {
                 self.events += 1;
                 self.finding.examined += 1;
-                // An event without a zxid is normally a catch-up event. It may instead be a regular
-                // event from a server before 3.9, if clients never restore watches or events carry
-                // no zxids.
+                // An event without a zxid is normally a catch-up event. If clients never restore
+                // watches, or if the servers omit zxids (before 3.9), first try to match the event
+                // to a due change as a regular event.
                 let zxid = match zxid {
                     None if !(self.watches_survive_reconnect && self.events_have_zxids) => {
                         self.due_for(client, e)
@@ -213,7 +213,8 @@ impl<'a> Scan<'_, 'a> {
     /// `provisional` is whether a read-only server has just created the session.
     fn on_connected(&mut self, client: &mut Client<'a>, session: SessionId, provisional: bool) {
         client.detach();
-        // Watches from a provisional session carry over to the next session.
+        // Watches belong to their session, except that those of a session created by a read-only
+        // server carry over to the next session.
         let keeps_watches = session == client.session || client.provisional;
         if !keeps_watches || !self.watches_survive_reconnect {
             client.clear_watches();
@@ -426,7 +427,7 @@ impl<'a> Scan<'_, 'a> {
         about
     }
 
-    /// Reports each event that is still due at the end of the run as lost.
+    /// Reports a lost event for each change that is still due at the end of the run.
     fn report_lost_events(&mut self, client: &Client<'a>, end: Time) {
         let process = client.process;
         if client.detached {

@@ -1,8 +1,8 @@
 //! Limits the search for a log to the part of the initial tree that the history can observe.
 //!
 //! Any zxid that no reply explains could be the end of an initial session or the removal of an
-//! initial container. A production tree has thousands of both, and most are unrelated to the
-//! history.
+//! initial container. A production tree has thousands of both, and the search would have to try
+//! each, although most are unrelated to the history.
 
 use super::{Constraints, SessionLifetime};
 use crate::checks::replay::history::History;
@@ -52,9 +52,10 @@ impl Reach {
 
     /// Whether a client could observe the removal of `path`.
     ///
-    /// Removing a node may empty a container above it, which the leader then removes too. A node
-    /// therefore counts if a request uses any of its ancestors. The root is the exception: it
-    /// cannot be removed, so a request on the root observes only the root's children.
+    /// Removing a node may empty a container above it, which the leader then removes too. A removal
+    /// therefore counts as observable if a request uses any of the node's ancestors. The root is
+    /// the exception: it cannot be removed, so a request on the root observes only the root's
+    /// children.
     pub fn contains(&self, path: &str) -> bool {
         let is_used = |path: &str| self.named.contains(path) || self.ancestors.contains(path);
         is_used(path)

@@ -1,5 +1,5 @@
 //! Determines which sessions are in the log when the servers use local sessions
-//! (`localSessionsEnabled`). Only its own server knows a local session.
+//! (`localSessionsEnabled`). A local session is known only to the server that created it.
 //!
 //! A local session is absent from the log until it first creates an ephemeral node. The server then
 //! *upgrades* the session with a createSession transaction before that create. Closing a session
@@ -34,8 +34,8 @@ pub(crate) struct SessionLifetime {
 }
 
 /// The latest possible zxid of each session's upgrade, for the sessions that tried to create an
-/// ephemeral node. It is the zxid before the first such create that got a reply. If none got a
-/// reply, it is `NO_STATE`, because the session may still be local.
+/// ephemeral node. The deadline is the zxid before the first such create that got a reply. If no
+/// such create got a reply, the deadline is `NO_STATE`, because the session may still be local.
 fn upgrade_deadlines(history: &History<'_>) -> BTreeMap<SessionId, Zxid> {
     let mut upgrades = BTreeMap::new();
     for call in history.calls.iter().filter(|call| requires_upgrade(call)) {
@@ -53,9 +53,10 @@ fn requires_upgrade(call: &Call<'_>) -> bool {
     makes_ephemeral(call.op()) && call.session != SessionId::NONE
 }
 
-/// Marks the session closes that were not transactions, because their session was still local. If
-/// it is uncertain whether a session was upgraded, its close counts as a transaction only if no
-/// other response has the same zxid.
+/// Marks the session closes that were not transactions, because their session was still local. A
+/// local close repeats the server's current zxid instead of taking a new one. If it is uncertain
+/// whether a session was upgraded, its close therefore counts as a transaction only if no other
+/// response has the same zxid.
 pub(crate) fn mark_closes(history: &mut History<'_>) {
     let upgrades = upgrade_deadlines(history);
     let answered = history

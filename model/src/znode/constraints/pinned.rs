@@ -31,8 +31,8 @@ pub(super) fn pin(constraints: &mut Constraints, history: &History<'_>) {
             )
         })
         .collect();
-    // Pinning one update removes it as a candidate for other changes, so repeat until nothing
-    // changes.
+    // Pinning one update removes it as a candidate for other changes, so repeat until no further
+    // update can be pinned.
     loop {
         let before = open.len();
         open.retain(|(zxid, path, creates)| {

@@ -229,7 +229,8 @@ fn parse_create_mode(fields: &Fields<'_>, name: &str, is_part: bool) -> Result<C
                 ttl_ms: fields.i64("ttl")?,
             }
         }
-        // Outside a multi, this creates a plain node that is never removed automatically.
+        // Outside a multi, the container mode creates a plain node that is never removed
+        // automatically.
         "container" if !is_part => CreateMode::Persistent,
         "container" => CreateMode::Container,
         "persistent" => CreateMode::Persistent,
@@ -496,7 +497,7 @@ fn omit_stat(op: &mut Op) {
 }
 
 /// Parses the reply to a multi. If the list mixes successes with errors or has empty results, keeps
-/// only the successes, so that the checks report a partial multi.
+/// only the successes. The reply then has too few results, which the checks report.
 fn parse_multi_reply(ops: &[Op], result: &Fields<'_>) -> Result<Reply, Fault> {
     let results = result.list("results")?.iter().enumerate();
     let shown = results.filter(|(_, part)| !part.is_null());

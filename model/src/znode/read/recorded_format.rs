@@ -183,7 +183,8 @@ impl Reader {
             _ => None,
         };
         // A null ACL in the invocation may mean that the client sent null, or that the recorder
-        // omitted the ACL. These errors show that the client sent null.
+        // omitted the ACL. An `InvalidACL` or `MarshallingError` response shows that the client
+        // sent null.
         let has_null_acl = self.calls.get(&id.0).is_some_and(|open| open.has_null_acl);
         match (refused, &mut *request) {
             (Some(ErrorCode::InvalidACL), Op::Create { acl, .. }) if has_null_acl => {

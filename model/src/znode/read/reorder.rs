@@ -5,8 +5,8 @@
 //! notification to its place among the client's replies, and moves a reply that was written too
 //! early to a later position.
 //!
-//! Reordering cannot cause a false violation. A later completion only weakens the real-time checks,
-//! and a notification moves earlier only if the client received it earlier.
+//! Reordering cannot cause a false violation. Moving a reply later only removes real-time
+//! constraints, and a notification moves earlier only if the client did receive it earlier.
 
 use crate::intake::Fault;
 use zabsim_collections::{CompactSort, Lookup};

@@ -108,7 +108,7 @@ impl<'h, 'a> Search<'h, 'a> {
         {
             all.push(Candidate::SessionCreated);
         }
-        // The time is unknown, so any TTL may have expired.
+        // The leader's clock at this zxid is unknown, so assume that any TTL may have expired.
         let sweepable = self.model.swept_at(i64::MAX);
         // Changes to the initial tree are tried last, because few gaps contain one.
         let mut of_initial_tree = Vec::new();
@@ -167,8 +167,8 @@ impl<'h, 'a> Search<'h, 'a> {
             .collect()
     }
 
-    /// Whether the sessions that are still to be created need every remaining gap before one of
-    /// their deadlines, so that the current gap must create one.
+    /// Whether the current gap must create a session. This is the case if some session's creation
+    /// deadline leaves no more gaps than there are sessions to create by then.
     fn is_session_creation_urgent(&self, state: &State) -> bool {
         let upto = |zxid: Zxid| {
             self.constraints
@@ -285,8 +285,8 @@ impl<'h, 'a> Search<'h, 'a> {
         is_optional_no_op: bool,
     ) -> Option<Priority> {
         if is_optional_no_op {
-            // Such a transaction is useful only if it allows a later update on its connection to
-            // execute.
+            // An optional transaction without effect is useful only if it allows a later update on
+            // its connection to execute.
             let Candidate::UnansweredUpdate(unanswered) = candidate else {
                 return None;
             };

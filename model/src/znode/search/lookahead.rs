@@ -7,9 +7,10 @@
 //! exists. These facts rule out many candidates, and give the others a *deadline*: the latest zxid
 //! by which they must take effect.
 //!
-//! The pruning never discards a valid log. A count applies only to one *incarnation* of a node,
-//! from its creation to its deletion. An observation of existence is ignored if an update with
-//! unknown outcome could change the node's existence again first.
+//! The pruning never discards a valid log, because of two restrictions. A count applies only to one
+//! *incarnation* of a node, from its creation to its deletion. An observation of existence is
+//! ignored if an update with unknown outcome could create or delete the node between the candidate
+//! and that observation.
 
 use crate::checks::replay::history::{Call, History, Outcome};
 use crate::checks::stat_of;

@@ -4,9 +4,10 @@
 //! later states without an event, the node therefore did not change, unless the servers lost the
 //! event.
 //!
-//! The search for a transaction log uses these intervals to prune its guesses, because a guess that
-//! implies a lost event proves nothing about the servers. The search allows lost events only if it
-//! finds no other log, and the `watches` check then reports the loss.
+//! The search for a transaction log uses these intervals to prune its guesses. A guess that implies
+//! a lost event would make the `watches` check fail, although the fault may be in the guess and not
+//! in the servers. The search allows lost events only if it finds no other log, and the `watches`
+//! check then reports the loss.
 
 use crate::checks::replay::history::{Call, History, Step};
 use crate::reference::{Trigger, WatchList, grants, watch_of};
@@ -109,7 +110,8 @@ impl UnchangedSpans {
         }
         for spans in quiet.spans.values_in_any_order() {
             spans.compact_sort();
-            // Replace each end with the running maximum, so that one binary search suffices.
+            // Replace each interval's end with the maximum end so far for its watch type. A lookup
+            // then needs to examine only the last interval that starts before a zxid.
             let mut before: Option<(Kind, Zxid)> = None;
             for (kind, _, to) in spans {
                 if let Some((_, far)) = before.filter(|(other, _)| *other == *kind) {
@@ -268,8 +270,8 @@ impl UnchangedSpans {
         ) {
             self.remove_watch(client, (Kind::Child, path), before);
         }
-        // Before ZooKeeper 3.9, no event has a zxid. All that is known then is that the change
-        // follows everything that the client has seen.
+        // Before ZooKeeper 3.9, no event has a zxid. For such an event, the only known bound is
+        // that the change follows the highest zxid that the client has seen.
         let (before, zxid) = match zxid {
             Some(zxid) => (before, zxid),
             None => (client.highest_seen, Zxid::NO_STATE),
@@ -317,8 +319,9 @@ impl UnchangedSpans {
     /// had changed, so the remaining nodes are unchanged up to `zxid`.
     fn on_watches_set(&mut self, client: &mut Client<'_>, zxid: Zxid) {
         for (key, watch) in &mut client.set {
-            // An absent node may have been created and deleted, and persistent watches do not
-            // replay missed events.
+            // Two kinds of watches prove nothing here. A watch on an absent node misses a creation
+            // that is followed by a deletion, and persistent watches get no events for missed
+            // changes.
             let server_checked = match key.0 {
                 Kind::Data => watch.present,
                 Kind::Child => true,

@@ -98,7 +98,7 @@ impl Line {
 impl Stream {
     fn push(&mut self, at: Time, line: &str) {
         let text: String = line.trim().chars().take(CHARS_MAX).collect();
-        // Every Rust panic ends with the same note.
+        // Skip the note about `RUST_BACKTRACE`, which ends every Rust panic and identifies nothing.
         if text.is_empty() || text.starts_with("note: run with") {
             return;
         }
@@ -162,7 +162,8 @@ fn normalized(line: &str) -> String {
     let mut out = String::new();
     for piece in plain.split_inclusive(|c| !is_token(c)) {
         let (token, delimiter) = piece.split_at(piece.trim_end_matches(|c| !is_token(c)).len());
-        // A period ends a token, so `/home/a/.venv/b` consists of two paths.
+        // Keep only the last component of a path. A period ends a token, so `/home/a/.venv/b`
+        // counts as two paths.
         let token = match token.starts_with('/') {
             true => token.rsplit('/').next().unwrap_or(token),
             false => token,

@@ -221,8 +221,8 @@ pub enum HoldEnd {
     EndOfRun,
 }
 
-/// Separates the text from the event. The event's JSON escapes this character, so its last
-/// occurrence is always the separator.
+/// Separates an entry's text from its event. The text may contain this character, but the event's
+/// JSON escapes it, so the last occurrence is always the separator.
 const SEPARATOR: char = '\u{1f}';
 
 impl TimelineEvent {

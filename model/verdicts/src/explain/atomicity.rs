@@ -60,8 +60,8 @@ impl<'a> Violation<'a> {
                 observations.extend(reads.map(|seen| observation((seen.register, seen.value))));
             }
         }
-        // The argument needs the old and the new value to be written only once, so that the
-        // register holds each of them for one contiguous interval.
+        // This explanation holds only if the old and the new value were each written once. The
+        // register then holds each of them for one contiguous interval.
         let is_written_once = |register: &Value, value: &Value| {
             let count = written
                 .iter()

@@ -120,7 +120,7 @@ impl<'a> Violation<'a> {
             })
         });
         let mut known_values: Vec<KnownValue<'a>> = known.chain([first]).collect();
-        // Try the latest values first, because they leave the fewest updates.
+        // Try the latest known values first, because they leave the fewest updates to sum.
         known_values
             .compact_sort_by_key(|baseline| std::cmp::Reverse(baseline.by.map_or(0, |by| by.ret)));
         let changes = |baseline: &KnownValue<'a>| {
@@ -175,7 +175,8 @@ impl<'a> Violation<'a> {
             let possible = describe_possible(&legal_results, amount);
             let reason =
                 format!("{by} read {amount}, but the earlier reads and updates allow {possible}");
-            // Show all conflicting calls only if there are few enough to sum by hand.
+            // Show the whole core only if it has few enough calls to sum by hand. Otherwise show
+            // the incorrect read and the latest read before it.
             let before = known_values.iter().find_map(|baseline| baseline.by);
             let shown = match self.core.len() {
                 ..=ADDED_MAX => Vec::new(),

@@ -313,7 +313,8 @@ impl<'a> Violation<'a> {
         let mut found = None;
         for read in &reads {
             // Compare with the latest earlier read first, because that leaves the fewest transfers
-            // to consider. Also try older reads, because the latest one may omit the same transfer.
+            // to consider. Also try older reads, because the latest earlier read may omit the same
+            // transfer as `read`.
             let before = reads.iter().rev().filter(|other| is_before(other, read));
             for before in before.take(READS_BEFORE) {
                 match self.explain_unreachable_balances(before, read) {

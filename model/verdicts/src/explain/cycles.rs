@@ -42,8 +42,8 @@ enum Dependency<'a> {
         /// The transaction that wrote the value read, or `None` for the initial value.
         writer: Option<usize>,
     },
-    /// Both transactions wrote `register`. `reader` follows the first transaction but read the
-    /// second transaction's value, so that value must be newer.
+    /// Both transactions wrote `register`. The transaction `reader` follows the first transaction
+    /// but read the second transaction's value, so that value must be newer.
     Replaced { register: &'a Value, reader: usize },
     /// The first transaction read a list that lacks an element appended by the second. Holds the
     /// list's register and that element.
@@ -84,7 +84,7 @@ struct Graph<'a> {
     writers: Writers<'a>,
     /// The initial values of the registers that have one, keyed by the register's JSON text.
     first: BTreeMap<String, Value>,
-    /// The reason for each edge, and the number of edges that existed when it was added.
+    /// For each edge, its reason and the number of edges that were added before it.
     why: Lookup<Edge, (Dependency<'a>, usize)>,
     /// The transitive successors of each transaction.
     after: Vec<TransactionSet>,
@@ -144,7 +144,8 @@ impl<'a> Graph<'a> {
     ) -> bool {
         let is_written = self.writers.contains_key(&(register, read));
         let is_initial = match self.first.get(&register.to_string()) {
-            // If the register has an initial value, a nil result carries no information.
+            // If the register has an initial value, a nil result identifies no source and implies
+            // no edges.
             Some(_) if read.is_null() => return false,
             Some(first) => first == read,
             None => read.is_null(),
@@ -433,7 +434,8 @@ impl<'a> Violation<'a> {
             Fate::Ok => external_reads(*call),
             _ => Vec::new(),
         };
-        // A transaction with unknown outcome took effect if its write was observed.
+        // Keep a transaction with unknown outcome only if a read observed a value that no other
+        // transaction wrote. Such a read proves that the transaction took effect.
         let mut seen: LookupSet<(&'a Value, &'a Value)> = LookupSet::default();
         for one in calls.iter().flat_map(reads) {
             seen.insert((one.register, one.value));

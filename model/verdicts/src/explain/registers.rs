@@ -109,7 +109,8 @@ impl<'a> Violation<'a> {
                     .filter(|(by, other)| other == value && !is_noop_cas(by, value));
                 let writers: Vec<CallInput<'a>> = writers.map(|(by, _)| *by).collect();
                 let count = writers.len() + usize::from(**value == *self.initial);
-                // A value that was never written has its own explanation.
+                // Skip a value that was never written, because `explain_stale_read` covers that
+                // case.
                 if count == 0 || all.len() <= count {
                     return None;
                 }

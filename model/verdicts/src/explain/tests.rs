@@ -219,7 +219,7 @@ fn an_ownerless_lock_cites_its_last_holders() {
         &format!("{turns}1! release"),
         "the lock was released twice, both times by process 1, without being acquired in between",
     );
-    // An acquire is always in flight, so there is no small counterexample.
+    // An acquire is in flight at all times, so the counterexample cannot be reduced to a few calls.
     let mut queue = "0 acquire; 0. acquire; 1 acquire; 2 acquire; ".to_owned();
     for turn in 0..6 {
         let (holder, next) = (turn % 3, (turn + 1) % 3);

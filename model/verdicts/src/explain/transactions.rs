@@ -44,8 +44,8 @@ pub(super) fn list(value: &Value) -> &[Value] {
 impl<'a> Violation<'a> {
     /// Tries each explanation for transactions, simplest first.
     pub(super) fn explain_transactions(&self) -> Option<Explanation<'a>> {
-        // Prefer a simple anomaly among this many calls near the core, even if the search found a
-        // different violation first.
+        // The number of calls near the core to search for a simple anomaly. Such an anomaly is
+        // preferred to a complex one, even if it is not part of the core.
         const NEARBY_CALLS_MAX: usize = 200;
         let last = self.core.last()?.call;
         let mut near: Vec<CallInput<'a>> = self.succeeded().collect();
@@ -157,8 +157,9 @@ impl<'a> Violation<'a> {
                         writer.place()
                     ));
                 }
-                // Accept the value as the initial value only if the user specified it or another
-                // call also read it.
+                // No transaction wrote the value, so it can only be the initial value. Accept that
+                // only if the user specified the initial values or another call also read this
+                // value.
                 let read_it = |(call, step): &(CallInput<'_>, Step<'_>)| step.value == value && call.call != seen.by.call;
                 let is_known = self.initial.is_object() || steps.iter().any(read_it);
                 if !is_list && is_known && *value == self.initial_value_of(seen.register) {

@@ -108,8 +108,8 @@ impl<'a> Scan<'_, 'a> {
         client.detached = false;
         for (key, mut watch) in set {
             self.finding.examined += 1;
-            // If the client had already seen the due zxid, the event was lost before the disconnect
-            // (ZOOKEEPER-1412).
+            // If the watch was due at a zxid that the client had already seen, the event should
+            // have arrived before the disconnect and is lost (ZOOKEEPER-1412).
             let next = if matches!(key.0, Kind::OneShot(_)) {
                 let search_hints = &mut watch.search_hints;
                 self.first_trigger_after(
@@ -191,8 +191,8 @@ impl<'a> Scan<'_, 'a> {
             _ if gone => Some(WatchKind::NodeDeleted),
             WatchList::Data => is_unseen(last).then_some(WatchKind::NodeDataChanged),
             WatchList::Child => {
-                // Recreating a node also sets its pzxid, so the server treats that as a change of
-                // children.
+                // A server compares the node's pzxid, which creating the node also sets. A
+                // recreated node therefore counts as a change of children.
                 let made = upto(WatchList::Data)
                     .iter()
                     .rfind(|(_, kind, _)| *kind == WatchKind::NodeCreated);

@@ -89,8 +89,9 @@ pub(super) struct Watch {
     /// The history position of the response or `SetWatches` request that set the watch.
     pub(super) set_at: At,
     /// The changes that the watch must report next. A one-shot watch has at most one due change.
-    /// For a persistent watch, all matching changes of a transaction are due together, because a
-    /// closeSession deletes nodes in unspecified order.
+    /// For a persistent watch, all matching changes of a transaction are due together, so that
+    /// their events may arrive in any order. A closeSession needs this, because it deletes nodes in
+    /// unspecified order.
     pub(super) due: Vec<Due>,
     /// The indexes at which the last searches of the path's trigger lists ended. They speed up the
     /// next search. Only `Kind::Persistent` uses the second index, for child triggers.

@@ -3,8 +3,10 @@
 //! When such a response arrives, the events for all earlier changes have arrived or been reported
 //! as late, so the client's set of watches is known. The check skips two kinds of watches whose
 //! state is uncertain: those being re-registered, and those that a change to an unreadable node may
-//! have consumed. It also skips servers before 3.9, recognizable by events without a zxid, because
-//! those servers do not distinguish a client's watch types on a path (ZOOKEEPER-4466).
+//! have consumed.
+//!
+//! The check also skips servers before 3.9, which do not distinguish a client's watch types on a
+//! path (ZOOKEEPER-4466). It recognizes such servers by their events, which have no zxid.
 
 use super::Scan;
 use super::client::{Client, kinds_of};

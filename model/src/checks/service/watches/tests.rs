@@ -251,8 +251,9 @@ fn two_connections(second: usize) -> Run {
     ensemble.finish()
 }
 
-/// A re-registered watch starts at the server's zxid. A lagging server then reports older changes,
-/// which `watches` accepts and `monotonic-session` rejects.
+/// A re-registered watch starts at the server's zxid. If the client then moves to a lagging server,
+/// that server reports an older change. The `watches` check accepts the event, but
+/// `monotonic-session` rejects the move.
 #[test]
 fn catch_up_events_depend_on_the_servers_state() {
     let quiet = two_connections(0);
