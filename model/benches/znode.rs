@@ -51,14 +51,14 @@ fn print_recorded() {
     ] {
         let bytes = std::fs::read(Path::new(data).join(format!("{name}.jsonl.gz")));
         let bytes = bytes.expect("the test data is readable");
-        let (reading, recording) =
+        let (read_time, recording) =
             fastest_of_three(|| read(&bytes[..], &mut |_| {}).expect("the history is valid"));
-        let (checking, operations) = fastest_of_three(|| check_and_count_operations(&recording));
+        let (check_time, operations) = fastest_of_three(|| check_and_count_operations(&recording));
         println!(
             "{name:<28} {operations:>10} {:>9.1} {:>10.1} {:>16}",
-            reading.as_secs_f64() * 1e3,
-            checking.as_secs_f64() * 1e3,
-            checking.as_nanos() / u128::from(operations)
+            read_time.as_secs_f64() * 1e3,
+            check_time.as_secs_f64() * 1e3,
+            check_time.as_nanos() / u128::from(operations)
         );
     }
 }
@@ -78,7 +78,7 @@ fn print_generated() {
     for operations in [10_000, 100_000, 1_000_000] {
         let (events, log) = generate_history(operations);
         let options = Options::default();
-        let (with, bytes_with) = measure_time_and_memory(|| {
+        let (time_with_log, bytes_with) = measure_time_and_memory(|| {
             let reports = check_all(&events, Some(&log), &options);
             assert!(reports.iter().all(|report| report.ok()));
             let examined = |name| {
@@ -93,18 +93,18 @@ fn print_generated() {
         drop((events, log));
         let recording = read(&lines[..], &mut |_| {}).expect("the history is valid");
         drop(lines);
-        let (without, bytes_without) = measure_time_and_memory(|| {
+        let (time_without_log, bytes_without) = measure_time_and_memory(|| {
             let judged =
                 judge(&recording, &Settings::default()).expect("completions match invocations");
             assert!(judged.is_legal());
         });
-        let each = |time: Duration| time.as_nanos() as usize / operations;
+        let ns_per_operation = |time: Duration| time.as_nanos() as usize / operations;
         println!(
             "{:<28} {operations:>10} {:>22} {:>9} {:>20} {:>9}",
             "50 nodes, 10 clients",
-            each(with),
+            ns_per_operation(time_with_log),
             bytes_with / operations,
-            each(without),
+            ns_per_operation(time_without_log),
             bytes_without / operations
         );
     }
@@ -129,18 +129,21 @@ fn generate_history(operations: usize) -> (Vec<HistoryEvent>, CommittedLog) {
     let mut builder = HistoryBuilder::new();
     // For each history position, the index of the operation that starts or ends there.
     let mut at = vec![0; 2 * operations];
-    for (id, done) in history.iter().enumerate() {
-        (at[done.call.call as usize], at[done.call.ret as usize]) = (id, id);
+    for (id, operation) in history.iter().enumerate() {
+        (
+            at[operation.call.call as usize],
+            at[operation.call.ret as usize],
+        ) = (id, id);
     }
-    let begins = |position: usize, id: usize| history[id].call.call as usize == position;
+    let is_invocation = |position: usize, id: usize| history[id].call.call as usize == position;
     let mut free: Vec<u32> = (1..=CLIENTS as u32).collect();
-    let mut who = vec![(0, Xid(0)); operations];
+    let mut client_and_xid = vec![(0, Xid(0)); operations];
     for (position, id) in at.iter().copied().enumerate() {
-        if begins(position, id) {
+        if is_invocation(position, id) {
             let client = free.pop().expect("a client has one operation at a time");
-            who[id] = (client, builder.next_xid(client));
+            client_and_xid[id] = (client, builder.next_xid(client));
         } else {
-            free.push(who[id].0);
+            free.push(client_and_xid[id].0);
         }
     }
     // Compute the responses in linearization order, with each update before its readers.
@@ -148,20 +151,20 @@ fn generate_history(operations: usize) -> (Vec<HistoryEvent>, CommittedLog) {
     order.sort_by_key(|id| (history[*id].turn, written_value(&history[*id]).is_none()));
     let mut responses: Vec<Option<(Zxid, Reply)>> = vec![None; operations];
     for id in order {
-        let done = &history[id];
-        let zxid = Zxid(CLIENTS + NODES + done.turn.expect("every update took effect"));
-        let reply = match written_value(done) {
-            None => builder.get(done.key as usize),
-            Some(value) => builder.set(done.key as usize, value, zxid, who[id]),
+        let operation = &history[id];
+        let zxid = Zxid(CLIENTS + NODES + operation.turn.expect("every update took effect"));
+        let reply = match written_value(operation) {
+            None => builder.get(operation.key as usize),
+            Some(value) => builder.set(operation.key as usize, value, zxid, client_and_xid[id]),
         };
         responses[id] = Some((zxid, reply));
     }
     for (position, id) in at.into_iter().enumerate() {
-        let (done, (client, xid)) = (&history[id], who[id]);
+        let (operation, (client, xid)) = (&history[id], client_and_xid[id]);
         let call = CallId(NODES + id as u64 + 1);
-        if begins(position, id) {
-            let path = builder.paths[done.key as usize].clone();
-            let request = match written_value(done) {
+        if is_invocation(position, id) {
+            let path = builder.paths[operation.key as usize].clone();
+            let request = match written_value(operation) {
                 None => Op::GetData { path, watch: false },
                 Some(value) => Op::SetData {
                     path,
@@ -179,8 +182,8 @@ fn generate_history(operations: usize) -> (Vec<HistoryEvent>, CommittedLog) {
 }
 
 /// The value that an operation writes, or `None` if the operation only reads.
-fn written_value(done: &Generated) -> Option<u32> {
-    match done.call.action {
+fn written_value(operation: &Generated) -> Option<u32> {
+    match operation.call.action {
         RegisterAction::Write(value) | RegisterAction::Swap(_, value) => Some(value),
         RegisterAction::Read(_) | RegisterAction::Refuse(_) => None,
     }
@@ -316,17 +319,24 @@ impl HistoryBuilder {
         Reply::Data { data, stat }
     }
 
-    /// Commits a `setData` of the node with index `node`, and returns the reply. `who` is the
-    /// request's client and xid.
-    fn set(&mut self, node: usize, value: u32, zxid: Zxid, who: (u32, Xid)) -> Reply {
-        let (held, stat) = &mut self.nodes[node];
-        *held = data(value);
+    /// Commits a `setData` of the node with index `node`, and returns the reply. `client_and_xid`
+    /// is the request's client and xid.
+    fn set(&mut self, node: usize, value: u32, zxid: Zxid, client_and_xid: (u32, Xid)) -> Reply {
+        let (node_data, stat) = &mut self.nodes[node];
+        *node_data = data(value);
         stat.version += 1;
         (stat.mzxid, stat.mtime) = (zxid, zxid.0 as i64);
-        stat.data_length = held.as_ref().map_or(0, |bytes| bytes.len() as i32);
-        let (held, stat) = (held.clone(), *stat);
+        stat.data_length = node_data.as_ref().map_or(0, |bytes| bytes.len() as i32);
+        let (node_data, stat) = (node_data.clone(), *stat);
         let path = self.paths[node].clone();
-        self.commit(zxid, who, TxnKind::SetData { path, data: held });
+        self.commit(
+            zxid,
+            client_and_xid,
+            TxnKind::SetData {
+                path,
+                data: node_data,
+            },
+        );
         Reply::Set { stat }
     }
 }

@@ -26,9 +26,9 @@ impl CommittedLog {
         self.txns.binary_search_by_key(&zxid, |txn| txn.zxid).ok()
     }
 
-    /// Like `position`, but faster if the result is at or just after `near`.
-    pub(crate) fn position_near(&self, near: usize, zxid: Zxid) -> Option<usize> {
-        let at = partition_near(&self.txns, near, |txn| txn.zxid < zxid);
+    /// Like `position`, but faster if the result is at or just after `hint`.
+    pub(crate) fn position_near(&self, hint: usize, zxid: Zxid) -> Option<usize> {
+        let at = partition_near(&self.txns, hint, |txn| txn.zxid < zxid);
         (self.txns.get(at)?.zxid == zxid).then_some(at)
     }
 
@@ -38,14 +38,14 @@ impl CommittedLog {
     }
 }
 
-/// Like [`slice::partition_point`], but faster if the result is at or just after `near`.
+/// Like [`slice::partition_point`], but faster if the result is at or just after `hint`.
 /// Consecutive responses usually carry nearby zxids.
-pub(crate) fn partition_near<T>(all: &[T], near: usize, is_before: impl Fn(&T) -> bool) -> usize {
-    let few = &all[near..all.len().min(near + 8)];
-    let more = few.partition_point(&is_before);
-    let is_from_here = near == 0 || is_before(&all[near - 1]);
-    if is_from_here && (more < few.len() || near + more == all.len()) {
-        return near + more;
+pub(crate) fn partition_near<T>(all: &[T], hint: usize, is_before: impl Fn(&T) -> bool) -> usize {
+    let window = &all[hint..all.len().min(hint + 8)];
+    let offset = window.partition_point(&is_before);
+    let is_at_or_after_hint = hint == 0 || is_before(&all[hint - 1]);
+    if is_at_or_after_hint && (offset < window.len() || hint + offset == all.len()) {
+        return hint + offset;
     }
     all.partition_point(is_before)
 }
@@ -191,12 +191,12 @@ impl TxnKind {
                 },
                 Op::Create {
                     path: requested,
-                    data: with,
+                    data: requested_value,
                     mode,
                     ..
                 },
             ) => {
-                data == with
+                data == requested_value
                     && *ephemeral == mode.is_ephemeral()
                     && *life == life_of(*mode)
                     && if mode.is_sequential() {
@@ -222,18 +222,18 @@ impl TxnKind {
                 TxnKind::SetData { path, data },
                 Op::SetData {
                     path: requested,
-                    data: with,
+                    data: requested_value,
                     ..
                 },
-            ) => path == requested && data == with,
+            ) => path == requested && data == requested_value,
             (
                 TxnKind::SetAcl { path, acl },
                 Op::SetAcl {
                     path: requested,
-                    acl: with,
+                    acl: requested_value,
                     ..
                 },
-            ) => path == requested && acl_matches_request(with, acl),
+            ) => path == requested && acl_matches_request(requested_value, acl),
             // The new configuration depends on the old one, so the data cannot be compared.
             (TxnKind::SetData { path, .. }, Op::Reconfig { .. }) => &**path == CONFIG_NODE,
             (TxnKind::Multi { parts }, Op::Multi { ops }) => {
@@ -265,8 +265,8 @@ pub(crate) fn life_of(mode: CreateMode) -> Life {
 /// Whether `logged` contains every entry of `requested`. Ignores `auth:` entries, because the
 /// leader replaces them with the client's identities.
 fn acl_matches_request(requested: &Acl, logged: &Acl) -> bool {
-    let mut named = requested.entries().iter();
-    named.all(|entry| &*entry.id.scheme == "auth" || logged.entries().contains(entry))
+    let mut requested_entries = requested.entries().iter();
+    requested_entries.all(|entry| &*entry.id.scheme == "auth" || logged.entries().contains(entry))
 }
 
 /// The sequence number in `path`, or `None` if `path` is not `requested` followed by a number. A
@@ -317,10 +317,10 @@ mod tests {
             path: "/a".into(),
             acl,
         };
-        let mine = Acl::one(Perms::ALL, "digest", "me:hash");
-        assert!(logged(mine.clone()).is_effect_of(&set(mine.clone())));
-        assert!(logged(mine.clone()).is_effect_of(&set(Acl::one(Perms::ALL, "auth", ""))));
-        assert!(!logged(mine).is_effect_of(&set(Acl::one(Perms::READ, "world", "anyone"))));
+        let own_acl = Acl::one(Perms::ALL, "digest", "me:hash");
+        assert!(logged(own_acl.clone()).is_effect_of(&set(own_acl.clone())));
+        assert!(logged(own_acl.clone()).is_effect_of(&set(Acl::one(Perms::ALL, "auth", ""))));
+        assert!(!logged(own_acl).is_effect_of(&set(Acl::one(Perms::READ, "world", "anyone"))));
         let container = Op::Create {
             path: "/c".into(),
             data: None,
@@ -328,14 +328,14 @@ mod tests {
             with_stat: true,
             acl: Acl::OPEN,
         };
-        let made = |life| TxnKind::Create {
+        let create_txn = |life| TxnKind::Create {
             path: "/c".into(),
             data: None,
             ephemeral: false,
             life,
         };
-        assert!(made(Life::Container).is_effect_of(&container));
-        assert!(!made(Life::Unbound).is_effect_of(&container));
+        assert!(create_txn(Life::Container).is_effect_of(&container));
+        assert!(!create_txn(Life::Unbound).is_effect_of(&container));
     }
 
     #[test]

@@ -107,8 +107,8 @@ pub struct Mutator<'a> {
     events: &'a [HistoryEvent],
     history: History<'a>,
     /// The indexes of the completed calls, in response order.
-    answers: Vec<u32>,
-    /// The call indexes of the successful reads in zxid order, keyed by the result of `read_of`.
+    completed_calls: Vec<u32>,
+    /// The call indexes of the successful reads in zxid order, keyed by the result of `read_key`.
     reads: BTreeMap<(u8, &'a str), Vec<u32>>,
     /// The zxid and call index of each completed update, sorted.
     updates: Vec<(Zxid, u32)>,
@@ -148,19 +148,19 @@ impl<'a> Mutator<'a> {
         let history = History::new(events, &[], None).ok()?;
         let mut mutator = Mutator {
             events,
-            answers: history.answered.clone(),
+            completed_calls: history.answered.clone(),
             history,
             reads: BTreeMap::new(),
             updates: Vec::new(),
             newest_by_epoch: Lookup::new(),
             uncertain_paths: Vec::new(),
         };
-        for at in &mutator.answers {
+        for at in &mutator.completed_calls {
             let call = &mutator.history.calls[*at as usize];
             if call.is_update() {
                 mutator.updates.push((call.zxid, *at));
             } else if let (Some((kind, path)), Outcome::Ok(_)) =
-                (read_of(call.op()), call.outcome())
+                (read_key(call.op()), call.outcome())
             {
                 mutator.reads.entry((kind, path)).or_default().push(*at);
             }
@@ -222,7 +222,7 @@ impl<'a> Mutator<'a> {
     }
 
     fn random_call(&self, rng: &mut Rng) -> &Call<'a> {
-        self.call(self.answers[rng.below(self.answers.len())])
+        self.call(self.completed_calls[rng.below(self.completed_calls.len())])
     }
 
     /// Returns a random successful read, the call indexes of all reads of the same kind and path,
@@ -307,7 +307,7 @@ impl<'a> Mutator<'a> {
 
 /// The kind and path of a read, or `None` for other operations. The kind is an arbitrary number
 /// that is equal for reads whose replies have the same form.
-fn read_of(op: &Op) -> Option<(u8, &str)> {
+fn read_key(op: &Op) -> Option<(u8, &str)> {
     match op {
         Op::GetData { path, .. } => Some((0, path)),
         Op::Exists { path, .. } => Some((1, path)),

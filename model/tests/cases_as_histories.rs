@@ -14,7 +14,7 @@ const FILES: [&str; 3] = [
 
 /// A lower bound on the number of cases that can be converted. A history cannot express the other
 /// cases, for example because they restart the server or re-register watches explicitly.
-const WRITTEN_MIN: usize = 190;
+const CONVERTED_MIN: usize = 190;
 
 /// The ID of a case's first session. Cases refer to sessions only by name, so the conversion
 /// assigns the IDs.
@@ -114,8 +114,8 @@ impl Recorder {
         if !args.as_object()?.keys().all(|key| known.contains(&&**key)) {
             return None;
         }
-        let named = reply["sessionId"].as_str()?;
-        let (process, number) = match self.sessions.get(named) {
+        let session_name = reply["sessionId"].as_str()?;
+        let (process, number) = match self.sessions.get(session_name) {
             None => (self.sessions.len(), 1),
             // A history cannot express a session that resumes while its old connection is open.
             Some(session) => {
@@ -125,7 +125,7 @@ impl Recorder {
             }
         };
         let next = FIRST_SESSION + self.sessions.len() as i64;
-        let session = *self.sessions.entry(named.to_owned()).or_insert(next);
+        let session = *self.sessions.entry(session_name.to_owned()).or_insert(next);
         let conn = Conn {
             process,
             session,
@@ -291,12 +291,12 @@ fn cases() -> impl Iterator<Item = Value> {
 
 #[test]
 fn recorded_cases_are_legal_histories() {
-    let (mut written, mut wrong) = (0, Vec::new());
+    let (mut converted_count, mut wrong) = (0, Vec::new());
     for case in cases() {
         let Some(history) = case_to_history(&case) else {
             continue;
         };
-        written += 1;
+        converted_count += 1;
         match check_history(&history) {
             Ok(judged) if judged.verdict() == Verdict::Pass => {}
             Ok(judged) => wrong.push(format!("{}: {:?}", case["id"], judged.conflict)),
@@ -304,7 +304,7 @@ fn recorded_cases_are_legal_histories() {
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
-    assert!(written > WRITTEN_MIN, "{written}");
+    assert!(converted_count > CONVERTED_MIN, "{converted_count}");
 }
 
 /// A read that was sent after a closeSession, but before its reply, may still succeed.

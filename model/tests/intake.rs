@@ -323,9 +323,11 @@ fn check_error_location(fault: &Fault, bytes: &[u8]) -> Result<(), TestCaseError
     }
     let lines = bytes.iter().filter(|byte| **byte == b'\n').count() as u64 + 1;
     prop_assert!(fault.line <= lines + 1, "{fault}, of {lines} lines");
-    let of_the_whole = ["empty", "neither", "no case"];
-    let is_of_the_whole = of_the_whole.iter().any(|word| fault.what.contains(word));
-    prop_assert!(fault.line > 0 || is_of_the_whole, "{fault}");
+    let whole_file_keywords = ["empty", "neither", "no case"];
+    let concerns_whole_file = whole_file_keywords
+        .iter()
+        .any(|word| fault.what.contains(word));
+    prop_assert!(fault.line > 0 || concerns_whole_file, "{fault}");
     Ok(())
 }
 
@@ -432,7 +434,7 @@ fn damaged_histories_of_znodes_are_read_or_refused_with_their_line() {
 
 /// One corruption of a committed log, applied to a random transaction.
 #[derive(Clone, Debug)]
-enum Forgery {
+enum LogCorruption {
     Remove,
     /// Gives the transaction the effect of another one.
     Swap(Index),
@@ -459,32 +461,32 @@ const PATHS: &[&str] = &[
     "/q/s-2147483647",
 ];
 
-fn any_forgery() -> impl Strategy<Value = (Forgery, Index)> {
-    let forgery = prop_oneof![
-        Just(Forgery::Remove),
-        any::<Index>().prop_map(Forgery::Swap),
-        prop::sample::select(PATHS).prop_map(Forgery::Path),
-        prop::sample::select(&[0, -1, i64::MIN, 7][..]).prop_map(Forgery::Session),
-        prop::sample::select(&[0, i64::MIN, i64::MAX][..]).prop_map(Forgery::Time),
-        prop::sample::select(&[1, 1 << 32, u64::MAX - 9_000][..]).prop_map(Forgery::Zxid),
-        Just(Forgery::WrapInMulti),
+fn any_log_corruption() -> impl Strategy<Value = (LogCorruption, Index)> {
+    let corruption = prop_oneof![
+        Just(LogCorruption::Remove),
+        any::<Index>().prop_map(LogCorruption::Swap),
+        prop::sample::select(PATHS).prop_map(LogCorruption::Path),
+        prop::sample::select(&[0, -1, i64::MIN, 7][..]).prop_map(LogCorruption::Session),
+        prop::sample::select(&[0, i64::MIN, i64::MAX][..]).prop_map(LogCorruption::Time),
+        prop::sample::select(&[1, 1 << 32, u64::MAX - 9_000][..]).prop_map(LogCorruption::Zxid),
+        Just(LogCorruption::WrapInMulti),
     ];
-    (forgery, any::<Index>())
+    (corruption, any::<Index>())
 }
 
-/// Applies `forgery` to the transaction that `index` selects.
-fn forge(log: &mut CommittedLog, (forgery, index): &(Forgery, Index)) {
+/// Applies `corruption` to the transaction that `index` selects.
+fn corrupt_log(log: &mut CommittedLog, (corruption, index): &(LogCorruption, Index)) {
     if log.txns.is_empty() {
         return;
     }
     let at = index.index(log.txns.len());
-    match forgery {
-        Forgery::Remove => drop(log.txns.remove(at)),
-        Forgery::Swap(other) => {
+    match corruption {
+        LogCorruption::Remove => drop(log.txns.remove(at)),
+        LogCorruption::Swap(other) => {
             let other = other.get(&log.txns).what.clone();
             log.txns[at].what = other;
         }
-        Forgery::Path(to) => match &mut log.txns[at].what {
+        LogCorruption::Path(to) => match &mut log.txns[at].what {
             TxnKind::Create { path, .. }
             | TxnKind::Delete { path }
             | TxnKind::SetData { path, .. }
@@ -492,15 +494,15 @@ fn forge(log: &mut CommittedLog, (forgery, index): &(Forgery, Index)) {
             | TxnKind::Check { path } => *path = (*to).into(),
             other => *other = TxnKind::Delete { path: (*to).into() },
         },
-        Forgery::Session(session) => log.txns[at].session = SessionId(*session),
-        Forgery::Time(time_ms) => log.txns[at].time_ms = *time_ms,
-        Forgery::Zxid(more) => {
+        LogCorruption::Session(session) => log.txns[at].session = SessionId(*session),
+        LogCorruption::Time(time_ms) => log.txns[at].time_ms = *time_ms,
+        LogCorruption::Zxid(more) => {
             for txn in &mut log.txns[at..] {
                 txn.zxid.0 = txn.zxid.0.saturating_add(*more);
             }
             log.txns.dedup_by_key(|txn| txn.zxid);
         }
-        Forgery::WrapInMulti => {
+        LogCorruption::WrapInMulti => {
             let parts = vec![log.txns[at].what.clone()];
             log.txns[at].what = TxnKind::Multi { parts };
         }
@@ -526,27 +528,29 @@ fn corrupted_logs_always_yield_a_verdict() {
             (recording, judged.filled.witness)
         })
         .collect();
-    let forgeries = prop::collection::vec(any_forgery(), 0..4);
+    let corruptions = prop::collection::vec(any_log_corruption(), 0..4);
     let verdicts = [Cell::new(0), Cell::new(0)];
-    let judge_forged = |(which, forgeries): (Index, Vec<_>)| {
+    let check_corrupted = |(which, corruptions): (Index, Vec<_>)| {
         let (recording, log) = which.get(&explained);
         let mut log = log.clone();
-        forgeries.iter().for_each(|one| forge(&mut log, one));
+        corruptions
+            .iter()
+            .for_each(|one| corrupt_log(&mut log, one));
         let mut file = Vec::new();
         let options = Default::default();
         znode::write(&mut file, &options, &recording.events, Some(&log))
             .expect("writing to memory succeeds");
         let judged = znode::check(&file[..], &settings, &mut |_| {});
         let judged = judged.map_err(|fault| TestCaseError::fail(fault.to_string()))?;
-        prop_assert!(!forgeries.is_empty() || judged.is_legal());
+        prop_assert!(!corruptions.is_empty() || judged.is_legal());
         prop_assert!(judged.doubt.is_none(), "nothing is guessed");
         let count = &verdicts[usize::from(judged.is_legal())];
         count.set(count.get() + 1);
         Ok(())
     };
-    let cases = (any::<Index>(), forgeries);
+    let cases = (any::<Index>(), corruptions);
     runner(3_000)
-        .run(&cases, judge_forged)
+        .run(&cases, check_corrupted)
         .expect("every history is decided without a panic");
     let [refused, explained] = verdicts.map(Cell::into_inner);
     assert!(refused > 1_000 && explained > 500, "{refused}, {explained}");

@@ -234,11 +234,12 @@ pub fn diagnose_from(
         Ok(evidence) => evidence,
         Err(finding) => return vec![service::well_formed::CHECK.diagnose(*finding)],
     };
-    let form = service::well_formed::CHECK.diagnose((service::well_formed::CHECK.run)(&evidence));
+    let well_formedness =
+        service::well_formed::CHECK.diagnose((service::well_formed::CHECK.run)(&evidence));
     let checks = ALL
         .iter()
         .map(|check| check.diagnose((check.run)(&evidence)));
-    std::iter::once(form).chain(checks).collect()
+    std::iter::once(well_formedness).chain(checks).collect()
 }
 
 /// Whether the check `name` accepts a history and log, given `sessions` that were created before
@@ -368,14 +369,14 @@ impl<'a> Evidence<'a> {
             });
             return Err(Box::new(finding));
         }
-        let made: Option<LookupSet<SessionId>> = witness.map(|witness| {
+        let logged_sessions: Option<LookupSet<SessionId>> = witness.map(|witness| {
             let txns = witness.txns.iter();
             txns.filter(|txn| matches!(txn.what, TxnKind::CreateSession { .. }))
                 .map(|txn| txn.session)
                 .collect()
         });
-        history.mark_closes(|session| match &made {
-            Some(made) => made.contains(&session),
+        history.mark_closes(|session| match &logged_sessions {
+            Some(logged_sessions) => logged_sessions.contains(&session),
             None => !options.settings.local_sessions,
         });
         let initial_zxid = tree.as_ref().map_or(Zxid::ZERO, Model::initial_zxid);
@@ -455,9 +456,9 @@ struct Violated {
 
 impl Finding {
     /// The finding of a check that could not run, with the reason.
-    fn skipped(why: &str) -> Finding {
+    fn skipped(reason: &str) -> Finding {
         Finding {
-            detail: why.to_owned(),
+            detail: reason.to_owned(),
             ..Finding::default()
         }
     }
@@ -474,15 +475,15 @@ impl Finding {
     }
 
     /// Like `fail_with_events`, for a violation that happens at `at` but becomes evident only at
-    /// `shown`. The violation is ignored if `shown` is before `self.since`.
+    /// `detected_at`. The violation is ignored if `detected_at` is before `self.since`.
     fn fail_detected_at(
         &mut self,
-        shown: Time,
+        detected_at: Time,
         at: Time,
         about: &[At],
         found: impl FnOnce() -> Diagnosis,
     ) {
-        if shown < self.since {
+        if detected_at < self.since {
             return;
         }
         self.violations += 1;

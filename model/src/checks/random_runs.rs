@@ -150,7 +150,9 @@ fn violations_before_the_checked_period_are_ignored() {
             }
             let later = violated(&events, since);
             assert!(
-                later.iter().any(|why| why.starts_with("snapshot-reads")),
+                later
+                    .iter()
+                    .any(|reason| reason.starts_with("snapshot-reads")),
                 "{later:?}"
             );
         }
@@ -165,17 +167,16 @@ pub(super) fn script(len: usize) -> impl Strategy<Value = Vec<(u8, u8)>> {
 
 fn failed_checks(run: &Run) -> Vec<&'static str> {
     let reports = run.reports();
-    let broken = reports.iter().filter(|report| !report.ok());
-    broken.map(|report| report.name).collect()
+    let failing = reports.iter().filter(|report| !report.ok());
+    failing.map(|report| report.name).collect()
 }
 
-/// The positions of the replies that satisfy `fits`.
-fn reply_positions(run: &Run, fits: impl Fn(&Reply) -> bool) -> Vec<usize> {
-    let fitting =
-        run.history.iter().enumerate().filter(
-            |(_, event)| matches!(&event.kind, HistoryKind::Ok { result, .. } if fits(result)),
-        );
-    fitting.map(|(at, _)| at).collect()
+/// The positions of the replies that satisfy `predicate`.
+fn reply_positions(run: &Run, predicate: impl Fn(&Reply) -> bool) -> Vec<usize> {
+    let matching = run.history.iter().enumerate().filter(
+        |(_, event)| matches!(&event.kind, HistoryKind::Ok { result, .. } if predicate(result)),
+    );
+    matching.map(|(at, _)| at).collect()
 }
 
 proptest! {
@@ -272,9 +273,9 @@ proptest! {
         prop_assume!(run.history.iter().filter(same).count() == 1);
         again.zxid = Zxid(run.witness.txns.last().expect("the log is not empty").zxid.0 + 1);
         run.witness.txns.push(again);
-        let broken = failed_checks(&run);
-        let named = ["linearizable-writes", "unknown-outcomes", "sessions"];
-        prop_assert!(broken.iter().any(|name| named.contains(name)), "{broken:?}");
+        let failing = failed_checks(&run);
+        let expected_checks = ["linearizable-writes", "unknown-outcomes", "sessions"];
+        prop_assert!(failing.iter().any(|name| expected_checks.contains(name)), "{failing:?}");
     }
 
     #[test]

@@ -221,9 +221,10 @@ impl<'a> Replay<'a> {
         };
         let calls = history.calls.iter().enumerate();
         let watching: Vec<(usize, &Call<'a>)> = calls.filter(|(_, call)| call.watches()).collect();
-        let few = watching.chunks(prefetch::BATCH_SIZE);
-        let fetched = few.inspect(|few| prefetch::requests(few.iter().map(|(_, call)| *call)));
-        for (at, call) in fetched.flatten().copied() {
+        let batch = watching.chunks(prefetch::BATCH_SIZE);
+        let prefetched =
+            batch.inspect(|batch| prefetch::requests(batch.iter().map(|(_, call)| *call)));
+        for (at, call) in prefetched.flatten().copied() {
             if let Some((list, path)) = watch_of(call.op(), true) {
                 replay.asked[at] = Some(WatchRequest {
                     list,
@@ -280,14 +281,14 @@ impl<'a> Replay<'a> {
 
     /// Matches each answered update to the transaction whose zxid is in its reply.
     fn match_txns_by_reply(&mut self, history: &History<'a>) {
-        let mut near = 0;
+        let mut search_hint = 0;
         for at in &history.answered {
             let call = &history.calls[*at as usize];
             if !call.is_update() {
                 continue;
             }
-            if let Some(position) = self.witness.position_near(near, call.zxid) {
-                near = position;
+            if let Some(position) = self.witness.position_near(search_hint, call.zxid) {
+                search_hint = position;
                 // If two replies name one transaction, keep the first match. `linearizable-writes`
                 // reports the second reply.
                 if self.origins[position] == TxnOrigin::Server {
@@ -314,9 +315,9 @@ impl<'a> Replay<'a> {
         // The reads are already nearly sorted.
         reads.compact_sort();
         let call = |(_, at): &(Zxid, u32)| &history.calls[*at as usize];
-        let few = reads.chunks(prefetch::BATCH_SIZE);
-        let fetched = few.inspect(|few| prefetch::calls(few.iter().map(call)));
-        let mut reads = fetched.flatten().copied().peekable();
+        let batch = reads.chunks(prefetch::BATCH_SIZE);
+        let prefetched = batch.inspect(|batch| prefetch::calls(batch.iter().map(call)));
+        let mut reads = prefetched.flatten().copied().peekable();
         let witness = self.witness;
         let mut cursors = vec![Cursor::default(); history.sessions.len()];
         let mut tracker = ContenderTracker::new(history);
@@ -378,9 +379,9 @@ impl<'a> Replay<'a> {
                 ids: history.identities(call).0,
                 as_of: None,
             };
-            let due = model.read_as(call.op(), call.session, rights);
-            let kinds = permissions::result_kinds(&due, observed);
-            let (observed, expected) = contrast(&differences(observed, &due));
+            let model_result = model.read_as(call.op(), call.session, rights);
+            let kinds = permissions::result_kinds(&model_result, observed);
+            let (observed, expected) = contrast(&differences(observed, &model_result));
             self.wrong_reads.push(Mismatch {
                 call: Some(at),
                 zxid: call.zxid,

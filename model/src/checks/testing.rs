@@ -287,7 +287,7 @@ impl TestEnsemble {
             return false;
         };
         own.applied += 1;
-        let answer = match entry {
+        let response = match entry {
             Entry::CreateSession => {
                 own.model.create_session(stamp);
                 None
@@ -322,7 +322,7 @@ impl TestEnsemble {
                 });
             }
         }
-        if let Some((client, call, result)) = answer
+        if let Some((client, call, result)) = response
             && self.clients[client].replica == replica
         {
             let mut queue = self.clients[client].queue.iter_mut();
@@ -428,11 +428,11 @@ impl TestEnsemble {
             self.record(client, HistoryKind::Session { change });
             return true;
         }
-        let behind = self.replicas[replica].model.last_zxid() < seen;
-        if !behind {
+        let is_lagging = self.replicas[replica].model.last_zxid() < seen;
+        if !is_lagging {
             self.reconnect_unchecked(client, replica);
         }
-        !behind
+        !is_lagging
     }
 
     /// Like `reconnect`, but without checking that the session is alive and the replica is up to
@@ -528,7 +528,7 @@ impl TestEnsemble {
                 _ => None,
             }
         };
-        let mut notices = Vec::new();
+        let mut catch_ups = Vec::new();
         for (path, present) in &own.data {
             let kind = match stat(path) {
                 None if *present => Some(WatchKind::NodeDeleted),
@@ -538,7 +538,7 @@ impl TestEnsemble {
                 Some(_) if !present => Some(WatchKind::NodeCreated),
                 _ => None,
             };
-            notices.push((path.clone(), kind, watch(path)));
+            catch_ups.push((path.clone(), kind, watch(path)));
         }
         for path in own.child.keys() {
             let kind = match stat(path) {
@@ -546,15 +546,15 @@ impl TestEnsemble {
                 Some(stat) if stat.pzxid > own.replied => Some(WatchKind::NodeChildrenChanged),
                 _ => None,
             };
-            notices.push((path.clone(), kind, watch_children(path)));
+            catch_ups.push((path.clone(), kind, watch_children(path)));
         }
-        let deleted = |path: &ZPath, notices: &VecDeque<HistoryKind>| {
-            notices.iter().any(|kind| {
+        let deleted = |path: &ZPath, catch_ups: &VecDeque<HistoryKind>| {
+            catch_ups.iter().any(|kind| {
                 matches!(kind, HistoryKind::Watch { zxid: None, event, .. }
                     if event.path == *path && event.kind == WatchKind::NodeDeleted)
             })
         };
-        for (path, kind, op) in notices {
+        for (path, kind, op) in catch_ups {
             match kind {
                 Some(kind) => {
                     // The client library reports one delete event for a node's data watch and child

@@ -205,17 +205,17 @@ impl Comparison {
             let got = describe_events(got.iter().map(|(_, event)| event));
             return Err(Mismatch::new("events", Value::from(recorded), got));
         }
-        let mut left: Vec<_> = got.iter().collect();
+        let mut unmatched: Vec<_> = got.iter().collect();
         for recorded in recorded {
             let at = if any_order {
                 let same_event = |(zxid, event): &&(Option<Zxid>, WatchEvent)| {
                     self.clone().event(recorded, *zxid, event).is_ok()
                 };
-                left.iter().position(same_event).unwrap_or(0)
+                unmatched.iter().position(same_event).unwrap_or(0)
             } else {
                 0
             };
-            let (zxid, event) = left.remove(at);
+            let (zxid, event) = unmatched.remove(at);
             self.event(recorded, *zxid, event)?;
         }
         Ok(())
@@ -560,12 +560,12 @@ fn compare_text(at: &str, recorded: &Value, got: &str) -> Result<(), Mismatch> {
 /// Compares lists of names, ignoring order.
 fn compare_names(at: &str, recorded: &Value, got: &[Arc<str>]) -> Result<(), Mismatch> {
     let expected = recorded.as_array().map_or(&[][..], Vec::as_slice);
-    let mut left: Vec<&Arc<str>> = got.iter().collect();
+    let mut unmatched: Vec<&Arc<str>> = got.iter().collect();
     let all_found = expected.iter().all(|name| {
-        let found = left.iter().position(|other| text_matches(name, other));
-        found.map(|at| left.swap_remove(at)).is_some()
+        let found = unmatched.iter().position(|other| text_matches(name, other));
+        found.map(|at| unmatched.swap_remove(at)).is_some()
     });
-    if all_found && left.is_empty() {
+    if all_found && unmatched.is_empty() {
         Ok(())
     } else {
         let got: Vec<&str> = got.iter().map(|name| &**name).collect();
@@ -587,7 +587,7 @@ pub(super) fn describe_events<'e>(events: impl Iterator<Item = &'e WatchEvent>) 
 /// prefix.
 fn compare_data(at: &str, recorded: &Value, got: &Data) -> Result<(), Mismatch> {
     let bytes: &[u8] = got.as_deref().unwrap_or_default();
-    let fits = match recorded {
+    let is_match = match recorded {
         Value::Null => got.is_none(),
         Value::String(text) => got.is_some() && text.as_bytes() == bytes,
         Value::Object(spec) => {
@@ -603,7 +603,7 @@ fn compare_data(at: &str, recorded: &Value, got: &Data) -> Result<(), Mismatch> 
         }
         _ => false,
     };
-    if fits {
+    if is_match {
         Ok(())
     } else {
         Err(Mismatch::new(at, recorded.clone(), text::data(got)))

@@ -102,15 +102,15 @@ pub fn recorded_settings(config: Option<&Value>) -> Result<Settings, Mismatch> {
         super_digest: Some(SUPER_DIGEST.into()),
         ..Settings::zookeeper_3_9_5()
     };
-    for (place, words) in config.and_then(Value::as_object).into_iter().flatten() {
-        for word in words.as_array().into_iter().flatten() {
-            match word.as_str().unwrap_or_default() {
+    for (section, options) in config.and_then(Value::as_object).into_iter().flatten() {
+        for option in options.as_array().into_iter().flatten() {
+            match option.as_str().unwrap_or_default() {
                 "enforceQuota=true" => settings.enforce_quota = true,
                 "reconfigEnabled=true" => settings.reconfig_enabled = true,
                 "-Dzookeeper.extendedTypesEnabled=false" => settings.extended_types = false,
                 _ => {
-                    let at = format!("config.{place}");
-                    return Err(Mismatch::new(&at, word, "an unsupported setting"));
+                    let at = format!("config.{section}");
+                    return Err(Mismatch::new(&at, option, "an unsupported setting"));
                 }
             }
         }
@@ -333,11 +333,11 @@ impl Replay {
         received: &mut Inbox,
     ) -> Result<(), Mismatch> {
         let open = self.conns.get(&step.conn).is_some_and(|conn| conn.open);
-        let read = match request {
+        let fits_frame_limit = match request {
             Request::Op(op) => self.service.reads(op),
             _ => true,
         };
-        if !open || !read {
+        if !open || !fits_frame_limit {
             self.disconnect(&step.conn);
             return self.comparison.value("closed", &step.reply["closed"], true);
         }

@@ -76,14 +76,14 @@ impl Step {
 
     /// The requests that the step sends, in order, each with its connection.
     pub fn sent(&self) -> impl Iterator<Item = (&str, &Request)> {
-        let (own, joint): (&[Request], &[(String, Request)]) = match &self.action {
+        let (own, with_conns): (&[Request], &[(String, Request)]) = match &self.action {
             Action::Request(request) => (std::slice::from_ref(request), &[]),
             Action::Pipeline(requests) => (requests, &[]),
             Action::Together(requests) => (&[], requests),
             _ => (&[], &[]),
         };
         let own = own.iter().map(|request| (&*self.conn, request));
-        own.chain(joint.iter().map(|(conn, request)| (&**conn, request)))
+        own.chain(with_conns.iter().map(|(conn, request)| (&**conn, request)))
     }
 }
 
@@ -249,11 +249,11 @@ fn parse_action(conn: &str, name: &str, args: &Value) -> Result<Action, String> 
             if ops.iter().all(|args| args["c"].is_null()) {
                 Action::Pipeline(ops.iter().map(read).collect::<Result<_, _>>()?)
             } else {
-                let joint = ops.iter().map(|args| {
+                let with_conns = ops.iter().map(|args| {
                     let conn = args["c"].as_str().unwrap_or(conn).to_owned();
                     Ok((conn, read(args)?))
                 });
-                Action::Together(joint.collect::<Result<_, String>>()?)
+                Action::Together(with_conns.collect::<Result<_, String>>()?)
             }
         }
         _ => Action::Request(parse_request(name, args)?),
@@ -262,11 +262,11 @@ fn parse_action(conn: &str, name: &str, args: &Value) -> Result<Action, String> 
 
 fn parse_connect(args: &Value) -> Result<Connect, String> {
     let mut connect = Connect::default();
-    let (mut of, mut number, mut password_fits) = (None, None, true);
+    let (mut resumed_name, mut number, mut password_fits) = (None, None, true);
     for (key, value) in args.as_object().into_iter().flatten() {
         match key.as_str() {
             "timeout" => connect.timeout_ms = value.as_i64(),
-            "resume" => of = value.as_str(),
+            "resume" => resumed_name = value.as_str(),
             "passwd" => password_fits = false,
             "sessionId" => number = value.as_i64(),
             "lastZxid" => {
@@ -281,7 +281,7 @@ fn parse_connect(args: &Value) -> Result<Connect, String> {
             other => return Err(format!("connect: unsupported `{other}`")),
         }
     }
-    connect.resume = match (of, number) {
+    connect.resume = match (resumed_name, number) {
         (Some(session), _) => Some(Resume::Of {
             conn: session.trim_start_matches("S:").to_owned(),
             password_fits,

@@ -31,9 +31,9 @@ pub struct Unreadable {
 
 /// Whether a request is part of a multi. Servers parse some operations differently inside a multi.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Place {
-    Alone,
-    Part,
+enum Nesting {
+    TopLevel,
+    InMulti,
 }
 
 /// Parses the request of a step or pipeline entry.
@@ -60,7 +60,7 @@ pub(super) fn parse_request(name: &str, args: &Value) -> Result<Request, String>
             persistent: paths("persistent"),
             recursive: paths("persistentRecursive"),
         }),
-        _ => Request::Op(parse_op(name, args, Place::Alone)?),
+        _ => Request::Op(parse_op(name, args, Nesting::TopLevel)?),
     })
 }
 
@@ -94,7 +94,7 @@ fn malformed_takes_zxid(name: &str, args: &Value) -> Option<bool> {
 }
 
 /// Parses an operation, alone or as part of a multi.
-fn parse_op(name: &str, args: &Value, place: Place) -> Result<Op, String> {
+fn parse_op(name: &str, args: &Value, nesting: Nesting) -> Result<Op, String> {
     let watch = args["watch"].as_bool().unwrap_or(false);
     let version = || {
         let version = args["version"].as_i64();
@@ -109,7 +109,7 @@ fn parse_op(name: &str, args: &Value, place: Place) -> Result<Op, String> {
         "create" | "create2" | "createContainer" | "createTTL" => Op::Create {
             path: parse_path(args)?,
             data: parse_data(&args["data"])?,
-            mode: parse_create_mode(name, args, place)?,
+            mode: parse_create_mode(name, args, nesting)?,
             with_stat: name != "create",
             acl: parse_acl(args)?,
         },
@@ -155,11 +155,11 @@ fn parse_op(name: &str, args: &Value, place: Place) -> Result<Op, String> {
             path: parse_path(args)?,
         },
         "reconfig" => {
-            let words = |key: &str| args[key].as_str().map(Arc::from);
+            let optional_text = |key: &str| args[key].as_str().map(Arc::from);
             Op::Reconfig {
-                joining: words("joining"),
-                leaving: words("leaving"),
-                new_members: words("newMembers"),
+                joining: optional_text("joining"),
+                leaving: optional_text("leaving"),
+                new_members: optional_text("newMembers"),
                 from_config: args["configId"].as_i64().unwrap_or(-1),
             }
         }
@@ -199,7 +199,7 @@ fn parse_op(name: &str, args: &Value, place: Place) -> Result<Op, String> {
                 .ok_or(format!("{name}: `ops` is missing"))?;
             let parts = ops.iter().map(|args| {
                 let part = args["op"].as_str().unwrap_or("");
-                parse_op(part, args, Place::Part).map_err(|e| format!("{name}: {e}"))
+                parse_op(part, args, Nesting::InMulti).map_err(|e| format!("{name}: {e}"))
             });
             let ops = parts.collect::<Result<_, _>>()?;
             match name {
@@ -256,8 +256,8 @@ fn parse_create_flags(mode: &Value) -> Result<Option<i32>, String> {
     let unknown = || format!("unknown create mode {mode}");
     match mode {
         Value::Null => Ok(None),
-        Value::String(word) => {
-            let named = FLAGS.iter().find(|(name, _)| name == word);
+        Value::String(mode_name) => {
+            let named = FLAGS.iter().find(|(name, _)| name == mode_name);
             named.map(|(_, flags)| Some(*flags)).ok_or_else(unknown)
         }
         _ => {
@@ -268,7 +268,7 @@ fn parse_create_flags(mode: &Value) -> Result<Option<i32>, String> {
 }
 
 /// The effective create mode. The operation's name takes precedence over its flags.
-fn parse_create_mode(name: &str, args: &Value, place: Place) -> Result<CreateMode, String> {
+fn parse_create_mode(name: &str, args: &Value, nesting: Nesting) -> Result<CreateMode, String> {
     let flags = parse_create_flags(&args["mode"])?;
     let invalid = |flags, ttl_ms| CreateMode::Invalid { flags, ttl_ms };
     Ok(match (name, flags) {
@@ -288,7 +288,7 @@ fn parse_create_mode(name: &str, args: &Value, place: Place) -> Result<CreateMod
         (_, Some(2)) => CreateMode::PersistentSequential,
         (_, Some(3)) => CreateMode::EphemeralSequential,
         // Outside a multi, the container flag creates a plain persistent node.
-        (_, Some(4)) if place == Place::Alone => CreateMode::Persistent,
+        (_, Some(4)) if nesting == Nesting::TopLevel => CreateMode::Persistent,
         (_, Some(4)) => CreateMode::Container,
         (_, Some(flags)) => invalid(flags, None),
     })

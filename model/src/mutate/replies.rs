@@ -2,7 +2,7 @@
 //! target, and returns `None` if that target is unsuitable.
 
 use super::{
-    Corrupted, Mutator, Rng, UNKNOWN_WRITER, UNSEEN, collect_paths, each_stat, read_of, set_reply,
+    Corrupted, Mutator, Rng, UNKNOWN_WRITER, UNSEEN, collect_paths, each_stat, read_key, set_reply,
     stat_mut,
 };
 use crate::checks::replay::history::{Call, Outcome};
@@ -24,7 +24,7 @@ impl<'a> Mutator<'a> {
         let Outcome::Ok(old) = self.call(*older).outcome() else {
             return None;
         };
-        let (_, path) = read_of(call.op())?;
+        let (_, path) = read_key(call.op())?;
         self.with_reply(
             call,
             "stale response",
@@ -74,7 +74,7 @@ impl<'a> Mutator<'a> {
         let stat = stat_mut(&mut reply)?;
         let may_be_legal = change(stat, rng);
         let may_be_legal = may_be_legal
-            .or_else(|| read_of(call.op()).and_then(|(_, path)| self.unknown_writer_caveat(path)));
+            .or_else(|| read_key(call.op()).and_then(|(_, path)| self.unknown_writer_caveat(path)));
         self.with_reply(call, what, may_be_legal, reply)
     }
 
@@ -102,7 +102,7 @@ impl<'a> Mutator<'a> {
             return None;
         }
         let others = self
-            .answers
+            .completed_calls
             .iter()
             .filter(|at| self.call(**at).id() != call.id());
         let same = |at: &u32| {
@@ -115,13 +115,14 @@ impl<'a> Mutator<'a> {
             });
             seen
         };
-        let again = others.copied().any(|at| same(&at)) || stat.mzxid == stat.czxid;
+        let is_time_seen_elsewhere =
+            others.copied().any(|at| same(&at)) || stat.mzxid == stat.czxid;
         let mut reply = reply.clone();
         stat_mut(&mut reply)?.ctime += 1 + rng.below(1_000) as i64;
         self.with_reply(
             call,
             "wrong creation time",
-            (!again).then_some(UNSEEN),
+            (!is_time_seen_elsewhere).then_some(UNSEEN),
             reply,
         )
     }
@@ -146,8 +147,8 @@ impl<'a> Mutator<'a> {
         };
         // If no completed update wrote the data, an update with an unknown outcome may explain the
         // corrupted data.
-        let doubt = (!written).then_some(UNKNOWN_WRITER);
-        self.with_reply(call, "wrong data", doubt, reply)
+        let caveat = (!written).then_some(UNKNOWN_WRITER);
+        self.with_reply(call, "wrong data", caveat, reply)
     }
 
     pub(super) fn wrong_error(&self, rng: &mut Rng) -> Option<Corrupted> {
@@ -166,7 +167,7 @@ impl<'a> Mutator<'a> {
         };
         let mut paths = Vec::new();
         collect_paths(call.op(), &mut paths);
-        let doubt = paths
+        let caveat = paths
             .iter()
             .find_map(|path| self.unknown_writer_caveat(path));
         let what = format!(
@@ -175,7 +176,7 @@ impl<'a> Mutator<'a> {
             call.process().0,
             call.op()
         );
-        self.with_edit(what, doubt, |events| {
+        self.with_edit(what, caveat, |events| {
             if let HistoryKind::Fail { error, .. } = &mut events[call.done as usize].kind {
                 *error = other;
             }
@@ -246,7 +247,7 @@ impl<'a> Mutator<'a> {
     /// Replaces a read after a session's close with an earlier read of one of that session's
     /// ephemeral nodes.
     pub(super) fn resurrected_ephemeral(&self, rng: &mut Rng) -> Option<Corrupted> {
-        let calls = || self.answers.iter().map(|at| self.call(*at));
+        let calls = || self.completed_calls.iter().map(|at| self.call(*at));
         let closed: Lookup<SessionId, Zxid> = calls()
             .filter(|call| *call.op() == Op::CloseSession)
             .map(|call| (call.session, call.zxid))
@@ -255,14 +256,14 @@ impl<'a> Mutator<'a> {
             let Outcome::Ok(reply) = call.outcome() else {
                 return None;
             };
-            read_of(call.op())?;
+            read_key(call.op())?;
             let owner = stat_of(reply)?.ephemeral_owner;
             Some((call, reply, *closed.get(&owner)?))
         };
         let seen: Vec<_> = calls().copied().filter_map(ended).collect();
-        let (then, reply, end) = *seen.get(rng.below(seen.len()))?;
+        let (earlier_read, reply, end) = *seen.get(rng.below(seen.len()))?;
         let later_reads: Vec<_> = calls()
-            .filter(|call| call.zxid >= end && read_of(call.op()).is_some())
+            .filter(|call| call.zxid >= end && read_key(call.op()).is_some())
             .filter(|call| matches!(call.outcome(), Outcome::Ok(_)))
             .collect();
         let call = *later_reads.get(rng.below(later_reads.len()))?;
@@ -271,9 +272,9 @@ impl<'a> Mutator<'a> {
             call.zxid,
             call.id().0,
             call.process().0,
-            then.op()
+            earlier_read.op()
         );
-        let (asked, answered) = (then.op().clone(), reply.clone());
+        let (asked, answered) = (earlier_read.op().clone(), reply.clone());
         self.with_edit(what, None, |events| {
             if let HistoryKind::Invoke { request, .. } = &mut events[call.invoked as usize].kind {
                 *request = asked;

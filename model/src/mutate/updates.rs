@@ -1,7 +1,7 @@
 //! Corrupts one update in a legal history, for example by removing, reordering or partly applying
 //! it. Each corruption picks a random target, and returns `None` if that target is unsuitable.
 
-use super::{Corrupted, Mutator, Rng, UNSEEN, collect_paths, read_of, set_reply, set_zxid};
+use super::{Corrupted, Mutator, Rng, UNSEEN, collect_paths, read_key, set_reply, set_zxid};
 use crate::checks::replay::history::{Call, Outcome};
 use crate::checks::stat_of;
 use zabsim_types::{
@@ -67,9 +67,12 @@ impl<'a> Mutator<'a> {
                 }
             )
         };
-        let made =
+        let may_have_created =
             |call: &&Call<'_>| container(call.op()) && !matches!(call.outcome(), Outcome::Fail(_));
-        self.history.calls.iter().any(|call| made(&call))
+        self.history
+            .calls
+            .iter()
+            .any(|call| may_have_created(&call))
     }
 
     /// Swaps the zxids of two nearby updates in the same epoch.
@@ -82,7 +85,7 @@ impl<'a> Mutator<'a> {
         if first.epoch() != second.epoch() {
             return None;
         }
-        let named = |call: &Call<'_>| {
+        let has_succeeded = |call: &Call<'_>| {
             let Outcome::Ok(reply) = call.outcome() else {
                 return false;
             };
@@ -90,7 +93,7 @@ impl<'a> Mutator<'a> {
         };
         let may_be_legal = if one.done < two.invoked || one.session == two.session {
             None
-        } else if named(one) || named(two) {
+        } else if has_succeeded(one) || has_succeeded(two) {
             // The swap is detectable only if a client read a `Stat` that contains one of the zxids.
             Some("the updates were concurrent, and their effects may be unobserved")
         } else {
@@ -165,14 +168,19 @@ impl<'a> Mutator<'a> {
             _ => return None,
         };
         // The removal is certainly illegal only if a client read this part's effect.
-        let seen = self.answers.iter().map(|at| self.call(*at)).any(|other| {
-            let (Some((_, read)), Outcome::Ok(reply)) = (read_of(other.op()), other.outcome())
-            else {
-                return false;
-            };
-            let stat = stat_of(reply);
-            read == &**path && stat.is_some_and(|stat| stat.mzxid == *zxid || stat.czxid == *zxid)
-        });
+        let seen = self
+            .completed_calls
+            .iter()
+            .map(|at| self.call(*at))
+            .any(|other| {
+                let (Some((_, read)), Outcome::Ok(reply)) = (read_key(other.op()), other.outcome())
+                else {
+                    return false;
+                };
+                let stat = stat_of(reply);
+                read == &**path
+                    && stat.is_some_and(|stat| stat.mzxid == *zxid || stat.czxid == *zxid)
+            });
         let what = format!(
             "operation {part} omitted: call {} of client {}, {:?}",
             call.id().0,
@@ -208,10 +216,10 @@ impl<'a> Mutator<'a> {
         wrong[other] = errors[culprit];
         let mut paths = Vec::new();
         ops.iter().for_each(|op| collect_paths(op, &mut paths));
-        let doubt = paths
+        let caveat = paths
             .iter()
             .find_map(|path| self.unknown_writer_caveat(path));
         let reply = Reply::MultiFailed { errors: wrong };
-        self.with_reply(call, "error moved to another operation", doubt, reply)
+        self.with_reply(call, "error moved to another operation", caveat, reply)
     }
 }

@@ -39,15 +39,15 @@ impl<'a> Mutator<'a> {
         let found = after.find_map(|(at, event)| match &event.kind {
             HistoryKind::Ok {
                 zxid: header,
-                conn: by,
+                conn: reply_conn,
                 ..
             }
             | HistoryKind::Fail {
                 zxid: header,
-                conn: by,
+                conn: reply_conn,
                 ..
             } => {
-                if by != conn {
+                if reply_conn != conn {
                     return Some(None);
                 }
                 (*header != Zxid::NO_STATE && header >= zxid).then_some(Some(at))
@@ -60,12 +60,12 @@ impl<'a> Mutator<'a> {
 
     pub(super) fn watch_missing(&self, rng: &mut Rng) -> Option<Corrupted> {
         let at = self.random_watch_event(rng)?;
-        let doubt = self
+        let caveat = self
             .first_reply_showing(at)
             .is_none()
             .then_some("the connection may have been lost before the event arrived");
         let what = format!("dropped: event {} {:?}", at + 1, self.events[at].kind);
-        self.with_edit(what, doubt, |events| {
+        self.with_edit(what, caveat, |events| {
             events.remove(at);
         })
     }

@@ -71,7 +71,7 @@ pub(crate) fn needed_providers(acl: &Acl) -> Vec<&'static str> {
 
 /// Whether the client authenticated as this identity. An `auth:` entry expands to all such
 /// identities.
-fn is_proven(id: &Id) -> bool {
+fn is_authenticated(id: &Id) -> bool {
     matches!(&*id.scheme, "digest" | SASL | X509)
 }
 
@@ -92,12 +92,12 @@ fn id_matches(id: &Id, listed: &Id) -> bool {
 
 /// Validates a requested ACL, removes duplicates and expands `auth:` to the connection's proven
 /// identities.
-pub(super) fn normalize_acl(asked: &Acl, ids: &[Id]) -> Result<Acl, ErrorCode> {
-    if asked.is_open() {
+pub(super) fn normalize_acl(requested: &Acl, ids: &[Id]) -> Result<Acl, ErrorCode> {
+    if requested.is_open() {
         return Ok(Acl::OPEN);
     }
     let mut distinct: Vec<&AclEntry> = Vec::new();
-    for entry in asked.entries() {
+    for entry in requested.entries() {
         if !distinct.contains(&entry) {
             distinct.push(entry);
         }
@@ -105,27 +105,29 @@ pub(super) fn normalize_acl(asked: &Acl, ids: &[Id]) -> Result<Acl, ErrorCode> {
     if distinct.is_empty() {
         return Err(ErrorCode::InvalidACL);
     }
-    let mut fixed = Vec::with_capacity(distinct.len());
+    let mut normalized = Vec::with_capacity(distinct.len());
     for entry in distinct {
         match &*entry.id.scheme {
             "auth" => {
-                let before = fixed.len();
+                let before = normalized.len();
                 // An IP address does not count as authenticated.
-                let proven =
-                    (ids.iter()).filter(|id| is_proven(id) && has_provider(&id.scheme, ids));
-                fixed.extend(proven.map(|id| AclEntry {
+                let authenticated =
+                    (ids.iter()).filter(|id| is_authenticated(id) && has_provider(&id.scheme, ids));
+                normalized.extend(authenticated.map(|id| AclEntry {
                     perms: entry.perms,
                     id: id.clone(),
                 }));
-                if fixed.len() == before {
+                if normalized.len() == before {
                     return Err(ErrorCode::InvalidACL);
                 }
             }
-            scheme if is_valid(&entry.id) && has_provider(scheme, ids) => fixed.push(entry.clone()),
+            scheme if is_valid(&entry.id) && has_provider(scheme, ids) => {
+                normalized.push(entry.clone())
+            }
             _ => return Err(ErrorCode::InvalidACL),
         }
     }
-    Ok(Acl::new(fixed))
+    Ok(Acl::new(normalized))
 }
 
 /// Whether two ACLs are equal, ignoring the order of identities expanded from `auth:`. That order
@@ -133,9 +135,10 @@ pub(super) fn normalize_acl(asked: &Acl, ids: &[Id]) -> Result<Acl, ErrorCode> {
 pub(super) fn is_same(one: &Acl, other: &Acl) -> bool {
     let in_order = |acl: &Acl| {
         let mut entries = acl.entries().to_vec();
-        let of_one =
-            |a: &AclEntry, b: &AclEntry| a.perms == b.perms && is_proven(&a.id) && is_proven(&b.id);
-        for identities in entries.chunk_by_mut(of_one) {
+        let are_from_one_expansion = |a: &AclEntry, b: &AclEntry| {
+            a.perms == b.perms && is_authenticated(&a.id) && is_authenticated(&b.id)
+        };
+        for identities in entries.chunk_by_mut(are_from_one_expansion) {
             identities.compact_sort_by(|a, b| a.id.cmp(&b.id));
         }
         entries
@@ -176,12 +179,12 @@ fn user_of(id: &str) -> &str {
 
 /// The identities as `whoAmI` returns them, without password hashes.
 pub(super) fn who_am_i(ids: &[Id]) -> Vec<Id> {
-    let shown = |id: &Id| match &*id.scheme {
+    let without_hash = |id: &Id| match &*id.scheme {
         MISSING_PROVIDER => None,
         "digest" => Some(Id::new("digest", user_of(&id.id))),
         _ => Some(id.clone()),
     };
-    ids.iter().filter_map(shown).collect()
+    ids.iter().filter_map(without_hash).collect()
 }
 
 /// Whether two `whoAmI` responses are equal. If there is a SASL or X.509 identity, the order is
@@ -235,19 +238,19 @@ fn parse_network(id: &str) -> Option<(Vec<u8>, usize)> {
         Some((address, bits)) => (address, Some(bits)),
         None => (id, None),
     };
-    let address = bytes_of(address)?;
-    let most = address.len() * 8;
+    let address = parse_address(address)?;
+    let bits_max = address.len() * 8;
     match bits {
-        None => Some((address, most)),
+        None => Some((address, bits_max)),
         Some(bits) => {
-            let bits = bits.parse().ok().filter(|bits| *bits <= most)?;
+            let bits = bits.parse().ok().filter(|bits| *bits <= bits_max)?;
             Some((address, bits))
         }
     }
 }
 
 /// Parses an IPv4 or IPv6 address into its 4 or 16 bytes.
-fn bytes_of(address: &str) -> Option<Vec<u8>> {
+fn parse_address(address: &str) -> Option<Vec<u8>> {
     Some(match address.parse().ok()? {
         IpAddr::V4(v4) => v4.octets().to_vec(),
         IpAddr::V6(v6) => v6.octets().to_vec(),
@@ -256,7 +259,8 @@ fn bytes_of(address: &str) -> Option<Vec<u8>> {
 
 /// Whether `address` is in the network `listed`, which has the form `address` or `address/bits`.
 fn in_network(address: &str, listed: &str) -> bool {
-    let (Some(address), Some((network, bits))) = (bytes_of(address), parse_network(listed)) else {
+    let (Some(address), Some((network, bits))) = (parse_address(address), parse_network(listed))
+    else {
         return false;
     };
     let bit = |bytes: &[u8], at: usize| bytes[at / 8] >> (7 - at % 8) & 1;
@@ -363,14 +367,14 @@ mod tests {
     fn auth_entries_expand_and_duplicates_are_removed() {
         let entry = |perms, id| AclEntry { perms, id };
         let anyone = entry(Perms::READ, Id::new("world", "anyone"));
-        let asked = Acl::new(vec![
+        let requested = Acl::new(vec![
             anyone.clone(),
             entry(Perms::ALL, Id::new("auth", "ignored")),
             anyone.clone(),
         ]);
-        let fixed = normalize_acl(&asked, &[Id::new("ip", "10.0.0.1"), me()]);
+        let normalized = normalize_acl(&requested, &[Id::new("ip", "10.0.0.1"), me()]);
         let expected = Acl::new(vec![anyone, entry(Perms::ALL, me())]);
-        assert_eq!(fixed, Ok(expected.clone()));
+        assert_eq!(normalized, Ok(expected.clone()));
         assert_eq!(&*masked(&expected).entries()[1].id.id, "me:x");
     }
 }

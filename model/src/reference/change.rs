@@ -108,8 +108,8 @@ impl Model {
 
     /// Executes a write with the given permissions.
     pub fn write_as(&mut self, op: &Op, stamp: Stamp, rights: Rights<'_>) -> OpResult {
-        let (Ok(answer) | Err(answer)) = self.write_if(op, stamp, rights, |_| true);
-        answer
+        let (Ok(result) | Err(result)) = self.write_if(op, stamp, rights, |_| true);
+        result
     }
 
     /// Executes a write if its result satisfies `is_wanted`. Otherwise rolls it back and returns
@@ -123,19 +123,19 @@ impl Model {
     ) -> Result<OpResult, OpResult> {
         self.begin(stamp);
         let closes = *op == Op::CloseSession && self.has_session(stamp.session);
-        let answer = match closes {
+        let result = match closes {
             true => Ok(Reply::Closed),
             false => self.execute(op, stamp, rights),
         };
-        if !is_wanted(&answer) {
+        if !is_wanted(&result) {
             self.roll_back();
-            return Err(answer);
+            return Err(result);
         }
         match closes {
             true => self.close_session(stamp),
             false => self.commit(),
         }
-        Ok(answer)
+        Ok(result)
     }
 
     /// Rolls back all transactions after `mark`. Panics unless `keep_journal` was called.
@@ -157,9 +157,9 @@ impl Model {
     /// The result that [`write_as`](Model::write_as) would return, without changing the tree.
     pub fn probe_as(&mut self, op: &Op, stamp: Stamp, rights: Rights<'_>) -> OpResult {
         self.begin(stamp);
-        let answer = self.execute(op, stamp, rights);
+        let result = self.execute(op, stamp, rights);
         self.roll_back();
-        answer
+        result
     }
 
     /// Executes a write inside the current transaction. Does not close the session for a
@@ -247,7 +247,7 @@ impl Model {
 
     fn create(
         &mut self,
-        asked: &ZPath,
+        requested: &ZPath,
         data: &Data,
         mode: CreateMode,
         acl: &Acl,
@@ -258,15 +258,15 @@ impl Model {
         if mode.is_ephemeral() && self.is_local(stamp.session) {
             return Err(ErrorCode::EphemeralOnLocalSession);
         }
-        let parent_path = prefix_before_last_slash(asked)?;
+        let parent_path = prefix_before_last_slash(requested)?;
         let acl = normalize_acl(acl, rights.ids)?;
         let parent = self.node(parent_path)?;
         self.check_permission(parent, Perms::CREATE, rights)?;
         let path: ZPath = if mode.is_sequential() {
             let first = self.settings().first_sequence;
-            with_sequence_number(asked, first.wrapping_add(parent.creates))
+            with_sequence_number(requested, first.wrapping_add(parent.creates))
         } else {
-            asked.clone()
+            requested.clone()
         };
         validate(&path).map_err(|_| ErrorCode::BadArguments)?;
         if self.nodes.contains_key(&path) {
@@ -354,12 +354,12 @@ impl Model {
         let node = self.valid_node(path)?;
         self.check_permission(node, Perms::WRITE, rights)?;
         let length = |data: &Data| data.as_ref().map_or(0, |bytes| bytes.len() as i64);
-        let more = length(data) - length(&node.data);
-        self.check_quota(path, more, 0)?;
+        let bytes_added = length(data) - length(&node.data);
+        self.check_quota(path, bytes_added, 0)?;
         check_version(node.version, version)?;
         let next = self.settings().version_after(node.version);
         let stat = self.replace_data(path, data, next, stamp);
-        self.add_quota_usage(path, more, 0);
+        self.add_quota_usage(path, bytes_added, 0);
         Ok(Reply::Set { stat })
     }
 
@@ -394,16 +394,16 @@ impl Model {
     fn set_acl(
         &mut self,
         path: &ZPath,
-        asked: &Acl,
+        requested: &Acl,
         version: i32,
         stamp: Stamp,
         rights: Rights<'_>,
     ) -> OpResult {
         validate(path).map_err(|_| ErrorCode::BadArguments)?;
-        let rewind = rewinds_to(asked);
+        let rewind = rewinds_to(requested);
         let acl = match rewind {
             Some(_) => Acl::OPEN,
-            None => normalize_acl(asked, rights.ids)?,
+            None => normalize_acl(requested, rights.ids)?,
         };
         let node = self.node(path)?;
         self.check_permission(node, Perms::ADMIN, rights)?;
@@ -544,17 +544,17 @@ fn check_version(actual: i32, wanted: i32) -> Result<(), ErrorCode> {
 }
 
 /// Appends a sequence number, zero-padded to ten characters.
-fn with_sequence_number(asked: &str, number: i32) -> ZPath {
-    let Ok(mut left) = u32::try_from(number) else {
-        return format!("{asked}{number:010}").into();
+fn with_sequence_number(requested: &str, number: i32) -> ZPath {
+    let Ok(mut remaining) = u32::try_from(number) else {
+        return format!("{requested}{number:010}").into();
     };
     let mut digits = [b'0'; 10];
     for digit in digits.iter_mut().rev() {
-        *digit += (left % 10) as u8;
-        left /= 10;
+        *digit += (remaining % 10) as u8;
+        remaining /= 10;
     }
-    let mut name = String::with_capacity(asked.len() + digits.len());
-    name.push_str(asked);
+    let mut name = String::with_capacity(requested.len() + digits.len());
+    name.push_str(requested);
     name.push_str(str::from_utf8(&digits).expect("digits are valid UTF-8"));
     name.into()
 }

@@ -132,13 +132,13 @@ impl Configuration {
                 .members
                 .iter()
                 .filter(|(other, _)| i64::from(**other) != id);
-            let taken: BTreeSet<_> = others
+            let used_addresses: BTreeSet<_> = others
                 .flat_map(|(_, other)| other.exclusive_addresses())
                 .collect();
             if member.client.is_none()
                 || member
                     .exclusive_addresses()
-                    .any(|place| taken.contains(&place))
+                    .any(|place| used_addresses.contains(&place))
             {
                 return Err(BAD_ARGUMENTS);
             }
@@ -172,32 +172,34 @@ impl Configuration {
 
 /// Parses a full configuration from its properties.
 fn parse_configuration(lines: BTreeMap<&str, &str>) -> Result<Configuration, ConfigError> {
-    let of_groups = |key: &str| key.starts_with("group") || key.starts_with("weight");
-    let known = |key: &str| of_groups(key) || key.starts_with("server.") || key == "version";
+    let is_hierarchy_key = |key: &str| key.starts_with("group") || key.starts_with("weight");
+    let known = |key: &str| is_hierarchy_key(key) || key.starts_with("server.") || key == "version";
     if !lines.keys().all(|key| known(key)) {
         return Err(BAD_ARGUMENTS);
     }
-    let hierarchy = lines.keys().any(|key| of_groups(key));
-    let mut made = Configuration::default();
+    let hierarchy = lines.keys().any(|key| is_hierarchy_key(key));
+    let mut configuration = Configuration::default();
     for (key, value) in lines {
-        let named = || parse_number(key.split_once('.').map_or(key, |(_, after)| after));
+        let key_number = || parse_number(key.split_once('.').map_or(key, |(_, after)| after));
         let first = if key == "version" {
-            made.version = i64::from_str_radix(value, 16).or(Err(MARSHALLING_ERROR))?;
+            configuration.version = i64::from_str_radix(value, 16).or(Err(MARSHALLING_ERROR))?;
             true
         } else if key.starts_with("group") {
-            let id = named()?;
-            let members = made.parse_group(value)?;
-            made.groups.insert(id, members).is_none()
+            let id = key_number()?;
+            let members = configuration.parse_group(value)?;
+            configuration.groups.insert(id, members).is_none()
         } else if key.starts_with("weight") {
-            let id = named()?;
+            let id = key_number()?;
             let weight = u32::try_from(parse_number(value)?).or(Err(ConfigError::AfterAclCheck))?;
-            made.weights
+            configuration
+                .weights
                 .insert(validate_member_id(id)?, weight)
                 .is_none()
         } else {
-            let id = named()?;
+            let id = key_number()?;
             let member = Member::read(value)?;
-            made.members
+            configuration
+                .members
                 .insert(validate_member_id(id)?, member)
                 .is_none()
         };
@@ -206,9 +208,9 @@ fn parse_configuration(lines: BTreeMap<&str, &str>) -> Result<Configuration, Con
         }
     }
     if hierarchy {
-        made.validate_groups()?;
+        configuration.validate_groups()?;
     }
-    Ok(made)
+    Ok(configuration)
 }
 
 impl Configuration {
@@ -264,8 +266,8 @@ impl Member {
             return Err(BAD_ARGUMENTS);
         }
         let server = addresses.first().ok_or(ConfigError::AfterAclCheck)?;
-        let words = host_and_ports(server)?;
-        let (host, one, two, role) = match words[..] {
+        let fields = host_and_ports(server)?;
+        let (host, one, two, role) = match fields[..] {
             [host, one, two] => (host, one, two, None),
             [host, one, two, role] => (host, one, two, Some(role)),
             _ => return Err(BAD_ARGUMENTS),
@@ -298,8 +300,8 @@ impl Member {
         let all = own.into_iter().chain(self.client.clone());
         all.map(|(host, port)| (host.to_ascii_lowercase(), port))
             .filter(|(host, _)| {
-                let here = |ip: IpAddr| ip.is_loopback() || ip.is_unspecified();
-                host != "localhost" && !host.parse().is_ok_and(here)
+                let is_local = |ip: IpAddr| ip.is_loopback() || ip.is_unspecified();
+                host != "localhost" && !host.parse().is_ok_and(is_local)
             })
     }
 }
@@ -328,7 +330,7 @@ impl fmt::Display for Member {
 fn client_address(text: &str) -> Result<(String, u16), ConfigError> {
     match host_and_ports(text)?[..] {
         [] => Err(MARSHALLING_ERROR),
-        [alone] => Ok(("0.0.0.0".to_owned(), parse_port(alone)?)),
+        [port_only] => Ok(("0.0.0.0".to_owned(), parse_port(port_only)?)),
         [host, after] => Ok((host_name(host)?, parse_port(after)?)),
         _ => Err(BAD_ARGUMENTS),
     }
@@ -346,19 +348,19 @@ fn host_and_ports(text: &str) -> Result<Vec<&str>, ConfigError> {
         (None, _) => Ok(vec![&text[1..end]]),
         (Some(_), "") => Err(BAD_ARGUMENTS),
         (Some(_), ports) => {
-            let mut words = vec![&text[1..end]];
-            words.extend(split(ports, ':'));
-            Ok(words)
+            let mut fields = vec![&text[1..end]];
+            fields.extend(split(ports, ':'));
+            Ok(fields)
         }
     }
 }
 
 /// Validates a host name. As in Java, an empty name means `localhost`.
 fn host_name(host: &str) -> Result<String, ConfigError> {
-    let usual = |c: char| c.is_ascii_alphanumeric() || ".-_:".contains(c);
+    let is_supported = |c: char| c.is_ascii_alphanumeric() || ".-_:".contains(c);
     match host {
         "" => Ok("localhost".to_owned()),
-        host if host.chars().all(usual) => Ok(host.to_owned()),
+        host if host.chars().all(is_supported) => Ok(host.to_owned()),
         _ => Err(ConfigError::AfterAclCheck),
     }
 }
@@ -385,8 +387,8 @@ fn validate_member_id(id: i64) -> Result<u8, ConfigError> {
 
 /// Splits like Java's `split`: trailing empty fields are dropped, and an empty string yields one
 /// field.
-fn split(text: &str, by: char) -> Vec<&str> {
-    let mut parts: Vec<&str> = text.split(by).collect();
+fn split(text: &str, separator: char) -> Vec<&str> {
+    let mut parts: Vec<&str> = text.split(separator).collect();
     while !text.is_empty() && parts.last() == Some(&"") {
         parts.pop();
     }
@@ -394,8 +396,8 @@ fn split(text: &str, by: char) -> Vec<&str> {
 }
 
 /// The trimmed, nonempty fields of `text`.
-fn nonempty_fields(text: Option<&str>, by: char) -> impl Iterator<Item = &str> {
-    let parts = text.into_iter().flat_map(move |text| text.split(by));
+fn nonempty_fields(text: Option<&str>, separator: char) -> impl Iterator<Item = &str> {
+    let parts = text.into_iter().flat_map(move |text| text.split(separator));
     parts.map(trimmed).filter(|part| !part.is_empty())
 }
 

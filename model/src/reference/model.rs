@@ -410,9 +410,9 @@ impl Model {
                 Ok(Reply::ChildrenNumber { number })
             }
             Op::GetEphemerals { prefix } => {
-                let mine = self.ephemerals(session);
+                let session_ephemerals = self.ephemerals(session);
                 let within = |path: &&ZPath| path.starts_with(&**prefix);
-                let paths = mine.filter(within).cloned().collect();
+                let paths = session_ephemerals.filter(within).cloned().collect();
                 Ok(Reply::Ephemerals { paths })
             }
             Op::MultiRead { ops } => {
@@ -451,10 +451,10 @@ impl Model {
         if self.matches_read_result(op, session, rights, observed) {
             return true;
         }
-        let timeless = observed
+        let adjusted = observed
             .ok()
             .and_then(|reply| self.with_model_mtime(op, reply));
-        timeless.is_some_and(|reply| self.matches_read_result(op, session, rights, Ok(&reply)))
+        adjusted.is_some_and(|reply| self.matches_read_result(op, session, rights, Ok(&reply)))
     }
 
     /// For a read of the configuration node, a copy of `reply` with the model's `mtime`, and
@@ -545,14 +545,14 @@ impl Model {
 
     /// Calls `visit` with each node in the subtree at `path`.
     pub(super) fn each_at_or_below(&self, path: &str, mut visit: impl FnMut(&Node)) {
-        let mut left = vec![path.trim_end_matches('/').to_owned()];
-        while let Some(path) = left.pop() {
+        let mut pending = vec![path.trim_end_matches('/').to_owned()];
+        while let Some(path) = pending.pop() {
             let Ok(node) = self.node(&path) else {
                 continue;
             };
             visit(node);
             let children = node.children.iter();
-            left.extend(children.map(|name| format!("{path}/{name}")));
+            pending.extend(children.map(|name| format!("{path}/{name}")));
         }
     }
 }

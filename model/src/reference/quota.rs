@@ -29,9 +29,9 @@ impl QuotaValues {
         QuotaValues(
             pairs
                 .map(|pair| {
-                    let mut words = pair.split('=').filter(|word| !word.is_empty());
-                    let key = words.next().unwrap_or_default().to_owned();
-                    let value = words.next().and_then(|word| word.parse().ok());
+                    let mut fields = pair.split('=').filter(|field| !field.is_empty());
+                    let key = fields.next().unwrap_or_default().to_owned();
+                    let value = fields.next().and_then(|field| field.parse().ok());
                     (key, value.unwrap_or(-1))
                 })
                 .collect(),
@@ -110,9 +110,9 @@ impl Model {
         };
         let limits = QuotaValues::read(&limits.data);
         let now = QuotaValues::read(self.counts_before.get(&limited).unwrap_or(&stats.data));
-        let exceeds = |hard: &str, key: &str, more: i64| {
+        let exceeds = |hard: &str, key: &str, added: i64| {
             let limit = limits.get(hard);
-            more != 0 && limit > -1 && now.get(key) + more > limit
+            added != 0 && limit > -1 && now.get(key) + added > limit
         };
         if exceeds("countHardLimit", "count", count) || exceeds("byteHardLimit", "bytes", bytes) {
             return Err(ErrorCode::QuotaExceeded);
@@ -163,9 +163,9 @@ impl Model {
             return;
         };
         let old = node.data.clone();
-        let track = QuotaValues::read(&old);
-        let (count, bytes) = change(&track);
-        node.data = track.write(count, bytes);
+        let values = QuotaValues::read(&old);
+        let (count, bytes) = change(&values);
+        node.data = values.write(count, bytes);
         let before = self.counts_before.entry(subject.into());
         before.or_insert_with(|| old.clone());
         self.undo.push(Undo::QuotaCounts {

@@ -144,13 +144,13 @@ impl WatchTable {
         let mut fired = Vec::new();
         let mut observed_deleted: Vec<(SessionId, &ZPath)> = Vec::new();
         for trigger in triggers {
-            let reached = self.take_watchers(trigger);
-            let gone = trigger.kind == WatchKind::NodeDeleted;
-            for session in reached {
+            let sessions = self.take_watchers(trigger);
+            let deletion = trigger.kind == WatchKind::NodeDeleted;
+            for session in sessions {
                 match trigger.list {
-                    WatchList::Data if gone => observed_deleted.push((session, &trigger.path)),
+                    WatchList::Data if deletion => observed_deleted.push((session, &trigger.path)),
                     WatchList::Child
-                        if gone && observed_deleted.contains(&(session, &trigger.path)) =>
+                        if deletion && observed_deleted.contains(&(session, &trigger.path)) =>
                     {
                         continue;
                     }
@@ -173,27 +173,27 @@ impl WatchTable {
 
     /// The sessions whose watches a trigger fires. Consumes their one-shot watches.
     fn take_watchers(&mut self, trigger: &Trigger) -> Vec<SessionId> {
-        let mut reached: Vec<SessionId> = Vec::new();
+        let mut sessions: Vec<SessionId> = Vec::new();
         if let Some(watchers) = self.list(trigger.list).get_mut(&trigger.path) {
-            reached.extend(watchers.keys());
+            sessions.extend(watchers.keys());
             for modes in watchers.values_mut() {
                 modes.one_shot = false;
             }
             self.drop_empty_entries(trigger.list, &trigger.path);
         }
         if trigger.list == WatchList::Data && self.recursive > 0 {
-            let mut above = parent_of(&trigger.path);
-            while let Some(path) = above {
+            let mut ancestor = parent_of(&trigger.path);
+            while let Some(path) = ancestor {
                 let watchers = self.data.get(path).into_iter().flatten();
                 for (session, modes) in watchers {
-                    if modes.recursive && !reached.contains(session) {
-                        reached.push(*session);
+                    if modes.recursive && !sessions.contains(session) {
+                        sessions.push(*session);
                     }
                 }
-                above = parent_of(path);
+                ancestor = parent_of(path);
             }
         }
-        reached
+        sessions
     }
 
     /// Removes all watches of a session. This scans the whole table, but is rarely needed.
@@ -293,8 +293,8 @@ mod tests {
         ];
         let fired = table.fire(&create, |_, _| true);
         assert_eq!(kinds(&fired), [WatchKind::NodeCreated]);
-        let beside = [trigger(WatchList::Data, WatchKind::NodeCreated, "/ab")];
-        assert!(table.fire(&beside, |_, _| true).is_empty());
+        let sibling = [trigger(WatchList::Data, WatchKind::NodeCreated, "/ab")];
+        assert!(table.fire(&sibling, |_, _| true).is_empty());
         assert!(table.remove(ME, "/a", WatcherType::PersistentRecursive));
         assert!(table.fire(&create, |_, _| true).is_empty());
         assert!(!table.remove(ME, "/a", WatcherType::Any));
@@ -315,12 +315,12 @@ mod tests {
         let path: ZPath = "/a/b".into();
         table.arm(ME, WatchList::Child, &path);
         table.add(ME, &"/".into(), AddWatchMode::PersistentRecursive);
-        let gone = [
+        let deletion = [
             trigger(WatchList::Data, WatchKind::NodeDeleted, "/a/b"),
             trigger(WatchList::Child, WatchKind::NodeDeleted, "/a/b"),
         ];
-        assert_eq!(table.fire(&gone, |_, _| true).len(), 1);
+        assert_eq!(table.fire(&deletion, |_, _| true).len(), 1);
         table.forget(ME);
-        assert!(table.fire(&gone, |_, _| true).is_empty());
+        assert!(table.fire(&deletion, |_, _| true).is_empty());
     }
 }

@@ -271,13 +271,13 @@ impl ConflictContext<'_, '_> {
         let actual = call.observed().expect("the call has a response");
         let differences = text::differences(actual, expected);
         let mut places: BTreeSet<u32> = BTreeSet::new();
-        let mut unnamed = None;
+        let mut gap_zxid = None;
         for zxid in differing_zxids(&differences, actual.ok(), expected.as_ref().ok()) {
             match self.update_at(zxid) {
                 Some(other) => {
                     places.insert(other);
                 }
-                None if zxid > Zxid::ZERO && zxid < call.zxid => unnamed = Some(zxid),
+                None if zxid > Zxid::ZERO && zxid < call.zxid => gap_zxid = Some(zxid),
                 None => {}
             }
         }
@@ -290,7 +290,7 @@ impl ConflictContext<'_, '_> {
         places.remove(&at);
         let last = first_path(call.op()).and_then(|path| self.last_update_of(path, call.zxid));
         // For an error about a node's existence or version, show only the node's last update.
-        let of_node = [actual, expected.as_ref().map_err(|code| *code)]
+        let is_existence_or_version_error = [actual, expected.as_ref().map_err(|code| *code)]
             .iter()
             .any(|answer| {
                 matches!(
@@ -298,7 +298,7 @@ impl ConflictContext<'_, '_> {
                     Err(ErrorCode::BadVersion | ErrorCode::NoNode | ErrorCode::NodeExists)
                 )
             });
-        if of_node && last.is_some() {
+        if is_existence_or_version_error && last.is_some() {
             places.clear();
         }
         if places.is_empty() {
@@ -317,7 +317,7 @@ impl ConflictContext<'_, '_> {
             phrases::line(culprit.answer_line.max(culprit.line)),
             call.zxid
         );
-        if let Some(zxid) = unnamed.filter(|zxid| witness.position(*zxid).is_some()) {
+        if let Some(zxid) = gap_zxid.filter(|zxid| witness.position(*zxid).is_some()) {
             sentence.push_str(&format!(
                 " (transaction {zxid} belongs to an update without a response)"
             ));
@@ -367,21 +367,21 @@ impl ConflictContext<'_, '_> {
     {
         self.history.answered.iter().copied().filter(move |at| {
             let call = &self.history.calls[*at as usize];
-            matches!(call.outcome(), Outcome::Ok(Reply::Created { path: made, .. }) if made == path)
+            matches!(call.outcome(), Outcome::Ok(Reply::Created { path: created, .. }) if created == path)
         })
     }
 
     /// The last successful update of `path` or its children before the zxid `before`.
     fn last_update_of(self, path: &ZPath, before: Zxid) -> Option<u32> {
         let answered = self.history.answered.iter().copied();
-        let of_it = answered.filter(|at| {
+        let updates_of_path = answered.filter(|at| {
             let other = &self.history.calls[*at as usize];
             let own = other.is_update()
                 && other.zxid < before
                 && matches!(other.outcome(), Outcome::Ok(reply) if !matches!(reply, Reply::MultiFailed { .. }));
             own && changes_node(other, path)
         });
-        of_it.max_by_key(|at| self.history.calls[*at as usize].zxid)
+        updates_of_path.max_by_key(|at| self.history.calls[*at as usize].zxid)
     }
 
     /// The notifications of this change.
@@ -511,11 +511,11 @@ impl ConflictContext<'_, '_> {
                 SessionChange::Connected {
                     server, reattached, ..
                 } => {
-                    let how = if *reattached { " again" } else { "" };
+                    let suffix = if *reattached { " again" } else { "" };
                     let session = event.session;
                     notification(
                         None,
-                        format!("connected{how} to {server}, session {session}"),
+                        format!("connected{suffix} to {server}, session {session}"),
                     )
                 }
                 SessionChange::WatchesSet { relative, zxid, .. } => notification(
@@ -564,7 +564,7 @@ fn differing_zxids(
             .iter()
             .any(|(what, ..)| names.iter().any(|name| what.ends_with(name)))
     };
-    let gone = actual.is_none() || expected.is_none();
+    let has_error = actual.is_none() || expected.is_none();
     for reply in actual.into_iter().chain(expected) {
         let parts: Vec<&Reply> = match reply {
             Reply::Multi { results } => results.iter().collect(),
@@ -572,7 +572,7 @@ fn differing_zxids(
             reply => vec![reply],
         };
         for stat in parts.into_iter().filter_map(Reply::stat) {
-            if gone || differs(&["czxid", "ctime", "ephemeralOwner"]) {
+            if has_error || differs(&["czxid", "ctime", "ephemeralOwner"]) {
                 zxids.insert(stat.czxid);
             }
             if differs(&["mzxid", "mtime", "version", "data", "dataLength"]) {
@@ -615,17 +615,24 @@ const CHILDREN_MAX: usize = 2;
 /// Whether a watch set by `op` would fire for this change.
 fn watch_would_fire(op: &Op, kind: WatchKind, path: &ZPath) -> bool {
     match op {
-        Op::GetData { path: of, watch } | Op::Exists { path: of, watch } => {
-            *watch && of == path && kind != WatchKind::NodeChildrenChanged
+        Op::GetData {
+            path: op_path,
+            watch,
         }
+        | Op::Exists {
+            path: op_path,
+            watch,
+        } => *watch && op_path == path && kind != WatchKind::NodeChildrenChanged,
         Op::GetChildren {
-            path: of, watch, ..
+            path: op_path,
+            watch,
+            ..
         } => {
             let of_children = [WatchKind::NodeChildrenChanged, WatchKind::NodeDeleted];
-            *watch && of == path && of_children.contains(&kind)
+            *watch && op_path == path && of_children.contains(&kind)
         }
-        Op::AddWatch { path: of, .. } => {
-            of == path || path.starts_with(&**of) || parent_of(path) == Some(of)
+        Op::AddWatch { path: op_path, .. } => {
+            op_path == path || path.starts_with(&**op_path) || parent_of(path) == Some(op_path)
         }
         _ => false,
     }
@@ -634,22 +641,24 @@ fn watch_would_fire(op: &Op, kind: WatchKind, path: &ZPath) -> bool {
 /// Whether a successful update created, modified or deleted the node at `path`, or created or
 /// deleted one of its children.
 fn changes_node(call: &Call<'_>, path: &ZPath) -> bool {
-    fn one(op: &Op, reply: Option<&Reply>, path: &ZPath) -> bool {
+    fn op_changes_node(op: &Op, reply: Option<&Reply>, path: &ZPath) -> bool {
         match (op, reply) {
-            (_, Some(Reply::Created { path: made, .. })) => {
-                made == path || parent_of(made) == Some(path)
+            (_, Some(Reply::Created { path: created, .. })) => {
+                created == path || parent_of(created) == Some(path)
             }
-            (Op::Delete { path: of, .. } | Op::DeleteContainer { path: of }, _) => {
-                of == path || parent_of(of) == Some(path)
+            (Op::Delete { path: op_path, .. } | Op::DeleteContainer { path: op_path }, _) => {
+                op_path == path || parent_of(op_path) == Some(path)
             }
-            (Op::SetData { path: of, .. } | Op::SetAcl { path: of, .. }, _) => of == path,
+            (Op::SetData { path: op_path, .. } | Op::SetAcl { path: op_path, .. }, _) => {
+                op_path == path
+            }
             (Op::Multi { ops }, Some(Reply::Multi { results })) => ops
                 .iter()
                 .zip(results)
-                .any(|(op, reply)| one(op, Some(reply), path)),
+                .any(|(op, reply)| op_changes_node(op, Some(reply), path)),
             _ => false,
         }
     }
     let reply = call.observed().and_then(Result::ok);
-    one(call.op(), reply, path)
+    op_changes_node(call.op(), reply, path)
 }

@@ -141,7 +141,7 @@ impl Constraints {
         constraints.gap_changes.dedup();
         constraints.fill_spans(history);
         for call in &history.calls {
-            constraints.note_ephemerals(call.op(), call.session);
+            constraints.record_ephemerals(call.op(), call.session);
         }
         constraints.collect_lifetimes(history, settings);
         initial::add_sessions(&mut constraints, history);
@@ -220,9 +220,11 @@ impl Constraints {
     }
 
     /// Adds the ephemeral nodes that `op` may create to `ephemerals`.
-    fn note_ephemerals(&mut self, op: &Op, session: SessionId) {
+    fn record_ephemerals(&mut self, op: &Op, session: SessionId) {
         match op {
-            Op::Multi { ops } => ops.iter().for_each(|op| self.note_ephemerals(op, session)),
+            Op::Multi { ops } => ops
+                .iter()
+                .for_each(|op| self.record_ephemerals(op, session)),
             // For a sequential node, this records the requested path instead of the unknown final
             // name. Both have the same parent, which is all that the search needs.
             Op::Create { path, mode, .. } if mode.is_ephemeral() => {
@@ -239,10 +241,10 @@ impl Constraints {
     fn record_change(&mut self, zxid: Zxid, kind: WatchKind, path: &ZPath) {
         // Most `Stat`s repeat a recent change, so comparing with the last few entries removes most
         // duplicates.
-        let again = |change: &ObservedChange| {
+        let is_duplicate = |change: &ObservedChange| {
             change.zxid == zxid && change.kind == kind && change.path == *path
         };
-        if self.gap_changes.iter().rev().take(8).any(again) {
+        if self.gap_changes.iter().rev().take(8).any(is_duplicate) {
             return;
         }
         let path = path.clone();
@@ -251,9 +253,9 @@ impl Constraints {
 
     /// Records the zxids and changes in notifications, and fills `without_session`.
     fn record_events(&mut self, history: &History<'_>, from_start: bool) {
-        let mut without: Lookup<u32, Option<u32>> = Lookup::new();
+        let mut sessionless_since: Lookup<u32, Option<u32>> = Lookup::new();
         for (at, event) in history.events.iter().enumerate() {
-            let process = without
+            let process = sessionless_since
                 .entry(event.process.0)
                 .or_insert(from_start.then_some(0));
             match &event.kind {
@@ -302,7 +304,7 @@ impl Constraints {
         }
         let before = |zxid: Zxid| Zxid(zxid.0.saturating_sub(1));
         let mut lifetimes: Lookup<SessionId, SessionLifetime> = Lookup::new();
-        let fresh = |session| SessionLifetime {
+        let new_lifetime = |session| SessionLifetime {
             session,
             created_by: Zxid::NO_STATE,
             last: Zxid::ZERO,
@@ -319,7 +321,7 @@ impl Constraints {
             {
                 let life = lifetimes
                     .entry(event.session)
-                    .or_insert_with(|| fresh(event.session));
+                    .or_insert_with(|| new_lifetime(event.session));
                 let calls = &history.calls;
                 let later = calls.partition_point(|call| call.invoked < at as u32);
                 if from[later] != Zxid::NO_STATE {
@@ -348,7 +350,7 @@ impl Constraints {
         {
             let life = lifetimes
                 .entry(session.session)
-                .or_insert_with(|| fresh(session.session));
+                .or_insert_with(|| new_lifetime(session.session));
             for at in &session.answered {
                 let call = &history.calls[*at as usize];
                 if call.zxid == Zxid::NO_STATE {
@@ -390,14 +392,14 @@ impl Constraints {
         seen.compact_sort();
         let mut seen = seen.into_iter().peekable();
         let mut newest = Zxid::ZERO;
-        let mut shown = Vec::with_capacity(history.calls.len());
+        let mut newest_at_invocation = Vec::with_capacity(history.calls.len());
         for call in &history.calls {
             while let Some((_, zxid)) = seen.next_if(|(at, _)| *at < call.invoked) {
                 if zxid != Zxid::NO_STATE {
                     newest = newest.max(zxid);
                 }
             }
-            shown.push(newest);
+            newest_at_invocation.push(newest);
         }
         let conns = connections(history);
         for (slot, session) in history.sessions.iter().enumerate() {
@@ -423,7 +425,11 @@ impl Constraints {
                 self.unanswered.push(UnansweredUpdate {
                     call: *at,
                     slot: slot as u32,
-                    above: shown[*at as usize].max(if refused { Zxid::ZERO } else { last }),
+                    above: newest_at_invocation[*at as usize].max(if refused {
+                        Zxid::ZERO
+                    } else {
+                        last
+                    }),
                     below: Zxid::NO_STATE,
                     conn: conns.get(at).copied().unwrap_or(call.conn),
                     moved: false,
@@ -562,17 +568,19 @@ fn changes_at(gap_changes: &[ObservedChange], zxid: Zxid) -> &[ObservedChange] {
 /// The connection number of each call that lost its response, by call index. It is the client's
 /// connection at the time when the loss was reported.
 fn connections(history: &History<'_>) -> Lookup<u32, u32> {
-    let mut now: Lookup<u32, u32> = Lookup::new();
+    let mut current_conns: Lookup<u32, u32> = Lookup::new();
     let mut conns = Lookup::new();
     for event in history.events {
         match &event.kind {
             HistoryKind::Session {
                 change: SessionChange::Connected { conn, .. },
             } => {
-                now.insert(event.process.0, *conn);
+                current_conns.insert(event.process.0, *conn);
             }
             HistoryKind::Info { id, sent: true, .. } => {
-                if let (Some(conn), Some(at)) = (now.get(&event.process.0), history.index(*id)) {
+                if let (Some(conn), Some(at)) =
+                    (current_conns.get(&event.process.0), history.index(*id))
+                {
                     conns.insert(at as u32, *conn);
                 }
             }

@@ -96,11 +96,15 @@ impl Filled {
     /// proven.
     pub(super) fn given(history: &History<'_>, witness: CommittedLog) -> Filled {
         let answered = history.answered.iter();
-        let named = answered.map(|at| &history.calls[*at as usize]);
-        let named = named.filter(|call| call.is_update() && call.has_state_zxid());
-        let named: LookupSet<Zxid> = named.map(|call| call.zxid).collect();
+        let replied = answered.map(|at| &history.calls[*at as usize]);
+        let replied = replied.filter(|call| call.is_update() && call.has_state_zxid());
+        let replied: LookupSet<Zxid> = replied.map(|call| call.zxid).collect();
         let (mut gaps, mut happened) = (0, 0);
-        for txn in witness.txns.iter().filter(|txn| !named.contains(&txn.zxid)) {
+        for txn in witness
+            .txns
+            .iter()
+            .filter(|txn| !replied.contains(&txn.zxid))
+        {
             gaps += 1;
             // Transactions that servers initiate have no client xid.
             happened += u64::from(txn.cxid != Xid(0));
@@ -171,7 +175,7 @@ pub(super) fn fill(
     } = search_options;
     let constraints = search_options.constraints(history);
     let mut search = search_options.search(history, &constraints);
-    let mut parts = SubtreeSearch {
+    let mut subtrees = SubtreeSearch {
         whole: WholeHistory {
             history,
             constraints: &constraints,
@@ -192,7 +196,9 @@ pub(super) fn fill(
             proof = Proof::Responses;
             break;
         }
-        if let Some(contradiction) = parts.search_subtrees(&search.suspects(), effort_per_subtree) {
+        if let Some(contradiction) =
+            subtrees.search_subtrees(&search.suspects(), effort_per_subtree)
+        {
             proof = Proof::Subtree(contradiction);
             break;
         }
@@ -215,7 +221,7 @@ pub(super) fn fill(
             // Try the subtrees once more, with a larger effort.
             let mut nodes = search.suspects();
             nodes.truncate(SUSPECTS_MAX * 4);
-            match parts.search_subtrees(&nodes, limit / 4) {
+            match subtrees.search_subtrees(&nodes, limit / 4) {
                 Some(contradiction) => {
                     proof = Proof::Subtree(contradiction);
                     SearchResult::Torn { zxid }
@@ -235,7 +241,7 @@ pub(super) fn fill(
         }
         other => other,
     };
-    let effort = parts.effort;
+    let effort = subtrees.effort;
     build_result(search, fill, proof, effort)
 }
 
@@ -294,9 +300,9 @@ impl SubtreeSearch<'_, '_> {
                     if self.effort > self.limit {
                         return None;
                     }
-                    let (shown, effort) = self.whole.explain(&node, effort_per_subtree);
+                    let (subtree_result, effort) = self.whole.explain(&node, effort_per_subtree);
                     self.effort += effort;
-                    let result = match shown {
+                    let result = match subtree_result {
                         SubtreeResult::Contradicted(contradiction) => return Some(contradiction),
                         SubtreeResult::Unknown if effort > 0 => Some(effort_per_subtree),
                         SubtreeResult::Explained | SubtreeResult::Unknown => None,
@@ -343,8 +349,8 @@ pub(super) fn fails_in_every_subtree_log(
     }
     // Reverse order visits descendants before their ancestors.
     roots.into_iter().rev().any(|root| {
-        let (shown, _) = whole.explain_checked(&root.into(), limit / 8, (check, options));
-        matches!(shown, SubtreeResult::Contradicted(_))
+        let (subtree_result, _) = whole.explain_checked(&root.into(), limit / 8, (check, options));
+        matches!(subtree_result, SubtreeResult::Contradicted(_))
     })
 }
 

@@ -138,10 +138,10 @@ impl fmt::Display for Understood {
             self.unknown,
             self.void
         )?;
-        let (made, lost) = self.connections;
+        let (opened, lost) = self.connections;
         write!(
             f,
-            "{} notifications; {made} connections opened, {lost} lost; ",
+            "{} notifications; {opened} connections opened, {lost} lost; ",
             self.notifications
         )?;
         if self.notes.is_empty() {
@@ -238,11 +238,11 @@ pub fn judge(recording: &Recording, settings: &Settings) -> Result<Judged, Fault
     judge_telling(recording, settings, &mut |_| {})
 }
 
-/// Like [`judge`], and passes the summary to `tell` before the search, which may be slow.
+/// Like [`judge`], and passes the summary to `on_summary` before the search, which may be slow.
 pub fn judge_telling(
     recording: &Recording,
     settings: &Settings,
-    tell: &mut dyn FnMut(&Understood),
+    on_summary: &mut dyn FnMut(&Understood),
 ) -> Result<Judged, Fault> {
     let events = &recording.events;
     let options = match &settings.options {
@@ -257,7 +257,7 @@ pub fn judge_telling(
         constraints::local_sessions::mark_closes(&mut history);
     }
     let understood = summarize(recording, &history);
-    tell(&understood);
+    on_summary(&understood);
     let case = Case {
         context: ConflictContext {
             recording,
@@ -277,7 +277,7 @@ pub fn judge_telling(
 pub(crate) fn options_for(recording: &Recording) -> Options {
     let is_known = recording.loopback || recording.is_of_run;
     let address = is_known.then(|| Id::new("ip", "127.0.0.1"));
-    let by_format = || match recording.format {
+    let default_settings = || match recording.format {
         Format::Recorded => crate::reference::Settings::zookeeper_3_9_5(),
         Format::Own => crate::reference::Settings::default(),
     };
@@ -293,7 +293,7 @@ pub(crate) fn options_for(recording: &Recording) -> Options {
         quiet_end: recording.end.quiet,
         staleness: recording.end.staleness.clone(),
         unaware: recording.end.unaware.clone(),
-        settings: recording.settings.clone().unwrap_or_else(by_format),
+        settings: recording.settings.clone().unwrap_or_else(default_settings),
     };
     for (client, address) in &recording.end.addresses {
         options.set_client_address(*client, *address);
@@ -303,11 +303,11 @@ pub(crate) fn options_for(recording: &Recording) -> Options {
 
 /// Whether any watch event carries the zxid of its change, as events do since ZooKeeper 3.9.
 pub fn name_changes(events: &[HistoryEvent]) -> bool {
-    let of = |event: &HistoryEvent| match event.kind {
+    let event_zxid = |event: &HistoryEvent| match event.kind {
         HistoryKind::Watch { zxid, .. } => Some(zxid),
         _ => None,
     };
-    let mut notifications = events.iter().filter_map(of);
+    let mut notifications = events.iter().filter_map(event_zxid);
     notifications.any(|zxid| zxid.is_some())
 }
 

@@ -241,8 +241,8 @@ impl Reader {
         };
         // `json::parse` tolerates input that serde rejects, such as 3.0 for an integer or curly
         // quotes. Serialize such a line again, so that serde can parse the repaired text.
-        let whole = (text.contains(".0") || !text.is_ascii()).then(|| value.to_string());
-        let text = whole.as_deref().unwrap_or(text);
+        let repaired = (text.contains(".0") || !text.is_ascii()).then(|| value.to_string());
+        let text = repaired.as_deref().unwrap_or(text);
         let fields = Fields::new(&value, self.line)?;
         // Nemesis lines may use another clock or none, but must precede the end marker.
         if self.lines > 1 && !self.ended && self.count_if_note(&fields) {
@@ -409,7 +409,7 @@ impl Reader {
         op_name: u32,
         has_null_acl: bool,
     ) -> Result<(), Fault> {
-        let open = Invocation {
+        let invocation = Invocation {
             line: self.line,
             at: self.events.len() as u32,
             process,
@@ -417,7 +417,7 @@ impl Reader {
             ended: 0,
             has_null_acl,
         };
-        match self.calls.insert(id.0, open) {
+        match self.calls.insert(id.0, invocation) {
             None => Ok(()),
             Some(other) => self.fault(format!(
                 "call {} is invoked a second time; the first invocation is on line {}",
@@ -432,17 +432,17 @@ impl Reader {
         let fault = |what: String| Err(Fault::new(line, what));
         match self.calls.get_mut(&id.0) {
             None => fault(format!("call {} completes, but was never invoked", id.0)),
-            Some(open) if open.ended > 0 => fault(format!(
+            Some(invocation) if invocation.ended > 0 => fault(format!(
                 "call {} (line {}) completes a second time",
-                id.0, open.line
+                id.0, invocation.line
             )),
-            Some(open) if open.process != process => fault(format!(
+            Some(invocation) if invocation.process != process => fault(format!(
                 "call {} of process {} (line {}) is completed by process {}",
-                id.0, open.process.0, open.line, process.0
+                id.0, invocation.process.0, invocation.line, process.0
             )),
-            Some(open) => {
-                open.ended = line;
-                Ok(open.at)
+            Some(invocation) => {
+                invocation.ended = line;
+                Ok(invocation.at)
             }
         }
     }
@@ -464,7 +464,7 @@ impl Reader {
         let (events, line_of_event) =
             restore_receive_order(self.events, self.line_of_event, &self.rseqs)?;
         let recorded = self.metadata.recorded;
-        let server = recorded.map(|of| match of.servers {
+        let server = recorded.map(|real_servers| match real_servers.servers {
             1 => "one server".to_owned(),
             servers => format!("{servers} servers"),
         });
@@ -479,14 +479,15 @@ impl Reader {
             notes: self.notes,
             lines: self.lines,
             server: self.server.or(server),
-            alone: self.alone || recorded.is_some_and(|of| of.servers == 1),
-            loopback: self.local && !self.remote || recorded.is_some_and(|of| of.loopback),
+            alone: self.alone || recorded.is_some_and(|real_servers| real_servers.servers == 1),
+            loopback: self.local && !self.remote
+                || recorded.is_some_and(|real_servers| real_servers.loopback),
             settings: self.metadata.settings,
             log: self.metadata.log,
             lines_of: self
                 .calls
                 .into_any_order()
-                .map(|(id, open)| (id, (open.line, open.ended)))
+                .map(|(id, invocation)| (id, (invocation.line, invocation.ended)))
                 .collect(),
         })
     }

@@ -382,7 +382,7 @@ fn inconsistent_fields_are_rejected() {
 }
 
 #[test]
-fn a_gzip_that_ends_early_is_refused() {
+fn a_truncated_gzip_file_is_rejected() {
     let path = concat!(
         env!("CARGO_MANIFEST_DIR"),
         "/tests/data/histories/r12-restart-5c-1n.jsonl.gz"
@@ -478,7 +478,7 @@ fn nemesis_lines_are_never_errors() {
 
 /// An incomplete multi result parses, but is not a legal response.
 #[test]
-fn half_a_multi_is_not_legal() {
+fn a_partial_multi_result_is_illegal() {
     let two = r#""results":[{"err":-103},{"err":-2}]"#;
     let asked = r#"{"i":5,"type":"invoke","process":0,"session":"0x7","id":2,"op":"multi","ops":[{"op":"create","path":"/b","data":"y"},{"op":"delete","path":"/a","version":0}],"time_ns":6000}"#;
     let check_history = |asked: Option<&str>, results: &str| {
@@ -526,8 +526,8 @@ fn an_auth_without_a_response_may_apply() {
     let set = r#"{"type":"invoke","process":0,"session":"0x7","id":21,"op":"setData","path":"/a","data":"new","version":-1,"time_ns":4200}"#;
     let lost = r#"{"type":"session","event":"disconnected","process":0,"session":"0x7","conn":1,"time_ns":5200}"#;
     let other = r#"{"type":"session","event":"connected","process":1,"session":"0x8","server":"127.0.0.1:2181","conn":1,"rseq":1,"time_ns":6000}"#;
-    let look = r#"{"type":"invoke","process":1,"session":"0x8","id":30,"op":"exists","path":"/a","time_ns":6100}"#;
-    let saw = r#"{"type":"ok","process":1,"session":"0x8","id":30,"result":{"stat":{"czxid":2,"mzxid":3,"ctime":5,"mtime":6,"version":1,"cversion":0,"aversion":0,"ephemeralOwner":0,"dataLength":3,"numChildren":0,"pzxid":2}},"zxid":4,"xid":1,"conn":1,"rseq":2,"time_ns":6200}"#;
+    let exists_request = r#"{"type":"invoke","process":1,"session":"0x8","id":30,"op":"exists","path":"/a","time_ns":6100}"#;
+    let exists_reply = r#"{"type":"ok","process":1,"session":"0x8","id":30,"result":{"stat":{"czxid":2,"mzxid":3,"ctime":5,"mtime":6,"version":1,"cversion":0,"aversion":0,"ephemeralOwner":0,"dataLength":3,"numChildren":0,"pzxid":2}},"zxid":4,"xid":1,"conn":1,"rseq":2,"time_ns":6200}"#;
     let check_history = |more: &[&str]| {
         let mut all = lines();
         all.truncate(4);
@@ -537,11 +537,11 @@ fn an_auth_without_a_response_may_apply() {
         let recording = read_lines(&all).unwrap_or_else(|fault| panic!("{fault}"));
         judge(&recording, &Settings::default()).expect("completions match invocations")
     };
-    let proven = check_history(&[add_auth, set, lost, other, look, saw]);
+    let proven = check_history(&[add_auth, set, lost, other, exists_request, exists_reply]);
     assert!(proven.is_legal(), "{:?}", proven.conflict);
-    let unproven = check_history(&[set, lost, other, look, saw]);
+    let unproven = check_history(&[set, lost, other, exists_request, exists_reply]);
     assert_eq!(unproven.verdict(), Verdict::Fail);
-    let too_late = check_history(&[set, add_auth, lost, other, look, saw]);
+    let too_late = check_history(&[set, add_auth, lost, other, exists_request, exists_reply]);
     assert_eq!(too_late.verdict(), Verdict::Fail);
 }
 
@@ -587,11 +587,11 @@ proptest! {
     #[test]
     fn mangled_lines_never_panic(edits in prop::collection::vec((0..11usize, any::<prop::sample::Index>(), any::<u8>(), 0..5u8), 1..4)) {
         let mut lines: Vec<Vec<u8>> = VALID_LINES.iter().map(|line| line.as_bytes().to_vec()).collect();
-        for (line, at, byte, how) in edits {
+        for (line, at, byte, edit_kind) in edits {
             let other = lines[(line * 7 + 3) % 11].clone();
             let text = &mut lines[line];
             let place = at.index(text.len().max(1)).min(text.len());
-            match how {
+            match edit_kind {
                 0 => text.truncate(place),
                 1 => text.insert(place, byte),
                 2 if place < text.len() => text[place] = byte,

@@ -145,20 +145,20 @@ impl ConflictContext<'_, '_> {
             let event = match step {
                 Step::Done(at) => {
                     let call = &history.calls[at as usize];
-                    let shown = &mut clients[call.client as usize];
-                    if call.is_definite() && call.has_state_zxid() && call.zxid > shown.reply.0 {
-                        shown.reply = (call.zxid, now);
+                    let observed = &mut clients[call.client as usize];
+                    if call.is_definite() && call.has_state_zxid() && call.zxid > observed.reply.0 {
+                        observed.reply = (call.zxid, now);
                     }
                     continue;
                 }
                 Step::Event(event) => event,
             };
-            let shown = &mut clients[history.client(event.process)];
+            let observed = &mut clients[history.client(event.process)];
             let (zxid, notification) = match &event.kind {
                 HistoryKind::Session {
                     change: SessionChange::Connected { .. },
                 } => {
-                    shown.reset();
+                    observed.reset();
                     continue;
                 }
                 HistoryKind::Watch {
@@ -168,8 +168,8 @@ impl ConflictContext<'_, '_> {
                 } => (*zxid, event),
                 _ => continue,
             };
-            let Some((place, found)) = shown.find_conflicting_message(zxid, notification) else {
-                shown.record_notification(zxid, notification, now);
+            let Some((place, found)) = observed.find_conflicting_message(zxid, notification) else {
+                observed.record_notification(zxid, notification, now);
                 continue;
             };
             let parts = [place, now].into_iter().filter_map(|at| self.event(at));

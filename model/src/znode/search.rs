@@ -89,7 +89,7 @@ enum Move {
 /// The point in a search step at which a state is memoized. It is part of the memoization key, so
 /// that one state at two such points does not count as a repeated visit.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-enum Place {
+enum MemoPoint {
     /// Before replaying an update that has a reply.
     Answered,
     /// Before choosing among the candidates for a gap.
@@ -102,7 +102,7 @@ enum Place {
 struct DeepestFailure {
     failure: Failure,
     /// The candidates chosen for gaps, each with its index in the log.
-    taken: Vec<(usize, Candidate)>,
+    chosen: Vec<(usize, Candidate)>,
     /// The length of each epoch's unobserved tail, by epoch.
     unobserved_tail: BTreeMap<u32, u32>,
 }
@@ -115,7 +115,7 @@ pub(super) struct Search<'h, 'a> {
     pub model: Model,
     pub txns: Vec<CommittedTxn>,
     /// The candidates chosen for gaps, each with its index in the log.
-    taken: Vec<(usize, Candidate)>,
+    chosen: Vec<(usize, Candidate)>,
     /// The updates with unknown outcome that are in the log, as indexes into
     /// `Constraints::unanswered`.
     pub used: BTreeSet<u32>,
@@ -128,7 +128,7 @@ pub(super) struct Search<'h, 'a> {
     /// The number of failures that involved each node.
     failures: Lookup<ZPath, u64>,
     /// The memoized states: the place, the zxid, the length of the unobserved tail and the digest.
-    seen: LookupSet<(Place, Zxid, u32, u64)>,
+    visited_states: LookupSet<(MemoPoint, Zxid, u32, u64)>,
     /// The number of transactions replayed, including those undone.
     pub effort: u64,
     /// The maximum `effort`.
@@ -190,13 +190,13 @@ impl<'h, 'a> Search<'h, 'a> {
             settings,
             model: initial_model(history, constraints, settings),
             txns: Vec::with_capacity(constraints.updates.len()),
-            taken: Vec::new(),
+            chosen: Vec::new(),
             used: BTreeSet::new(),
             ended: BTreeSet::new(),
             state: None,
             choices: Vec::new(),
             failures: Lookup::new(),
-            seen: LookupSet::new(),
+            visited_states: LookupSet::new(),
             effort: 0,
             limit,
             deepest: None,
@@ -218,7 +218,7 @@ impl<'h, 'a> Search<'h, 'a> {
 
     /// The number of gaps filled in the current log.
     pub fn gaps(&self) -> u64 {
-        self.taken.len() as u64
+        self.chosen.len() as u64
     }
 
     /// Whether the search can backtrack.
@@ -230,7 +230,7 @@ impl<'h, 'a> Search<'h, 'a> {
     fn start_over(&mut self) -> State {
         self.model = initial_model(self.history, self.constraints, self.settings);
         self.txns.clear();
-        self.taken.clear();
+        self.chosen.clear();
         self.used.clear();
         self.ended.clear();
         self.choices.clear();
@@ -266,21 +266,21 @@ impl<'h, 'a> Search<'h, 'a> {
                 self.finish_best_attempt();
                 return Some(SearchResult::Unknown { zxid });
             }
-            let why = match self.step(&mut state) {
+            let reason = match self.step(&mut state) {
                 Ok(true) => continue,
                 Ok(false) => {
                     self.append_unobserved_txns(&mut state);
                     return Some(SearchResult::Whole);
                 }
-                Err(why) => why,
+                Err(reason) => reason,
             };
-            let about = self.record_failure(state.at, why);
+            let involved_node = self.record_failure(state.at, reason);
             let out_of_effort = self.effort > self.limit;
             // Stop pruning by watches at half of the effort limit. The other half is reserved for
             // logs in which a notification is lost.
             let pruned_by_watches = self.pruned_by_watches.get() && self.unchanged.is_some();
-            let enough = out_of_effort || pruned_by_watches && self.effort > self.limit / 2;
-            if self.lookahead.is_none() && self.has_branched && !enough {
+            let should_stop = out_of_effort || pruned_by_watches && self.effort > self.limit / 2;
+            if self.lookahead.is_none() && self.has_branched && !should_stop {
                 let first = self.settings.first_sequence;
                 self.lookahead = Some(Lookahead::new(
                     self.history,
@@ -296,20 +296,23 @@ impl<'h, 'a> Search<'h, 'a> {
                 self.has_backjumped |= !self.choices.is_empty();
                 self.choices.clear();
             }
-            if let Some(before) = self.pop_choice(about.as_ref()).filter(|_| !enough) {
+            if let Some(before) = self
+                .pop_choice(involved_node.as_ref())
+                .filter(|_| !should_stop)
+            {
                 state = self.roll_back(before);
                 continue;
             }
-            if self.backjumping_enabled && self.has_backjumped && !enough {
+            if self.backjumping_enabled && self.has_backjumped && !should_stop {
                 // Fall back to exhaustive chronological backtracking.
                 self.backjumping_enabled = false;
-                self.seen.clear();
+                self.visited_states.clear();
                 state = self.start_over();
                 continue;
             }
             if pruned_by_watches && !out_of_effort {
                 // Allow lost notifications, so that the watch check has a log to report on.
-                self.cut_short |= enough;
+                self.cut_short |= should_stop;
                 self.allow_lost_events();
                 state = self.start_over();
                 continue;
@@ -366,7 +369,7 @@ impl<'h, 'a> Search<'h, 'a> {
     /// Allows logs in which a notification was lost.
     fn allow_lost_events(&mut self) {
         self.unchanged = None;
-        self.seen.clear();
+        self.visited_states.clear();
         self.deepest = None;
         (self.backjumping_enabled, self.has_backjumped) = (true, false);
     }
@@ -395,7 +398,7 @@ impl<'h, 'a> Search<'h, 'a> {
         self.memo_disabled = accepts.is_some();
         let mut state = self.start_over();
         loop {
-            let why = match self.step(&mut state) {
+            let reason = match self.step(&mut state) {
                 Ok(true) if self.is_too_long() => Reason::Refused,
                 Ok(true) => continue,
                 Ok(false) => {
@@ -410,9 +413,9 @@ impl<'h, 'a> Search<'h, 'a> {
                     }
                     Reason::Refused
                 }
-                Err(why) => why,
+                Err(reason) => reason,
             };
-            self.record_failure(state.at, why);
+            self.record_failure(state.at, reason);
             match self.choices.pop().filter(|_| self.effort <= self.limit) {
                 Some(before) => state = self.roll_back(before),
                 None => return self.deepest.take().map(|deepest| deepest.failure),
@@ -423,7 +426,7 @@ impl<'h, 'a> Search<'h, 'a> {
     /// Combines `failure` with the current choices, so that this attempt can be rebuilt later.
     fn snapshot_failure(&self, failure: Failure) -> DeepestFailure {
         let mut unobserved_tail: BTreeMap<u32, u32> = BTreeMap::new();
-        for (at, _) in &self.taken {
+        for (at, _) in &self.chosen {
             let at = self.txns[*at].zxid;
             if let Some(more) = at
                 .counter()
@@ -434,7 +437,7 @@ impl<'h, 'a> Search<'h, 'a> {
         }
         DeepestFailure {
             failure,
-            taken: self.taken.clone(),
+            chosen: self.chosen.clone(),
             unobserved_tail,
         }
     }
@@ -496,7 +499,7 @@ impl<'h, 'a> Search<'h, 'a> {
         match self.constraints.updates.get(state.update) {
             Some((zxid, call)) if *zxid == state.at => {
                 if self.has_backtracked && self.effort.is_multiple_of(MEMO_INTERVAL) {
-                    self.memoize(Place::Answered, state)?;
+                    self.memoize(MemoPoint::Answered, state)?;
                 }
                 state.update += 1;
                 self.replay_answered(state, *call)?;
@@ -514,12 +517,12 @@ impl<'h, 'a> Search<'h, 'a> {
     }
 
     /// Memoizes the state, and fails if it was visited before.
-    fn memoize(&mut self, place: Place, state: &State) -> Result<(), Reason> {
+    fn memoize(&mut self, point: MemoPoint, state: &State) -> Result<(), Reason> {
         if self.lenient || self.memo_disabled || !self.has_backtracked {
             return Ok(());
         }
-        let key = (place, state.at, state.unobserved_tail, self.digest(state));
-        if self.seen.insert(key) {
+        let key = (point, state.at, state.unobserved_tail, self.digest(state));
+        if self.visited_states.insert(key) {
             return Ok(());
         }
         Err(Reason::AlreadyVisited)
@@ -584,7 +587,7 @@ impl<'h, 'a> Search<'h, 'a> {
             return Ok(false);
         };
         if !self.lenient && self.can_extend_epoch(state) {
-            self.memoize(Place::Tail, state)?;
+            self.memoize(MemoPoint::Tail, state)?;
             self.push_choice(state, vec![Move::ExtendEpoch]);
         }
         (state.at, state.unobserved_tail) = (Zxid::new(*next, 0), 0);
@@ -634,9 +637,10 @@ impl<'h, 'a> Search<'h, 'a> {
         let zxid = state.at;
         let stamp = self.stamp(call.session, zxid);
         let observed = call.observed().expect("the call has a response");
-        let as_seen = |result: &OpResult| result.as_ref().map_err(|code| *code) == observed;
-        let result = write_with_permissions(&mut self.model, self.history, call, stamp, as_seen);
-        let fits = as_seen(&result);
+        let matches_reply = |result: &OpResult| result.as_ref().map_err(|code| *code) == observed;
+        let result =
+            write_with_permissions(&mut self.model, self.history, call, stamp, matches_reply);
+        let is_match = matches_reply(&result);
         let what = effect(call.op(), observed);
         if self.model.has_sweepable() {
             state.sweepable = zxid;
@@ -645,7 +649,7 @@ impl<'h, 'a> Search<'h, 'a> {
         if self.lenient {
             return Ok(());
         }
-        if !fits {
+        if !is_match {
             let expected = Some(result);
             return Err(Reason::WrongResponse { call: at, expected });
         }
@@ -659,12 +663,17 @@ impl<'h, 'a> Search<'h, 'a> {
             return Ok(());
         };
         let triggers = self.model.triggers();
-        let fired = |change: &&ObservedChange| {
+        let is_not_triggered = |change: &&ObservedChange| {
             let same =
                 |trigger: &Trigger| trigger.kind == change.kind && trigger.path == change.path;
             !triggers.iter().any(same)
         };
-        let wrong = match self.constraints.observed_at(zxid).iter().find(fired) {
+        let wrong = match self
+            .constraints
+            .observed_at(zxid)
+            .iter()
+            .find(is_not_triggered)
+        {
             Some(change) => Reason::SpuriousEvent(change.clone()),
             None => {
                 let forbidden = |trigger: &&Trigger| unchanged.forbids(zxid, trigger, self.history);
@@ -706,7 +715,7 @@ impl<'h, 'a> Search<'h, 'a> {
     /// Fills the current gap with its most likely candidate, and saves the others for backtracking.
     fn fill_gap(&mut self, state: &mut State) -> Result<(), Reason> {
         if let Some(deepest) = &self.best_attempt
-            && let Some((at, candidate)) = deepest.taken.get(self.taken.len())
+            && let Some((at, candidate)) = deepest.chosen.get(self.chosen.len())
             && *at == self.txns.len()
         {
             let candidate = candidate.clone();
@@ -729,7 +738,7 @@ impl<'h, 'a> Search<'h, 'a> {
         }
         let first = candidates.remove(0);
         if !candidates.is_empty() {
-            self.memoize(Place::Gap, state)?;
+            self.memoize(MemoPoint::Gap, state)?;
             self.push_choice(
                 state,
                 candidates.into_iter().rev().map(Move::FillGap).collect(),

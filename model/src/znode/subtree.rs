@@ -93,15 +93,15 @@ impl WholeHistory<'_, '_> {
         // Two cases rule out a projection. With quotas, writes depend on nodes outside the subtree.
         // With an initial tree, the history does not create all nodes, which the projection
         // assumes.
-        let part = match self.settings.enforce_quota || self.history.initial.is_some() {
+        let subtree = match self.settings.enforce_quota || self.history.initial.is_some() {
             true => None,
             false => Subtree::of(self.history, root),
         };
         let digest = self.settings.super_digest.as_deref();
-        let Some(part) = part else {
+        let Some(subtree) = subtree else {
             return (SubtreeResult::Unknown, 0);
         };
-        let Ok(history) = History::new(&part.events, self.history.given_identities(), digest)
+        let Ok(history) = History::new(&subtree.events, self.history.given_identities(), digest)
         else {
             return (SubtreeResult::Unknown, 0);
         };
@@ -111,7 +111,7 @@ impl WholeHistory<'_, '_> {
             ..self.settings.clone()
         };
         let mut constraints = Constraints::new(&history, &settings, false);
-        constraints.narrow(self.constraints, self.history, &history, &part);
+        constraints.narrow(self.constraints, self.history, &history, &subtree);
         let mut search = Search::new(&history, &constraints, &settings, limit);
         let failure = match check {
             None => search.exhaust(None),
@@ -125,7 +125,7 @@ impl WholeHistory<'_, '_> {
                     let txns = txns.to_vec();
                     accepts(
                         name,
-                        &part.events,
+                        &subtree.events,
                         &CommittedLog { txns },
                         &options,
                         &sessions,
@@ -133,7 +133,7 @@ impl WholeHistory<'_, '_> {
                 }))
             }
         };
-        let shown = match failure {
+        let search_result = match failure {
             None => SubtreeResult::Explained,
             Some(_) if search.effort > limit => SubtreeResult::Unknown,
             Some(failure) => {
@@ -145,7 +145,7 @@ impl WholeHistory<'_, '_> {
                 }))
             }
         };
-        (shown, search.effort)
+        (search_result, search.effort)
     }
 }
 
@@ -165,24 +165,24 @@ impl Subtree {
         if &**root == "/" || is_within(root, "/zookeeper") {
             return None;
         }
-        let mut part = Subtree {
+        let mut subtree = Subtree {
             root: root.clone(),
             events: Vec::with_capacity(history.events.len()),
             outside_zxids: Vec::new(),
         };
         let mut kept = Vec::with_capacity(history.calls.len());
         for call in &history.calls {
-            if part.couples_to_siblings(call.op()) {
+            if subtree.couples_to_siblings(call.op()) {
                 return None;
             }
-            let (op, reply) = part.project_call(call)?;
+            let (op, reply) = subtree.project_call(call)?;
             if op.is_none() && call.is_definite() && call.is_update() && call.has_state_zxid() {
-                part.outside_zxids.push(call.zxid);
+                subtree.outside_zxids.push(call.zxid);
             }
             kept.push((op, reply));
         }
-        part.outside_zxids.compact_sort();
-        part.outside_zxids.dedup();
+        subtree.outside_zxids.compact_sort();
+        subtree.outside_zxids.dedup();
         for event in history.events {
             let index = |id: &CallId| history.index(*id).expect("the call was examined");
             let kind = match &event.kind {
@@ -212,16 +212,16 @@ impl Subtree {
                         _ => Reply::Synced { path: "/".into() },
                     },
                 },
-                HistoryKind::Watch { event, .. } if !part.contains(&event.path) => continue,
-                HistoryKind::Recipe(recipe) if !part.contains(&recipe.object) => continue,
+                HistoryKind::Watch { event, .. } if !subtree.contains(&event.path) => continue,
+                HistoryKind::Recipe(recipe) if !subtree.contains(&recipe.object) => continue,
                 kind => kind.clone(),
             };
-            part.events.push(HistoryEvent {
+            subtree.events.push(HistoryEvent {
                 kind,
                 ..event.clone()
             });
         }
-        Some(part)
+        Some(subtree)
     }
 
     /// Whether `path` is in the subtree.
@@ -266,7 +266,7 @@ impl Subtree {
         Option<Cow<'a, Op>>,
         Option<Result<Cow<'a, Reply>, ErrorCode>>,
     )> {
-        let none = Some((None, None));
+        let dropped = Some((None, None));
         match (call.op(), call.outcome()) {
             (Op::AddAuth { .. }, Outcome::Ok(reply)) => Some((
                 Some(Cow::Borrowed(call.op())),
@@ -280,7 +280,7 @@ impl Subtree {
                     Some(Ok(Cow::Borrowed(reply))),
                 ))
             }
-            (_, Outcome::Unsent | Outcome::Refused) => none,
+            (_, Outcome::Unsent | Outcome::Refused) => dropped,
             (op, Outcome::Unknown) if call.is_update() => {
                 Some((self.project_unanswered(op)?, None))
             }
@@ -290,7 +290,7 @@ impl Subtree {
                     let reply = call.observed()?.ok()?;
                     Some((Some(Cow::Borrowed(op)), Some(Ok(Cow::Borrowed(reply)))))
                 } else {
-                    none
+                    dropped
                 }
             }
             (op, Outcome::Ok(reply)) if call.is_update() => Some(
@@ -308,7 +308,7 @@ impl Subtree {
                 self.project_read(op, reply)
                     .map_or((None, None), |(op, reply)| (Some(op), Some(Ok(reply)))),
             ),
-            _ => none,
+            _ => dropped,
         }
     }
 
@@ -339,8 +339,8 @@ impl Subtree {
             (Op::CloseSession, _) => whole,
             (Op::Multi { ops }, Reply::Multi { results }) => {
                 let parts = ops.iter().zip(results);
-                let left = parts.filter_map(|(op, reply)| self.project_update(op, reply));
-                let (ops, results): (Vec<Op>, Vec<Reply>) = left
+                let projected = parts.filter_map(|(op, reply)| self.project_update(op, reply));
+                let (ops, results): (Vec<Op>, Vec<Reply>) = projected
                     .map(|(op, reply)| (op.into_owned(), reply.into_owned()))
                     .unzip();
                 (!ops.is_empty()).then_some((
@@ -422,11 +422,11 @@ impl Subtree {
         Some(match op {
             Op::CloseSession => Some(Cow::Borrowed(op)),
             Op::Multi { ops } => {
-                let mut left = Vec::new();
+                let mut projected = Vec::new();
                 for op in ops {
-                    left.extend(self.project_unanswered(op)?.map(Cow::into_owned));
+                    projected.extend(self.project_unanswered(op)?.map(Cow::into_owned));
                 }
-                (!left.is_empty()).then_some(Cow::Owned(Op::Multi { ops: left }))
+                (!projected.is_empty()).then_some(Cow::Owned(Op::Multi { ops: projected }))
             }
             Op::Create { path, mode, .. } if mode.is_sequential() => {
                 let inside = parent_of(path).is_some_and(|parent| self.contains(parent));
@@ -493,20 +493,20 @@ fn is_within(path: &str, above: &str) -> bool {
 }
 
 impl Constraints {
-    /// Copies the constraints of the whole history into these constraints of the subtree `part`,
-    /// because the whole history gives tighter bounds. `history` is the projected history.
+    /// Copies the constraints of the whole history into these constraints of `subtree`, because the
+    /// whole history gives tighter bounds. `history` is the projected history.
     fn narrow(
         &mut self,
         whole: &Constraints,
         history_of_whole: &History<'_>,
         history: &History<'_>,
-        part: &Subtree,
+        subtree: &Subtree,
     ) {
         self.is_subtree = true;
         self.epochs = whole.epochs.clone();
         self.lifetimes = whole.lifetimes.clone();
-        self.outside_zxids = part.outside_zxids.clone();
-        let inside = |change: &&ObservedChange| part.contains(&change.path);
+        self.outside_zxids = subtree.outside_zxids.clone();
+        let inside = |change: &&ObservedChange| subtree.contains(&change.path);
         self.gap_changes = whole.gap_changes.iter().filter(inside).cloned().collect();
         self.notified = whole.notified.iter().filter(inside).cloned().collect();
         let places: Lookup<u64, &UnansweredUpdate> = whole

@@ -36,7 +36,7 @@ impl Routing {
 
     /// The number of shards assigned to `node`.
     pub fn load(&self, node: u32) -> usize {
-        self.shards.iter().filter(|of| **of == node).count()
+        self.shards.iter().filter(|owner| **owner == node).count()
     }
 }
 

@@ -89,13 +89,14 @@ pub(super) fn for_model<'a>(
     core: &[u32],
 ) -> Option<Explanation<'a>> {
     let groups = by_key(calls, object).ok()?;
-    let is_about = |group: &Group<'_>| group.iter().any(|(place, _)| Some(place) == core.first());
-    let group = groups.into_values().find(is_about)?;
-    let places: LookupSet<u32> = core.iter().copied().collect();
-    let of_core = |(place, _): &&(u32, CallInput<'_>)| places.contains(place);
+    let contains_core =
+        |group: &Group<'_>| group.iter().any(|(place, _)| Some(place) == core.first());
+    let group = groups.into_values().find(contains_core)?;
+    let core_indexes: LookupSet<u32> = core.iter().copied().collect();
+    let is_core_call = |(place, _): &&(u32, CallInput<'_>)| core_indexes.contains(place);
     let mut core: Vec<CallInput<'_>> = group
         .iter()
-        .filter(of_core)
+        .filter(is_core_call)
         .map(|(_, call)| *call)
         .collect();
     core.compact_sort_by_key(|call| call.ret);
@@ -123,7 +124,7 @@ pub(super) fn for_model<'a>(
 }
 
 /// Formats the caller, as in `process 3`.
-fn who(call: &RawCall) -> String {
+fn caller(call: &RawCall) -> String {
     format!("process {}", call.process)
 }
 
@@ -188,24 +189,24 @@ impl<'a> Violation<'a> {
     }
 
     /// Explains an observed `value` that no operation named in `f` produced, and cites a failed
-    /// attempt if there was one. `saw` describes the observation. `did` and `doing` are verb
-    /// phrases such as `enqueued` and `to enqueue it`.
+    /// attempt if there was one. `observation` starts the sentence. `past_tense` and `infinitive`
+    /// are verb phrases such as `enqueued` and `to enqueue it`.
     fn explain_unproduced_value(
         &self,
-        saw: String,
+        observation: String,
         (f, value): (&[&str], &Value),
-        [did, doing]: [&str; 2],
+        [past_tense, infinitive]: [&str; 2],
     ) -> Explanation<'a> {
         match self.find_failed_call(f, value) {
             Some(refused) => Explanation {
                 named: vec![refused],
                 ..format!(
-                    "{saw}, but the attempt of process {} {doing} failed",
+                    "{observation}, but the attempt of process {} {infinitive} failed",
                     refused.process
                 )
                 .into()
             },
-            None => format!("{saw}, which no process {did}").into(),
+            None => format!("{observation}, which no process {past_tense}").into(),
         }
     }
 
@@ -230,8 +231,8 @@ impl<'a> Violation<'a> {
         &self,
         known: impl Iterator<Item = CallInput<'a>>,
     ) -> Vec<(CallInput<'a>, &'a Value)> {
-        let taken = known.filter(|call| call.fate == Fate::Ok && call.f != "enqueue");
-        let each = taken.flat_map(|call| match (call.f.as_str(), call.result) {
+        let dequeued = known.filter(|call| call.fate == Fate::Ok && call.f != "enqueue");
+        let each = dequeued.flat_map(|call| match (call.f.as_str(), call.result) {
             ("drain", Value::Array(list)) => list.iter().map(|element| (call, element)).collect(),
             (_, Value::Null) => Vec::new(),
             _ => vec![(call, call.result)],
@@ -242,23 +243,26 @@ impl<'a> Violation<'a> {
     /// Finds a sequence of elements such that at least one of them was certainly in the queue at
     /// every moment of `call`. Returns `None` if the queue may have been empty at some moment.
     fn covering_elements(&self, call: &CallInput<'a>) -> Option<Vec<&'a Value>> {
-        let all_taken = self.dequeued_elements(self.all());
-        let puts: Vec<CallInput<'a>> = self.all().filter(|put| put.f == "enqueue").collect();
+        let all_dequeued = self.dequeued_elements(self.all());
+        let enqueues: Vec<CallInput<'a>> = self
+            .all()
+            .filter(|enqueue| enqueue.f == "enqueue")
+            .collect();
         // The interval during which each element was certainly in the queue.
-        let presence = puts
+        let presence = enqueues
             .iter()
-            .filter(|put| put.fate == Fate::Ok)
-            .filter_map(|put| {
-                let is_unique = puts
+            .filter(|enqueue| enqueue.fate == Fate::Ok)
+            .filter_map(|enqueue| {
+                let is_unique = enqueues
                     .iter()
-                    .filter(|other| other.argument == put.argument)
+                    .filter(|other| other.argument == enqueue.argument)
                     .count()
                     == 1;
-                let mut taken = all_taken
+                let mut dequeued = all_dequeued
                     .iter()
-                    .filter(|(_, element)| *element == put.argument);
-                let (by, _) = taken.next()?;
-                is_unique.then_some((put.ret, by.call, put.argument))
+                    .filter(|(_, element)| *element == enqueue.argument);
+                let (by, _) = dequeued.next()?;
+                is_unique.then_some((enqueue.ret, by.call, enqueue.argument))
             });
         let presence: Vec<(Position, Position, &'a Value)> = presence.collect();
         let (mut now, mut elements) = (call.call, Vec::new());
@@ -274,22 +278,23 @@ impl<'a> Violation<'a> {
     }
 
     /// Explains why `call` cannot have found the queue empty, if more elements were enqueued before
-    /// it than can have been dequeued. `taken` lists all dequeued elements with their calls.
+    /// it than can have been dequeued. `dequeued` lists all dequeued elements with their calls.
     fn explain_remaining_elements(
         &self,
         call: &CallInput<'a>,
-        taken: &[(CallInput<'a>, &'a Value)],
+        dequeued: &[(CallInput<'a>, &'a Value)],
     ) -> Option<Explanation<'a>> {
         /// The maximum number of remaining elements to name in an explanation.
         const LISTED_MAX: usize = 8;
-        let put = self.succeeded();
-        let put = put.filter(|put| put.f == "enqueue" && is_before(put, call));
-        let is_taken = |put: &CallInput<'a>| {
-            let mut taken = taken.iter();
-            taken.any(|(by, element)| *element == put.argument && by.call < call.ret)
+        let enqueue = self.succeeded();
+        let enqueue = enqueue.filter(|enqueue| enqueue.f == "enqueue" && is_before(enqueue, call));
+        let is_dequeued = |enqueue: &CallInput<'a>| {
+            let mut dequeued = dequeued.iter();
+            dequeued.any(|(by, element)| *element == enqueue.argument && by.call < call.ret)
         };
-        let mut left: Vec<CallInput<'a>> = put.filter(|put| !is_taken(put)).collect();
-        left.compact_sort_by_key(|put| put.call);
+        let mut left: Vec<CallInput<'a>> =
+            enqueue.filter(|enqueue| !is_dequeued(enqueue)).collect();
+        left.compact_sort_by_key(|enqueue| enqueue.call);
         let unknown_dequeues = self
             .all()
             .filter(|by| by.f != "enqueue" && by.fate == Fate::Unknown && by.call < call.ret);
@@ -300,7 +305,7 @@ impl<'a> Violation<'a> {
         {
             return None;
         }
-        let found = format!("{} found the queue empty, but", who(call));
+        let found = format!("{} found the queue empty, but", caller(call));
         if unknown_dequeues.is_empty() {
             let first = left.first()?;
             return Some(Explanation {
@@ -308,7 +313,10 @@ impl<'a> Violation<'a> {
                 ..format!("{found} it contained {}", first.argument).into()
             });
         }
-        let names: Vec<String> = left.iter().map(|put| format_value(put.argument)).collect();
+        let names: Vec<String> = left
+            .iter()
+            .map(|enqueue| format_value(enqueue.argument))
+            .collect();
         let shown = left.iter().chain(&unknown_dequeues).chain([call]).copied();
         (left.len() <= LISTED_MAX).then(|| Explanation {
             shown: shown.collect(),
@@ -326,37 +334,41 @@ impl<'a> Violation<'a> {
 
     /// Explains an impossible dequeue or empty result. Checks FIFO order only if `is_ordered`.
     fn explain_queue(&self, is_ordered: bool) -> Option<Explanation<'a>> {
-        let put = |element: &Value| {
+        let enqueue = |element: &Value| {
             let calls = self.all();
-            let puts = calls.filter(|call| call.f == "enqueue" && call.argument == element);
-            puts.collect::<Vec<_>>()
+            let enqueues = calls.filter(|call| call.f == "enqueue" && call.argument == element);
+            enqueues.collect::<Vec<_>>()
         };
-        let all_taken = self.dequeued_elements(self.all());
-        let core_taken = self.dequeued_elements(self.core.iter().copied());
-        for (call, element) in &core_taken {
-            let puts = put(element);
-            let out = all_taken
+        let all_dequeued = self.dequeued_elements(self.all());
+        let core_dequeued = self.dequeued_elements(self.core.iter().copied());
+        for (call, element) in &core_dequeued {
+            let enqueues = enqueue(element);
+            let out = all_dequeued
                 .iter()
                 .filter(|(_, other)| other == element)
                 .count();
-            if puts.is_empty() {
-                let took = format!("{} dequeued {element}", who(call));
-                let words = ["enqueued", "to enqueue it"];
-                return Some(self.explain_unproduced_value(took, (&["enqueue"], element), words));
+            if enqueues.is_empty() {
+                let observation_text = format!("{} dequeued {element}", caller(call));
+                let verbs = ["enqueued", "to enqueue it"];
+                return Some(self.explain_unproduced_value(
+                    observation_text,
+                    (&["enqueue"], element),
+                    verbs,
+                ));
             }
-            if puts.iter().all(|put| put.call > call.ret) {
+            if enqueues.iter().all(|enqueue| enqueue.call > call.ret) {
                 return Some(
-                    format!("{} dequeued {element} before it was enqueued", who(call)).into(),
+                    format!("{} dequeued {element} before it was enqueued", caller(call)).into(),
                 );
             }
-            if out > puts.len() {
-                let takers = all_taken.iter().filter(|(_, other)| other == element);
+            if out > enqueues.len() {
+                let dequeuers = all_dequeued.iter().filter(|(_, other)| other == element);
                 return Some(Explanation {
-                    shown: takers.map(|(by, _)| *by).collect(),
-                    named: puts.clone(),
+                    shown: dequeuers.map(|(by, _)| *by).collect(),
+                    named: enqueues.clone(),
                     ..format!(
                         "{element} was enqueued {} but dequeued {}",
-                        times(puts.len()),
+                        times(enqueues.len()),
                         times(out)
                     )
                     .into()
@@ -365,7 +377,7 @@ impl<'a> Violation<'a> {
         }
         let found_empty = |call: &CallInput<'_>| call.f == "dequeue" && call.result.is_null();
         if let Some(call) = self.observers().find(found_empty) {
-            if let Some(explanation) = self.explain_remaining_elements(&call, &all_taken) {
+            if let Some(explanation) = self.explain_remaining_elements(&call, &all_dequeued) {
                 return Some(explanation);
             }
             let elements = self.covering_elements(&call)?;
@@ -387,7 +399,7 @@ impl<'a> Violation<'a> {
                     .collect(),
                 ..format!(
                     "{} found the queue empty, but it contained an element throughout the operation: {}",
-                    who(&call),
+                    caller(&call),
                     names.join(", then ")
                 )
                 .into()
@@ -397,18 +409,22 @@ impl<'a> Violation<'a> {
             return None;
         }
         // Look for an element that was dequeued before another element that was enqueued earlier.
-        let may_have_taken = |by: &CallInput<'a>, before: &CallInput<'a>| {
+        let may_have_dequeued = |by: &CallInput<'a>, before: &CallInput<'a>| {
             by.f != "enqueue" && by.fate == Fate::Unknown && by.call < before.ret
         };
-        for (by, element) in &core_taken {
+        for (by, element) in &core_dequeued {
             for first in self.succeeded().filter(|call| call.f == "enqueue") {
-                let is_enqueued_later = put(element).iter().all(|put| is_before(&first, put));
+                let is_enqueued_later = enqueue(element)
+                    .iter()
+                    .all(|enqueue| is_before(&first, enqueue));
                 if !is_enqueued_later || first.argument == *element {
                     continue;
                 }
-                let out = all_taken.iter().find(|(_, other)| *other == first.argument);
+                let out = all_dequeued
+                    .iter()
+                    .find(|(_, other)| *other == first.argument);
                 let later = match out {
-                    None if self.all().any(|other| may_have_taken(&other, by)) => continue,
+                    None if self.all().any(|other| may_have_dequeued(&other, by)) => continue,
                     None => "was never dequeued",
                     Some((out, _)) if is_before(by, out) || out.call == by.call => {
                         "was dequeued later"
@@ -422,39 +438,41 @@ impl<'a> Violation<'a> {
                 let mut calls = vec![first, *by];
                 calls.extend(out.map(|(out, _)| *out).filter(|out| out.call != by.call));
                 let mut explanation = self.explanation_for(reason, &calls);
-                let mentioned = put(element).into_iter().chain(calls);
+                let mentioned = enqueue(element).into_iter().chain(calls);
                 explanation.named = mentioned.filter(|call| !self.is_in_core(call)).collect();
                 return Some(explanation);
             }
         }
-        self.not_at_head()
+        self.explain_dequeue_not_at_head()
     }
 
     /// Explains a dequeue of an element that cannot have been at the head of the queue.
-    fn not_at_head(&self) -> Option<Explanation<'a>> {
-        let takes = |call: &CallInput<'_>| call.f == "dequeue" && !call.result.is_null();
-        let by = self.observers().find(takes)?;
-        let puts = || {
+    fn explain_dequeue_not_at_head(&self) -> Option<Explanation<'a>> {
+        let is_nonempty_dequeue =
+            |call: &CallInput<'_>| call.f == "dequeue" && !call.result.is_null();
+        let by = self.observers().find(is_nonempty_dequeue)?;
+        let enqueues = || {
             self.all()
                 .filter(|call| call.f == "enqueue" && call.call < by.ret)
         };
-        let mut others: Vec<&Value> = puts().map(|put| put.argument).collect();
+        let mut others: Vec<&Value> = enqueues().map(|enqueue| enqueue.argument).collect();
         others.retain(|element| *element != by.result);
-        let in_front = self.legal_results(Object::Queue, &by, others.into_iter().cloned());
+        let possible_heads = self.legal_results(Object::Queue, &by, others.into_iter().cloned());
         /// The maximum number of possible head elements to name in an explanation.
         const LISTED_MAX: usize = 4;
-        if !(1..=LISTED_MAX).contains(&in_front.len()) {
+        if !(1..=LISTED_MAX).contains(&possible_heads.len()) {
             return None;
         }
-        let names: Vec<String> = in_front.iter().map(format_value).collect();
-        let is_named =
-            |put: &CallInput<'_>| put.argument == by.result || in_front.contains(put.argument);
+        let names: Vec<String> = possible_heads.iter().map(format_value).collect();
+        let is_named = |enqueue: &CallInput<'_>| {
+            enqueue.argument == by.result || possible_heads.contains(enqueue.argument)
+        };
         Some(Explanation {
-            named: puts().filter(is_named).collect(),
+            named: enqueues().filter(is_named).collect(),
             shown: vec![by],
             ..format!(
                 "{} dequeued {}, but only {} could have been at the head of the queue",
-                who(&by),
+                caller(&by),
                 format_value(by.result),
                 join_with_or(&names)
             )
@@ -474,7 +492,7 @@ impl<'a> Violation<'a> {
             let newer = revision(&newest).filter(|newer| *newer > observed)?;
             Some(format!(
                 "{} observed revision {observed}, but process {} had already observed revision {newer}",
-                who(&call),
+                caller(&call),
                 newest.process
             ))
         })

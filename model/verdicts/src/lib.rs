@@ -112,14 +112,14 @@ fn explain(calls: &Calls, part: Refuted, lock: Option<CountingLock>) -> Countere
         effort,
         mut contradiction,
     } = part;
-    let place = |at: u32| places[at as usize];
-    let describe = |at: u32| calls.calls[place(at) as usize].to_string();
-    let placed = |core: &Core| {
-        let mut placed: Vec<u32> = core.calls.iter().copied().map(place).collect();
+    let history_index = |at: u32| places[at as usize];
+    let describe = |at: u32| calls.calls[history_index(at) as usize].to_string();
+    let core_indexes = |core: &Core| {
+        let mut core_indexes: Vec<u32> = core.calls.iter().copied().map(history_index).collect();
         // The search splits a queue's drain into several actions that all map to one call, so
         // remove the duplicates.
-        placed.dedup();
-        placed
+        core_indexes.dedup();
+        core_indexes
     };
     let first = Effort(
         (effort.0 / FIRST_ATTEMPT_DIVISOR)
@@ -127,7 +127,7 @@ fn explain(calls: &Calls, part: Refuted, lock: Option<CountingLock>) -> Countere
             .min(effort.0),
     );
     let mut core = contradiction.core(first);
-    let mut contradicting = placed(&core);
+    let mut contradicting = core_indexes(&core);
     let mut explanation = explain::for_model(calls, object, lock, &contradicting);
     if !core.is_minimal
         && explanation
@@ -135,7 +135,7 @@ fn explain(calls: &Calls, part: Refuted, lock: Option<CountingLock>) -> Countere
             .is_none_or(|explanation| explanation.instead.is_empty())
     {
         core = contradiction.core(effort);
-        contradicting = placed(&core);
+        contradicting = core_indexes(&core);
         explanation = explain::for_model(calls, object, lock, &contradicting);
     }
     let precedes = |one: u32, two: u32| contradiction.call(one).ret < contradiction.call(two).call;
@@ -146,19 +146,19 @@ fn explain(calls: &Calls, part: Refuted, lock: Option<CountingLock>) -> Countere
     if !explanation.instead.is_empty() {
         let others = LookupSet::from_iter(indexes_of(calls, &explanation.instead));
         let is_known = |at: &u32| contradiction.call(*at).known;
-        let is_selected = |at: &u32| others.contains(&place(*at)) && is_known(at);
+        let is_selected = |at: &u32| others.contains(&history_index(*at)) && is_known(at);
         let others: Vec<u32> = (0..places.len() as u32).filter(is_selected).collect();
         core = contradiction.told_by(core, &others, effort);
-        contradicting = placed(&core);
+        contradicting = core_indexes(&core);
         explanation.named.append(&mut explanation.instead);
     }
-    let called = contradicting
+    let invocations = contradicting
         .iter()
         .map(|at| calls.calls[*at as usize].call);
-    let called: LookupSet<Position> = called.collect();
+    let invocations: LookupSet<Position> = invocations.collect();
     explanation
         .named
-        .retain(|call| !called.contains(&call.call));
+        .retain(|call| !invocations.contains(&call.call));
     Counterexample {
         part: name,
         shown: calls_to_show(calls, &contradicting, &explanation),
@@ -168,14 +168,14 @@ fn explain(calls: &Calls, part: Refuted, lock: Option<CountingLock>) -> Countere
         steps: explanation.steps,
         calls: contradicting,
         is_minimal: core.is_minimal,
-        prefix: core.prefix.told(place),
+        prefix: core.prefix.told(history_index),
     }
 }
 
 /// The indexes of the calls `of` in the history.
 fn indexes_of(calls: &Calls, of: &[CallInput<'_>]) -> Vec<u32> {
-    let called: LookupSet<Position> = of.iter().map(|one| one.call).collect();
-    let is_selected = |at: &u32| called.contains(&calls.calls[*at as usize].call);
+    let invocations: LookupSet<Position> = of.iter().map(|one| one.call).collect();
+    let is_selected = |at: &u32| invocations.contains(&calls.calls[*at as usize].call);
     match of {
         [] => Vec::new(),
         _ => (0..calls.calls.len() as u32).filter(is_selected).collect(),

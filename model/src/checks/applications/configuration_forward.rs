@@ -24,42 +24,42 @@ pub(crate) const CHECK: Check = Check {
 fn run(evidence: &Evidence<'_>) -> Finding {
     let workflows = match Workflows::new(evidence) {
         Ok(workflows) => workflows,
-        Err(why) => return Finding::skipped(why),
+        Err(reason) => return Finding::skipped(reason),
     };
     let history = &evidence.history;
     let mut finding = evidence.finding();
     // The version that each client uses, by client index. A client follows only one configuration.
-    let mut followed: Lookup<u32, Zxid> = Lookup::new();
+    let mut versions_in_use: Lookup<u32, Zxid> = Lookup::new();
     for record in &history.recipes {
         let client = history.clients()[record.client as usize].0;
         let object = history.objects[record.object as usize];
-        let now = followed.entry(record.client).or_default();
+        let in_use = versions_in_use.entry(record.client).or_default();
         match record.step {
             RecipeStep::Follows { change } => {
                 finding.examined += 1;
-                if change < *now {
+                if change < *in_use {
                     finding.fail_with_events(history.time(record.at), &[record.at], || {
                         diagnosis!(
                             "configuration-went-back",
                             "client {client} uses version {change} of {object} after using the \
-                             newer version {now}"
+                             newer version {in_use}"
                         )
                     });
                 }
-                *now = change;
+                *in_use = change;
             }
             RecipeStep::TookEffect { .. } => {
-                let run = TaskPath::parse(object).map(|place| place.run);
+                let run = TaskPath::parse(object).map(|task_path| task_path.run);
                 let Some(plan) = run.and_then(|run| workflows.plans.get(run)) else {
                     continue;
                 };
                 finding.examined += 1;
-                if *now < plan.config_used {
+                if *in_use < plan.config_used {
                     finding.fail_with_events(history.time(record.at), &[record.at], || {
                         let config_used = plan.config_used;
                         diagnosis!(
                             "ran-with-older-configuration",
-                            "client {client} executed {object} with configuration {now}, but the \
+                            "client {client} executed {object} with configuration {in_use}, but the \
                              run was planned with configuration {config_used}"
                         )
                     });
@@ -116,15 +116,15 @@ mod tests {
     }
 
     /// Returns an ensemble with two clients and one planned run, and the newest configuration's
-    /// zxid. The plan uses that configuration if `by_newest` is set, and otherwise the previous
+    /// zxid. The plan uses that configuration if `uses_newest` is set, and otherwise the previous
     /// one.
-    fn ensemble_with_planned_run(by_newest: bool) -> (TestEnsemble, Zxid) {
+    fn ensemble_with_planned_run(uses_newest: bool) -> (TestEnsemble, Zxid) {
         let mut ensemble = TestEnsemble::new(2, 1);
         ensemble.execute(1, create("/etl"));
         ensemble.execute(1, set("/etl", "at *: a"));
         let old = ensemble.execute(1, create("/config"));
         let new = ensemble.execute(1, set("/config", "2"));
-        let config_used = if by_newest { new } else { old };
+        let config_used = if uses_newest { new } else { old };
         ensemble.execute(1, create("/etl/0"));
         ensemble.execute(1, set("/etl/0", &config_used.0.to_string()));
         record_version_in_use(&mut ensemble, 2, old.0);

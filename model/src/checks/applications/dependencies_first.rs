@@ -17,31 +17,33 @@ pub(crate) const CHECK: Check = Check {
 fn run(evidence: &Evidence<'_>) -> Finding {
     let workflows = match Workflows::new(evidence) {
         Ok(workflows) => workflows,
-        Err(why) => return Finding::skipped(why),
+        Err(reason) => return Finding::skipped(reason),
     };
     let history = &evidence.history;
     let mut finding = evidence.finding();
     for (record, _) in effects(&history.recipes) {
         let path = history.objects[record.object as usize];
-        let Some(place) = TaskPath::parse(path) else {
+        let Some(task_path) = TaskPath::parse(path) else {
             continue;
         };
-        let Some(workflow) = workflows.definitions.get(place.workflow) else {
+        let Some(workflow) = workflows.definitions.get(task_path.workflow) else {
             continue;
         };
         let mut tasks = workflow.tasks.iter();
-        let Some(task) = tasks.find(|task| task.name == place.task) else {
+        let Some(task) = tasks.find(|task| task.name == task_path.task) else {
             continue;
         };
-        for other in &task.after {
+        for dependency in &task.after {
             finding.examined += 1;
-            let before = workflows.effects.get(&*format!("{}/{other}", place.run));
-            if before.is_none_or(|before| *before > record.at) {
+            let dependency_effect = workflows
+                .effects
+                .get(&*format!("{}/{dependency}", task_path.run));
+            if dependency_effect.is_none_or(|dependency_effect| *dependency_effect > record.at) {
                 finding.fail_with_events(history.time(record.at), &[record.at], || {
                     let client = history.clients()[record.client as usize].0;
                     diagnosis!(
                         "ran-before-dependency",
-                        "client {client} executed {path} before its dependency {other}"
+                        "client {client} executed {path} before its dependency {dependency}"
                     )
                 });
             }

@@ -36,10 +36,10 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         finding.examined += 1;
         let document = history.objects[record.object as usize];
         let before = stored.insert(document, (version, record.at));
-        if let Some((newest, by)) = before
+        if let Some((newest, stored_at)) = before
             && version < newest
         {
-            finding.fail_with_events(history.time(record.at), &[by, record.at], || {
+            finding.fail_with_events(history.time(record.at), &[stored_at, record.at], || {
                 let client = history.clients()[record.client as usize].0;
                 diagnosis!(
                     "stored-older-version",
@@ -54,7 +54,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     }
     let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::skipped(&why),
+        Err(reason) => return Finding::skipped(&reason),
     };
     let mut latest_versions: Lookup<&str, Zxid> = Lookup::new();
     for txn in &replay.witness.txns {
@@ -98,10 +98,12 @@ mod tests {
     fn enqueue_change(ensemble: &mut TestEnsemble, element: &str, data: &str) -> Zxid {
         let mut op = create(element);
         if let Op::Create {
-            data: with, mode, ..
+            data: op_data,
+            mode,
+            ..
         } = &mut op
         {
-            *with = Some(data.as_bytes().into());
+            *op_data = Some(data.as_bytes().into());
             *mode = CreateMode::Persistent;
         }
         ensemble.execute(1, op)
@@ -132,10 +134,10 @@ mod tests {
         record_stored_version(&mut ensemble, second);
         assert!(run_check(ensemble.clone().finish()).0);
         record_stored_version(&mut ensemble, first);
-        let (_, back) = run_check(ensemble.finish());
+        let (_, reverted) = run_check(ensemble.finish());
         assert!(
-            back.contains("client 1 stored /shard/doc at version"),
-            "{back}"
+            reverted.contains("client 1 stored /shard/doc at version"),
+            "{reverted}"
         );
     }
 }

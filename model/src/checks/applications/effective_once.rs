@@ -23,15 +23,15 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let mut first = Lookup::new();
     for (record, token) in effects(&history.recipes) {
         finding.examined += 1;
-        let (before, its_token) = *first.entry(record.object).or_insert((record, token));
-        if before.at != record.at {
-            finding.fail_with_events(history.time(record.at), &[before.at, record.at], || {
+        let (first_record, first_token) = *first.entry(record.object).or_insert((record, token));
+        if first_record.at != record.at {
+            finding.fail_with_events(history.time(record.at), &[first_record.at, record.at], || {
                 let object = history.objects[record.object as usize];
-                let client = |place: u32| history.clients()[place as usize].0;
+                let client = |index: u32| history.clients()[index as usize].0;
                 diagnosis!(
                     "effective-twice",
-                    "{object} took effect twice: by client {} with token {its_token}, and by client {} with token {token}",
-                    client(before.client),
+                    "{object} took effect twice: by client {} with token {first_token}, and by client {} with token {token}",
+                    client(first_record.client),
                     client(record.client)
                 )
             });

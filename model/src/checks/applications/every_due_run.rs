@@ -24,16 +24,16 @@ pub(crate) const CHECK: Check = Check {
 fn run(evidence: &Evidence<'_>) -> Finding {
     let workflows = match Workflows::new(evidence) {
         Ok(workflows) => workflows,
-        Err(why) => return Finding::skipped(why),
+        Err(reason) => return Finding::skipped(reason),
     };
     let mut finding = evidence.finding();
     for (run, plan) in workflows.plans.in_order() {
-        let place = parent_of(run).and_then(|above| workflows.definitions.get(above));
+        let definition = parent_of(run).and_then(|parent| workflows.definitions.get(parent));
         let date = run
             .rsplit('/')
             .next()
             .and_then(|date| date.parse::<u64>().ok());
-        let (Some(workflow), Some(date)) = (place, date) else {
+        let (Some(workflow), Some(date)) = (definition, date) else {
             continue;
         };
         finding.examined += 1;
@@ -65,7 +65,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 continue;
             }
             finding.fail(end, || {
-                let why = match workflows.plans.contains_key(&*run) {
+                let reason = match workflows.plans.contains_key(&*run) {
                     true => diagnosis!(
                         "due-run-incomplete",
                         "{} never took effect",
@@ -73,7 +73,9 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     ),
                     false => diagnosis!("due-run-never-planned", "no client planned it"),
                 };
-                why.map_message(|why| format!("{run} was due {date} s after the start, but {why}"))
+                reason.map_message(|reason| {
+                    format!("{run} was due {date} s after the start, but {reason}")
+                })
             });
         }
     }
@@ -94,7 +96,7 @@ mod tests {
         ensemble.execute(1, create("/etl"));
         ensemble.execute(1, set("/etl", "at * until 1500 ms: a; b"));
         ensemble.execute(1, create("/etl/0"));
-        let does = |ensemble: &mut TestEnsemble, task| {
+        let record_effect = |ensemble: &mut TestEnsemble, task| {
             ensemble.step(1, task, RecipeStep::TookEffect { token: Zxid(1) });
         };
         let detail = |ensemble: &TestEnsemble| {
@@ -109,20 +111,20 @@ mod tests {
             assert_eq!(report.examined, 3);
             (report.ok(), report.detail)
         };
-        does(&mut ensemble, "/etl/0/a");
+        record_effect(&mut ensemble, "/etl/0/a");
         assert!(
             detail(&ensemble)
                 .1
                 .contains("/etl/0 was due 0 s after the start, but b never")
         );
-        does(&mut ensemble, "/etl/0/b");
+        record_effect(&mut ensemble, "/etl/0/b");
         let never = detail(&ensemble).1;
         assert!(
             never.contains("/etl/1 was due 1 s after the start, but no client"),
             "{never}"
         );
-        does(&mut ensemble, "/etl/1/a");
-        does(&mut ensemble, "/etl/1/b");
+        record_effect(&mut ensemble, "/etl/1/a");
+        record_effect(&mut ensemble, "/etl/1/b");
         assert!(detail(&ensemble).0);
     }
 

@@ -42,43 +42,43 @@ struct Pipeline {
 fn run(evidence: &Evidence<'_>) -> Finding {
     let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::skipped(&why),
+        Err(reason) => return Finding::skipped(&reason),
     };
     let mut finding = evidence.finding();
     let mut pipelines: Lookup<&str, Pipeline> = Lookup::new();
     for txn in &replay.witness.txns {
-        let mut moved = None;
+        let mut new_checkpoint = None;
         txn.what.each_part(&mut |part| {
             let (TxnKind::Create { path, data, .. } | TxnKind::SetData { path, data }) = part
             else {
                 return;
             };
             let data = data.as_deref().unwrap_or_default();
-            let Some((above, name)) = path.rsplit_once('/') else {
+            let Some((parent, name)) = path.rsplit_once('/') else {
                 return;
             };
             if let Some(element) = Element::parse(data) {
-                let pipeline = pipelines.entry(parent_of(above).unwrap_or(above));
+                let pipeline = pipelines.entry(parent_of(parent).unwrap_or(parent));
                 pipeline.or_default().elements.push(element);
             } else if let Some(checkpoint) = Checkpoint::parse(data) {
-                moved = Some((above, checkpoint));
+                new_checkpoint = Some((parent, checkpoint));
             } else if let Some(result) = Aggregate::parse(data)
                 && let Some(window) = name.strip_prefix("window-").and_then(|n| n.parse().ok())
             {
-                let pipeline = pipelines.entry(above).or_default();
+                let pipeline = pipelines.entry(parent).or_default();
                 pipeline.results.insert(window, result);
             }
         });
-        let Some((path, checkpoint)) = moved else {
+        let Some((path, checkpoint)) = new_checkpoint else {
             continue;
         };
         let pipeline = pipelines.entry(path).or_default();
         finding.examined += checkpoint.next.saturating_sub(pipeline.next as u64);
-        if let Some(why) = pipeline.advance_to(checkpoint) {
+        if let Some(reason) = pipeline.advance_to(checkpoint) {
             finding.fail(evidence.seen(txn.zxid), || {
-                why.map_message(|why| {
+                reason.map_message(|reason| {
                     format!(
-                        "{path} has the checkpoint \"{checkpoint}\" at {}, but {why}",
+                        "{path} has the checkpoint \"{checkpoint}\" at {}, but {reason}",
                         txn.zxid
                     )
                 })

@@ -26,7 +26,7 @@ pub(crate) const CHECK: Check = Check {
 fn run(evidence: &Evidence<'_>) -> Finding {
     let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::skipped(&why),
+        Err(reason) => return Finding::skipped(&reason),
     };
     let mut finding = evidence.finding();
     let mut tables: Lookup<&str, Routing> = Lookup::new();
@@ -40,11 +40,12 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         };
         let before = tables.insert(path, table.clone()).unwrap_or_default();
         finding.examined += 1;
-        if let Some(why) = find_imbalance(&table).or_else(|| find_needless_move(&before, &table)) {
+        if let Some(reason) = find_imbalance(&table).or_else(|| find_needless_move(&before, &table))
+        {
             let zxid: Zxid = txn.zxid;
             finding.fail(evidence.seen(zxid), || {
-                why.map_message(|why| {
-                    format!("{path} changed from \"{before}\" to \"{table}\" at {zxid}: {why}")
+                reason.map_message(|reason| {
+                    format!("{path} changed from \"{before}\" to \"{table}\" at {zxid}: {reason}")
                 })
             });
         }
@@ -109,16 +110,19 @@ mod tests {
         let first = "nodes 1 2; shards 1 2 1 2";
         assert!(run_check(&[first, "nodes 1 2 3; shards 1 2 3 2"]).0);
         assert!(run_check(&[first, "nodes 2; shards 2 2 2 2", first]).0);
-        let (_, why) = run_check(&[first, "nodes 1 2 3; shards 2 1 3 2"]);
-        assert!(why.contains("shard 0 moved from node 1 to node 2"), "{why}");
+        let (_, reason) = run_check(&[first, "nodes 1 2 3; shards 2 1 3 2"]);
+        assert!(
+            reason.contains("shard 0 moved from node 1 to node 2"),
+            "{reason}"
+        );
     }
 
     #[test]
     fn unbalanced_shards_are_found() {
-        let (_, why) = run_check(&["nodes 1 2; shards 1 1 1 2"]);
+        let (_, reason) = run_check(&["nodes 1 2; shards 1 1 1 2"]);
         assert!(
-            why.contains("node 1 has 3 shards, and node 2 has 1"),
-            "{why}"
+            reason.contains("node 1 has 3 shards, and node 2 has 1"),
+            "{reason}"
         );
         assert!(
             run_check(&["nodes 1 2; shards 1 3"])

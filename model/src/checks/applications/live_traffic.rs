@@ -26,7 +26,7 @@ pub(crate) const CHECK: Check = Check {
 fn run(evidence: &Evidence<'_>) -> Finding {
     let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::skipped(&why),
+        Err(reason) => return Finding::skipped(&reason),
     };
     let history = &evidence.history;
     let calls = history.recipes.iter();
@@ -35,7 +35,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     if calls.clone().next().is_none() {
         return finding.with_detail("calls to service instances".into());
     }
-    let granted = history
+    let timeouts_ms = history
         .notifications()
         .filter_map(|(_, event)| match event.kind {
             HistoryKind::Session {
@@ -43,16 +43,16 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             } => Some(timeout_ms),
             _ => None,
         });
-    let session_lifetime_ms = u64::from(granted.max().unwrap_or_default());
+    let session_lifetime_ms = u64::from(timeouts_ms.max().unwrap_or_default());
     // For each response: its time in milliseconds, the newest zxid seen so far, and its history
     // position.
     let mut newest = Zxid::ZERO;
-    let answers = history.answered.iter().map(|at| {
+    let responses = history.answered.iter().map(|at| {
         let call = &history.calls[*at as usize];
         newest = newest.max(call.zxid);
         (history.time(call.done).as_ms(), newest, call.done)
     });
-    let newest: Vec<(u64, Zxid, At)> = answers.collect();
+    let newest: Vec<(u64, Zxid, At)> = responses.collect();
     let newest_at = |ms: u64| {
         let known = newest.partition_point(|(at, _, _)| *at <= ms);
         known
@@ -67,15 +67,15 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         let since = newest_at(now.saturating_sub(session_lifetime_ms));
         let changes_by_path = changes_by_path.get_or_insert_with(|| lifetimes_of(replay));
         let changes = changes_by_path.get(node).map_or(&[][..], Vec::as_slice);
-        if let Some((change, why)) = find_unavailability(changes, since, newest_at(now)) {
+        if let Some((change, reason)) = find_unavailability(changes, since, newest_at(now)) {
             // Cite two events: the first response that reflected the change, and the call to the
             // instance.
             let known = newest.partition_point(|(_, newest, _)| *newest < change);
             let known = newest.get(known).map_or(record.at, |(_, _, done)| *done);
             finding.fail_with_events(history.time(record.at), &[known, record.at], || {
                 let client = history.clients()[record.client as usize].0;
-                why.map_message(|why| format!(
-                    "client {client} called {node}, {why}; the instance was not ready at any time \
+                reason.map_message(|reason| format!(
+                    "client {client} called {node}, {reason}; the instance was not ready at any time \
                      in the last {session_lifetime_ms} ms"
                 ))
             });
@@ -95,19 +95,19 @@ fn find_unavailability(
     let first = changes.partition_point(|(at, _)| *at <= since);
     let last = changes.partition_point(|(at, _)| *at <= until);
     let states = &changes[first.saturating_sub(1)..last];
-    let is_ready = |(_, holds): &Change<'_>| {
-        holds.is_some_and(|data| data.as_deref() == Some(READY.as_bytes()))
+    let is_ready = |(_, node_data): &Change<'_>| {
+        node_data.is_some_and(|data| data.as_deref() == Some(READY.as_bytes()))
     };
     if states.iter().any(is_ready) {
         return None;
     }
-    let Some((change, holds)) = states.first() else {
+    let Some((change, node_data)) = states.first() else {
         return Some((
             Zxid::ZERO,
             diagnosis!("called-unknown-node", "which never existed"),
         ));
     };
-    let why = match holds {
+    let reason = match node_data {
         None => diagnosis!(
             "called-removed-node",
             "which transaction {change} had removed"
@@ -117,7 +117,7 @@ fn find_unavailability(
             diagnosis!("called-unready-node", "which was \"{text}\" as of {change}")
         }
     };
-    Some((*change, why))
+    Some((*change, reason))
 }
 
 #[cfg(test)]

@@ -26,7 +26,7 @@ pub(crate) const CHECK: Check = Check {
 fn run(evidence: &Evidence<'_>) -> Finding {
     let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::skipped(&why),
+        Err(reason) => return Finding::skipped(&reason),
     };
     let history = &evidence.history;
     let mut finding = evidence.finding();
@@ -38,10 +38,10 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         finding.examined += 1;
         let object = history.objects[record.object as usize];
         let before = installed.insert((record.client, object), (change, record.at));
-        if let Some((before, by)) = before
+        if let Some((before, installed_at)) = before
             && before >= change
         {
-            finding.fail_with_events(history.time(record.at), &[by, record.at], || {
+            finding.fail_with_events(history.time(record.at), &[installed_at, record.at], || {
                 let client = history.clients()[record.client as usize].0;
                 diagnosis!(
                     "installed-older-version",
@@ -53,12 +53,12 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     }
     if evidence.options.quiet_end && !installed.is_empty() {
         // Only clients that closed their session must be up to date. Killed clients are exempt.
-        let mut ended: LookupSet<ProcessId> = LookupSet::new();
+        let mut closed_clients: LookupSet<ProcessId> = LookupSet::new();
         for (_, event) in history.notifications() {
             if let HistoryKind::Session { change } = &event.kind {
                 match change {
-                    SessionChange::Closed => ended.insert(event.process),
-                    _ => ended.remove(&event.process),
+                    SessionChange::Closed => closed_clients.insert(event.process),
+                    _ => closed_clients.remove(&event.process),
                 };
             }
         }
@@ -71,7 +71,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 .and_then(|changes| changes.last());
             if let Some((newest, Some(_))) = last
                 && newest != change
-                && ended.contains(&client)
+                && closed_clients.contains(&client)
             {
                 finding.fail(end, || {
                     let client = client.0;

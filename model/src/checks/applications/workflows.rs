@@ -68,7 +68,8 @@ impl<'a> Workflows<'a> {
                     newest = txn.zxid;
                 } else if let Some(workflow) = Workflow::parse(data) {
                     all.definitions.insert(path, workflow);
-                } else if parent_of(path).is_some_and(|above| all.definitions.contains_key(above)) {
+                } else if parent_of(path).is_some_and(|parent| all.definitions.contains_key(parent))
+                {
                     let number = std::str::from_utf8(data).ok();
                     let number = number.and_then(|number| number.parse().ok());
                     let plan = Plan {

@@ -96,7 +96,7 @@ pub(super) enum RequestMix {
 
 /// Generates a run whose requests, transactions, deliveries and connection losses interleave
 /// according to `script`.
-pub(super) fn generate_run(script: &Script, about: RequestMix) -> Run {
+pub(super) fn generate_run(script: &Script, mix: RequestMix) -> Run {
     let mut ensemble = TestEnsemble::new(CLIENTS as usize, REPLICAS);
     for path in &PATHS[..2] {
         ensemble.execute(1, create(path));
@@ -112,7 +112,7 @@ pub(super) fn generate_run(script: &Script, about: RequestMix) -> Run {
         match what % 32 {
             0..=14 if ensemble.outstanding(client) < 3 => {
                 let byte = what.wrapping_mul(37) ^ arg;
-                let op = match about {
+                let op = match mix {
                     RequestMix::Everything => any_op(byte, *arg),
                     RequestMix::Watches => watching_op(byte, *arg),
                 };
@@ -158,9 +158,13 @@ pub(super) fn generate_recipe_run(script: &Script) -> Run {
             continue;
         }
         // Usually the client's own last token, sometimes any client's.
-        let mine = own.iter().rev().find(|(owner, _)| *owner == client);
+        let own_last = own.iter().rev().find(|(owner, _)| *owner == client);
         let others = own.get(usize::from(arg / 8));
-        let token = if arg % 32 < 24 { mine } else { others.or(mine) };
+        let token = if arg % 32 < 24 {
+            own_last
+        } else {
+            others.or(own_last)
+        };
         let token = token.map_or(Zxid(3), |(_, token)| *token);
         let mut step = |step| ensemble.step(client, object, step);
         match what % 40 {
@@ -212,9 +216,9 @@ pub(super) fn copy(run: &Run) -> Run {
     }
 }
 
-/// Uses `arg` to select the index of an event that satisfies `fits`, if there is one.
-fn pick_event(run: &Run, arg: u8, fits: impl Fn(&HistoryKind) -> bool) -> Option<usize> {
-    let all = (0..run.history.len()).filter(|at| fits(&run.history[*at].kind));
+/// Uses `arg` to select the index of an event that satisfies `predicate`, if there is one.
+fn pick_event(run: &Run, arg: u8, predicate: impl Fn(&HistoryKind) -> bool) -> Option<usize> {
+    let all = (0..run.history.len()).filter(|at| predicate(&run.history[*at].kind));
     let all: Vec<usize> = all.collect();
     all.get(usize::from(arg) * all.len() / 256).copied()
 }
@@ -330,9 +334,9 @@ pub(super) fn corrupt_run(run: &mut Run, what: u8, arg: u8) {
         // Corrupt the log.
         18 => drop(txns.remove(place)),
         19 => {
-            let mut again = txns[place].clone();
-            again.zxid = Zxid(txns.last().expect("sessions were created").zxid.0 + 1);
-            txns.push(again);
+            let mut duplicate = txns[place].clone();
+            duplicate.zxid = Zxid(txns.last().expect("sessions were created").zxid.0 + 1);
+            txns.push(duplicate);
         }
         20 | 21 => {
             let other = (place + 1 + usize::from(by % 3)).min(txns.len() - 1);
@@ -427,7 +431,7 @@ fn is_response_or_watch(run: &Run, at: usize) -> bool {
 /// preserve the send order.
 fn move_event(run: &mut Run, from: usize, to: usize) {
     let to = to.min(run.history.len() - 1);
-    let of = |kind: &HistoryKind| match kind {
+    let call_id_of = |kind: &HistoryKind| match kind {
         HistoryKind::Invoke { id, .. }
         | HistoryKind::Ok { id, .. }
         | HistoryKind::Fail { id, .. }
@@ -438,7 +442,7 @@ fn move_event(run: &mut Run, from: usize, to: usize) {
     while at != to {
         let next = if to > at { at + 1 } else { at - 1 };
         let (moved, other) = (&run.history[at], &run.history[next]);
-        let of_client = |kind: &HistoryKind| {
+        let fixes_send_order = |kind: &HistoryKind| {
             matches!(
                 kind,
                 HistoryKind::Invoke { .. } | HistoryKind::Session { .. }
@@ -446,8 +450,8 @@ fn move_event(run: &mut Run, from: usize, to: usize) {
         };
         let in_order = matches!(moved.kind, HistoryKind::Invoke { .. })
             && moved.process == other.process
-            && of_client(&other.kind);
-        if in_order || of(&moved.kind) == of(&other.kind) {
+            && fixes_send_order(&other.kind);
+        if in_order || call_id_of(&moved.kind) == call_id_of(&other.kind) {
             return;
         }
         run.swap(at, next);

@@ -38,12 +38,12 @@ fn compare(
         options: &run.options,
     };
     for (names, legal) in define(&input) {
-        let mut why = Vec::new();
+        let mut reason = Vec::new();
         for check in ALL.iter().filter(|check| names.contains(&check.name)) {
             let report = check.report((check.run)(&evidence));
-            why.extend(report.violation.map(|violation| violation.message));
+            reason.extend(report.violation.map(|violation| violation.message));
         }
-        if why.is_empty() != legal {
+        if reason.is_empty() != legal {
             for event in &run.history {
                 println!("{event:?}");
             }
@@ -51,18 +51,18 @@ fn compare(
                 println!("{txn:?}");
             }
         }
-        prop_assert_eq!(why.is_empty(), legal, "{:?}: {:?}", names, why);
+        prop_assert_eq!(reason.is_empty(), legal, "{:?}: {:?}", names, reason);
         tally.borrow_mut().entry(names[0]).or_default()[usize::from(!legal)] += 1;
     }
     Ok(())
 }
 
-/// Generates `runs` runs with `make`, from scripts whose length is in the range `length`. Calls
+/// Generates `runs` runs with `generate`, from scripts whose length is in the range `length`. Calls
 /// `compare` on each intact run and on ten corrupted copies. Returns the tally.
 fn compare_all(
     runs: u32,
     length: (usize, usize),
-    make: impl Fn(&super::cases::Script) -> Run,
+    generate: impl Fn(&super::cases::Script) -> Run,
     needs_completed_replay: bool,
     define: impl Fn(&Input<'_>) -> Verdicts,
 ) -> BTreeMap<&'static str, [u64; 2]> {
@@ -78,14 +78,14 @@ fn compare_all(
         ..default
     };
     let tally = Tally::default();
-    let damages = script(10, 11);
+    let corruptions = script(10, 11);
     let compared = TestRunner::new(config).run(
-        &(script(length.0, length.1), damages),
-        |(script, damages)| {
-            let whole = make(&script);
-            compare(&whole, &define, needs_completed_replay, &tally)?;
-            for (at, (what, arg)) in damages.iter().enumerate() {
-                let mut run = copy(&whole);
+        &(script(length.0, length.1), corruptions),
+        |(script, corruptions)| {
+            let intact = generate(&script);
+            compare(&intact, &define, needs_completed_replay, &tally)?;
+            for (at, (what, arg)) in corruptions.iter().enumerate() {
+                let mut run = copy(&intact);
                 corrupt_run(&mut run, *what, *arg);
                 // Every fourth case has two corruptions.
                 if at % 4 == 3 {

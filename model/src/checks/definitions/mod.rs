@@ -64,13 +64,13 @@ fn index_history<'a>(
 ) -> Option<History<'a>> {
     let super_digest = options.settings.super_digest.as_deref();
     let mut history = History::new(events, &options.identities, super_digest).ok()?;
-    let made = |session: SessionId| {
-        let is_made = |txn: &CommittedTxn| {
+    let is_logged = |session: SessionId| {
+        let is_creation = |txn: &CommittedTxn| {
             txn.session == session && matches!(txn.what, TxnKind::CreateSession { .. })
         };
-        witness.txns.iter().any(is_made)
+        witness.txns.iter().any(is_creation)
     };
-    history.mark_closes(made);
+    history.mark_closes(is_logged);
     Some(history)
 }
 
@@ -115,8 +115,8 @@ pub(crate) fn violated_guarantees(
         log: &witness.txns,
         options,
     };
-    let broken = service(&input).into_iter().filter(|(_, legal)| !legal);
-    broken.map(|(names, _)| names[0]).collect()
+    let violated = service(&input).into_iter().filter(|(_, legal)| !legal);
+    violated.map(|(names, _)| names[0]).collect()
 }
 
 impl<'a> History<'a> {

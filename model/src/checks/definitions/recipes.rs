@@ -94,7 +94,7 @@ fn claims<'a>(
                 && ending.object == step.object
                 && ended(&ending.step) == Some(token)
         };
-        let shown = |before: &HistoryEvent| match &before.kind {
+        let observed_zxid = |before: &HistoryEvent| match &before.kind {
             _ if before.session != event.session => None,
             HistoryKind::Ok { zxid, .. }
             | HistoryKind::Watch {
@@ -113,7 +113,7 @@ fn claims<'a>(
             session: event.session,
             from: at,
             until: steps(input).find(ends).map_or(usize::MAX, |(at, ..)| at),
-            known: before.filter_map(shown).max().unwrap_or_default(),
+            known: before.filter_map(observed_zxid).max().unwrap_or_default(),
         })
     };
     steps(input).filter_map(claim).collect()
@@ -122,11 +122,11 @@ fn claims<'a>(
 /// Whether the claimant's node was the oldest existing contender in the newest state that the
 /// claimant had seen.
 fn is_first_in_line(input: &Input<'_>, claim: &Claim<'_>) -> bool {
-    let there = |node: &Contender| node.deleted.is_none_or(|deleted| deleted > claim.known);
+    let exists = |node: &Contender| node.deleted.is_none_or(|deleted| deleted > claim.known);
     let all = contenders(input, claim.object);
     let mut own = all.iter().filter(|node| node.created == claim.token);
     let mut older = all.iter().filter(|node| node.created < claim.token);
-    own.any(|node| node.owner == claim.session && there(node)) && !older.any(there)
+    own.any(|node| node.owner == claim.session && exists(node)) && !older.any(exists)
 }
 
 /// Whether the claim ended as soon as its client was notified of a disconnect.
@@ -170,9 +170,9 @@ pub(super) fn mutual_exclusion(input: &Input<'_>) -> bool {
         let older = one.token.min(other.token);
         let all = contenders(input, one.object);
         let node = all.iter().find(|node| node.created == older);
-        let given_up =
+        let was_deleted_explicitly =
             node.is_some_and(|node| node.deleted.is_some() && !node.deleted_by_session_end);
-        !overlap || !given_up
+        !overlap || !was_deleted_explicitly
     };
     claims
         .iter()
@@ -197,10 +197,10 @@ pub(super) fn one_leader(input: &Input<'_>) -> bool {
         },
     );
     let are_compatible = |one: &Claim<'_>, other: &Claim<'_>| {
-        let one_each = one.token != other.token || one.process == other.process;
-        let grows =
+        let has_one_leader = one.token != other.token || one.process == other.process;
+        let terms_increase =
             one.process != other.process || one.from > other.from || one.token <= other.token;
-        one.object != other.object || one_each && grows
+        one.object != other.object || has_one_leader && terms_increase
     };
     claims
         .iter()
@@ -223,8 +223,8 @@ pub(super) fn fencing(input: &Input<'_>) -> bool {
         .iter()
         .enumerate()
         .all(|(at, (object, token, accepted))| {
-            let newer = |(other, greater, taken): &(&str, Zxid, bool)| {
-                other == object && *taken && greater > token
+            let newer = |(other, greater, was_accepted): &(&str, Zxid, bool)| {
+                other == object && *was_accepted && greater > token
             };
             *accepted != writes[..at].iter().any(newer)
         })
@@ -260,7 +260,7 @@ pub(super) fn no_lost_wakeup(input: &Input<'_>) -> bool {
         });
         own.last().map(|(_, _, step)| &step.step)
     };
-    let is_cut_off = |process: ProcessId| {
+    let is_disconnected = |process: ProcessId| {
         let own = input.history.events.iter().rev();
         let mut own = own.filter(|event| event.process == process);
         own.find_map(|event| match &event.kind {
@@ -290,7 +290,7 @@ pub(super) fn no_lost_wakeup(input: &Input<'_>) -> bool {
                 && matches!(&event.kind, HistoryKind::Session { change } if connected(change))
         });
         owner.is_some_and(|owner| {
-            is_cut_off(owner.process) || last_report(owner.process, object).is_some_and(holds)
+            is_disconnected(owner.process) || last_report(owner.process, object).is_some_and(holds)
         })
     })
 }
@@ -309,12 +309,12 @@ pub(super) fn k_exclusion(input: &Input<'_>) -> bool {
             _ => None,
         },
     );
-    let over = |claim: &Claim<'_>| {
+    let session_end = |claim: &Claim<'_>| {
         let mut ends = input.log.iter().filter(|txn| txn.session == claim.session);
         ends.find(|txn| txn.what == TxnKind::CloseSession)
             .map_or(Zxid(u64::MAX), |txn| txn.zxid)
     };
-    let allows = |claim: &Claim<'_>| match &input.history.events[claim.from].kind {
+    let holder_limit = |claim: &Claim<'_>| match &input.history.events[claim.from].kind {
         HistoryKind::Recipe(RecipeEvent {
             step: RecipeStep::ShareHeld {
                 most: Some(most), ..
@@ -339,10 +339,10 @@ pub(super) fn k_exclusion(input: &Input<'_>) -> bool {
                 claim.object == moment.object
                     && !claimed_again(claim, moment)
                     && (claim.from..claim.until).contains(&moment.from)
-                    && (claim.known..over(claim)).contains(&state)
+                    && (claim.known..session_end(claim)).contains(&state)
             });
             let count = active.clone().count();
-            active.clone().all(|claim| count <= allows(claim))
+            active.clone().all(|claim| count <= holder_limit(claim))
         })
     })
 }

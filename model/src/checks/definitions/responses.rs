@@ -23,18 +23,18 @@ fn pairs<T>(all: &[T]) -> impl Iterator<Item = (&T, &T)> {
 
 /// Every zxid that a client saw is in the log. A read may also carry ⟨e,0⟩, the start of an epoch.
 pub(super) fn durability(input: &Input<'_>) -> bool {
-    let is_there = |zxid: Zxid| input.log.iter().any(|txn| txn.zxid == zxid);
+    let is_in_log = |zxid: Zxid| input.log.iter().any(|txn| txn.zxid == zxid);
     let answers = input
         .answers()
-        .all(|call| is_there(call.zxid) || !call.is_update() && call.zxid.counter() == 0);
+        .all(|call| is_in_log(call.zxid) || !call.is_update() && call.zxid.counter() == 0);
     answers
         && input.history.events.iter().all(|event| match &event.kind {
             HistoryKind::Watch {
                 zxid: Some(zxid), ..
-            } => is_there(*zxid),
+            } => is_in_log(*zxid),
             HistoryKind::Session {
                 change: SessionChange::WatchesSet { zxid, .. },
-            } => is_there(*zxid) || zxid.counter() == 0,
+            } => is_in_log(*zxid) || zxid.counter() == 0,
             _ => true,
         })
 }
@@ -51,7 +51,7 @@ pub(super) fn fifo_client_order(input: &Input<'_>) -> bool {
             }
             // A session can move to another client, which numbers its connections independently.
             // Connection numbers and xids are therefore comparable only within one client.
-            let handed_on = first.process() != second.process();
+            let changed_client = first.process() != second.process();
             let numbered = (first.conn, first.xid) < (second.conn, second.xid);
             let made = first.invoked < second.invoked;
             let took_effect = match (first.is_update(), second.is_update()) {
@@ -59,7 +59,7 @@ pub(super) fn fifo_client_order(input: &Input<'_>) -> bool {
                 (true, false) => first.zxid <= second.zxid,
                 (false, false) => true,
             };
-            (handed_on || numbered && made) && took_effect
+            (changed_client || numbered && made) && took_effect
         })
 }
 
@@ -105,7 +105,7 @@ pub(super) fn sync_barrier(input: &Input<'_>) -> bool {
     // its own clients' syncs from its applied tree, which may lag. Only the leader may lag in this
     // way, and an epoch has one leader, so all stale syncs of an epoch must come from one server.
     let mut lagging: Vec<(u32, ServerId)> = Vec::new();
-    let held = syncs.all(|(at, sync, mode)| {
+    let all_hold = syncs.all(|(at, sync, mode)| {
         let before = answers.iter().filter(|call| call.done < sync.invoked);
         let promised = before.map(|call| call.zxid).max().unwrap_or_default();
         // A deposed leader may complete a sync from its stale state (ZOOKEEPER-1675).
@@ -129,7 +129,7 @@ pub(super) fn sync_barrier(input: &Input<'_>) -> bool {
         deposed || lags || after.all(|call| call.zxid >= promised)
     });
     let one = |(one, other): (&(u32, ServerId), &(u32, ServerId))| one.0 != other.0 || one == other;
-    held && pairs(&lagging).all(one)
+    all_hold && pairs(&lagging).all(one)
 }
 
 /// A response reflects every response that arrived at least the staleness bound earlier, unless a
@@ -164,7 +164,7 @@ pub(super) fn timeliness(input: &Input<'_>) -> bool {
 /// A later sequential node has a higher number, unless its parent was recreated in between.
 pub(super) fn sequence_names(input: &Input<'_>) -> bool {
     // Each entry is ((zxid, index in the multi), parent, sequence number).
-    let mut named: Vec<((Zxid, usize), &str, i32)> = Vec::new();
+    let mut sequential_nodes: Vec<((Zxid, usize), &str, i32)> = Vec::new();
     for call in input.answers() {
         let parts: Vec<(&Op, &Reply)> = match (call.op(), call.outcome()) {
             (Op::Multi { ops }, Outcome::Ok(Reply::Multi { results })) => {
@@ -183,11 +183,11 @@ pub(super) fn sequence_names(input: &Input<'_>) -> bool {
                 && mode.is_sequential()
                 && let Some(number) = sequence_of(path, asked)
             {
-                named.push(((call.zxid, part), parent_or_root(asked), number));
+                sequential_nodes.push(((call.zxid, part), parent_or_root(asked), number));
             }
         }
     }
-    let made_between = |parent: &str, from: (Zxid, usize), to: (Zxid, usize)| {
+    let created_between = |parent: &str, from: (Zxid, usize), to: (Zxid, usize)| {
         input.log.iter().any(|txn| {
             let parts = match &txn.what {
                 TxnKind::Multi { parts } => &parts[..],
@@ -202,16 +202,18 @@ pub(super) fn sequence_names(input: &Input<'_>) -> bool {
     };
     // The sort is stable, so responses with the same zxid stay in arrival order. Another check
     // reports two updates that share a zxid.
-    named.sort_by_key(|(when, ..)| *when);
-    named
+    sequential_nodes.sort_by_key(|(when, ..)| *when);
+    sequential_nodes
         .iter()
         .enumerate()
         .all(|(at, (first, parent, number))| {
-            named[at + 1..].iter().all(|(second, other, greater)| {
-                parent != other
-                    || greater.wrapping_sub(*number) > 0
-                    || made_between(parent, *first, *second)
-            })
+            sequential_nodes[at + 1..]
+                .iter()
+                .all(|(second, other, greater)| {
+                    parent != other
+                        || greater.wrapping_sub(*number) > 0
+                        || created_between(parent, *first, *second)
+                })
         })
 }
 
@@ -224,7 +226,7 @@ pub(super) fn multi_atomicity(input: &Input<'_>) -> bool {
             _ => None,
         })
         .collect();
-    let whole = multis.iter().all(|(call, ops, reply)| {
+    let are_well_formed = multis.iter().all(|(call, ops, reply)| {
         let logged = input.log.iter().find(|txn| txn.zxid == call.zxid);
         match reply {
             Reply::Multi { results } => {
@@ -267,7 +269,7 @@ pub(super) fn multi_atomicity(input: &Input<'_>) -> bool {
                 _ => false,
             })
     };
-    whole
+    are_well_formed
         && input.answers().all(|call| {
             let stat = call.observed().and_then(Result::ok).and_then(stat_of);
             let Some(stat) = stat else { return true };
@@ -301,7 +303,8 @@ pub(super) fn sessions(input: &Input<'_>) -> bool {
         };
         input.log.iter().find(closes).map(|txn| txn.zxid)
     };
-    let over_at = |session: SessionId, zxid: Zxid| closed(session).is_some_and(|end| end <= zxid);
+    let is_closed_at =
+        |session: SessionId, zxid: Zxid| closed(session).is_some_and(|end| end <= zxid);
     let log_is_valid = input.log.iter().all(|txn| {
         let swept = matches!(txn.what, TxnKind::Delete { .. } | TxnKind::Error { .. });
         let rejection = TxnKind::Error {
@@ -332,19 +335,20 @@ pub(super) fn sessions(input: &Input<'_>) -> bool {
             }
             TxnKind::CloseSession => closed(txn.session) == Some(txn.zxid),
             _ => match made {
-                Some(made) => made < txn.zxid && !over_at(txn.session, txn.zxid),
+                Some(made) => made < txn.zxid && !is_closed_at(txn.session, txn.zxid),
                 None => local,
             },
         }
     });
     let responses_are_valid = input.answers().all(|call| {
         let alive = match made(call.session) {
-            Some(_) => !over_at(call.session, call.zxid),
+            Some(_) => !is_closed_at(call.session, call.zxid),
             None => local,
         };
         let stat = call.observed().and_then(Result::ok).and_then(stat_of);
         let owner = stat.map_or(SessionId::NONE, |stat| stat.ephemeral_owner);
-        let owned = owner == SessionId::NONE || made(owner).is_some() && !over_at(owner, call.zxid);
+        let owned =
+            owner == SessionId::NONE || made(owner).is_some() && !is_closed_at(owner, call.zxid);
         // A read that was in flight when the client's own close completed may still succeed.
         let ends = input
             .answers()

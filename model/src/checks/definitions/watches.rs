@@ -43,7 +43,7 @@ fn all_fired(input: &Input<'_>) -> Vec<Fired> {
                 child,
             });
         };
-        let mut gone = Vec::new();
+        let mut deleted_paths = Vec::new();
         match part {
             TxnKind::Create {
                 path, ephemeral, ..
@@ -60,14 +60,14 @@ fn all_fired(input: &Input<'_>) -> Vec<Fired> {
                 );
             }
             TxnKind::SetData { path, .. } => fire(WatchKind::NodeDataChanged, path, true, false),
-            TxnKind::Delete { path } => gone.push(path.clone()),
+            TxnKind::Delete { path } => deleted_paths.push(path.clone()),
             TxnKind::CloseSession => {
-                let mine = owned.iter().filter(|(owner, _)| *owner == txn.session);
-                gone.extend(mine.map(|(_, path)| path.clone()));
+                let session_nodes = owned.iter().filter(|(owner, _)| *owner == txn.session);
+                deleted_paths.extend(session_nodes.map(|(_, path)| path.clone()));
             }
             _ => {}
         }
-        for path in gone {
+        for path in deleted_paths {
             fire(WatchKind::NodeDeleted, &path, true, true);
             fire(
                 WatchKind::NodeChildrenChanged,
@@ -145,12 +145,12 @@ impl Watch {
         let after = fired.partition_point(|fired| fired.zxid <= self.since);
         let due = (after..fired.len())
             .filter(|at| self.is_triggered_by(&fired[*at]) && !self.reported.contains(at));
-        let most = if self.kind.is_persistent() {
+        let limit = if self.kind.is_persistent() {
             usize::MAX
         } else {
             1
         };
-        due.take(most).collect()
+        due.take(limit).collect()
     }
 
     /// The catch-up event that is due if the watch is re-registered at zxid `now` by a client that
@@ -160,8 +160,8 @@ impl Watch {
         let seen = seen.max(self.since);
         let of_node = |fired: &&Fired| fired.zxid <= now && fired.data && fired.path == self.path;
         let last = fired.iter().rfind(of_node);
-        let is_gone = last.is_some_and(|last| last.kind == WatchKind::NodeDeleted);
-        let made = fired
+        let is_deleted = last.is_some_and(|last| last.kind == WatchKind::NodeDeleted);
+        let creation = fired
             .iter()
             .filter(of_node)
             .rfind(|fired| fired.kind == WatchKind::NodeCreated);
@@ -175,13 +175,12 @@ impl Watch {
         match self.kind {
             Kind::Persistent | Kind::Recursive => None,
             Kind::Data if !self.present => {
-                (last.is_some() && !is_gone).then_some(WatchKind::NodeCreated)
+                (last.is_some() && !is_deleted).then_some(WatchKind::NodeCreated)
             }
-            _ if is_gone => Some(WatchKind::NodeDeleted),
+            _ if is_deleted => Some(WatchKind::NodeDeleted),
             Kind::Data => is_unseen(last).then_some(WatchKind::NodeDataChanged),
-            Kind::Child => {
-                (is_unseen(children) || is_unseen(made)).then_some(WatchKind::NodeChildrenChanged)
-            }
+            Kind::Child => (is_unseen(children) || is_unseen(creation))
+                .then_some(WatchKind::NodeChildrenChanged),
         }
     }
 }
@@ -226,12 +225,12 @@ pub(super) fn watches(input: &Input<'_>) -> bool {
     let mut clients: BTreeMap<ProcessId, Client> = BTreeMap::new();
     for event in input.history.events {
         let client = clients.entry(event.process).or_default();
-        let fine = match &event.kind {
+        let is_valid = match &event.kind {
             HistoryKind::Ok { id, .. } | HistoryKind::Fail { id, .. } => {
                 let call = input.history.call(*id).expect("the call was invoked");
-                let answer = call.observed();
-                answer.is_none_or(|answer| {
-                    client.check_response(&fired, call.op(), call.zxid, answer)
+                let response = call.observed();
+                response.is_none_or(|response| {
+                    client.check_response(&fired, call.op(), call.zxid, response)
                 })
             }
             HistoryKind::Watch { zxid, event, .. } => match zxid {
@@ -261,7 +260,7 @@ pub(super) fn watches(input: &Input<'_>) -> bool {
             },
             _ => true,
         };
-        if !fine {
+        if !is_valid {
             return false;
         }
     }
@@ -289,10 +288,10 @@ impl Client {
         self.session = session;
     }
 
-    /// Whether no watch is still waiting for an event whose zxid satisfies `of`.
-    fn none_due(&self, fired: &[Fired], of: impl Fn(Zxid) -> bool) -> bool {
+    /// Whether no watch is still waiting for an event whose zxid satisfies `predicate`.
+    fn none_due(&self, fired: &[Fired], predicate: impl Fn(Zxid) -> bool) -> bool {
         let mut due = self.watches.iter().flat_map(|watch| watch.due(fired));
-        due.all(|at| !of(fired[at].zxid))
+        due.all(|at| !predicate(fired[at].zxid))
     }
 
     /// Returns whether all events due up to a response's zxid arrived before the response. Also
@@ -302,7 +301,7 @@ impl Client {
         fired: &[Fired],
         op: &Op,
         zxid: Zxid,
-        answer: Result<&Reply, ErrorCode>,
+        response: Result<&Reply, ErrorCode>,
     ) -> bool {
         if self.detached && !self.watches.is_empty() {
             return false;
@@ -313,12 +312,13 @@ impl Client {
         }
         // removeWatches and checkWatches succeed only if a matching watch exists.
         if let Op::RemoveWatches { path, kind } | Op::CheckWatches { path, kind } = op {
-            let there_are = (self.watches.iter()).any(|watch| watch.matches_request(path, *kind));
-            if answer.is_ok() != there_are {
+            let has_matching_watch =
+                (self.watches.iter()).any(|watch| watch.matches_request(path, *kind));
+            if response.is_ok() != has_matching_watch {
                 return false;
             }
         }
-        match (op, answer) {
+        match (op, response) {
             (Op::AddWatch { path, mode }, Ok(_)) => {
                 let kind = match mode {
                     AddWatchMode::Persistent => Kind::Persistent,
@@ -330,8 +330,8 @@ impl Client {
                 self.watches
                     .retain(|watch| !watch.matches_request(path, *kind));
             }
-            (op, answer) => {
-                self.add_watch_from_read(op, zxid, answer.is_ok(), answer.as_ref().err())
+            (op, response) => {
+                self.add_watch_from_read(op, zxid, response.is_ok(), response.as_ref().err())
             }
         }
         true
@@ -378,19 +378,19 @@ impl Client {
         if self.detached || !self.none_due(fired, |due| due < zxid) {
             return false;
         }
-        let like = |at: &usize| {
+        let matches_event = |at: &usize| {
             let fired = &fired[*at];
             fired.zxid == zxid && fired.kind == event.kind && fired.path == event.path
         };
         let due = self.watches.iter().flat_map(|watch| watch.due(fired));
-        let Some(input) = due.filter(like).min() else {
+        let Some(trigger_index) = due.filter(matches_event).min() else {
             return false;
         };
         // One event satisfies all watches that wait for it.
         self.watches.retain_mut(|watch| {
-            let waits = watch.due(fired).contains(&input);
+            let waits = watch.due(fired).contains(&trigger_index);
             if waits {
-                watch.reported.push(input);
+                watch.reported.push(trigger_index);
             }
             !waits || watch.kind.is_persistent()
         });
@@ -400,7 +400,7 @@ impl Client {
     /// Records a catch-up event, and returns whether it could be valid. The event carries no zxid,
     /// so `check_restored_watches` later verifies it against the server's state.
     fn catch_up(&mut self, event: &WatchEvent) -> bool {
-        let concerns = |watch: &Watch| {
+        let is_consumed = |watch: &Watch| {
             watch.path == event.path
                 && match event.kind {
                     WatchKind::NodeChildrenChanged => watch.kind == Kind::Child,
@@ -410,7 +410,7 @@ impl Client {
         };
         let (consumed, left): (Vec<Watch>, Vec<Watch>) = std::mem::take(&mut self.watches)
             .into_iter()
-            .partition(concerns);
+            .partition(is_consumed);
         self.watches = left;
         // A server may report a delete twice: for the data watch and for the child watch.
         if consumed.is_empty() {

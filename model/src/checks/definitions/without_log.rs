@@ -36,8 +36,8 @@ fn verify(run: &Run, original: &Run, tally: &Tally) -> Result<(), TestCaseError>
     };
     match judged.verdict() {
         Verdict::Pass => {
-            let broken = violated_guarantees(&run.history, &judged.filled.witness, &run.options);
-            prop_assert!(broken.is_empty(), "accepted, but {:?}\n{lines}", broken);
+            let violated = violated_guarantees(&run.history, &judged.filled.witness, &run.options);
+            prop_assert!(violated.is_empty(), "accepted, but {:?}\n{lines}", violated);
             tally.borrow_mut()[0] += 1;
         }
         Verdict::Fail => {
@@ -47,9 +47,9 @@ fn verify(run: &Run, original: &Run, tally: &Tally) -> Result<(), TestCaseError>
                 return Ok(());
             }
             for log in candidate_logs(run, &original.witness) {
-                let broken = violated_guarantees(&run.history, &log, &run.options);
+                let violated = violated_guarantees(&run.history, &log, &run.options);
                 prop_assert!(
-                    !broken.is_empty(),
+                    !violated.is_empty(),
                     "rejected, but a valid log exists: {log:?}\n{conflict:?}\n{lines}"
                 );
             }
@@ -63,27 +63,27 @@ fn verify(run: &Run, original: &Run, tally: &Tally) -> Result<(), TestCaseError>
 /// Returns variants of the `original` log. Takes the first three transactions whose zxid is in no
 /// response, and omits each subset of them in turn.
 fn candidate_logs(run: &Run, original: &CommittedLog) -> Vec<CommittedLog> {
-    let named: BTreeSet<Zxid> = (run.history.iter())
+    let replied_zxids: BTreeSet<Zxid> = (run.history.iter())
         .filter_map(|event| match event.kind {
             HistoryKind::Ok { zxid, .. } | HistoryKind::Fail { zxid, .. } => Some(zxid),
             _ => None,
         })
         .collect();
-    let unnamed: Vec<Zxid> = (original.txns.iter())
+    let gap_zxids: Vec<Zxid> = (original.txns.iter())
         .map(|txn| txn.zxid)
-        .filter(|zxid| !named.contains(zxid))
+        .filter(|zxid| !replied_zxids.contains(zxid))
         .take(3)
         .collect();
     let without = |left_out: u32| {
         let is_left_out = |zxid: Zxid| {
-            let at = unnamed.iter().position(|other| *other == zxid);
+            let at = gap_zxids.iter().position(|other| *other == zxid);
             at.is_some_and(|at| left_out >> at & 1 == 1)
         };
         let mut log = original.clone();
         log.txns.retain(|txn| !is_left_out(txn.zxid));
         log
     };
-    (0..1 << unnamed.len()).map(without).collect()
+    (0..1 << gap_zxids.len()).map(without).collect()
 }
 
 #[test]
@@ -102,10 +102,10 @@ fn verdicts_without_a_log_agree_with_the_definitions() {
     let cases = u64::from(config.cases);
     let tally = Tally::default();
     let judged =
-        TestRunner::new(config).run(&(script(6, 20), script(10, 11)), |(script, damages)| {
+        TestRunner::new(config).run(&(script(6, 20), script(10, 11)), |(script, corruptions)| {
             let original = generate_run(&script, RequestMix::Everything);
             verify(&original, &original, &tally)?;
-            for (what, arg) in damages {
+            for (what, arg) in corruptions {
                 let mut run = copy(&original);
                 corrupt_run(&mut run, what, arg);
                 verify(&run, &original, &tally)?;

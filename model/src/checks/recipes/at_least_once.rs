@@ -22,7 +22,7 @@ pub(crate) const CHECK: Check = Check {
 fn run(evidence: &Evidence<'_>) -> Finding {
     let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::skipped(&why),
+        Err(reason) => return Finding::skipped(&reason),
     };
     let history = &evidence.history;
     // For each queue and element, the client index and history position of each `ItemDone` step.

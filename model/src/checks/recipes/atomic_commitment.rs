@@ -37,26 +37,28 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             }
             RecipeStep::OutcomeLearned { committed, of } => {
                 finding.examined += 1;
-                let client = |place: u32| history.clients()[place as usize].0;
+                let client = |index: u32| history.clients()[index as usize].0;
                 let outcome_name = |committed| if committed { "committed" } else { "aborted" };
-                let mut fail = |why: Diagnosis| {
+                let mut fail = |reason: Diagnosis| {
                     finding.fail_with_events(history.time(record.at), &[record.at], || {
-                        why.map_message(|why| {
-                            format!(
-                                "client {} learned that {path} was {}, {why}",
-                                client(record.client),
-                                outcome_name(committed)
-                            )
-                        })
-                        .with("outcome", if committed { "committed" } else { "aborted" })
+                        reason
+                            .map_message(|reason| {
+                                format!(
+                                    "client {} learned that {path} was {}, {reason}",
+                                    client(record.client),
+                                    outcome_name(committed)
+                                )
+                            })
+                            .with("outcome", if committed { "committed" } else { "aborted" })
                     });
                 };
-                let (first, by) = *outcomes.entry(path).or_insert((committed, record.client));
+                let (first, first_client) =
+                    *outcomes.entry(path).or_insert((committed, record.client));
                 if first != committed {
                     fail(diagnosis!(
                         "outcomes-differ",
                         "but client {} learned that it was {}",
-                        client(by),
+                        client(first_client),
                         outcome_name(first)
                     ));
                 }

@@ -38,7 +38,7 @@ struct Entry<'a> {
 fn run(evidence: &Evidence<'_>) -> Finding {
     let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::skipped(&why),
+        Err(reason) => return Finding::skipped(&reason),
     };
     let entries = collect_holds(evidence, Recipe::Barrier).into_iter();
     let entries: Vec<Entry<'_>> = entries
@@ -74,20 +74,21 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             });
         }
     }
-    let ends = session_close_zxids(replay);
+    let session_closes = session_close_zxids(replay);
     for exit in collect_holds(evidence, Recipe::BarrierExit) {
         finding.examined += 1;
-        let same = |entry: &&Entry<'_>| entry.hold.place == exit.place;
+        let same_barrier = |entry: &&Entry<'_>| entry.hold.place == exit.place;
         let same_round = |entry: &&Entry<'_>| {
             entry.round == rounds.get(&exit.token).copied().unwrap_or_default()
         };
         let is_unfinished = |entry: &&Entry<'_>| {
-            let over = ends.get(&entry.hold.session);
-            entry.hold.last > exit.first && over.is_none_or(|over| *over > exit.known)
+            let closed_at = session_closes.get(&entry.hold.session);
+            entry.hold.last > exit.first
+                && closed_at.is_none_or(|closed_at| *closed_at > exit.known)
         };
         let mut others = entries
             .iter()
-            .filter(same)
+            .filter(same_barrier)
             .filter(same_round)
             .filter(is_unfinished);
         if let Some(other) = others.next() {
@@ -140,8 +141,8 @@ fn max_concurrent_nodes(
             node.created <= state && node.deleted.is_none_or(|deleted| state < deleted)
         };
         let existing = nodes.iter().filter(exists);
-        let is_there = existing.clone().any(|node| node.created == token);
-        if is_there {
+        let has_own_node = existing.clone().any(|node| node.created == token);
+        if has_own_node {
             existing.filter(counts_for_round).count()
         } else {
             0

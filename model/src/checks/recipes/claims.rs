@@ -121,13 +121,13 @@ pub(crate) fn collect_holds<'a>(evidence: &Evidence<'a>, recipe: Recipe) -> Vec<
     let history = &evidence.history;
     // Each session's newest seen zxid, and the number of its responses examined so far.
     let mut known: BySession<(Zxid, usize)> = BySession::new(history);
-    let mut notices = history.notifications().peekable();
+    let mut pending_notifications = history.notifications().peekable();
     // Keyed by client, object and token.
     let mut open: BTreeMap<(u32, u32, Zxid), OpenClaim> = BTreeMap::new();
     let mut holds: Vec<Hold<'a>> = Vec::new();
     for record in &history.recipes {
         let at = record.at as usize;
-        while let Some((place, event)) = notices.next_if(|(place, _)| *place < at) {
+        while let Some((place, event)) = pending_notifications.next_if(|(place, _)| *place < at) {
             match &event.kind {
                 HistoryKind::Watch {
                     zxid: Some(zxid), ..
@@ -143,8 +143,8 @@ pub(crate) fn collect_holds<'a>(evidence: &Evidence<'a>, recipe: Recipe) -> Vec<
                 } => {
                     let client = history.client(event.process) as u32;
                     let all = (client, 0, Zxid::ZERO)..(client + 1, 0, Zxid::ZERO);
-                    for (_, standing) in open.range_mut(all) {
-                        standing.disconnected.get_or_insert(place as At);
+                    for (_, open_claim) in open.range_mut(all) {
+                        open_claim.disconnected.get_or_insert(place as At);
                     }
                 }
                 _ => {}
@@ -152,22 +152,22 @@ pub(crate) fn collect_holds<'a>(evidence: &Evidence<'a>, recipe: Recipe) -> Vec<
         }
         if let Some(token) = recipe.acquired_token(&record.step) {
             let event = &history.events[at];
-            let (known, looked) = known.of(history, event.session);
+            let (known, examined_count) = known.of(history, event.session);
             if let Some(slot) = history.slot(event.session) {
-                let answered = &history.sessions[slot].answered[*looked..];
+                let answered = &history.sessions[slot].answered[*examined_count..];
                 let calls = answered.iter().map(|call| &history.calls[*call as usize]);
                 for call in calls.take_while(|call| call.done < record.at) {
-                    *looked += 1;
+                    *examined_count += 1;
                     if call.is_ok() {
                         *known = call.zxid.max(*known);
                     }
                 }
             }
             // Repeating an unreleased claim continues it.
-            let standing = open
+            let open_claim = open
                 .entry((record.client, record.object, token))
                 .or_default();
-            standing.claims.push(holds.len());
+            open_claim.claims.push(holds.len());
             holds.push(Hold {
                 object: history.objects[record.object as usize],
                 place: record.object,
@@ -181,13 +181,13 @@ pub(crate) fn collect_holds<'a>(evidence: &Evidence<'a>, recipe: Recipe) -> Vec<
                 outlasted_disconnect: None,
             });
         } else if let Some(token) = recipe.released_token(&record.step)
-            && let Some(standing) = open.remove(&(record.client, record.object, token))
-            && let Some(newest) = standing.claims.last()
+            && let Some(open_claim) = open.remove(&(record.client, record.object, token))
+            && let Some(newest) = open_claim.claims.last()
         {
-            let disconnected = standing.disconnected;
+            let disconnected = open_claim.disconnected;
             holds[*newest].outlasted_disconnect = disconnected
                 .filter(|disconnected| history.time(*disconnected) < history.time(record.at));
-            for claim in standing.claims {
+            for claim in open_claim.claims {
                 holds[claim].last = at;
             }
         }
@@ -205,9 +205,9 @@ pub(crate) fn deletion_zxid(witness: &CommittedLog, token: Zxid, upto: Zxid) -> 
     let later = witness.txns[created..]
         .iter()
         .take_while(|txn| txn.zxid <= upto);
-    let mut removing = later
+    let mut deletes = later
         .filter(|txn| matches!(&txn.what, TxnKind::Delete { path: deleted } if deleted == path));
-    removing.next().map(|txn| txn.zxid)
+    deletes.next().map(|txn| txn.zxid)
 }
 
 /// The contenders for each object, oldest first, indexed for predecessor queries.
@@ -290,8 +290,8 @@ impl<'a> ContenderIndex<'a> {
     /// The oldest contender that still exists at the end of the log, if any.
     pub fn oldest_remaining(&self, object: u32) -> Option<&'a Contender> {
         let entries = &self.by_object[object as usize];
-        let mut standing = entries.iter().map(|entry| entry.contender);
-        standing.find(|contender| contender.deleted.is_none())
+        let mut contenders = entries.iter().map(|entry| entry.contender);
+        contenders.find(|contender| contender.deleted.is_none())
     }
 }
 

@@ -39,19 +39,19 @@ struct View<'a> {
     /// The newest version ever shown for each path.
     newest: Lookup<&'a str, Zxid>,
     /// The newest zxid that any client had seen when a refresh was last requested.
-    asked: Zxid,
+    refresh_zxid: Zxid,
 }
 
 fn run(evidence: &Evidence<'_>) -> Finding {
     let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::skipped(&why),
+        Err(reason) => return Finding::skipped(&reason),
     };
     let history = &evidence.history;
     let mut finding = evidence.finding();
     let mut views: Lookup<(u32, u64), View<'_>> = Lookup::new();
     let mut changes_by_path = None;
-    for (record, answered) in history.records() {
+    for (record, newest_seen) in history.records() {
         let object = history.objects[record.object as usize];
         let client = || history.clients()[record.client as usize].0;
         match record.step {
@@ -61,7 +61,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     levels,
                     shown: Lookup::new(),
                     newest: Lookup::new(),
-                    asked: Zxid::ZERO,
+                    refresh_zxid: Zxid::ZERO,
                 };
                 views.insert((record.client, view), begun);
             }
@@ -117,7 +117,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             }
             RecipeStep::ViewAsked { view } => {
                 if let Some(view) = views.get_mut(&(record.client, view)) {
-                    view.asked = answered;
+                    view.refresh_zxid = newest_seen;
                 }
             }
             RecipeStep::ViewFresh { view } => {
@@ -126,13 +126,13 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 };
                 finding.examined += 1;
                 let changes_by_path = changes_by_path.get_or_insert_with(|| lifetimes_of(replay));
-                if let Some(why) = find_stale_node(view, changes_by_path, answered) {
-                    let (root, asked) = (view.root, view.asked);
+                if let Some(reason) = find_stale_node(view, changes_by_path, newest_seen) {
+                    let (root, refresh_zxid) = (view.root, view.refresh_zxid);
                     finding.fail_with_events(history.time(record.at), &[record.at], || {
-                        why.map_message(|why| {
+                        reason.map_message(|reason| {
                             format!(
                                 "client {} reported that its view of {root} is current as of \
-                                 {asked}, {why}",
+                                 {refresh_zxid}, {reason}",
                                 client()
                             )
                         })
@@ -148,22 +148,22 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     ))
 }
 
-/// Returns a violation if the view is older than `view.asked`. `answered` is the newest zxid that
-/// any client has seen so far.
+/// Returns a violation if the view is older than `view.refresh_zxid`. `newest_seen` is the newest
+/// zxid that any client has seen so far.
 fn find_stale_node(
     view: &View<'_>,
     changes_by_path: &BTreeMap<&str, NodeChanges<'_>>,
-    answered: Zxid,
+    newest_seen: Zxid,
 ) -> Option<Diagnosis> {
     let from = changes_by_path.range(view.root..);
-    let near = from.take_while(|(path, _)| path.starts_with(view.root));
-    for (path, changes) in near.filter(|(path, _)| is_covered_by_view(view, path)) {
+    let with_prefix = from.take_while(|(path, _)| path.starts_with(view.root));
+    for (path, changes) in with_prefix.filter(|(path, _)| is_covered_by_view(view, path)) {
         let shown = view.shown.get(path).copied().unwrap_or_default();
-        let known = changes.partition_point(|(at, _)| *at <= view.asked);
-        let then = known.checked_sub(1).map(|last| changes[last]);
-        let (changed, held) = then.unwrap_or_default();
+        let known = changes.partition_point(|(at, _)| *at <= view.refresh_zxid);
+        let state_at_request = known.checked_sub(1).map(|last| changes[last]);
+        let (changed, data_at_request) = state_at_request.unwrap_or_default();
         if shown != Zxid::ZERO && shown < changed {
-            return Some(match held {
+            return Some(match data_at_request {
                 Some(_) => {
                     diagnosis!(
                         "view-has-stale-node",
@@ -179,8 +179,11 @@ fn find_stale_node(
         }
         let mut later = changes[known..]
             .iter()
-            .take_while(|(at, _)| *at <= answered);
-        if shown == Zxid::ZERO && held.is_some() && later.all(|(_, holds)| holds.is_some()) {
+            .take_while(|(at, _)| *at <= newest_seen);
+        if shown == Zxid::ZERO
+            && data_at_request.is_some()
+            && later.all(|(_, node_data)| node_data.is_some())
+        {
             return Some(diagnosis!(
                 "view-lacks-node",
                 "but the view lacks {path}, which existed at version {changed}"

@@ -43,7 +43,7 @@ pub(crate) fn each_change<'a>(
             let (TxnKind::Create { path, .. } | TxnKind::Delete { path }) = part else {
                 return;
             };
-            let queue = parent_of(path).and_then(|above| history.object(above));
+            let queue = parent_of(path).and_then(|parent| history.object(parent));
             let Some(queue) = queue.filter(|queue| queues.contains(queue)) else {
                 return;
             };
@@ -51,11 +51,11 @@ pub(crate) fn each_change<'a>(
                 items.insert(path, txn.zxid);
                 (txn.zxid, ChangeKind::Created)
             } else if let Some(item) = items.remove(&**path) {
-                let by = match origin {
+                let deleter = match origin {
                     TxnOrigin::Call(call) => Some(&history.calls[*call as usize]),
                     _ => None,
                 };
-                (item, ChangeKind::Deleted(by))
+                (item, ChangeKind::Deleted(deleter))
             } else {
                 return;
             };

@@ -23,7 +23,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     // The greatest accepted token, indexed by object.
     let mut newest = vec![Zxid::ZERO; history.objects.len()];
-    let mut refused = 0;
+    let mut rejected = 0;
     for record in &history.recipes {
         let RecipeStep::FencedWrite { token, accepted } = record.step else {
             continue;
@@ -33,12 +33,12 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         let is_current = token >= *newest;
         if accepted != is_current {
             finding.fail_with_events(history.time(record.at), &[record.at], || {
-                let did = if accepted { "accepted" } else { "rejected" };
+                let verb = if accepted { "accepted" } else { "rejected" };
                 let object = history.objects[record.object as usize];
                 let client = history.clients()[record.client as usize].0;
                 diagnosis!(
                     "wrong-fencing-decision",
-                    "{object} {did} a write from client {client} with fencing token {token}; the \
+                    "{object} {verb} a write from client {client} with fencing token {token}; the \
                      newest token was {newest}"
                 )
                 .with("write", if accepted { "accepted" } else { "refused" })
@@ -47,10 +47,10 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         if accepted {
             *newest = token.max(*newest);
         } else {
-            refused += 1;
+            rejected += 1;
         }
     }
-    finding.with_detail(format!("writes to fenced resources, {refused} rejected"))
+    finding.with_detail(format!("writes to fenced resources, {rejected} rejected"))
 }
 
 #[cfg(test)]

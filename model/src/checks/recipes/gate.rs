@@ -25,20 +25,20 @@ pub(crate) const CHECK: Check = Check {
 fn run(evidence: &Evidence<'_>) -> Finding {
     let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::skipped(&why),
+        Err(reason) => return Finding::skipped(&reason),
     };
     let history = &evidence.history;
     let mut finding = evidence.finding();
     // For each client and visit, its start position and the newest zxid seen by then.
-    let mut reached: Lookup<(u32, u64), (At, Zxid)> = Lookup::new();
+    let mut visits: Lookup<(u32, u64), (At, Zxid)> = Lookup::new();
     let mut changes_by_path = None;
-    for (record, answered) in history.records() {
+    for (record, newest_seen) in history.records() {
         match record.step {
             RecipeStep::GateReached { visit } => {
-                reached.insert((record.client, visit), (record.at, answered));
+                visits.insert((record.client, visit), (record.at, newest_seen));
             }
             RecipeStep::GateFound { visit, closed } => {
-                let Some((arrival, since)) = reached.remove(&(record.client, visit)) else {
+                let Some((arrival, since)) = visits.remove(&(record.client, visit)) else {
                     continue;
                 };
                 finding.examined += 1;
@@ -46,14 +46,20 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 let changes_by_path = changes_by_path.get_or_insert_with(|| lifetimes_of(replay));
                 let changes = changes_by_path.get(object).map_or(&[][..], Vec::as_slice);
                 let known = changes.partition_point(|(at, _)| *at <= since);
-                let then = known.checked_sub(1).map(|last| changes[last]);
-                let (last_change, holds) = then.unwrap_or_default();
+                let state_at_arrival = known.checked_sub(1).map(|last| changes[last]);
+                let (last_change, node_data) = state_at_arrival.unwrap_or_default();
                 let meanwhile = changes[known..].iter();
-                let mut meanwhile = meanwhile.take_while(|(at, _)| *at <= answered);
-                let matches_report = |holds: Option<&Data>| is_closed(holds) == closed;
-                if !matches_report(holds) && !meanwhile.any(|(_, holds)| matches_report(*holds)) {
-                    let by = replay.author(history, last_change).map(|call| call.invoked);
-                    let about: Vec<At> = by.into_iter().chain([arrival, record.at]).collect();
+                let mut meanwhile = meanwhile.take_while(|(at, _)| *at <= newest_seen);
+                let matches_report = |node_data: Option<&Data>| is_closed(node_data) == closed;
+                if !matches_report(node_data)
+                    && !meanwhile.any(|(_, node_data)| matches_report(*node_data))
+                {
+                    let author_position =
+                        replay.author(history, last_change).map(|call| call.invoked);
+                    let about: Vec<At> = author_position
+                        .into_iter()
+                        .chain([arrival, record.at])
+                        .collect();
                     finding.fail_with_events(history.time(record.at), &about, || {
                         let client = history.clients()[record.client as usize].0;
                         let (reported, actual) = match closed {
@@ -75,10 +81,9 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     finding.with_detail("observations of a gate".into())
 }
 
-/// Whether a gate whose node has the data `holds` is closed. `None` is a missing node, which counts
-/// as open.
-fn is_closed(holds: Option<&Data>) -> bool {
-    let data = holds.and_then(|data| data.as_deref());
+/// Whether a gate with this `node_data` is closed. `None` is a missing node, which counts as open.
+fn is_closed(node_data: Option<&Data>) -> bool {
+    let data = node_data.and_then(|data| data.as_deref());
     data == Some(GATE_CLOSED.as_bytes())
 }
 

@@ -53,7 +53,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         return Finding::skipped(NO_COMMITTED_LOG);
     };
     let holds = collect_holds(evidence, Recipe::Share);
-    let ends = match holds.is_empty() {
+    let session_closes = match holds.is_empty() {
         true => Lookup::new(),
         false => session_close_zxids(replay),
     };
@@ -63,12 +63,13 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         finding.examined += 1;
         let open = by_object.entry(hold.place).or_default();
         // A repeated claim counts once.
-        let again = |other: &Hold<'_>| (other.process, other.token) == (hold.process, hold.token);
-        open.retain(|other| other.hold.last > hold.first && !again(other.hold));
+        let is_repetition =
+            |other: &Hold<'_>| (other.process, other.token) == (hold.process, hold.token);
+        open.retain(|other| other.hold.last > hold.first && !is_repetition(other.hold));
         open.push(Claim {
             hold,
             most: holder_limit(evidence, hold),
-            session_closed: ends.get(&hold.session).copied(),
+            session_closed: session_closes.get(&hold.session).copied(),
         });
         if let Some((state, holders, most)) = find_excess_holders(open) {
             // Cite the claims, and the requests that deleted a claimant's node.
@@ -76,8 +77,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             let deleted = claims
                 .clone()
                 .filter_map(|hold| deletion_zxid(replay.witness, hold.token, state));
-            let by = deleted.filter_map(|zxid| replay.author(&evidence.history, zxid));
-            let mut about: Vec<At> = by.map(|call| call.invoked).collect();
+            let deleters = deleted.filter_map(|zxid| replay.author(&evidence.history, zxid));
+            let mut about: Vec<At> = deleters.map(|call| call.invoked).collect();
             about.extend(claims.map(|hold| hold.first as At));
             about.compact_sort();
             finding.fail_with_events(hold.from, &about, || {

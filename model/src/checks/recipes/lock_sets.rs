@@ -57,11 +57,12 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 )
             });
         }
-        let Some((earlier, its_token)) = last.insert((record.client, set), (record, token)) else {
+        let Some((earlier, earlier_token)) = last.insert((record.client, set), (record, token))
+        else {
             continue;
         };
         let before = history.objects[earlier.object as usize];
-        if (before < path) != (its_token < token) {
+        if (before < path) != (earlier_token < token) {
             finding.fail_with_events(at, &[earlier.at, record.at], || {
                 diagnosis!(
                     "locks-out-of-order",

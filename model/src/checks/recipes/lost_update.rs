@@ -48,7 +48,7 @@ type Increments = Lookup<(u32, u32), Vec<Increment>>;
 fn run(evidence: &Evidence<'_>) -> Finding {
     let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::skipped(&why),
+        Err(reason) => return Finding::skipped(&reason),
     };
     let history = &evidence.history;
     let mut increments: Increments = Lookup::new();
@@ -56,10 +56,10 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     for record in &history.recipes {
         if let RecipeStep::AddWanted { by } = record.step {
             let (at, result) = (record.at, None);
-            let of_client = increments
+            let client_increments = increments
                 .entry((record.client, record.object))
                 .or_default();
-            of_client.push(Increment { at, by, result });
+            client_increments.push(Increment { at, by, result });
             let counter = Counter {
                 object: record.object,
                 value: 0,
@@ -79,8 +79,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         let Some(counter) = counters.get_mut(&**path) else {
             continue;
         };
-        let now = parse_counter(data);
-        let before = std::mem::replace(&mut counter.value, now);
+        let new_value = parse_counter(data);
+        let before = std::mem::replace(&mut counter.value, new_value);
         // Skip transactions without a known call. Creating the node is not an increment.
         let TxnOrigin::Call(call) = replay.origins[position] else {
             continue;
@@ -93,23 +93,25 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         let client = history.clients()[call.client as usize].0;
         let last = counter.last.replace(call.invoked);
         let about: Vec<At> = last.into_iter().chain([call.invoked]).collect();
-        let mut fail = |why: Diagnosis| {
+        let mut fail = |reason: Diagnosis| {
             finding.fail_with_events(history.time(call.invoked), &about, || {
-                why.map_message(|why| {
-                    format!("client {client} set {path} from {before} to {now}, {why}")
+                reason.map_message(|reason| {
+                    format!("client {client} set {path} from {before} to {new_value}, {reason}")
                 })
             });
         };
-        let of_client = increments.get_mut(&(call.client, counter.object));
-        let of_client = of_client.map_or(&mut [][..], |increments| {
+        let client_increments = increments.get_mut(&(call.client, counter.object));
+        let client_increments = client_increments.map_or(&mut [][..], |increments| {
             let count = increments.partition_point(|increment| increment.at < call.invoked);
             &mut increments[..count]
         });
-        let by = now.wrapping_sub(before);
-        let is_open = |increment: &Increment| increment.result.is_none();
-        let fits = of_client.iter().rposition(|w| is_open(w) && w.by == by);
-        let increment = fits.or_else(|| of_client.iter().rposition(is_open));
-        match (increment, of_client.last().map(|last| last.by)) {
+        let by = new_value.wrapping_sub(before);
+        let is_unapplied = |increment: &Increment| increment.result.is_none();
+        let exact_match = client_increments
+            .iter()
+            .rposition(|w| is_unapplied(w) && w.by == by);
+        let increment = exact_match.or_else(|| client_increments.iter().rposition(is_unapplied));
+        match (increment, client_increments.last().map(|last| last.by)) {
             (_, None) => fail(diagnosis!(
                 "unannounced-update",
                 "but it had no increment in progress"
@@ -119,8 +121,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 "but it had already added {by}"
             )),
             (Some(at), _) => {
-                let increment = &mut of_client[at];
-                increment.result = Some(now);
+                let increment = &mut client_increments[at];
+                increment.result = Some(new_value);
                 if increment.by != by {
                     fail(diagnosis!(
                         "wrong-increment",
@@ -135,8 +137,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         let RecipeStep::Added { to } = record.step else {
             continue;
         };
-        let of_client = increments.get(&(record.client, record.object));
-        let has_added = of_client.is_some_and(|increments| {
+        let client_increments = increments.get(&(record.client, record.object));
+        let has_added = client_increments.is_some_and(|increments| {
             let count = increments.partition_point(|increment| increment.at < record.at);
             increments[..count]
                 .iter()

@@ -41,7 +41,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     }
     let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::skipped(&why),
+        Err(reason) => return Finding::skipped(&reason),
     };
     let history = &evidence.history;
     // The clients' final states for each lock or election, keyed by its path and its object index.
@@ -77,22 +77,25 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         last.insert((record.object, record.client), state);
     }
     for ((object, client), state) in last.into_any_order() {
-        let of_object = states
+        let client_states = states
             .entry((history.objects[object as usize], object))
             .or_default();
-        of_object.insert(history.clients()[client as usize], state);
+        client_states.insert(history.clients()[client as usize], state);
     }
     let contenders = ContenderIndex::new(history, replay);
     let end = history.time(NEVER);
     let mut finding = evidence.finding();
-    for ((object, place), states) in states.in_order() {
-        let waits = |state: &ClientState| matches!(state, ClientState::Waits(_));
+    for ((object, object_index), states) in states.in_order() {
+        let is_waiting = |state: &ClientState| matches!(state, ClientState::Waits(_));
         let waiting = states
             .in_any_order()
-            .filter(|(_, state)| waits(state))
+            .filter(|(_, state)| is_waiting(state))
             .count();
         finding.examined += waiting as u64;
-        let Some(first) = contenders.oldest_remaining(*place).filter(|_| waiting > 0) else {
+        let Some(first) = contenders
+            .oldest_remaining(*object_index)
+            .filter(|_| waiting > 0)
+        else {
             continue;
         };
         let owner = owners.get(&first.owner);

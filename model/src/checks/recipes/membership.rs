@@ -22,7 +22,7 @@ pub(crate) const CHECK: Check = Check {
 fn run(evidence: &Evidence<'_>) -> Finding {
     let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::skipped(&why),
+        Err(reason) => return Finding::skipped(&reason),
     };
     let history = &evidence.history;
     let mut finding = evidence.finding();
@@ -30,7 +30,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let nodes: Lookup<(u32, Zxid), &Contender> = nodes
         .map(|node| ((node.object, node.created), node))
         .collect();
-    for (record, answered) in history.records() {
+    for (record, newest_seen) in history.records() {
         let (token, has_left) = match record.step {
             RecipeStep::MemberJoined { token } => (token, false),
             RecipeStep::MemberLeft { token } => (token, true),
@@ -38,7 +38,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         };
         finding.examined += 1;
         let event = &history.events[record.at as usize];
-        let why = match nodes.get(&(record.object, token)) {
+        let reason = match nodes.get(&(record.object, token)) {
             None => Some(diagnosis!(
                 "token-without-node",
                 "but that transaction did not create a member node"
@@ -49,7 +49,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 node.owner,
                 event.session
             )),
-            Some(node) if has_left && node.deleted.is_none_or(|deleted| deleted > answered) => {
+            Some(node) if has_left && node.deleted.is_none_or(|deleted| deleted > newest_seen) => {
                 Some(diagnosis!(
                     "node-not-deleted",
                     "but {} still exists",
@@ -58,16 +58,17 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             }
             Some(_) => None,
         };
-        if let Some(why) = why {
-            let by = replay.author(history, token).map(|call| call.invoked);
-            let about: Vec<_> = by.into_iter().chain([record.at]).collect();
+        if let Some(reason) = reason {
+            let author_position = replay.author(history, token).map(|call| call.invoked);
+            let about: Vec<_> = author_position.into_iter().chain([record.at]).collect();
             finding.fail_with_events(event.time, &about, || {
                 let (client, group) = (event.process.0, history.objects[record.object as usize]);
-                let does = if has_left { "has left" } else { "has joined" };
-                why.map_message(|why| {
-                    format!("client {client} {does} {group} with token {token}, {why}")
-                })
-                .with("step", if has_left { "leave" } else { "join" })
+                let verb = if has_left { "has left" } else { "has joined" };
+                reason
+                    .map_message(|reason| {
+                        format!("client {client} {verb} {group} with token {token}, {reason}")
+                    })
+                    .with("step", if has_left { "leave" } else { "join" })
             });
         }
     }

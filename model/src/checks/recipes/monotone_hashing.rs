@@ -20,7 +20,7 @@ pub(crate) const CHECK: Check = Check {
 };
 
 /// The separator before the member's name in the path of the member's node.
-const MARKER: &str = "-member-";
+const MEMBER_SEPARATOR: &str = "-member-";
 
 /// The member to which a client routed a key, and the members in its view at the time.
 #[derive(PartialEq, Eq)]
@@ -37,7 +37,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let mut routes: Lookup<(&str, u64), Vec<Route<'_>>> = Lookup::new();
     for record in &history.recipes {
         let path = history.objects[record.object as usize];
-        let Some((_, member)) = path.split_once(MARKER) else {
+        let Some((_, member)) = path.split_once(MEMBER_SEPARATOR) else {
             continue;
         };
         match record.step {
@@ -51,7 +51,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             RecipeStep::KeyRouted { view, key } => {
                 finding.examined += 1;
                 let nodes = views.entry((record.client, view)).or_default().iter();
-                let members = nodes.filter_map(|path| Some(path.split_once(MARKER)?.1));
+                let members = nodes.filter_map(|path| Some(path.split_once(MEMBER_SEPARATOR)?.1));
                 let route = Route {
                     member,
                     members: members.collect(),
@@ -64,11 +64,11 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                         && route.members.contains(other.member)
                 };
                 let client = history.clients()[record.client as usize].0;
-                let mut fail = |why: Diagnosis| {
+                let mut fail = |reason: Diagnosis| {
                     finding.fail_with_events(history.time(record.at), &[record.at], || {
-                        why.map_message(|why| {
+                        reason.map_message(|reason| {
                             format!(
-                                "client {client} routed key {key} of {group} to {member}, {why}"
+                                "client {client} routed key {key} of {group} to {member}, {reason}"
                             )
                         })
                     });
@@ -127,8 +127,11 @@ mod tests {
         // Client 1 stops seeing bob and picks a different member than client 2.
         record_view(&mut ensemble, 1, &["bob"], Zxid::ZERO);
         record_route(&mut ensemble, 1, "ann");
-        let astray = report(&ensemble.clone().finish(), NAME).detail;
-        assert!(astray.contains("but it was also routed to eve"), "{astray}");
+        let misrouted = report(&ensemble.clone().finish(), NAME).detail;
+        assert!(
+            misrouted.contains("but it was also routed to eve"),
+            "{misrouted}"
+        );
         record_route(&mut ensemble, 1, "bob");
         let deleted = report(&ensemble.finish(), NAME).detail;
         assert!(deleted.contains("(2 violations)"), "{deleted}");

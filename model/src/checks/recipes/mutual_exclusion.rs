@@ -33,7 +33,7 @@ pub(crate) const CHECK: Check = Check {
 fn run(evidence: &Evidence<'_>) -> Finding {
     let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::skipped(&why),
+        Err(reason) => return Finding::skipped(&reason),
     };
     let holds = collect_holds(evidence, Recipe::Lock);
     let contenders = ContenderIndex::new(&evidence.history, replay);
@@ -184,16 +184,16 @@ mod tests {
 
     /// After a disconnect, the session may have expired and another client may hold the lock.
     #[test]
-    fn holding_on_without_a_connection_is_found() {
-        for (held_on, ok) in [(false, true), (true, false)] {
+    fn keeping_a_claim_after_a_disconnect_is_found() {
+        for (keeps_claim, ok) in [(false, true), (true, false)] {
             let (mut ensemble, first, _) = two_contenders();
             ensemble.disconnect(1);
-            if held_on {
+            if keeps_claim {
                 ensemble.execute(2, list("/lock"));
             }
             ensemble.step(1, "/lock", RecipeStep::LockLost { token: first });
             let mut run = ensemble.finish();
-            if !held_on {
+            if !keeps_claim {
                 // The client releases the lock at the time of the notification.
                 let [.., notification, lost] = &mut run.history[..] else {
                     unreachable!("the history has at least two events")
@@ -204,13 +204,13 @@ mod tests {
             assert_eq!(report.ok(), ok, "{}", report.detail);
             assert_eq!(
                 report.detail.contains("notified of a connection loss"),
-                held_on
+                keeps_claim
             );
         }
     }
 
     #[test]
-    fn releasing_while_still_acting_is_found() {
+    fn deleting_the_node_while_holding_the_lock_is_found() {
         let (mut ensemble, first, second) = two_contenders();
         ensemble.execute(1, delete("/lock/x-0000000000"));
         ensemble.execute(2, list("/lock"));
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn a_claim_needs_its_own_living_node() {
+    fn a_claim_needs_a_node_of_its_own_session() {
         let (mut ensemble, first, _) = two_contenders();
         ensemble.step(2, "/lock", acquired(first));
         let run = ensemble.clone().finish();

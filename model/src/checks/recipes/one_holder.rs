@@ -66,7 +66,7 @@ struct ClaimPeriod<'a> {
     /// The history position of the event that started the claim.
     at: At,
     from: Time,
-    /// The time of the release or the lease's expiry, or `TO_THE_END` if there is neither.
+    /// The time of the release or the lease's expiry, or `END_OF_RUN` if there is neither.
     until: Time,
 }
 
@@ -94,7 +94,7 @@ impl fmt::Display for ClaimPeriod<'_> {
 }
 
 /// The end time of a claim that lasts until the end of the run.
-const TO_THE_END: Time = Time(u64::MAX);
+const END_OF_RUN: Time = Time(u64::MAX);
 
 /// A period in which two parties claim the same resource.
 struct Overlap<'s, 'a> {
@@ -123,7 +123,7 @@ impl Overlap<'_, '_> {
             .with("second", without_copy_number(&self.newer.claim.who))
             .with(
                 "overlap",
-                if self.until == TO_THE_END {
+                if self.until == END_OF_RUN {
                     "open"
                 } else {
                     "ended"
@@ -142,7 +142,7 @@ impl fmt::Display for Overlap<'_, '_> {
         let what = quoted(&self.newer.claim.what);
         write!(f, "{one} and {other} both hold {what} from {} ", self.from)?;
         match self.until {
-            TO_THE_END => write!(f, "to the end of the run")?,
+            END_OF_RUN => write!(f, "to the end of the run")?,
             until => write!(f, "to {until}")?,
         }
         write!(
@@ -220,12 +220,12 @@ fn periods<'a>(events: impl Iterator<Item = (At, &'a HistoryEvent)>) -> Vec<Clai
             continue;
         };
         let own = last.get(&(&*claim.what, &*claim.who)).copied();
-        let own = own.filter(|place| periods[*place].until > event.time);
+        let own = own.filter(|index| periods[*index].until > event.time);
         let ends = claim.lasts_us.map(|us| event.time.plus(us));
-        let until = ends.unwrap_or(TO_THE_END);
+        let until = ends.unwrap_or(END_OF_RUN);
         match (own, claim.held) {
-            (Some(place), true) => periods[place].until = until,
-            (Some(place), false) => periods[place].until = event.time,
+            (Some(index), true) => periods[index].until = until,
+            (Some(index), false) => periods[index].until = event.time,
             (None, true) => {
                 last.insert((&claim.what, &claim.who), periods.len());
                 periods.push(ClaimPeriod {
@@ -297,15 +297,15 @@ mod tests {
     /// release, or a lease duration in ms. `unaware` lists pauses as (holder, start in ms, end in
     /// ms).
     fn run_check(claims: &[(u64, &str, &str)], unaware: &[(Option<&str>, u64, u64)]) -> Report {
-        let events = claims.iter().map(|(at_ms, who, how)| HistoryEvent {
+        let events = claims.iter().map(|(at_ms, who, action)| HistoryEvent {
             time: Time::from_ms(*at_ms),
             process: ProcessId(0),
             session: SessionId::NONE,
             kind: HistoryKind::Claim(ClaimEvent {
                 what: "office".into(),
                 who: (*who).into(),
-                held: *how != "-",
-                lasts_us: how.parse().ok().map(|ms: u64| ms * 1_000),
+                held: *action != "-",
+                lasts_us: action.parse().ok().map(|ms: u64| ms * 1_000),
                 grace_us: None,
                 line: None,
             }),

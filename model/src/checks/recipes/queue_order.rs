@@ -27,10 +27,10 @@ pub(crate) const CHECK: Check = Check {
 /// The deletion of an element.
 struct Deletion {
     /// The index of the client that deleted the element, if known.
-    by: Option<u32>,
+    deleter: Option<u32>,
     /// The creation zxid of an element that the client had seen and should have taken first, if
     /// any.
-    before: Option<Zxid>,
+    skipped_element: Option<Zxid>,
 }
 
 fn run(evidence: &Evidence<'_>) -> Finding {
@@ -47,7 +47,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let seen = taken().map(|(record, item, seen)| ((record.client, record.object, item), seen));
     let deletions = match collect_deletions(evidence, &queues, &seen.collect()) {
         Ok(deletions) => deletions,
-        Err(why) => return Finding::skipped(&why),
+        Err(reason) => return Finding::skipped(&reason),
     };
     let mut takers: Lookup<(u32, Zxid), u32> = Lookup::new();
     for (record, item, _) in taken() {
@@ -58,9 +58,9 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             "client {} dequeued {item} from {queue}",
             client(record.client)
         );
-        let mut fail = |why: Diagnosis| {
+        let mut fail = |reason: Diagnosis| {
             finding.fail_with_events(history.time(record.at), &[record.at], || {
-                why.map_message(|why| format!("{claim}, {why}"))
+                reason.map_message(|reason| format!("{claim}, {reason}"))
             });
         };
         if let Some(other) = takers.insert((record.object, item), record.client) {
@@ -73,14 +73,14 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         }
         match deletions.get(&(record.object, item)) {
             None => fail(diagnosis!("taken-but-not-deleted", "but did not delete it")),
-            Some(Deletion { by, .. }) if *by != Some(record.client) => {
+            Some(Deletion { deleter, .. }) if *deleter != Some(record.client) => {
                 fail(diagnosis!(
                     "deleted-by-other-client",
                     "but another client deleted it"
                 ));
             }
             Some(Deletion {
-                before: Some(other),
+                skipped_element: Some(other),
                 ..
             }) => fail(diagnosis!(
                 "taken-out-of-order",
@@ -108,17 +108,23 @@ fn collect_deletions(
         let (queue, item) = (change.queue, change.item);
         let waiting = waiting.entry(queue).or_default();
         let place = (rank(change.path), item);
-        let ChangeKind::Deleted(by) = change.what else {
+        let ChangeKind::Deleted(deleter) = change.what else {
             waiting.insert(place);
             return;
         };
         waiting.remove(&place);
-        let seen = by.and_then(|call| seen.get(&(call.client, queue, item)));
+        let seen = deleter.and_then(|call| seen.get(&(call.client, queue, item)));
         let seen = seen.copied().unwrap_or_default();
         let mut first = waiting.range(..place).map(|(_, other)| *other);
-        let before = first.find(|other| *other < item || *other <= seen);
-        let by = by.map(|call| call.client);
-        deletions.insert((queue, item), Deletion { by, before });
+        let skipped_element = first.find(|other| *other < item || *other <= seen);
+        let deleter = deleter.map(|call| call.client);
+        deletions.insert(
+            (queue, item),
+            Deletion {
+                deleter,
+                skipped_element,
+            },
+        );
     });
     Ok(deletions)
 }
@@ -183,7 +189,7 @@ mod tests {
     /// An element with a lower rank arrives later. Only a client that has seen it must take it
     /// first.
     #[test]
-    fn a_lesser_rank_goes_first_once_it_was_seen() {
+    fn a_lower_rank_must_be_taken_first_once_seen() {
         let mut ensemble = TestEnsemble::new(2, 1);
         ensemble.execute(1, create("/queue"));
         let late = ensemble.execute(1, create("/queue/a-rank-10-item-0"));

@@ -27,7 +27,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             continue;
         };
         finding.examined += 1;
-        let client = |place: u32| history.clients()[place as usize].0;
+        let client = |index: u32| history.clients()[index as usize].0;
         if let Some(other) = owners.insert((record.object, number), record.client) {
             finding.fail_with_events(history.time(record.at), &[record.at], || {
                 let source = history.objects[record.object as usize];
@@ -76,9 +76,9 @@ mod tests {
         record_number(&mut ensemble, 1, 1);
         let legal = report(&ensemble.clone().finish(), NAME);
         assert!(legal.ok() && legal.examined == 4, "{}", legal.detail);
-        let mut falling = ensemble.clone();
-        record_number(&mut falling, 1, 11);
-        let detail = report(&falling.finish(), NAME).detail;
+        let mut decreasing = ensemble.clone();
+        record_number(&mut decreasing, 1, 11);
+        let detail = report(&decreasing.finish(), NAME).detail;
         assert!(detail.contains("after receiving 12"), "{detail}");
         record_number(&mut ensemble, 2, 12);
         assert!(

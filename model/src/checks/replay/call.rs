@@ -83,7 +83,7 @@ pub(crate) struct Call<'a> {
     pub conn: u32,
     /// The request's xid, or zero if unknown.
     pub xid: Xid,
-    end: End,
+    end: OutcomeKind,
     flags: CallFlags,
 }
 
@@ -91,7 +91,7 @@ const _: () = assert!(size_of::<Call<'_>>() == 64);
 
 /// An `Outcome` without its reply, which `Call` stores separately to save space.
 #[derive(Clone, Copy, PartialEq, Debug)]
-enum End {
+enum OutcomeKind {
     Ok,
     Fail(ErrorCode),
     Refused,
@@ -131,7 +131,7 @@ impl CallFlags {
     /// Such a close is not a transaction.
     const CLOSES_UNLOGGED: u16 = 1 << 9;
 
-    fn of(op: &Op) -> CallFlags {
+    fn from_op(op: &Op) -> CallFlags {
         let kind = match op {
             Op::AddAuth { .. } => CallFlags::ADD_AUTH,
             Op::Sync { .. } => CallFlags::SYNC,
@@ -159,14 +159,14 @@ impl CallFlags {
         flags
     }
 
-    /// Sets the flag `what` if `condition` is true. Never clears a flag.
-    fn set(&mut self, what: u16, condition: bool) {
-        self.0 |= if condition { what } else { 0 };
+    /// Sets `flag` if `condition` is true. Never clears a flag.
+    fn set(&mut self, flag: u16, condition: bool) {
+        self.0 |= if condition { flag } else { 0 };
     }
 
-    /// Whether the flag `what` is set.
-    fn is(self, what: u16) -> bool {
-        self.0 & what != 0
+    /// Whether `flag` is set.
+    fn contains(self, flag: u16) -> bool {
+        self.0 & flag != 0
     }
 }
 
@@ -184,8 +184,8 @@ impl<'a> Call<'a> {
             slot: 0,
             conn: 0,
             xid: Xid(0),
-            end: End::Unknown,
-            flags: CallFlags::of(request),
+            end: OutcomeKind::Unknown,
+            flags: CallFlags::from_op(request),
         }
     }
 
@@ -200,11 +200,11 @@ impl<'a> Call<'a> {
     ) {
         self.done = at;
         (self.end, self.reply) = match outcome {
-            Outcome::Ok(reply) => (End::Ok, Some(reply)),
-            Outcome::Fail(code) => (End::Fail(code), None),
-            Outcome::Refused => (End::Refused, None),
-            Outcome::Unknown => (End::Unknown, None),
-            Outcome::Unsent => (End::Unsent, None),
+            Outcome::Ok(reply) => (OutcomeKind::Ok, Some(reply)),
+            Outcome::Fail(code) => (OutcomeKind::Fail(code), None),
+            Outcome::Refused => (OutcomeKind::Refused, None),
+            Outcome::Unknown => (OutcomeKind::Unknown, None),
+            Outcome::Unsent => (OutcomeKind::Unsent, None),
         };
         (self.zxid, self.conn, self.xid) = (zxid, conn, xid);
         // Record the session in which the request was sent, which may differ from the session in
@@ -233,7 +233,7 @@ impl<'a> Call<'a> {
     }
 
     pub(crate) fn is_close(&self) -> bool {
-        self.flags.is(CallFlags::CLOSE)
+        self.flags.contains(CallFlags::CLOSE)
     }
 
     pub fn id(&self) -> CallId {
@@ -257,11 +257,11 @@ impl<'a> Call<'a> {
 
     pub fn outcome(&self) -> Outcome<'a> {
         match (self.end, self.reply) {
-            (End::Ok, Some(reply)) => Outcome::Ok(reply),
-            (End::Fail(code), _) => Outcome::Fail(code),
-            (End::Refused, _) => Outcome::Refused,
-            (End::Unsent, _) => Outcome::Unsent,
-            (End::Unknown | End::Ok, _) => Outcome::Unknown,
+            (OutcomeKind::Ok, Some(reply)) => Outcome::Ok(reply),
+            (OutcomeKind::Fail(code), _) => Outcome::Fail(code),
+            (OutcomeKind::Refused, _) => Outcome::Refused,
+            (OutcomeKind::Unsent, _) => Outcome::Unsent,
+            (OutcomeKind::Unknown | OutcomeKind::Ok, _) => Outcome::Unknown,
         }
     }
 
@@ -276,7 +276,7 @@ impl<'a> Call<'a> {
 
     /// Whether a server computed the response from its tree.
     pub fn is_definite(&self) -> bool {
-        matches!(self.end, End::Ok | End::Fail(_))
+        matches!(self.end, OutcomeKind::Ok | OutcomeKind::Fail(_))
     }
 
     /// Whether a server responded, possibly with a rejection.
@@ -286,22 +286,22 @@ impl<'a> Call<'a> {
 
     /// Whether the call succeeded, or is a failed multi that returned its error list.
     pub fn is_ok(&self) -> bool {
-        self.end == End::Ok
+        self.end == OutcomeKind::Ok
     }
 
     /// Whether a server rejected the request for a reason unrelated to the tree.
     pub fn is_refused(&self) -> bool {
-        self.end == End::Refused
+        self.end == OutcomeKind::Refused
     }
 
     /// Whether the call may or may not have taken effect.
     pub fn is_unknown(&self) -> bool {
-        self.end == End::Unknown
+        self.end == OutcomeKind::Unknown
     }
 
     /// Whether the response carries the zxid of the state that produced it.
     pub fn has_state_zxid(&self) -> bool {
-        self.is_definite() && self.flags.is(CallFlags::HAS_STATE_ZXID)
+        self.is_definite() && self.flags.contains(CallFlags::HAS_STATE_ZXID)
     }
 
     /// The history position of the definite response, or `NEVER` if there is none. A connection
@@ -312,33 +312,33 @@ impl<'a> Call<'a> {
 
     /// Whether the request becomes a transaction when it executes.
     pub fn is_update(&self) -> bool {
-        self.flags.is(CallFlags::UPDATE) && !self.flags.is(CallFlags::CLOSES_UNLOGGED)
+        self.flags.contains(CallFlags::UPDATE) && !self.flags.contains(CallFlags::CLOSES_UNLOGGED)
     }
 
     pub fn is_read(&self) -> bool {
-        self.flags.is(CallFlags::READ)
+        self.flags.contains(CallFlags::READ)
     }
 
     /// Whether the request sets, removes or checks watches.
     pub fn watches(&self) -> bool {
-        self.flags.is(CallFlags::WATCHES)
+        self.flags.contains(CallFlags::WATCHES)
     }
 
     pub fn is_sync(&self) -> bool {
-        self.flags.is(CallFlags::SYNC)
+        self.flags.contains(CallFlags::SYNC)
     }
 
     /// Whether the request is an `addAuth`.
     pub fn is_add_auth(&self) -> bool {
-        self.flags.is(CallFlags::ADD_AUTH)
+        self.flags.contains(CallFlags::ADD_AUTH)
     }
 
     pub fn is_multi(&self) -> bool {
-        self.flags.is(CallFlags::MULTI)
+        self.flags.contains(CallFlags::MULTI)
     }
 
     /// Whether the request is a sequential create. False for any multi.
     pub fn is_sequential(&self) -> bool {
-        self.flags.is(CallFlags::SEQUENTIAL)
+        self.flags.contains(CallFlags::SEQUENTIAL)
     }
 }

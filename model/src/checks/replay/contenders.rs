@@ -49,11 +49,13 @@ impl<'h, 'a> ContenderTracker<'h, 'a> {
             list, kind, path, ..
         } in model.triggers()
         {
-            let lives = matches!(kind, WatchKind::NodeCreated | WatchKind::NodeDeleted);
-            if *list != WatchList::Data || !lives {
+            let is_create_or_delete =
+                matches!(kind, WatchKind::NodeCreated | WatchKind::NodeDeleted);
+            if *list != WatchList::Data || !is_create_or_delete {
                 continue;
             }
-            let Some(object) = parent_of(path).and_then(|above| self.history.object(above)) else {
+            let Some(object) = parent_of(path).and_then(|parent| self.history.object(parent))
+            else {
                 continue;
             };
             match kind {

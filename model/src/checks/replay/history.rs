@@ -69,7 +69,7 @@ pub(crate) struct History<'a> {
     /// The distinct paths that recipe steps name, such as locks and queues.
     pub objects: Vec<&'a str>,
     /// The index in `objects` of each path.
-    object_places: Lookup<&'a str, u32>,
+    object_indexes: Lookup<&'a str, u32>,
     /// The indexes of the definite calls that carry a state's zxid, in response order.
     pub answered: Vec<u32>,
     /// A summary of each `Stat` in the responses of `answered`, in response order.
@@ -140,7 +140,7 @@ impl<'a> History<'a> {
             recipes: Vec::new(),
             claims: Vec::new(),
             objects: Vec::new(),
-            object_places: Lookup::default(),
+            object_indexes: Lookup::default(),
             answered: Vec::with_capacity(events.len() / 2),
             stat_summaries: Vec::with_capacity(events.len() / 4),
             syncs: Vec::new(),
@@ -227,7 +227,7 @@ impl<'a> History<'a> {
 
     /// The index of `path` in `objects`, or `None` if no recipe step mentions it.
     pub fn object(&self, path: &str) -> Option<u32> {
-        self.object_places.get(path).copied()
+        self.object_indexes.get(path).copied()
     }
 
     /// The index in `calls` of the call with this ID, if any.
@@ -340,7 +340,7 @@ impl<'a> History<'a> {
             }
             HistoryKind::Recipe(recipe) => {
                 let next = self.objects.len() as u32;
-                let object = *self.object_places.entry(&recipe.object).or_insert(next);
+                let object = *self.object_indexes.entry(&recipe.object).or_insert(next);
                 if object == next {
                     self.objects.push(&recipe.object);
                 }
@@ -382,10 +382,10 @@ impl<'a> History<'a> {
             ));
         }
         if call.client != client {
-            let (ours, theirs) = (call.process().0, event.process.0);
+            let (invoker, completer) = (call.process().0, event.process.0);
             return Err(diagnosis!(
                 "completed-by-other-client",
-                "call {} of client {ours} ends at client {theirs}",
+                "call {} of client {invoker} ends at client {completer}",
                 id.0
             ));
         }
@@ -527,7 +527,7 @@ impl<'a> History<'a> {
                 .unwrap_or(&self.common)
                 .clone()
         };
-        let forget = |all: &mut [Vec<IdentitySet>], client: u32, valid_from| {
+        let reset_identities = |all: &mut [Vec<IdentitySet>], client: u32, valid_from| {
             let identities = &mut all[client as usize];
             if !identities.is_empty() {
                 identities.push(IdentitySet {
@@ -552,7 +552,7 @@ impl<'a> History<'a> {
             while let Some((client, valid_from)) =
                 external_connects.next_if(|(_, at)| *at < call.invoked)
             {
-                forget(&mut self.identities, client, valid_from);
+                reset_identities(&mut self.identities, client, valid_from);
             }
             let auth_state = &mut self.identities[call.client as usize];
             let mut next = match auth_state.last() {
@@ -585,7 +585,7 @@ impl<'a> History<'a> {
             auth_state.push(next);
         }
         for (client, valid_from) in external_connects {
-            forget(&mut self.identities, client, valid_from);
+            reset_identities(&mut self.identities, client, valid_from);
         }
     }
 

@@ -86,8 +86,8 @@ impl ById {
     }
 
     pub fn get(&self, id: CallId) -> Option<u32> {
-        let (high, low) = ById::split_id(id);
-        match self.dense.get(high).and_then(|list| list.get(low)) {
+        let (client, counter) = ById::split_id(id);
+        match self.dense.get(client).and_then(|list| list.get(counter)) {
             Some(next) if *next > 0 => Some(next - 1),
             _ if self.others.is_empty() => None,
             _ => self.others.get(&id.0).copied(),
@@ -99,23 +99,23 @@ impl ById {
         if self.get(id).is_some() {
             return false;
         }
-        let (high, low) = ById::split_id(id);
-        let lists = (high + 1).saturating_sub(self.dense.len());
-        let length = self.dense.get(high).map_or(0, Vec::len);
-        let more = lists + (low + 1).saturating_sub(length);
-        if self.entries + more > self.max_entries {
+        let (client, counter) = ById::split_id(id);
+        let new_lists = (client + 1).saturating_sub(self.dense.len());
+        let length = self.dense.get(client).map_or(0, Vec::len);
+        let new_entries = new_lists + (counter + 1).saturating_sub(length);
+        if self.entries + new_entries > self.max_entries {
             self.others.insert(id.0, index);
             return true;
         }
-        self.entries += more;
-        if lists > 0 {
-            self.dense.resize_with(high + 1, Vec::new);
+        self.entries += new_entries;
+        if new_lists > 0 {
+            self.dense.resize_with(client + 1, Vec::new);
         }
-        let list = &mut self.dense[high];
-        if list.len() <= low {
-            list.resize(low + 1, 0);
+        let list = &mut self.dense[client];
+        if list.len() <= counter {
+            list.resize(counter + 1, 0);
         }
-        list[low] = index + 1;
+        list[counter] = index + 1;
         true
     }
 }

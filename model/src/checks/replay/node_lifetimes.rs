@@ -18,7 +18,7 @@ pub(crate) fn lifetimes_of<'a>(replay: &Replay<'a>) -> BTreeMap<&'a str, NodeCha
     let mut ephemerals: BTreeMap<&str, SessionId> = BTreeMap::new();
     for txn in &replay.witness.txns {
         txn.what.each_part(&mut |part| {
-            let (path, holds) = match part {
+            let (path, new_data) = match part {
                 TxnKind::Create {
                     path,
                     data,
@@ -37,14 +37,14 @@ pub(crate) fn lifetimes_of<'a>(replay: &Replay<'a>) -> BTreeMap<&'a str, NodeCha
                 }
                 TxnKind::CloseSession => {
                     ephemerals.retain(|path, owner| {
-                        let stays = *owner != txn.session;
-                        if !stays {
+                        let survives = *owner != txn.session;
+                        if !survives {
                             changes_by_path
                                 .entry(path)
                                 .or_default()
                                 .push((txn.zxid, None));
                         }
-                        stays
+                        survives
                     });
                     return;
                 }
@@ -53,7 +53,7 @@ pub(crate) fn lifetimes_of<'a>(replay: &Replay<'a>) -> BTreeMap<&'a str, NodeCha
             changes_by_path
                 .entry(path)
                 .or_default()
-                .push((txn.zxid, holds));
+                .push((txn.zxid, new_data));
         });
     }
     changes_by_path

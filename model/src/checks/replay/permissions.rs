@@ -31,10 +31,15 @@ pub(crate) fn result_kinds(
     expected: &OpResult,
     observed: Result<&Reply, ErrorCode>,
 ) -> (&'static str, &'static str) {
-    if let (Ok(Reply::Children { names: due, .. }), Ok(Reply::Children { names, .. })) =
-        (expected, observed)
-        && !(due.iter().all(|name| names.contains(name))
-            && names.iter().all(|name| due.contains(name)))
+    if let (
+        Ok(Reply::Children {
+            names: expected_names,
+            ..
+        }),
+        Ok(Reply::Children { names, .. }),
+    ) = (expected, observed)
+        && !(expected_names.iter().all(|name| names.contains(name))
+            && names.iter().all(|name| expected_names.contains(name)))
     {
         return ("children", "children");
     }
@@ -62,8 +67,8 @@ pub(crate) fn sweep(model: &mut Model, path: &ZPath, stamp: Stamp) -> Result<(),
         });
     }
     let result = model.write(&Op::DeleteContainer { path: path.clone() }, stamp);
-    let swept = life.is_some_and(|life| life != Life::Unbound);
-    if swept && result.is_ok() {
+    let is_sweepable = life.is_some_and(|life| life != Life::Unbound);
+    if is_sweepable && result.is_ok() {
         return Ok(());
     }
     Err(Mismatch {
@@ -82,23 +87,23 @@ pub(crate) fn sweep(model: &mut Model, path: &ZPath, stamp: Stamp) -> Result<(),
 ///
 /// The permissions can be uncertain, because the leader may not have applied a new ACL yet, and an
 /// `addAuth` may overtake the request. Among the possible permissions, this function chooses ones
-/// under which the result satisfies `fits`.
+/// under which the result satisfies `is_expected`.
 pub(crate) fn write_with_permissions(
     model: &mut Model,
     history: &History<'_>,
     call: &Call<'_>,
     stamp: Stamp,
-    fits: impl Fn(&OpResult) -> bool,
+    is_expected: impl Fn(&OpResult) -> bool,
 ) -> OpResult {
-    // Try the current ACLs first, because their result almost always satisfies `fits`.
-    let now = Rights {
+    // Try the current ACLs first, because their result almost always satisfies `is_expected`.
+    let current_rights = Rights {
         ids: history.identities(call).0,
         as_of: None,
     };
-    match model.write_if(call.op(), stamp, now, &fits) {
+    match model.write_if(call.op(), stamp, current_rights, &is_expected) {
         Ok(done) => done,
         Err(_) => {
-            let rights = choose_rights(model, history, call, stamp, fits);
+            let rights = choose_rights(model, history, call, stamp, is_expected);
             model.write_as(call.op(), stamp, rights)
         }
     }
@@ -111,51 +116,53 @@ pub(crate) fn could_return(
     call: &Call<'_>,
     observed: Result<&Reply, ErrorCode>,
 ) -> bool {
-    let (early, late) = history.identities(call);
-    let would = |ids: &[Id]| {
+    let (ids_min, ids_max) = history.identities(call);
+    let would_return = |ids: &[Id]| {
         let rights = Rights { ids, as_of: None };
         model.would_answer_as(call.op(), call.session, rights, observed)
     };
-    would(early) || (early != late && would(late))
+    would_return(ids_min) || (ids_min != ids_max && would_return(ids_max))
 }
 
-/// Returns possible permissions under which the write's result satisfies `fits`, without changing
-/// the tree. If there are none, returns the confirmed identities with the current ACLs.
+/// Returns possible permissions under which the write's result satisfies `is_expected`, without
+/// changing the tree. If there are none, returns the confirmed identities with the current ACLs.
 pub(crate) fn choose_rights<'h>(
     model: &mut Model,
     history: &'h History<'_>,
     call: &Call<'_>,
     stamp: Stamp,
-    fits: impl Fn(&OpResult) -> bool,
+    is_expected: impl Fn(&OpResult) -> bool,
 ) -> Rights<'h> {
-    let (early, late) = history.identities(call);
-    let now = Rights {
-        ids: early,
+    let (ids_min, ids_max) = history.identities(call);
+    let current_rights = Rights {
+        ids: ids_min,
         as_of: None,
     };
     let mut former = model.former_states(call.op());
     former.retain(|state| stamp.zxid.0.saturating_sub(state.0) <= IN_FLIGHT_MAX);
-    if former.is_empty() && early == late {
-        return now;
+    if former.is_empty() && ids_min == ids_max {
+        return current_rights;
     }
-    let all = if early == late {
-        &[early][..]
+    let all = if ids_min == ids_max {
+        &[ids_min][..]
     } else {
-        &[early, late]
+        &[ids_min, ids_max]
     };
-    let mut fitting = |ids, as_of| {
+    let mut try_rights = |ids, as_of| {
         let rights = Rights { ids, as_of };
-        fits(&model.probe_as(call.op(), stamp, rights)).then_some(rights)
+        is_expected(&model.probe_as(call.op(), stamp, rights)).then_some(rights)
     };
-    if let Some(rights) = all.iter().find_map(|ids| fitting(ids, None)) {
+    if let Some(rights) = all.iter().find_map(|ids| try_rights(ids, None)) {
         return rights;
     }
     // The leader may still use the old ACL after a response has shown the new ACL, because a
     // follower may apply the change before the leader does.
-    let then = all
-        .iter()
-        .find_map(|ids| former.iter().find_map(|state| fitting(ids, Some(*state))));
-    then.unwrap_or(now)
+    let former_rights = all.iter().find_map(|ids| {
+        former
+            .iter()
+            .find_map(|state| try_rights(ids, Some(*state)))
+    });
+    former_rights.unwrap_or(current_rights)
 }
 
 /// An upper bound on a leader's in-flight transactions, and thus on the age of an ACL that the
@@ -169,10 +176,10 @@ mod tests {
         Acl, AddWatchMode, CreateMode, ErrorCode, HistoryKind, Op, Perms, Reply, WatcherType,
     };
 
-    fn add_auth(who: &str) -> Op {
+    fn add_auth(credential: &str) -> Op {
         Op::AddAuth {
             scheme: "digest".into(),
-            auth: who.into(),
+            auth: credential.into(),
         }
     }
 
@@ -234,12 +241,12 @@ mod tests {
         assert_accepted(&ensemble_with_private_node().finish());
         let mut run = ensemble_with_private_node().finish();
         // Remove the authentication from the history.
-        let proof = |kind: &HistoryKind| match kind {
+        let is_auth_event = |kind: &HistoryKind| match kind {
             HistoryKind::Invoke { request, .. } => matches!(request, Op::AddAuth { .. }),
             HistoryKind::Ok { result, .. } => *result == Reply::AuthAdded,
             _ => false,
         };
-        run.history.retain(|event| !proof(&event.kind));
+        run.history.retain(|event| !is_auth_event(&event.kind));
         assert!(has_violation(&run));
     }
 
@@ -265,7 +272,7 @@ mod tests {
     #[test]
     fn a_response_without_permission_is_found() {
         let mut run = ensemble_with_private_node().finish();
-        let shown = run
+        let returned_acl = run
             .history
             .iter_mut()
             .rev()
@@ -276,7 +283,7 @@ mod tests {
                 } => Some(acl),
                 _ => None,
             });
-        *shown.expect("the last call is a getACL") = Acl::OPEN;
+        *returned_acl.expect("the last call is a getACL") = Acl::OPEN;
         assert!(!report(&run, "snapshot-reads").ok());
         let mut run = ensemble_with_private_node().finish();
         for event in &mut run.history {
@@ -290,23 +297,26 @@ mod tests {
     /// The leader has proposed the new ACL but not applied it yet.
     #[test]
     fn an_in_flight_acl_may_not_apply_yet() {
-        let closed = || Acl::one(Perms::READ, "world", "anyone");
+        let read_only_acl = || Acl::one(Perms::READ, "world", "anyone");
         let mut ensemble = TestEnsemble::new(2, 1);
         let before = ensemble.execute(1, create("/a"));
-        ensemble.execute(1, set_acl("/a", closed()));
+        ensemble.execute(1, set_acl("/a", read_only_acl()));
         ensemble.acls_as_of = Some(before);
         ensemble.execute(2, set("/a", "late"));
         assert_accepted(&ensemble.finish());
         // The node never had an open ACL, so no older ACL can explain the write.
         let mut ensemble = TestEnsemble::new(2, 1);
-        ensemble.execute(1, create_with("/a", CreateMode::Persistent, closed()));
+        ensemble.execute(
+            1,
+            create_with("/a", CreateMode::Persistent, read_only_acl()),
+        );
         ensemble.grant_identity(2, "super");
         ensemble.execute(2, set("/a", "never"));
         assert!(has_violation(&ensemble.finish()));
     }
 
     #[test]
-    fn the_servers_remove_containers_and_nothing_else() {
+    fn the_servers_remove_only_containers_and_ttl_nodes() {
         let mut ensemble = TestEnsemble::new(1, 1);
         let ttl = CreateMode::PersistentWithTtl { ttl_ms: 10 };
         ensemble.execute(1, create_with("/c", CreateMode::Container, Acl::OPEN));

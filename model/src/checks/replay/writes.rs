@@ -116,7 +116,7 @@ impl<'a> Replay<'a> {
         stamp: Stamp,
     ) -> Result<(), Mismatch> {
         let txn = &self.witness.txns[position];
-        let refused = is_rejected(&txn.what);
+        let is_rejection = is_rejected(&txn.what);
         let mut mismatched = None;
         if let Some(slot) = history.slot(txn.session) {
             let cursor = &mut cursors[slot];
@@ -134,7 +134,8 @@ impl<'a> Replay<'a> {
                     has_effect(result, &txn.what) && same_error(result, &txn.what)
                 });
                 let result = model.probe_as(call.op(), stamp, rights);
-                if refused || has_effect(&result, &txn.what) && same_error(&result, &txn.what) {
+                if is_rejection || has_effect(&result, &txn.what) && same_error(&result, &txn.what)
+                {
                     fits.push(at);
                     if place >= cursor.taken {
                         first = first.or(Some((place, at)));
@@ -149,7 +150,7 @@ impl<'a> Replay<'a> {
                 base: cursor.base as u32,
                 fits,
             });
-            if let Some((place, at)) = first.filter(|_| !refused) {
+            if let Some((place, at)) = first.filter(|_| !is_rejection) {
                 cursor.taken = place + 1;
                 self.origins[position] = TxnOrigin::Call(at);
                 self.txn_of[at as usize] = Some(position as u32);
@@ -174,7 +175,7 @@ impl<'a> Replay<'a> {
         if let Some((at, result)) = mismatched {
             return Err(wrong(Some(at), &result));
         }
-        if !refused {
+        if !is_rejection {
             self.origins[position] = TxnOrigin::Missing(explain_unmatched_txn(history, txn));
         }
         if let TxnKind::Error { .. } = txn.what {

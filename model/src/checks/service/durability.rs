@@ -24,10 +24,10 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         return Finding::skipped(NO_COMMITTED_LOG);
     };
     let history = &evidence.history;
-    let mut near = 0;
-    let mut committed = |zxid: Zxid| {
-        let position = replay.witness.position_near(near, zxid);
-        near = position.unwrap_or(near);
+    let mut search_hint = 0;
+    let mut is_committed = |zxid: Zxid| {
+        let position = replay.witness.position_near(search_hint, zxid);
+        search_hint = position.unwrap_or(search_hint);
         position.is_some()
     };
     let mut finding = evidence.finding();
@@ -45,7 +45,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         if Some(zxid) == last || (!is_update && zxid.counter() == 0) {
             continue;
         }
-        if committed(zxid) {
+        if is_committed(zxid) {
             last = Some(zxid);
             continue;
         }
@@ -68,7 +68,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             _ => continue,
         };
         finding.examined += 1;
-        if !committed(zxid) {
+        if !is_committed(zxid) {
             finding.fail_with_events(event.time, &[at as At], || {
                 let client = event.process.0;
                 diagnosis!(
@@ -90,8 +90,8 @@ mod tests {
     #[test]
     fn a_transaction_that_was_seen_must_not_vanish() {
         let mut run = TestEnsemble::sample_run();
-        let whole = report(&run, "durability");
-        assert!(whole.ok() && whole.examined > 15, "{}", whole.detail);
+        let intact = report(&run, "durability");
+        assert!(intact.ok() && intact.examined > 15, "{}", intact.detail);
         run.witness.txns.pop();
         let report = report(&run, "durability");
         assert!(report.detail.contains("not in the committed log"));

@@ -112,7 +112,7 @@ fn check_one_txn_per_update(evidence: &Evidence<'_>, finding: &mut Finding) {
 /// Reports the violation of rule 2 at which the replay stopped.
 fn report_wrong_response(evidence: &Evidence<'_>, wrong: &Mismatch, finding: &mut Finding) {
     let history = &evidence.history;
-    let (at, who) = match wrong.call {
+    let (at, request_text) = match wrong.call {
         Some(call) => {
             let call = &history.calls[call as usize];
             (history.time(call.done), describe_call(call))
@@ -125,7 +125,7 @@ fn report_wrong_response(evidence: &Evidence<'_>, wrong: &Mismatch, finding: &mu
     finding.fail(at, || {
         let found = diagnosis!(
             "wrong-result",
-            "transaction {} ({who}) resulted in {}; expected {}",
+            "transaction {} ({request_text}) resulted in {}; expected {}",
             wrong.zxid,
             wrong.observed,
             wrong.expected
@@ -287,10 +287,10 @@ mod tests {
         let mut run = ensemble.finish();
         let log = &mut run.witness.txns;
         let at = |path: &str, log: &[crate::CommittedTxn]| {
-            let made =
+            let is_create =
                 |what: &TxnKind| matches!(what, TxnKind::Create { path: p, .. } if &**p == path);
             log.iter()
-                .position(|txn| made(&txn.what))
+                .position(|txn| is_create(&txn.what))
                 .expect("the create is in the log")
         };
         let (a, b) = (at("/a", log), at("/b", log));
@@ -357,14 +357,14 @@ mod tests {
         ensemble.execute(1, create("/a"));
         ensemble.execute(1, set("/a", "x"));
         let mut run = ensemble.finish();
-        let mut again = run
+        let mut duplicate = run
             .witness
             .txns
             .last()
             .expect("the log is not empty")
             .clone();
-        again.zxid = Zxid(again.zxid.0 + 1);
-        run.witness.txns.push(again);
+        duplicate.zxid = Zxid(duplicate.zxid.0 + 1);
+        run.witness.txns.push(duplicate);
         assert!(violation(&run).contains("applied twice"));
     }
 

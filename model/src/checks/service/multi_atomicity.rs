@@ -39,11 +39,11 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             continue;
         };
         finding.examined += 1;
-        if let Some(why) = find_malformed_reply(ops, reply)
+        if let Some(reason) = find_malformed_reply(ops, reply)
             .or_else(|| find_log_mismatch(evidence, *at, ops, reply))
         {
             finding.fail_with_events(history.time(call.done), &[call.done], || {
-                why.map_message(|why| format!("{}: {why}", describe_call(call)))
+                reason.map_message(|reason| format!("{}: {reason}", describe_call(call)))
             });
             // The multi's effect is unknown, so do not check later responses against it.
             continue;
@@ -62,8 +62,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             touched.entry(path).or_default().push(zxid);
         }
     }
-    for shown in &history.stat_summaries {
-        check_visibility(evidence, shown, &touched, &mut finding);
+    for summary in &history.stat_summaries {
+        check_visibility(evidence, summary, &touched, &mut finding);
     }
     finding.with_detail(format!(
         "{multis} multis and the responses that could observe them"
@@ -75,7 +75,7 @@ type Touched<'a> = Lookup<&'a str, Vec<Zxid>>;
 
 /// Returns a violation if `reply` does not have one well-formed result for each of `ops`.
 fn find_malformed_reply(ops: &[Op], reply: &Reply) -> Option<Diagnosis> {
-    let fits = match reply {
+    let is_valid = match reply {
         Reply::Multi { results } => {
             results.len() == ops.len()
                 && ops
@@ -95,7 +95,7 @@ fn find_malformed_reply(ops: &[Op], reply: &Reply) -> Option<Diagnosis> {
         }
         _ => false,
     };
-    (!fits).then(|| {
+    (!is_valid).then(|| {
         let (form, parts) = match reply {
             Reply::Multi { results } if results.len() == 1 => ("results", "1 result".to_owned()),
             Reply::Multi { results } => ("results", format!("{} results", results.len())),
@@ -133,12 +133,12 @@ fn find_log_mismatch(
     let replay = evidence.replay.as_ref()?;
     let position = replay.txn_of[at as usize]?;
     let txn = &replay.witness.txns[position as usize];
-    let fits = match (&txn.what, reply) {
+    let is_valid = match (&txn.what, reply) {
         (TxnKind::Multi { parts }, Reply::Multi { .. }) => parts.len() == ops.len(),
         (TxnKind::Error { .. }, Reply::MultiFailed { .. }) => true,
         _ => false,
     };
-    (!fits).then(|| {
+    (!is_valid).then(|| {
         let found = diagnosis!(
             "reply-differs-from-log",
             "the log contains {} at {}",
@@ -162,15 +162,15 @@ fn path_changed<'a>(op: &'a Op, reply: &'a Reply) -> Option<&'a str> {
 /// last multi up to that zxid that changed the node.
 fn check_visibility(
     evidence: &Evidence<'_>,
-    shown: &StatSummary,
+    summary: &StatSummary,
     touched: &Touched<'_>,
     finding: &mut Finding,
 ) {
-    let newest = shown.newest;
+    let newest = summary.newest;
     if newest <= evidence.initial_zxid {
         return;
     }
-    let call = &evidence.history.calls[shown.call as usize];
+    let call = &evidence.history.calls[summary.call as usize];
     finding.examined += 1;
     if newest > call.zxid {
         finding.fail_with_events(evidence.history.time(call.done), &[call.done], || {
@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn a_part_that_a_later_read_misses_is_found() {
+    fn a_later_read_that_misses_part_of_a_multi_is_found() {
         let mut run = run();
         change(&mut run, |_, reply| match reply {
             Reply::Exists { stat } => {
@@ -274,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn a_part_that_an_earlier_read_shows_is_found() {
+    fn an_earlier_read_that_shows_part_of_a_multi_is_found() {
         let mut run = run();
         change(&mut run, |zxid, reply| {
             let read = matches!(reply, Reply::Exists { .. });

@@ -36,10 +36,10 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             _ => (zxid, invoked, at),
         });
     }
-    let mut near = 0;
+    let mut search_hint = 0;
     let mut newest = |zxid: Zxid| {
-        near = partition_near(&latest, near, |(other, ..)| *other <= zxid);
-        near.checked_sub(1).map(|last| latest[last])
+        search_hint = partition_near(&latest, search_hint, |(other, ..)| *other <= zxid);
+        search_hint.checked_sub(1).map(|last| latest[last])
     };
     let mut finding = evidence.finding();
     for at in &history.answered {
@@ -52,8 +52,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             && invoked > call.done
         {
             let about = [call.done, invoked];
-            let shown = history.time(invoked);
-            finding.fail_detected_at(shown, history.time(call.done), &about, || {
+            let detected_at = history.time(invoked);
+            finding.fail_detected_at(detected_at, history.time(call.done), &about, || {
                 diagnosis!(
                     "reply-from-future",
                     "{} returned at zxid {}, which includes {}, but that was not invoked until {}",
@@ -79,8 +79,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         if let Some((_, invoked, other)) = newest(zxid)
             && invoked as usize > at
         {
-            let shown = history.time(invoked);
-            finding.fail_detected_at(shown, event.time, &[at as At, invoked], || {
+            let detected_at = history.time(invoked);
+            finding.fail_detected_at(detected_at, event.time, &[at as At, invoked], || {
                 diagnosis!(
                     "notification-from-future",
                     "client {} {what} at zxid {zxid}, which includes {}, but that was not invoked \
@@ -162,14 +162,14 @@ mod tests {
         ensemble.deliver_all(1);
         let mut run = ensemble.finish();
         assert!(report(&run, NAME).ok());
-        let called = run.history.iter().rposition(|event| {
+        let invocation = run.history.iter().rposition(|event| {
             matches!(&event.kind, HistoryKind::Invoke { request, .. } if request.is_update())
         });
         let last = run.history.len() - 1;
         // Move the event, which is last, before the update's invocation.
         let event = run.history.remove(last);
         run.history
-            .insert(called.expect("the history has a setData"), event);
+            .insert(invocation.expect("the history has a setData"), event);
         assert!(report(&run, NAME).detail.contains("received a watch event"));
     }
 }

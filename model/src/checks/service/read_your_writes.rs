@@ -39,7 +39,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     }
     let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::skipped(&why),
+        Err(reason) => return Finding::skipped(&reason),
     };
     let history = &evidence.history;
     let mut finding = evidence.finding();

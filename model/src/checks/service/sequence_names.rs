@@ -41,7 +41,7 @@ struct SequentialNode<'a> {
 
 fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
-    let mut named = Vec::new();
+    let mut nodes = Vec::new();
     let answered = history
         .answered
         .iter()
@@ -49,12 +49,12 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let create_calls: Vec<&Call<'_>> = answered
         .filter(|call| call.is_sequential() || call.is_multi())
         .collect();
-    let few = create_calls.chunks(prefetch::BATCH_SIZE);
-    let fetched = few.inspect(|few| prefetch::calls(few.iter().copied()));
-    for call in fetched.flatten().copied() {
-        each_create(call, &mut |part, asked, path| {
-            if let Some(number) = sequence_of(path, asked) {
-                named.push(SequentialNode {
+    let batch = create_calls.chunks(prefetch::BATCH_SIZE);
+    let prefetched = batch.inspect(|batch| prefetch::calls(batch.iter().copied()));
+    for call in prefetched.flatten().copied() {
+        each_create(call, &mut |part, requested, path| {
+            if let Some(number) = sequence_of(path, requested) {
+                nodes.push(SequentialNode {
                     zxid: call.zxid,
                     part,
                     call,
@@ -64,24 +64,27 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             }
         });
     }
-    if named.is_empty() {
+    if nodes.is_empty() {
         return evidence.finding().with_detail("no sequential nodes".into());
     }
-    named.compact_sort_by_key(|node| (node.zxid, node.part));
+    nodes.compact_sort_by_key(|node| (node.zxid, node.part));
     let mut parents = Parents::default();
-    let above: Vec<usize> = named
+    let above: Vec<usize> = nodes
         .iter()
         .map(|node| parents.add(parent(node.path)))
         .collect();
-    let made = incarnations(evidence, &parents);
+    let creations = incarnations(evidence, &parents);
     let mut finding = evidence.finding();
     // For each parent, the incarnation of its latest sequential child, and that child.
-    let mut last: Vec<Option<(usize, &SequentialNode<'_>)>> = vec![None; made.len()];
+    let mut last: Vec<Option<(usize, &SequentialNode<'_>)>> = vec![None; creations.len()];
     let mut incarnations = 0;
-    for (node, above) in named.iter().zip(above) {
-        let Some(made) = &made[above] else { continue };
+    for (node, above) in nodes.iter().zip(above) {
+        let Some(creations) = &creations[above] else {
+            continue;
+        };
         finding.examined += 1;
-        let incarnation = made.partition_point(|made| *made < (node.zxid, node.part));
+        let incarnation =
+            creations.partition_point(|creations| *creations < (node.zxid, node.part));
         let before = last[above].replace((incarnation, node));
         let Some((_, before)) = before.filter(|(before, _)| *before == incarnation) else {
             incarnations += 1;
@@ -112,10 +115,10 @@ fn run(evidence: &Evidence<'_>) -> Finding {
 /// multi (or 0), the requested path and the created path.
 fn each_create<'a>(call: &Call<'a>, visit: &mut impl FnMut(usize, &'a str, &'a str)) {
     let mut one = |part, op: &'a Op, reply: &'a Reply| {
-        if let (Op::Create { path, mode, .. }, Reply::Created { path: made, .. }) = (op, reply)
+        if let (Op::Create { path, mode, .. }, Reply::Created { path: created, .. }) = (op, reply)
             && mode.is_sequential()
         {
-            visit(part, path, made);
+            visit(part, path, created);
         }
     };
     match (call.op(), call.outcome()) {
@@ -137,7 +140,7 @@ fn parent(path: &str) -> &str {
 #[derive(Default)]
 struct Parents<'a> {
     /// The index of each parent, by path.
-    places: Lookup<&'a str, usize>,
+    indexes: Lookup<&'a str, usize>,
     /// A filter that lets lookups reject most paths without hashing them. Bit `n` is set if the
     /// length of some parent's path is `n` modulo 64.
     lengths: u64,
@@ -146,9 +149,9 @@ struct Parents<'a> {
 impl<'a> Parents<'a> {
     /// Returns the index of `path`, and adds the path if it is new.
     fn add(&mut self, path: &'a str) -> usize {
-        let next = self.places.len();
+        let next = self.indexes.len();
         self.lengths |= 1 << (path.len() % 64);
-        *self.places.entry(path).or_insert(next)
+        *self.indexes.entry(path).or_insert(next)
     }
 
     /// The index of `path`, or `None` if it was never added.
@@ -156,7 +159,7 @@ impl<'a> Parents<'a> {
         if self.lengths & 1 << (path.len() % 64) == 0 {
             return None;
         }
-        self.places.get(path).copied()
+        self.indexes.get(path).copied()
     }
 }
 
@@ -167,12 +170,12 @@ type Incarnations = Option<Vec<(Zxid, usize)>>;
 
 /// The incarnations of each parent, by parent index.
 fn incarnations(evidence: &Evidence<'_>, parents: &Parents<'_>) -> Vec<Incarnations> {
-    let mut made: Vec<Incarnations> = vec![Some(Vec::new()); parents.places.len()];
-    let mut note = |path: &str, zxid, part| {
+    let mut creations: Vec<Incarnations> = vec![Some(Vec::new()); parents.indexes.len()];
+    let mut record_creation = |path: &str, zxid, part| {
         if let Some(place) = parents.place(path)
-            && let Some(made) = &mut made[place]
+            && let Some(creations) = &mut creations[place]
         {
-            made.push((zxid, part));
+            creations.push((zxid, part));
         }
     };
     if let Some(replay) = &evidence.replay {
@@ -180,18 +183,18 @@ fn incarnations(evidence: &Evidence<'_>, parents: &Parents<'_>) -> Vec<Incarnati
             let mut part = 0;
             txn.what.each_part(&mut |what| {
                 match what {
-                    TxnKind::Create { path, .. } => note(path, txn.zxid, part),
+                    TxnKind::Create { path, .. } => record_creation(path, txn.zxid, part),
                     // A special setACL can rewind a node to an earlier state, which resets its
                     // sequence numbers. Treat that as a new incarnation.
                     TxnKind::SetAcl { path, acl } if rewinds_to(acl).is_some() => {
-                        note(path, txn.zxid, part);
+                        record_creation(path, txn.zxid, part);
                     }
                     _ => {}
                 }
                 part += 1;
             });
         }
-        return made;
+        return creations;
     }
     let mut uncertain = LookupSet::new();
     for call in &evidence.history.calls {
@@ -207,20 +210,20 @@ fn incarnations(evidence: &Evidence<'_>, parents: &Parents<'_>) -> Vec<Incarnati
             };
             match call.outcome() {
                 Outcome::Ok(Reply::MultiFailed { .. }) | Outcome::Fail(_) => {}
-                Outcome::Ok(_) => note(path, call.zxid, part),
+                Outcome::Ok(_) => record_creation(path, call.zxid, part),
                 Outcome::Unknown => uncertain.extend(parents.place(path)),
                 Outcome::Refused | Outcome::Unsent => {}
             }
         }
     }
-    for (place, made) in made.iter_mut().enumerate() {
-        match made {
-            Some(_) if uncertain.contains(&place) => *made = None,
-            Some(made) => made.compact_sort(),
+    for (place, creations) in creations.iter_mut().enumerate() {
+        match creations {
+            Some(_) if uncertain.contains(&place) => *creations = None,
+            Some(creations) => creations.compact_sort(),
             None => {}
         }
     }
-    made
+    creations
 }
 
 #[cfg(test)]

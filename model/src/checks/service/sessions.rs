@@ -60,7 +60,7 @@ impl Lifetime {
 fn run(evidence: &Evidence<'_>) -> Finding {
     let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::skipped(&why),
+        Err(reason) => return Finding::skipped(&reason),
     };
     let mut finding = evidence.finding();
     let handshakes = Handshakes::new(evidence);
@@ -136,10 +136,10 @@ fn collect_lifetimes(
     }
     // Skip the leader's removals of container and TTL nodes, which have no session. The replay
     // validates them.
-    let of_sessions =
+    let needs_session =
         |what: &TxnKind| !matches!(what, TxnKind::Delete { .. } | TxnKind::Error { .. });
     let txns = witness.txns.iter();
-    for txn in txns.filter(|txn| txn.session != SessionId::NONE || of_sessions(&txn.what)) {
+    for txn in txns.filter(|txn| txn.session != SessionId::NONE || needs_session(&txn.what)) {
         let (created, closed) = (txn.zxid, None);
         if handshakes.provisional.contains(&txn.session) {
             finding.fail(evidence.seen(txn.zxid), || {
@@ -245,7 +245,7 @@ fn check_responses(
             .min();
         for at in &session.answered {
             let call = &history.calls[*at as usize];
-            let over = match life {
+            let is_outside_lifetime = match life {
                 Some(life) => life.is_closed_at(call.zxid),
                 None => !handshakes.may_be_unlogged(call.session),
             };
@@ -253,7 +253,7 @@ fn check_responses(
             let connection = (call.process(), call.conn);
             let was_in_flight =
                 !call.op().is_update() && ended.is_some_and(|ended| call.invoked < ended);
-            if over
+            if is_outside_lifetime
                 && !was_in_flight
                 && *call.op() != Op::CloseSession
                 && !history.read_only_connections().contains(&connection)
@@ -298,7 +298,7 @@ fn check_notifications(
     handshakes: &Handshakes,
     finding: &mut Finding,
 ) {
-    let mut homes: Lookup<SessionId, ServerId> = Lookup::new();
+    let mut home_servers: Lookup<SessionId, ServerId> = Lookup::new();
     let mut read_only_clients: LookupSet<ProcessId> = LookupSet::new();
     let history = &evidence.history;
     for (now, step) in history.steps() {
@@ -369,7 +369,7 @@ fn check_notifications(
                 continue;
             }
             finding.examined += 1;
-            let home = *homes.entry(event.session).or_insert(*server);
+            let home = *home_servers.entry(event.session).or_insert(*server);
             if home != *server || provisional && !read_only {
                 finding.fail_with_events(event.time, &[now], || {
                     let (client, session) = (event.process.0, event.session);
@@ -382,7 +382,7 @@ fn check_notifications(
             }
             continue;
         }
-        let false_state = match change {
+        let unlogged_state = match change {
             SessionChange::Connected { .. } => life().is_none().then_some("connected"),
             SessionChange::Expired if unlogged => None,
             SessionChange::Expired if event.session != SessionId::NONE => {
@@ -395,7 +395,7 @@ fn check_notifications(
             _ => continue,
         };
         finding.examined += 1;
-        if let Some(reported_state) = false_state {
+        if let Some(reported_state) = unlogged_state {
             // `reported_state` is also the value of a structured field, so do not reword its
             // values.
             finding.fail_with_events(event.time, &[now], || {

@@ -42,7 +42,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     // Each client's current server, and the server whose lag was excused in each epoch.
     let mut servers: Lookup<ProcessId, ServerId> = Lookup::new();
     let mut leaders: Lookup<u32, ServerId> = Lookup::new();
-    let mut notices = history.notifications().peekable();
+    let mut pending_notifications = history.notifications().peekable();
     for at in &history.answered {
         let call = &history.calls[*at as usize];
         while let Some(sync) =
@@ -50,7 +50,9 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         {
             newest_at_sync.insert(*sync, newest);
         }
-        while let Some((_, event)) = notices.next_if(|(place, _)| *place < call.done as usize) {
+        while let Some((_, event)) =
+            pending_notifications.next_if(|(place, _)| *place < call.done as usize)
+        {
             if let HistoryKind::Session {
                 change: SessionChange::Connected { server, .. },
             } = &event.kind
@@ -65,12 +67,12 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         if call.is_sync()
             && let Op::Sync { mode, .. } = call.op()
         {
-            let (promised, _) = newest_at_sync[at];
+            let (required, _) = newest_at_sync[at];
             let excused = *mode == SyncMode::Leader
-                && call.zxid.epoch() < promised.epoch()
-                && call.zxid < promised;
+                && call.zxid.epoch() < required.epoch()
+                && call.zxid < required;
             deposed += u64::from(excused);
-            let lags = evidence.options.leader_may_lag && !excused && call.zxid < promised;
+            let lags = evidence.options.leader_may_lag && !excused && call.zxid < required;
             let server = servers.get(&call.process()).copied();
             let excused = excused
                 || lags
@@ -78,8 +80,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                         *leaders.entry(call.zxid.epoch()).or_insert(server) == server
                     });
             lagging += u64::from(lags && excused);
-            if !excused && floors[slot].0 < promised {
-                floors[slot] = (promised, Some(*at));
+            if !excused && floors[slot].0 < required {
+                floors[slot] = (required, Some(*at));
             }
         }
         let (floor, sync) = floors[slot];
@@ -225,7 +227,7 @@ mod tests {
     /// A stale response from a deposed leader (ZOOKEEPER-1675) is legal for ZooKeeper's sync, but
     /// not for a quorum sync.
     #[test]
-    fn a_deposed_leader_may_answer_only_the_weaker_sync() {
+    fn a_stale_sync_from_a_deposed_leader_is_legal_only_in_leader_mode() {
         for (mode, ok) in [(SyncMode::Leader, true), (SyncMode::Quorum, false)] {
             let mut run = run(mode);
             run.shift_epoch(4);

@@ -37,12 +37,12 @@ pub(crate) const CHECK: Check = Check {
 fn run(evidence: &Evidence<'_>) -> Finding {
     let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::skipped(&why),
+        Err(reason) => return Finding::skipped(&reason),
     };
     let history = &evidence.history;
     let mut finding = evidence.finding();
     for (origin, txn) in replay.origins.iter().zip(&replay.witness.txns) {
-        let (call, request, why) = match origin {
+        let (call, request, reason) = match origin {
             TxnOrigin::Missing(Blame::OutOfOrder(call)) => (
                 call,
                 "overtaken",
@@ -55,23 +55,23 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         finding.fail_with_events(evidence.seen(txn.zxid), &[call.invoked], || {
             diagnosis!(
                 "impossible-effect",
-                "{} took effect at {}, but {why}",
+                "{} took effect at {}, but {reason}",
                 describe_call(call),
                 txn.zxid
             )
             .with("request", request)
         });
     }
-    let mut happened = 0;
+    let mut applied_count = 0;
     for (at, call) in history.calls.iter().enumerate() {
         if call.is_unknown() && call.is_update() {
             finding.examined += 1;
-            happened += u64::from(replay.txn_of[at].is_some());
+            applied_count += u64::from(replay.txn_of[at].is_some());
         }
     }
     check_prefixes(evidence, replay, &mut finding);
     finding.with_detail(format!(
-        "updates without a response, {happened} of them took effect"
+        "updates without a response, {applied_count} of them took effect"
     ))
 }
 
@@ -130,19 +130,21 @@ fn connections(history: &History<'_>) -> Lookup<u32, u32> {
     let lost = calls.filter(|(_, call)| call.is_unknown() && call.done != NEVER);
     let mut lost: Vec<(At, u32)> = lost.map(|(at, call)| (call.done, at)).collect();
     lost.compact_sort();
-    let mut notices = history.notifications().peekable();
-    let mut now: Lookup<ProcessId, u32> = Lookup::new();
+    let mut pending_notifications = history.notifications().peekable();
+    let mut current_conns: Lookup<ProcessId, u32> = Lookup::new();
     let mut conns = Lookup::new();
     for (done, at) in lost {
-        while let Some((_, event)) = notices.next_if(|(place, _)| *place < done as usize) {
+        while let Some((_, event)) =
+            pending_notifications.next_if(|(place, _)| *place < done as usize)
+        {
             if let HistoryKind::Session {
                 change: SessionChange::Connected { conn, .. },
             } = &event.kind
             {
-                now.insert(event.process, *conn);
+                current_conns.insert(event.process, *conn);
             }
         }
-        if let Some(conn) = now.get(&history.calls[at as usize].process()) {
+        if let Some(conn) = current_conns.get(&history.calls[at as usize].process()) {
             conns.insert(at, *conn);
         }
     }
@@ -157,9 +159,9 @@ fn unanswered_updates(history: &History<'_>, slot: u32, base: u32) -> Vec<u32> {
     let until = invoked_calls
         .iter()
         .position(|at| call(at).is_definite() && call(at).is_update());
-    let open = |at: &&u32| call(at).is_unknown() && call(at).is_update();
+    let is_unanswered_update = |at: &&u32| call(at).is_unknown() && call(at).is_update();
     let gap = &invoked_calls[..until.unwrap_or(invoked_calls.len())];
-    gap.iter().filter(open).copied().collect()
+    gap.iter().filter(is_unanswered_update).copied().collect()
 }
 
 /// Whether `txns` can result from executing a prefix of each connection's `calls`, one connection
@@ -173,35 +175,35 @@ fn prefixes_explain_txns(
     txns: &[&Unanswered],
     replay: &Replay<'_>,
 ) -> bool {
-    let skip_rejections = |reached: &mut Vec<bool>| {
+    let skip_rejections = |explained: &mut Vec<bool>| {
         for (at, txn) in txns.iter().enumerate() {
             let what = &replay.witness.txns[txn.position as usize].what;
-            reached[at + 1] |= reached[at] && is_rejected(what);
+            explained[at + 1] |= explained[at] && is_rejected(what);
         }
     };
-    // `reached[n]` means that the connections so far can explain the first n transactions.
-    let mut reached = vec![false; txns.len() + 1];
-    reached[0] = true;
-    skip_rejections(&mut reached);
+    // `explained[n]` means that the connections so far can explain the first n transactions.
+    let mut explained = vec![false; txns.len() + 1];
+    explained[0] = true;
+    skip_rejections(&mut explained);
     let same_connection = |one: &u32, other: &u32| {
         let conn = conns.get(one);
         conn.is_some() && conn == conns.get(other)
     };
     for connection_calls in calls.chunk_by(same_connection) {
-        let mut here = reached.clone();
+        let mut after_prefix = explained.clone();
         for call in connection_calls {
             let mut next = vec![false; txns.len() + 1];
             for (at, txn) in txns.iter().enumerate() {
-                next[at + 1] = here[at] && txn.fits.contains(call);
+                next[at + 1] = after_prefix[at] && txn.fits.contains(call);
             }
             skip_rejections(&mut next);
-            here = next;
-            for (reached, here) in reached.iter_mut().zip(&here) {
-                *reached |= here;
+            after_prefix = next;
+            for (explained, after_prefix) in explained.iter_mut().zip(&after_prefix) {
+                *explained |= after_prefix;
             }
         }
     }
-    reached[txns.len()]
+    explained[txns.len()]
 }
 
 /// Finds a call without a transaction that directly precedes an executed call on the same
@@ -212,10 +214,11 @@ fn find_skipped_call<'h, 'a>(
     calls: &[u32],
     conns: &Lookup<u32, u32>,
 ) -> Option<(&'h Call<'a>, &'h Call<'a>, zabsim_types::Zxid)> {
-    let taken = |at: &u32| replay.txn_of[*at as usize];
+    let txn_position = |at: &u32| replay.txn_of[*at as usize];
     calls.windows(2).find_map(|pair| {
         let same = conns.contains_key(&pair[0]) && conns.get(&pair[0]) == conns.get(&pair[1]);
-        let position = taken(&pair[1]).filter(|_| same && taken(&pair[0]).is_none())?;
+        let position =
+            txn_position(&pair[1]).filter(|_| same && txn_position(&pair[0]).is_none())?;
         let call = |at: u32| &history.calls[at as usize];
         let zxid = replay.witness.txns[position as usize].zxid;
         Some((call(pair[0]), call(pair[1]), zxid))
@@ -332,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_excuses_one_skip_only() {
+    fn an_error_transaction_accounts_for_only_one_request() {
         let ops = [delete("/x"), delete("/y"), set("/a", "1")];
         let run = ensemble_with_lost_requests(&ops, 3).finish();
         assert!(report(&run, NAME).ok(), "{}", detail(&run));
@@ -379,7 +382,7 @@ mod tests {
 
     /// An identical request on an earlier connection explains one transaction, but not two.
     #[test]
-    fn an_equal_request_excuses_one_skip_only() {
+    fn an_identical_request_accounts_for_only_one_transaction() {
         let mut ensemble = ensemble_with_lost_requests(&[set("/a", "1")], 1);
         for op in [set("/a", "1"), set("/a", "2"), set("/a", "1")] {
             ensemble.invoke(1, op);

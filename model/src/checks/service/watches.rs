@@ -70,7 +70,7 @@ pub(crate) const CHECK: Check = Check {
 fn run(evidence: &Evidence<'_>) -> Finding {
     let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
-        Err(why) => return Finding::skipped(&why),
+        Err(reason) => return Finding::skipped(&reason),
     };
     let mut scan = Scan {
         history: &evidence.history,
@@ -153,7 +153,11 @@ impl<'a> Scan<'_, 'a> {
     /// Handles a watch event or a change of the client's session.
     fn on_notification(&mut self, client: &mut Client<'a>, event: &'a HistoryEvent) {
         match &event.kind {
-            HistoryKind::Watch { zxid, event: e, .. } => {
+            HistoryKind::Watch {
+                zxid,
+                event: watch_event,
+                ..
+            } => {
                 self.events += 1;
                 self.finding.examined += 1;
                 // An event without a zxid is normally a catch-up event. If clients never restore
@@ -161,18 +165,18 @@ impl<'a> Scan<'_, 'a> {
                 // to a due change as a regular event.
                 let zxid = match zxid {
                     None if !(self.watches_survive_reconnect && self.events_have_zxids) => {
-                        self.due_for(client, e)
+                        self.due_for(client, watch_event)
                     }
                     zxid => *zxid,
                 };
                 match zxid {
-                    Some(zxid) => self.check_event(client, zxid, e, event),
+                    Some(zxid) => self.check_event(client, zxid, watch_event, event),
                     None => {
                         let client = match client.pending_set_watches.is_empty() {
                             true => client,
                             false => &mut client.pending_set_watches[0],
                         };
-                        self.on_catch_up_event(client, e, event);
+                        self.on_catch_up_event(client, watch_event, event);
                     }
                 }
             }
@@ -420,9 +424,9 @@ impl<'a> Scan<'_, 'a> {
     /// The history positions to cite for a violation: `set_at`, where the watch was set, the
     /// request that caused the transaction `change`, and the current event.
     fn evidence_positions(&self, set_at: At, change: Option<Zxid>) -> Vec<At> {
-        let made = change.and_then(|zxid| self.replay.author(self.history, zxid));
+        let cause = change.and_then(|zxid| self.replay.author(self.history, zxid));
         let mut about = vec![set_at];
-        about.extend(made.map(|call| call.invoked));
+        about.extend(cause.map(|call| call.invoked));
         about.push(self.now);
         about
     }
@@ -454,13 +458,13 @@ impl<'a> Scan<'_, 'a> {
         }
     }
 
-    /// Checks that a watch was due to report the event `e` at `zxid`, and then consumes or advances
+    /// Checks that a watch was due to report `watch_event` at `zxid`, and then consumes or advances
     /// every such watch.
     fn check_event(
         &mut self,
         client: &mut Client<'a>,
         zxid: Zxid,
-        e: &'a WatchEvent,
+        watch_event: &'a WatchEvent,
         at: &HistoryEvent,
     ) {
         self.report_late_events(client, zxid, false, at.time);
@@ -473,38 +477,38 @@ impl<'a> Scan<'_, 'a> {
             zxid,
             trigger_index: u32::MAX,
         };
-        let here = client
+        let due_at_zxid = client
             .due
             .range((from, (Kind::OneShot(WatchList::Data), 0))..);
-        let here = here.take_while(|(due, _)| *due <= to);
-        let fits = |due: &Due| {
+        let due_at_zxid = due_at_zxid.take_while(|(due, _)| *due <= to);
+        let is_match = |due: &Due| {
             let fired = &fired[due.trigger_index as usize];
-            fired.kind == e.kind
-                && fired.path == e.path
+            fired.kind == watch_event.kind
+                && fired.path == watch_event.path
                 && self.visibility(*due, at.process) != Visibility::No
         };
-        let first = here.clone().map(|(due, _)| *due).find(fits);
+        let first = due_at_zxid.clone().map(|(due, _)| *due).find(is_match);
         let Some(due) = first.filter(|_| !client.detached) else {
-            let mut keys = keys_of(self.replay, e);
+            let mut keys = keys_of(self.replay, watch_event);
             if keys.any(|key| client.silently_consumed.get(&key) == Some(&true)) {
-                self.clear_silently_consumed(client, e);
+                self.clear_silently_consumed(client, watch_event);
                 return;
             }
-            if client.consume_uncertain_watches(self.replay, e) {
+            if client.consume_uncertain_watches(self.replay, watch_event) {
                 return;
             }
-            self.report_unexpected_event(client, Some(zxid), e, at);
+            self.report_unexpected_event(client, Some(zxid), watch_event, at);
             // After an unexpected event, the state of the matching watches is unknown.
-            for key in keys_of(self.replay, e) {
+            for key in keys_of(self.replay, watch_event) {
                 client.disarm(key);
             }
             return;
         };
-        let keys: Vec<Key> = here
+        let keys: Vec<Key> = due_at_zxid
             .filter(|(other, _)| *other == due)
             .map(|(_, key)| *key)
             .collect();
-        self.clear_silently_consumed(client, e);
+        self.clear_silently_consumed(client, watch_event);
         for key in keys {
             match key.0 {
                 Kind::OneShot(_) => drop(client.disarm(key)),
@@ -570,20 +574,21 @@ impl<'a> Scan<'_, 'a> {
         }
     }
 
-    /// Reports that no watch was due to report the event `e`. `at` is the history event that holds
-    /// `e`.
+    /// Reports that no watch was due to report `watch_event`. `at` is the history event that holds
+    /// `watch_event`.
     fn report_unexpected_event(
         &mut self,
         client: &Client<'a>,
         zxid: Option<Zxid>,
-        e: &WatchEvent,
+        watch_event: &WatchEvent,
         at: &HistoryEvent,
     ) {
-        let watch = keys_of(self.replay, e).find_map(|key| client.active.get(&key));
+        let watch = keys_of(self.replay, watch_event).find_map(|key| client.active.get(&key));
         let about = self.evidence_positions(watch.map_or(self.now, |watch| watch.set_at), zxid);
         self.finding.fail_with_events(at.time, &about, || {
-            let waits = keys_of(self.replay, e).find_map(|key| client.active.get(&key));
-            let (watch, why) = match (waits, client.detached) {
+            let active_watch =
+                keys_of(self.replay, watch_event).find_map(|key| client.active.get(&key));
+            let (watch, reason) = match (active_watch, client.detached) {
                 (None, _) => (
                     "none".to_owned(),
                     "no watch was set on that path".to_owned(),
@@ -608,12 +613,12 @@ impl<'a> Scan<'_, 'a> {
             });
             diagnosis!(
                 "unexpected-event",
-                "client {} received {} for {} {of}, but {why}",
+                "client {} received {} for {} {of}, but {reason}",
                 at.process.0,
-                e.kind,
-                e.path
+                watch_event.kind,
+                watch_event.path
             )
-            .with("event", e.kind)
+            .with("event", watch_event.kind)
             .with("watch", watch)
             .with("zxid", if zxid.is_some() { "known" } else { "none" })
         });
@@ -664,14 +669,14 @@ impl<'a> Scan<'_, 'a> {
             };
             let at = partition_near(triggers, *hint, is_before);
             *hint = at;
-            let shown = |(zxid, _, trigger_index): &&(Zxid, WatchKind, u32)| {
+            let is_visible = |(zxid, _, trigger_index): &&(Zxid, WatchKind, u32)| {
                 let due = Due {
                     zxid: *zxid,
                     trigger_index: *trigger_index,
                 };
                 matches!(kind, Kind::OneShot(_)) || self.visibility(due, process) != Visibility::No
             };
-            let (zxid, _, trigger_index) = *triggers[at..].iter().find(shown)?;
+            let (zxid, _, trigger_index) = *triggers[at..].iter().find(is_visible)?;
             Some(Due {
                 zxid,
                 trigger_index,

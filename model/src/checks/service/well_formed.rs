@@ -38,7 +38,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     // Each client's latest connection, and whether it is open.
     let mut conns = vec![(0, false); history.clients().len()];
     for (at, step) in history.steps() {
-        let (client, by) = match step {
+        let (client, used_conn) = match step {
             Step::Done(call) => {
                 let call = &history.calls[call as usize];
                 if !call.is_reply() {
@@ -78,14 +78,14 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             },
         };
         let (last, open) = conns[client];
-        if !open || by != last {
+        if !open || used_conn != last {
             finding.fail(history.time(at), || {
                 let client = history.events[at as usize].process.0;
-                let is = if open { "open" } else { "closed" };
+                let state = if open { "open" } else { "closed" };
                 diagnosis!(
                     "wrong-connection",
-                    "client {client} received a message on connection {by}, but its latest \
-                     connection is {last}, which is {is}"
+                    "client {client} received a message on connection {used_conn}, but its latest \
+                     connection is {last}, which is {state}"
                 )
                 .with("last", if open { "open" } else { "closed" })
             });
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn a_completion_without_its_invocation_is_all_that_is_reported() {
+    fn an_unmatched_completion_skips_all_other_checks() {
         let mut run = TestEnsemble::sample_run();
         let invoke = |kind: &HistoryKind| matches!(kind, HistoryKind::Invoke { .. });
         let at = run.history.iter().position(|event| invoke(&event.kind));

@@ -119,12 +119,12 @@ pub(in crate::checks) fn effect_of(op: &Op, result: Option<&OpResult>) -> TxnKin
             },
             result,
         ) => {
-            let made = match result {
+            let created_path = match result {
                 Some(Ok(Reply::Created { path, .. })) => path,
                 _ => path,
             };
             TxnKind::Create {
-                path: made.clone(),
+                path: created_path.clone(),
                 data: data.clone(),
                 life: life_of(*mode),
                 ephemeral: mode.is_ephemeral(),

@@ -39,12 +39,12 @@ pub(crate) struct SessionLifetime {
 fn upgrade_deadlines(history: &History<'_>) -> BTreeMap<SessionId, Zxid> {
     let mut upgrades = BTreeMap::new();
     for call in history.calls.iter().filter(|call| requires_upgrade(call)) {
-        let by = match call.is_definite() {
+        let deadline = match call.is_definite() {
             true => Zxid(call.zxid.0.saturating_sub(1)),
             false => Zxid::NO_STATE,
         };
-        let first = upgrades.entry(call.session).or_insert(by);
-        *first = by.min(*first);
+        let first = upgrades.entry(call.session).or_insert(deadline);
+        *first = deadline.min(*first);
     }
     upgrades
 }
@@ -73,9 +73,9 @@ pub(crate) fn mark_closes(history: &mut History<'_>) {
     }
     let logged: LookupSet<SessionId> = upgrades
         .into_iter()
-        .filter(|(session, by)| {
-            let alone = closes.get(session).is_some_and(|zxid| zxids[zxid] == 1);
-            *by != Zxid::NO_STATE || alone
+        .filter(|(session, deadline)| {
+            let has_unique_zxid = closes.get(session).is_some_and(|zxid| zxids[zxid] == 1);
+            *deadline != Zxid::NO_STATE || has_unique_zxid
         })
         .map(|(session, _)| session)
         .collect();
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn a_local_session_is_in_the_log_from_its_first_ephemeral_on() {
+    fn a_local_session_enters_the_log_with_its_first_ephemeral() {
         let judged = check_history(true);
         assert_eq!(judged.conflict, None);
         assert_eq!(judged.filled.fill, SearchResult::Whole);

@@ -17,12 +17,13 @@ type Contents<'a> = Lookup<(&'a ZPath, Zxid), &'a Data>;
 /// change's zxid.
 pub(super) fn pin(constraints: &mut Constraints, history: &History<'_>) {
     let contents = observed_contents(history);
-    let is_made = |kind| matches!(kind, WatchKind::NodeCreated | WatchKind::NodeDataChanged);
+    let is_create_or_set =
+        |kind| matches!(kind, WatchKind::NodeCreated | WatchKind::NodeDataChanged);
     let gap_changes = constraints
         .gap_changes
         .iter()
-        .filter(|change| is_made(change.kind));
-    let mut open: Vec<(Zxid, &ZPath, bool)> = gap_changes
+        .filter(|change| is_create_or_set(change.kind));
+    let mut unpinned: Vec<(Zxid, &ZPath, bool)> = gap_changes
         .map(|change| {
             (
                 change.zxid,
@@ -34,17 +35,17 @@ pub(super) fn pin(constraints: &mut Constraints, history: &History<'_>) {
     // Pinning one update removes it as a candidate for other changes, so repeat until no further
     // update can be pinned.
     loop {
-        let before = open.len();
-        open.retain(|(zxid, path, creates)| {
+        let before = unpinned.len();
+        unpinned.retain(|(zxid, path, creates)| {
             let data = contents.get(&(*path, *zxid)).copied();
-            let may_be = |unanswered: &&mut UnansweredUpdate| {
+            let is_candidate = |unanswered: &&mut UnansweredUpdate| {
                 let op = history.calls[unanswered.call as usize].op();
                 !unanswered.refused
                     && unanswered.above < *zxid
                     && *zxid < unanswered.below
                     && could_write(op, path, *creates, data)
             };
-            let mut all = constraints.unanswered.iter_mut().filter(may_be);
+            let mut all = constraints.unanswered.iter_mut().filter(is_candidate);
             let (Some(one), None) = (all.next(), all.next()) else {
                 return true;
             };
@@ -53,7 +54,7 @@ pub(super) fn pin(constraints: &mut Constraints, history: &History<'_>) {
             one.moved = false;
             false
         });
-        if open.len() == before {
+        if unpinned.len() == before {
             return;
         }
     }
@@ -71,29 +72,32 @@ fn observed_contents<'a>(history: &History<'a>) -> Contents<'a> {
     reads.collect()
 }
 
-/// Whether `op` may have created `path` (if `creates`) or set its data (otherwise). `held` is the
-/// resulting data, or `None` if no read returned it.
-fn could_write(op: &Op, path: &str, creates: bool, held: Option<&Data>) -> bool {
-    let is_held = |data: &Data| held.is_none_or(|held| held == data);
+/// Whether `op` may have created `path` (if `creates`) or set its data (otherwise). `observed_data`
+/// is the resulting data, or `None` if no read returned it.
+fn could_write(op: &Op, path: &str, creates: bool, observed_data: Option<&Data>) -> bool {
+    let matches_data =
+        |data: &Data| observed_data.is_none_or(|observed_data| observed_data == data);
     match op {
         // Ignore the data, because a later operation of the multi may have overwritten it.
         Op::Multi { ops } => ops.iter().any(|op| could_write(op, path, creates, None)),
         Op::Create {
-            path: asked,
+            path: requested,
             mode,
             data,
             ..
         } => {
-            let number = path.strip_prefix(&**asked);
-            let is_it = match mode.is_sequential() {
+            let number = path.strip_prefix(&**requested);
+            let matches_path = match mode.is_sequential() {
                 true => number.is_some_and(|number| !number.is_empty() && !number.contains('/')),
                 false => number == Some(""),
             };
-            creates && is_it && is_held(data)
+            creates && matches_path && matches_data(data)
         }
         Op::SetData {
-            path: asked, data, ..
-        } => !creates && **asked == *path && is_held(data),
+            path: requested,
+            data,
+            ..
+        } => !creates && **requested == *path && matches_data(data),
         Op::Reconfig { .. } => true,
         _ => false,
     }

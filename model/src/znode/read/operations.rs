@@ -155,14 +155,14 @@ fn parse_op_or_part(fields: &Fields<'_>, is_part: bool) -> Result<Op, Fault> {
         },
         "whoAmI" => Op::WhoAmI,
         "reconfig" => {
-            let words = |name: &str| match fields.get(name) {
+            let optional_text = |name: &str| match fields.get(name) {
                 None => Ok(None),
                 Some(_) => fields.text(name).map(|text| Some(Arc::from(text))),
             };
             Op::Reconfig {
-                joining: words("joining")?,
-                leaving: words("leaving")?,
-                new_members: words("newMembers")?,
+                joining: optional_text("joining")?,
+                leaving: optional_text("leaving")?,
+                new_members: optional_text("newMembers")?,
                 from_config: match fields.get("configId") {
                     None => -1,
                     Some(_) => fields.i64("configId")?,
@@ -211,13 +211,13 @@ fn bytes_of_hex(hex: &str) -> Option<Vec<u8>> {
 
 /// Parses the create mode. The operation name takes precedence over `mode`.
 fn parse_create_mode(fields: &Fields<'_>, name: &str, is_part: bool) -> Result<CreateMode, Fault> {
-    let word = match fields.get("mode") {
+    let mode_name = match fields.get("mode") {
         None => "persistent",
         Some(_) => fields.text("mode")?,
     };
     let ttl = name == "createTTL";
-    Ok(match word {
-        _ if name == "createContainer" => match word.contains("sequential") {
+    Ok(match mode_name {
+        _ if name == "createContainer" => match mode_name.contains("sequential") {
             true => CreateMode::ContainerSequential,
             false => CreateMode::Container,
         },
@@ -438,7 +438,7 @@ fn check_result_fields(op: Option<&Op>, part: &Fields<'_>) -> Result<(), Fault> 
         return Ok(());
     }
     let found = part.text("type")?;
-    let own: &[&str] = match op {
+    let expected_types: &[&str] = match op {
         // Servers use the same reply type for all creates that return a stat.
         Some(Op::Create { with_stat, .. }) if *with_stat => {
             &["create2", "createContainer", "createTTL"]
@@ -452,13 +452,16 @@ fn check_result_fields(op: Option<&Op>, part: &Fields<'_>) -> Result<(), Fault> 
         // An invalid or missing operation is left to the checks.
         _ => return Ok(()),
     };
-    let is_own = own.contains(&found) && error == ErrorCode::Ok;
-    match is_own || (has_error && found == "error") {
+    let is_expected_type = expected_types.contains(&found) && error == ErrorCode::Ok;
+    match is_expected_type || (has_error && found == "error") {
         true => Ok(()),
         false => part.fault(format!(
             "a multi result has `type` {found}; {}",
             match error {
-                ErrorCode::Ok => format!("expected {}, because the operation succeeded", own[0]),
+                ErrorCode::Ok => format!(
+                    "expected {}, because the operation succeeded",
+                    expected_types[0]
+                ),
                 _ => format!("expected error, because the operation failed with {name}"),
             }
         )),
@@ -500,35 +503,35 @@ fn omit_stat(op: &mut Op) {
 /// only the successes. The reply then has too few results, which the checks report.
 fn parse_multi_reply(ops: &[Op], result: &Fields<'_>) -> Result<Reply, Fault> {
     let results = result.list("results")?.iter().enumerate();
-    let shown = results.filter(|(_, part)| !part.is_null());
-    let parts = shown.map(|(at, part)| {
+    let non_null = results.filter(|(_, part)| !part.is_null());
+    let parts = non_null.map(|(at, part)| {
         let part = result.element(part)?;
         check_result_fields(ops.get(at), &part)?;
         Ok((at, part))
     });
     let parts: Vec<(usize, Fields<'_>)> = parts.collect::<Result<_, _>>()?;
-    let (reported, done): (Vec<_>, Vec<_>) = (parts.into_iter())
-        .filter(|(at, part)| !is_bare(ops.get(*at), part))
+    let (failures, successes): (Vec<_>, Vec<_>) = (parts.into_iter())
+        .filter(|(at, part)| !lacks_result_fields(ops.get(*at), part))
         .partition(|(_, part)| part.get("err").is_some());
-    let errors = reported.iter().map(|(_, part)| parse_error_code(part));
+    let errors = failures.iter().map(|(_, part)| parse_error_code(part));
     let errors: Vec<ErrorCode> = errors.collect::<Result<_, _>>()?;
-    if done.is_empty() && !errors.is_empty() {
+    if successes.is_empty() && !errors.is_empty() {
         return Ok(Reply::MultiFailed { errors });
     }
-    let done = done
+    let successes = successes
         .iter()
         .map(|(at, part)| parse_part_reply(ops.get(*at), part));
     Ok(Reply::Multi {
-        results: done.collect::<Result<_, _>>()?,
+        results: successes.collect::<Result<_, _>>()?,
     })
 }
 
 /// Whether a result lacks all the fields that its operation returns.
-fn is_bare(op: Option<&Op>, part: &Fields<'_>) -> bool {
-    let says_nothing = part.get("err").is_none() && part.get("stat").is_none();
+fn lacks_result_fields(op: Option<&Op>, part: &Fields<'_>) -> bool {
+    let lacks_error_and_stat = part.get("err").is_none() && part.get("stat").is_none();
     match op {
-        Some(Op::SetData { .. }) => says_nothing,
-        Some(Op::Create { .. }) => says_nothing && part.get("path").is_none(),
+        Some(Op::SetData { .. }) => lacks_error_and_stat,
+        Some(Op::Create { .. }) => lacks_error_and_stat && part.get("path").is_none(),
         _ => false,
     }
 }

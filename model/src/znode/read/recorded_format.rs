@@ -40,7 +40,7 @@ impl Reader {
             return self.parse_meta(fields);
         }
         let process = ProcessId(fields.u32("process")?);
-        let number = match fields.get("rseq") {
+        let rseq = match fields.get("rseq") {
             Some(_) => fields.u64("rseq")?,
             None => 0,
         };
@@ -76,7 +76,7 @@ impl Reader {
             session,
             kind,
         };
-        self.push(event, number);
+        self.push(event, rseq);
         Ok(())
     }
 
@@ -92,13 +92,13 @@ impl Reader {
 
     /// Checks that a completion names the same operation as its invocation.
     fn matches_invocation(&self, id: CallId, op_name: &str) -> Result<(), Fault> {
-        let open = self.calls.get(&id.0).expect("the call was invoked");
-        let asked = &self.op_names[open.op_name as usize];
-        match asked == op_name {
+        let invocation = self.calls.get(&id.0).expect("the call was invoked");
+        let invoked_name = &self.op_names[invocation.op_name as usize];
+        match invoked_name == op_name {
             true => Ok(()),
             false => self.fault(format!(
-                "call {} completes as `{op_name}`, but line {} invokes it as `{asked}`",
-                id.0, open.line
+                "call {} completes as `{op_name}`, but line {} invokes it as `{invoked_name}`",
+                id.0, invocation.line
             )),
         }
     }
@@ -178,15 +178,18 @@ impl Reader {
         if let (Op::Multi { ops }, "ok") = (&mut *request, kind) {
             operations::omit_stats_missing_in_json(ops, &fields.object("result")?);
         }
-        let refused = match kind {
+        let failure_code = match kind {
             "fail" => fields.object("result")?.error("error").ok(),
             _ => None,
         };
         // A null ACL in the invocation may mean that the client sent null, or that the recorder
         // omitted the ACL. An `InvalidACL` or `MarshallingError` response shows that the client
         // sent null.
-        let has_null_acl = self.calls.get(&id.0).is_some_and(|open| open.has_null_acl);
-        match (refused, &mut *request) {
+        let has_null_acl = self
+            .calls
+            .get(&id.0)
+            .is_some_and(|invocation| invocation.has_null_acl);
+        match (failure_code, &mut *request) {
             (Some(ErrorCode::InvalidACL), Op::Create { acl, .. }) if has_null_acl => {
                 *acl = Acl::new(Vec::new());
             }

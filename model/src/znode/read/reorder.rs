@@ -12,18 +12,18 @@ use crate::intake::Fault;
 use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::{HistoryEvent, HistoryKind, ProcessId, SessionChange};
 
-/// Reorders `events` and their line numbers. `numbers` has each event's `rseq`, or 0 if it has
-/// none. Fails if a client has a duplicate `rseq`.
+/// Reorders `events` and their line numbers. `rseqs` has each event's `rseq`, or 0 if it has none.
+/// Fails if a client has a duplicate `rseq`.
 pub(crate) fn restore_receive_order(
     events: Vec<HistoryEvent>,
     lines: Vec<u64>,
-    numbers: &[u64],
+    rseqs: &[u64],
 ) -> Result<(Vec<HistoryEvent>, Vec<u64>), Fault> {
-    let mut of_process: Lookup<u32, Vec<u32>> = Lookup::default();
+    let mut events_by_process: Lookup<u32, Vec<u32>> = Lookup::default();
     let mut processes = Vec::new();
     for (at, event) in events.iter().enumerate() {
-        if numbers[at] > 0 {
-            let list = of_process.entry(event.process.0).or_insert_with(|| {
+        if rseqs[at] > 0 {
+            let list = events_by_process.entry(event.process.0).or_insert_with(|| {
                 processes.push(event.process);
                 Vec::new()
             });
@@ -32,53 +32,54 @@ pub(crate) fn restore_receive_order(
     }
     // Each event's sort key: a position, a side (−1 before it, 0 at it, 1 after it) and a
     // tie-breaker.
-    let mut places: Vec<(u32, i8, u64)> = (0..events.len() as u32).map(|at| (at, 0, 0)).collect();
+    let mut sort_keys: Vec<(u32, i8, u64)> =
+        (0..events.len() as u32).map(|at| (at, 0, 0)).collect();
     let mut moved = false;
     for process in processes {
-        let list = of_process
+        let list = events_by_process
             .get_mut(&process.0)
             .expect("the entry was inserted");
-        let moved_here = !list.is_sorted_by_key(|at| numbers[*at as usize]);
+        let moved_here = !list.is_sorted_by_key(|at| rseqs[*at as usize]);
         if moved_here {
             moved = true;
-            list.compact_sort_by_key(|at| numbers[*at as usize]);
+            list.compact_sort_by_key(|at| rseqs[*at as usize]);
         }
-        let twice = |pair: &&[u32]| numbers[pair[0] as usize] == numbers[pair[1] as usize];
-        if let Some(pair) = list.windows(2).find(twice) {
+        let is_duplicate = |pair: &&[u32]| rseqs[pair[0] as usize] == rseqs[pair[1] as usize];
+        if let Some(pair) = list.windows(2).find(is_duplicate) {
             let [first, second] = [pair[0], pair[1]].map(|at| at as usize);
             let what = format!(
                 "process {} has a duplicate `rseq` {}; the first is on line {}",
-                process.0, numbers[second], lines[first]
+                process.0, rseqs[second], lines[first]
             );
             return Err(Fault::new(lines[second], what));
         }
         if moved_here {
-            assign_sort_keys(&events, numbers, list, &mut places);
+            assign_sort_keys(&events, rseqs, list, &mut sort_keys);
         }
     }
-    moved |= move_closed_events(&events, &mut places);
+    moved |= move_closed_events(&events, &mut sort_keys);
     if !moved {
         return Ok((events, lines));
     }
-    let things = events.into_iter().zip(lines);
-    let mut placed: Vec<_> = places.into_iter().zip(things).collect();
-    placed.compact_sort_by_key(|(place, _)| *place);
+    let events_with_lines = events.into_iter().zip(lines);
+    let mut placed: Vec<_> = sort_keys.into_iter().zip(events_with_lines).collect();
+    placed.compact_sort_by_key(|(sort_key, _)| *sort_key);
     let mut last = Default::default();
-    let in_time = placed.into_iter().map(|(_, (mut event, line))| {
+    let with_monotonic_times = placed.into_iter().map(|(_, (mut event, line))| {
         event.time = event.time.max(last);
         last = event.time;
         (event, line)
     });
-    Ok(in_time.unzip())
+    Ok(with_monotonic_times.unzip())
 }
 
-/// Updates the sort keys in `places` for one client's events. `list` holds the indexes of those
-/// events, sorted by `rseq`.
+/// Updates `sort_keys` for one client's events. `list` holds the indexes of those events, sorted by
+/// `rseq`.
 fn assign_sort_keys(
     events: &[HistoryEvent],
-    numbers: &[u64],
+    rseqs: &[u64],
     list: &[u32],
-    places: &mut [(u32, i8, u64)],
+    sort_keys: &mut [(u32, i8, u64)],
 ) {
     let is_watch = |at: u32| matches!(events[at as usize].kind, HistoryKind::Watch { .. });
     // A reply keeps its position, unless a reply with a lower `rseq` comes later. It then moves
@@ -87,31 +88,27 @@ fn assign_sort_keys(
     for at in list.iter().filter(|at| !is_watch(**at)) {
         let side = i8::from(*at < last);
         last = last.max(*at);
-        places[*at as usize] = (
-            last,
-            side,
-            if side == 0 { 0 } else { numbers[*at as usize] },
-        );
+        sort_keys[*at as usize] = (last, side, if side == 0 { 0 } else { rseqs[*at as usize] });
     }
     let mut next = u32::MAX;
     let mut upper = vec![u32::MAX; list.len()];
     for (upper, at) in upper.iter_mut().zip(list).rev() {
         *upper = next;
         if !is_watch(*at) {
-            next = places[*at as usize].0;
+            next = sort_keys[*at as usize].0;
         }
     }
     let mut lower = None;
     for (upper, at) in upper.into_iter().zip(list) {
         if !is_watch(*at) {
-            lower = Some(places[*at as usize].0);
+            lower = Some(sort_keys[*at as usize].0);
             continue;
         }
-        let number = numbers[*at as usize];
-        let place = &mut places[*at as usize];
-        *place = match lower {
-            Some(lower) if *at < lower => (lower, 1, number),
-            _ if *at > upper => (upper, -1, number),
+        let rseq = rseqs[*at as usize];
+        let sort_key = &mut sort_keys[*at as usize];
+        *sort_key = match lower {
+            Some(lower) if *at < lower => (lower, 1, rseq),
+            _ if *at > upper => (upper, -1, rseq),
             _ => (*at, 0, 0),
         };
     }
@@ -119,7 +116,7 @@ fn assign_sort_keys(
 
 /// Moves each `closed` session event after its client's remaining completions, such as the reply to
 /// the close request. Returns whether any event moved.
-fn move_closed_events(events: &[HistoryEvent], places: &mut [(u32, i8, u64)]) -> bool {
+fn move_closed_events(events: &[HistoryEvent], sort_keys: &mut [(u32, i8, u64)]) -> bool {
     let mut waiting: Vec<(ProcessId, usize)> = Vec::new();
     let mut moved = false;
     for (at, event) in events.iter().enumerate() {
@@ -132,7 +129,7 @@ fn move_closed_events(events: &[HistoryEvent], places: &mut [(u32, i8, u64)]) ->
                     .iter()
                     .filter(|(process, _)| *process == event.process)
                 {
-                    places[*closed] = (places[at].0, 1, u64::MAX);
+                    sort_keys[*closed] = (sort_keys[at].0, 1, u64::MAX);
                     moved = true;
                 }
             }

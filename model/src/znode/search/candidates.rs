@@ -95,16 +95,16 @@ impl<'h, 'a> Search<'h, 'a> {
         }
         // The transactions after an epoch's last observed zxid may create sessions that are used in
         // a later epoch.
-        let is_shown_later = |life: &SessionLifetime| {
+        let is_needed_in_later_epoch = |life: &SessionLifetime| {
             life.created_by != Zxid::NO_STATE && life.created_by.epoch() > at.epoch()
         };
-        let is_made_here = |life: &SessionLifetime| {
-            !is_optional || is_shown_later(life) && !constraints.is_subtree
+        let may_be_created_here = |life: &SessionLifetime| {
+            !is_optional || is_needed_in_later_epoch(life) && !constraints.is_subtree
         };
         if constraints
             .lifetimes
             .get(state.sessions_created)
-            .is_some_and(is_made_here)
+            .is_some_and(may_be_created_here)
         {
             all.push(Candidate::SessionCreated);
         }
@@ -126,14 +126,14 @@ impl<'h, 'a> Search<'h, 'a> {
             .enumerate()
             .take(state.sessions_created)
         {
-            let over = life.closes
+            let cannot_expire = life.closes
                 || life.last >= at
                 || life.notified > at
                 || self.ended.contains(&(place as u32))
                 || !self.model.has_session(life.session);
-            if !over && place < constraints.initial_sessions {
+            if !cannot_expire && place < constraints.initial_sessions {
                 of_initial_tree.push(Candidate::SessionExpired(place as u32));
-            } else if !over {
+            } else if !cannot_expire {
                 all.push(Candidate::SessionExpired(place as u32));
             }
         }
@@ -186,8 +186,8 @@ impl<'h, 'a> Search<'h, 'a> {
             .take_while(|(life, _)| life.created_by.epoch() == state.at.epoch());
         near.any(|(life, count)| {
             let slots = (life.created_by.0 + 1).saturating_sub(state.at.0);
-            let constraints = upto(life.created_by).saturating_sub(upto(state.at));
-            slots.saturating_sub(constraints as u64) <= count
+            let answered_updates = upto(life.created_by).saturating_sub(upto(state.at));
+            slots.saturating_sub(answered_updates as u64) <= count
         })
     }
 
@@ -258,17 +258,17 @@ impl<'h, 'a> Search<'h, 'a> {
                 )
             }
             (Candidate::SessionCreated, None) => {
-                let unseen = self.constraints.gap_changes_at(state.at).is_empty();
+                let has_no_observed_change = self.constraints.gap_changes_at(state.at).is_empty();
                 let urgent = self.is_session_creation_urgent(state);
-                return unseen.then_some(Priority::by(if urgent {
+                return has_no_observed_change.then_some(Priority::by(if urgent {
                     state.at
                 } else {
                     Zxid::NO_STATE
                 }));
             }
             _ => {
-                let unseen = self.constraints.gap_changes_at(state.at).is_empty();
-                return unseen.then_some(Priority::by(Zxid::NO_STATE));
+                let has_no_observed_change = self.constraints.gap_changes_at(state.at).is_empty();
+                return has_no_observed_change.then_some(Priority::by(Zxid::NO_STATE));
             }
         };
         self.model.roll_back_to(mark);
@@ -298,12 +298,12 @@ impl<'h, 'a> Search<'h, 'a> {
                 .then_some(Priority::by(Zxid::NO_STATE));
         }
         let triggers = self.model.triggers();
-        let seen = self.constraints.gap_changes_at(at).iter().all(|change| {
+        let explains_observed_changes = self.constraints.gap_changes_at(at).iter().all(|change| {
             let same =
                 |trigger: &Trigger| trigger.kind == change.kind && trigger.path == change.path;
             triggers.iter().any(same)
         });
-        if !seen {
+        if !explains_observed_changes {
             return None;
         }
         let history = self.history;
@@ -383,7 +383,7 @@ impl<'h, 'a> Search<'h, 'a> {
 
     /// Applies a candidate to the model and appends its transaction to the log.
     pub(super) fn apply_candidate(&mut self, state: &mut State, candidate: &Candidate) {
-        self.taken.push((self.txns.len(), candidate.clone()));
+        self.chosen.push((self.txns.len(), candidate.clone()));
         let (stamp, xid, op) = self.candidate_request(state, candidate);
         let what = match candidate {
             Candidate::UnansweredUpdate(_) | Candidate::Swept(_) => {
@@ -432,7 +432,7 @@ impl<'h, 'a> Search<'h, 'a> {
     /// Forgets the candidates chosen after the first `txns` transactions. The caller rolls back the
     /// model and the log.
     pub(super) fn undo_choices(&mut self, txns: usize) {
-        while let Some((_, candidate)) = self.taken.pop_if(|(at, _)| *at >= txns) {
+        while let Some((_, candidate)) = self.chosen.pop_if(|(at, _)| *at >= txns) {
             match candidate {
                 Candidate::UnansweredUpdate(at) | Candidate::RejectedUpdate(at) => {
                     self.used.remove(&at);

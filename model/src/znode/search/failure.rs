@@ -53,16 +53,16 @@ impl Failure {
 }
 
 impl Search<'_, '_> {
-    /// Pops the choice to resume from. `about` is the node involved in the failure, if any. With
-    /// backjumping enabled, skips the choices that are unrelated to that node, which makes the
-    /// search incomplete.
-    pub(super) fn pop_choice(&mut self, about: Option<&ZPath>) -> Option<Choice> {
-        let Some(path) = about.filter(|_| self.backjumping_enabled) else {
+    /// Pops the choice to resume from. `involved_node` is the node at which the attempt failed, if
+    /// any. With backjumping enabled, skips the choices that are unrelated to that node, which
+    /// makes the search incomplete.
+    pub(super) fn pop_choice(&mut self, involved_node: Option<&ZPath>) -> Option<Choice> {
+        let Some(path) = involved_node.filter(|_| self.backjumping_enabled) else {
             return self.choices.pop();
         };
         while let Some(choice) = self.choices.pop() {
-            let at = self.taken.partition_point(|(at, _)| *at < choice.txns);
-            let now = self.taken.get(at).filter(|(at, _)| *at == choice.txns);
+            let at = self.chosen.partition_point(|(at, _)| *at < choice.txns);
+            let now = self.chosen.get(at).filter(|(at, _)| *at == choice.txns);
             let now = now.is_some_and(|(_, candidate)| self.may_affect(candidate, path));
             let other = |other: &Move| match other {
                 Move::FillGap(candidate) => self.may_affect(candidate, path),
@@ -86,8 +86,10 @@ impl Search<'_, '_> {
             }
             Candidate::SessionExpired(at) => {
                 let session = self.constraints.lifetimes[*at as usize].session;
-                let made = self.constraints.ephemerals.get(&session);
-                made.is_some_and(|made| made.iter().any(|other| are_near(other, path)))
+                let ephemeral_paths = self.constraints.ephemerals.get(&session);
+                ephemeral_paths.is_some_and(|ephemeral_paths| {
+                    ephemeral_paths.iter().any(|other| are_near(other, path))
+                })
             }
             Candidate::Swept(other) => are_near(other, path),
             Candidate::RejectedUpdate(_)
@@ -104,14 +106,14 @@ impl Search<'_, '_> {
             return None;
         }
         let failure = Failure { zxid, why };
-        let about = self.failing_node(&failure);
-        if let Some(path) = &about {
+        let involved_node = self.failing_node(&failure);
+        if let Some(path) = &involved_node {
             *self.failures.entry(path.clone()).or_default() += 1;
         }
         if self.is_deepest(zxid) {
             self.deepest = Some(self.snapshot_failure(failure));
         }
-        about
+        involved_node
     }
 
     /// Whether `zxid` is beyond all failures so far.

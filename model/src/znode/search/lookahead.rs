@@ -61,7 +61,7 @@ impl Lookahead {
         unanswered: &[UnansweredUpdate],
         first_sequence: i32,
     ) -> Lookahead {
-        let mut ahead = Lookahead {
+        let mut lookahead = Lookahead {
             by_path: Lookup::default(),
             first_sequence,
         };
@@ -85,17 +85,25 @@ impl Lookahead {
         for call in calls {
             match call.outcome() {
                 Outcome::Ok(reply) => {
-                    ahead.index_response(call.op(), reply, call.zxid, true);
+                    lookahead.index_response(call.op(), reply, call.zxid, true);
                     if let (Op::GetChildren { path, .. }, Reply::Children { names, .. }) =
                         (call.op(), reply)
                         && let Some((zxid, before)) = lists.insert(path, (call.zxid, names))
                     {
-                        ahead.diff_listings(path, (zxid, before), (call.zxid, names), &ephemerals);
+                        lookahead.diff_listings(
+                            path,
+                            (zxid, before),
+                            (call.zxid, names),
+                            &ephemerals,
+                        );
                     }
                 }
                 Outcome::Fail(ErrorCode::NoNode) => match call.op() {
                     Op::GetData { path, .. } | Op::Exists { path, .. } => {
-                        ahead.observations(path).existence.push((call.zxid, false));
+                        lookahead
+                            .observations(path)
+                            .existence
+                            .push((call.zxid, false));
                     }
                     _ => {}
                 },
@@ -103,14 +111,14 @@ impl Lookahead {
             }
         }
         for unanswered in unanswered.iter().filter(|unanswered| !unanswered.refused) {
-            ahead.index_unanswered(history.calls[unanswered.call as usize].op());
+            lookahead.index_unanswered(history.calls[unanswered.call as usize].op());
         }
-        for observations in ahead.by_path.values_in_any_order() {
+        for observations in lookahead.by_path.values_in_any_order() {
             observations.counts.compact_sort();
             observations.versions.compact_sort();
             observations.existence.compact_sort();
         }
-        ahead
+        lookahead
     }
 
     /// The observations of `path`. Inserts an empty entry if there is none.
@@ -131,20 +139,25 @@ impl Lookahead {
             }
             (
                 Op::Create {
-                    path: asked, mode, ..
+                    path: requested,
+                    mode,
+                    ..
                 },
                 Reply::Created { path, .. },
             ) => {
                 if let Some(parent) = parent_of(path) {
-                    let number = crate::committed_log::sequence_of(path, asked);
-                    let older = number.map(|number| number.wrapping_sub(self.first_sequence));
+                    let number = crate::committed_log::sequence_of(path, requested);
+                    let earlier_creates =
+                        number.map(|number| number.wrapping_sub(self.first_sequence));
                     let observations = self.observations(&parent.into());
                     observations.child_creates.push(zxid);
-                    if let Some(older) = older.filter(|_| is_top_level && mode.is_sequential()) {
+                    if let Some(earlier_creates) =
+                        earlier_creates.filter(|_| is_top_level && mode.is_sequential())
+                    {
                         observations.counts.push(Count {
                             zxid,
                             created_by: None,
-                            count: older.wrapping_add(1),
+                            count: earlier_creates.wrapping_add(1),
                         });
                     }
                 }
@@ -256,10 +269,10 @@ impl Lookahead {
             let by = match (trigger.list, trigger.kind) {
                 (WatchList::Data, WatchKind::NodeCreated) => {
                     let parent = parent_of(&trigger.path);
-                    let made = parent.map_or(Some(Zxid::NO_STATE), |parent| {
+                    let parent_deadline = parent.map_or(Some(Zxid::NO_STATE), |parent| {
                         self.child_count_deadline(model, parent, at)
                     });
-                    made?.min(self.existence_deadline(model, &trigger.path, at, true)?)
+                    parent_deadline?.min(self.existence_deadline(model, &trigger.path, at, true)?)
                 }
                 (WatchList::Data, WatchKind::NodeDeleted) => {
                     self.existence_deadline(model, &trigger.path, at, false)?
@@ -281,11 +294,11 @@ impl Lookahead {
         else {
             return Some(Zxid::NO_STATE);
         };
-        let certain =
+        let is_never_recreated =
             !observations.may_be_deleted && model.life_of_node(path) == Some(Life::Unbound);
         let is_same_incarnation = |count: &Count| match count.created_by {
             Some(other) => other == created_by,
-            None => certain,
+            None => is_never_recreated,
         };
         next_count_deadline(
             &observations.counts,
@@ -364,8 +377,8 @@ fn next_count_deadline(
         // The counter may overflow, so do not prune.
         return Some(Zxid::NO_STATE);
     }
-    let hidden = i64::from(count.count) - i64::from(so_far) - between as i64;
-    (hidden >= 0).then_some(count.zxid)
+    let unanswered_increments = i64::from(count.count) - i64::from(so_far) - between as i64;
+    (unanswered_increments >= 0).then_some(count.zxid)
 }
 
 /// The node that the `Stat` in a reply describes, except for creates.

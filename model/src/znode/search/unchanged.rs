@@ -41,7 +41,7 @@ struct Watch {
 #[derive(Default)]
 struct Client<'a> {
     /// The active watches, by type and path.
-    set: BTreeMap<(Kind, &'a str), Watch>,
+    watches: BTreeMap<(Kind, &'a str), Watch>,
     /// The highest zxid seen on the current connection.
     highest_seen: Zxid,
     /// Whether the watches are not registered on any server, because the connection is new or
@@ -65,9 +65,9 @@ pub(crate) struct UnchangedSpans {
 
 impl UnchangedSpans {
     pub fn new(history: &History<'_>) -> UnchangedSpans {
-        let mut quiet = UnchangedSpans::default();
+        let mut unchanged = UnchangedSpans::default();
         for call in &history.calls {
-            quiet.record_restricted_paths(call.op(), history);
+            unchanged.record_restricted_paths(call.op(), history);
         }
         let mut clients: BTreeMap<ProcessId, Client<'_>> = BTreeMap::new();
         for (_, step) in history.steps() {
@@ -75,7 +75,7 @@ impl UnchangedSpans {
                 Step::Done(call) => {
                     let call = &history.calls[call as usize];
                     if call.is_definite() {
-                        quiet.on_reply(clients.entry(call.process()).or_default(), call);
+                        unchanged.on_reply(clients.entry(call.process()).or_default(), call);
                     }
                     continue;
                 }
@@ -84,43 +84,45 @@ impl UnchangedSpans {
             let client = clients.entry(event.process).or_default();
             match &event.kind {
                 HistoryKind::Watch { zxid, event, .. } => {
-                    quiet.on_watch_event(client, *zxid, event)
+                    unchanged.on_watch_event(client, *zxid, event)
                 }
                 HistoryKind::Session { change } => match change {
                     SessionChange::Connected { .. } | SessionChange::Disconnected => {
-                        quiet.detach(client);
+                        unchanged.detach(client);
                     }
-                    SessionChange::WatchesSet { zxid, .. } => quiet.on_watches_set(client, *zxid),
+                    SessionChange::WatchesSet { zxid, .. } => {
+                        unchanged.on_watches_set(client, *zxid)
+                    }
                     // An external client re-registers its watches itself, so discard what is known
                     // about them.
                     SessionChange::WatchesNamed(_) => {
-                        quiet.detach(client);
-                        client.set.clear();
+                        unchanged.detach(client);
+                        client.watches.clear();
                     }
                     SessionChange::Expired | SessionChange::AuthFailed | SessionChange::Closed => {
-                        quiet.detach(client);
-                        client.set.clear();
+                        unchanged.detach(client);
+                        client.watches.clear();
                     }
                 },
                 _ => {}
             }
         }
         for client in clients.values_mut() {
-            quiet.detach(client);
+            unchanged.detach(client);
         }
-        for spans in quiet.spans.values_in_any_order() {
+        for spans in unchanged.spans.values_in_any_order() {
             spans.compact_sort();
             // Replace each interval's end with the maximum end so far for its watch type. A lookup
             // then needs to examine only the last interval that starts before a zxid.
             let mut before: Option<(Kind, Zxid)> = None;
             for (kind, _, to) in spans {
-                if let Some((_, far)) = before.filter(|(other, _)| *other == *kind) {
-                    *to = far.max(*to);
+                if let Some((_, max_end)) = before.filter(|(other, _)| *other == *kind) {
+                    *to = max_end.max(*to);
                 }
                 before = Some((*kind, *to));
             }
         }
-        quiet
+        unchanged
     }
 
     /// Whether `trigger` cannot have happened at zxid `at`, because a watching client would have
@@ -194,12 +196,12 @@ impl UnchangedSpans {
     fn on_reply<'a>(&mut self, client: &mut Client<'a>, call: &Call<'a>) {
         if client.detached {
             // The watches were not re-registered, so the new connection has none.
-            client.set.clear();
+            client.watches.clear();
             client.detached = false;
         }
         client.highest_seen = client.highest_seen.max(call.zxid);
         if std::mem::take(&mut client.awaits_zxid_bound) {
-            let pending = client.set.values_mut();
+            let pending = client.watches.values_mut();
             pending
                 .filter(|watch| watch.since == Zxid::NO_STATE)
                 .for_each(|watch| watch.since = client.highest_seen);
@@ -240,12 +242,15 @@ impl UnchangedSpans {
             },
         };
         let since = zxid;
-        client.set.entry(key).or_insert(Watch { since, present });
+        client
+            .watches
+            .entry(key)
+            .or_insert(Watch { since, present });
     }
 
     /// Removes a watch, and records that it did not fire up to and including `upto`.
     fn remove_watch<'a>(&mut self, client: &mut Client<'a>, key: (Kind, &'a str), upto: Zxid) {
-        if let Some(watch) = client.set.remove(&key).filter(|_| !client.detached) {
+        if let Some(watch) = client.watches.remove(&key).filter(|_| !client.detached) {
             self.record_span(key, watch.since, upto);
         }
     }
@@ -279,12 +284,12 @@ impl UnchangedSpans {
         client.awaits_zxid_bound |= zxid == Zxid::NO_STATE;
         let mut above = Some(path);
         let mut kind = Kind::Persistent;
-        while let Some(here) = above {
-            self.advance_persistent_watch(client, (kind, here), before, zxid);
+        while let Some(watched_path) = above {
+            self.advance_persistent_watch(client, (kind, watched_path), before, zxid);
             if kind == Kind::Persistent {
                 kind = Kind::Recursive;
             } else {
-                above = parent_of(here);
+                above = parent_of(watched_path);
             }
         }
     }
@@ -297,7 +302,7 @@ impl UnchangedSpans {
         before: Zxid,
         zxid: Zxid,
     ) {
-        if let Some(watch) = client.set.get_mut(&key) {
+        if let Some(watch) = client.watches.get_mut(&key) {
             let since = watch.since;
             watch.since = zxid.max(since);
             self.record_span(key, since, before);
@@ -307,7 +312,7 @@ impl UnchangedSpans {
     /// Closes the intervals of a client whose connection ended.
     fn detach(&mut self, client: &mut Client<'_>) {
         if !client.detached {
-            for (key, watch) in &mut client.set {
+            for (key, watch) in &mut client.watches {
                 self.record_span(*key, watch.since, client.highest_seen);
                 watch.since = client.highest_seen.max(watch.since);
             }
@@ -318,7 +323,7 @@ impl UnchangedSpans {
     /// Handles a `setWatches` reply at `zxid`. The server sent an event for each watched node that
     /// had changed, so the remaining nodes are unchanged up to `zxid`.
     fn on_watches_set(&mut self, client: &mut Client<'_>, zxid: Zxid) {
-        for (key, watch) in &mut client.set {
+        for (key, watch) in &mut client.watches {
             // Two kinds of watches prove nothing here. A watch on an absent node misses a creation
             // that is followed by a deletion, and persistent watches get no events for missed
             // changes.

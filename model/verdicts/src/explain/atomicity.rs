@@ -2,7 +2,7 @@
 //! its write.
 
 use super::transactions::{external_reads, micro_operations, place};
-use super::{Explanation, PATTERN_SEARCH_CALLS_MAX, Violation, format_value, is_before, who};
+use super::{Explanation, PATTERN_SEARCH_CALLS_MAX, Violation, caller, format_value, is_before};
 use serde_json::Value;
 use zabsim_histories::intake::CallInput;
 use zabsim_histories::intake::calls::Fate;
@@ -99,7 +99,7 @@ impl<'a> Violation<'a> {
                     }
                     let reason = format!(
                         "{} atomically replaced {} with {}{}, but the value was {} in between",
-                        who(&call),
+                        caller(&call),
                         format_value(from),
                         format_value(to),
                         place(register),

@@ -1,7 +1,7 @@
 //! Explains an impossible read of a counter by listing the values that the read could have
 //! returned. Those values are sums of an earlier known value and the updates since then.
 
-use super::{Explanation, Violation, is_before, join_with_or, who};
+use super::{Explanation, Violation, caller, is_before, join_with_or};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use zabsim_collections::CompactSort;
@@ -12,9 +12,9 @@ use zabsim_histories::intake::json::integer;
 
 /// The maximum number of possible values to list. If there are more, only the values nearest to the
 /// actual result are named.
-const NAMED_MAX: usize = 4;
+const LISTED_VALUES_MAX: usize = 4;
 /// The maximum number of counter updates to sum in an explanation.
-const ADDED_MAX: usize = 8;
+const SUMMED_UPDATES_MAX: usize = 8;
 
 /// A known value of the counter.
 #[derive(Clone, Copy)]
@@ -55,7 +55,7 @@ pub(super) fn sums(
 /// Describes the possible values `sums`, as in `only 5 or 10`. If there are many, describes the
 /// range of impossible values around the actual result `read`.
 fn describe_possible(sums: &BTreeSet<i64>, read: i64) -> String {
-    if sums.len() <= NAMED_MAX {
+    if sums.len() <= LISTED_VALUES_MAX {
         let names: Vec<String> = sums.iter().map(i64::to_string).collect();
         return format!("only {}", join_with_or(&names));
     }
@@ -136,11 +136,11 @@ impl<'a> Violation<'a> {
             let sums = sums(added, possible_updates.iter().map(|(_, amount)| *amount))?;
             Some((*baseline, certain_updates, possible_updates, sums))
         };
-        let by = who(read);
+        let by = caller(read);
         let explanation = known_values.iter().filter_map(changes).find(
             |(_, certain_updates, possible_updates, sums)| {
                 !sums.contains(&amount)
-                    && certain_updates.len() + possible_updates.len() <= ADDED_MAX
+                    && certain_updates.len() + possible_updates.len() <= SUMMED_UPDATES_MAX
             },
         );
         if let Some((baseline, certain_updates, possible_updates, sums)) = explanation {
@@ -149,27 +149,31 @@ impl<'a> Violation<'a> {
                 None => format!("{by} read {amount}, but the updates so far allow {possible}"),
                 Some(earlier) => format!(
                     "{by} read {amount}, but {} had already read {}, and the updates since then allow {possible}",
-                    who(earlier),
+                    caller(earlier),
                     baseline.amount
                 ),
             };
-            let of = |changes: Vec<(CallInput<'a>, i64)>| changes.into_iter().map(|(by, _)| by);
+            let calls_of =
+                |changes: Vec<(CallInput<'a>, i64)>| changes.into_iter().map(|(by, _)| by);
             let calls: Vec<CallInput<'a>> = baseline
                 .by
                 .into_iter()
-                .chain(of(certain_updates))
+                .chain(calls_of(certain_updates))
                 .chain([*read])
                 .collect();
             let mut explanation = self.explanation_for(reason, &calls);
-            explanation.named.extend(of(possible_updates));
+            explanation.named.extend(calls_of(possible_updates));
             return Some(explanation);
         }
         // No single earlier read rules out the result, so test nearby values with the full search.
         let (.., sums) = known_values.iter().find_map(changes)?;
-        let mut near: Vec<i64> = sums.into_iter().filter(|sum| *sum != amount).collect();
-        near.compact_sort_by_key(|sum| sum.abs_diff(amount));
-        let legal_results =
-            self.legal_results(Object::Counter, read, near.into_iter().map(Value::from));
+        let mut nearby_sums: Vec<i64> = sums.into_iter().filter(|sum| *sum != amount).collect();
+        nearby_sums.compact_sort_by_key(|sum| sum.abs_diff(amount));
+        let legal_results = self.legal_results(
+            Object::Counter,
+            read,
+            nearby_sums.into_iter().map(Value::from),
+        );
         let legal_results: BTreeSet<i64> = legal_results.iter().filter_map(integer).collect();
         (!legal_results.is_empty()).then(|| {
             let possible = describe_possible(&legal_results, amount);
@@ -179,7 +183,7 @@ impl<'a> Violation<'a> {
             // the incorrect read and the latest read before it.
             let before = known_values.iter().find_map(|baseline| baseline.by);
             let shown = match self.core.len() {
-                ..=ADDED_MAX => Vec::new(),
+                ..=SUMMED_UPDATES_MAX => Vec::new(),
                 _ => before.into_iter().chain([*read]).collect(),
             };
             Explanation {

@@ -5,7 +5,7 @@
 //! explanation returns `None` if its pattern does not match.
 
 use super::counter_sums::{Changes, KnownValue};
-use super::{Explanation, Violation, format_value, is_before, who};
+use super::{Explanation, Violation, caller, format_value, is_before};
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 use zabsim_collections::CompactSort;
@@ -16,7 +16,7 @@ use zabsim_histories::intake::json::integer;
 use zabsim_histories::intake::name;
 
 /// The number of earlier reads that a bank read is compared with.
-const READS_BEFORE: usize = 8;
+const EARLIER_READS_MAX: usize = 8;
 /// The maximum number of calls to display. If more are involved, only those that the reason names
 /// are shown.
 const SHOWN_CALLS_MAX: usize = 10;
@@ -39,11 +39,11 @@ impl<'a> Violation<'a> {
                 by: None,
                 amount: 0,
             };
-            let why = std::iter::once(first)
+            let bounds_violation = std::iter::once(first)
                 .chain(before)
                 .find_map(|baseline| self.out_of_bounds(&call, amount, &baseline));
-            if why.is_some() {
-                return why;
+            if bounds_violation.is_some() {
+                return bounds_violation;
             }
         }
         let last = self.observers().find_map(|call| Some((call, read(&call)?)));
@@ -66,9 +66,10 @@ impl<'a> Violation<'a> {
         let certain = (done.iter()).fold(earlier.amount, |sum, (_, amount)| {
             sum.saturating_add(*amount)
         });
-        let bound = |may: fn(i64) -> i64| {
-            (possible_updates.iter())
-                .fold(certain, |sum, (_, amount)| sum.saturating_add(may(*amount)))
+        let bound = |clamp: fn(i64) -> i64| {
+            (possible_updates.iter()).fold(certain, |sum, (_, amount)| {
+                sum.saturating_add(clamp(*amount))
+            })
         };
         let (least, most) = (bound(|amount| amount.min(0)), bound(|amount| amount.max(0)));
         if (least..=most).contains(&read) {
@@ -80,9 +81,9 @@ impl<'a> Violation<'a> {
                 .any(|(_, amount)| predicate(*amount))
         };
         let (has_increment, has_decrement) = (has(|amount| amount > 0), has(|amount| amount < 0));
-        let by = who(call);
+        let by = caller(call);
         let since = match &earlier.by {
-            Some(was_read) => format!("{} had already read {}", who(was_read), earlier.amount),
+            Some(was_read) => format!("{} had already read {}", caller(was_read), earlier.amount),
             None => String::new(),
         };
         // Select the fewest updates that rule out the result, largest first.
@@ -94,27 +95,27 @@ impl<'a> Violation<'a> {
                 amount.saturating_neg()
             }
         };
-        let away = done
+        let opposing_amounts = done
             .iter()
             .chain(&possible_updates)
             .map(|(_, amount)| towards(*amount).min(0));
-        let mut beyond = away.fold(
+        let mut excess = opposing_amounts.fold(
             towards(earlier.amount.saturating_sub(read)),
             i64::saturating_add,
         );
         done.compact_sort_by_key(|(_, amount)| towards(*amount));
         let mut calls = vec![*call];
         calls.extend(earlier.by);
-        let few = calls.clone();
-        while beyond <= 0 {
+        let reads_only = calls.clone();
+        while excess <= 0 {
             let Some((by, amount)) = done.pop() else {
                 break;
             };
-            beyond = beyond.saturating_add(towards(amount));
+            excess = excess.saturating_add(towards(amount));
             calls.push(by);
         }
         // The bound that the selected updates imply.
-        let bound = read.saturating_add(towards(beyond));
+        let bound = read.saturating_add(towards(excess));
         let reason = match (&earlier.by, is_low) {
             (None, true) if !has_decrement => {
                 let at_least = if bound < least { "at least " } else { "" };
@@ -146,7 +147,7 @@ impl<'a> Violation<'a> {
         const SHOWN_UPDATES_MAX: usize = 12;
         let mut explanation = self.explanation_for(reason, &calls);
         if calls.len() > SHOWN_UPDATES_MAX {
-            explanation.shown = few;
+            explanation.shown = reads_only;
         }
         Some(explanation)
     }
@@ -178,10 +179,10 @@ impl<'a> Violation<'a> {
             }
             let reason = format!(
                 "{} read balances that total {total}, but {} a total of {first_total} earlier, and transfers preserve the total",
-                who(&call),
+                caller(&call),
                 match call.process == before.process {
                     true => "it read".to_owned(),
-                    false => format!("{} read", who(&before)),
+                    false => format!("{} read", caller(&before)),
                 }
             );
             Some(self.explanation_for(reason, &[before, call]))
@@ -202,18 +203,19 @@ impl<'a> Violation<'a> {
         }
         let explanation = match self.core[..] {
             [read] if read.f == "read" => {
-                let saw = format!("{} read {}", who(&read), format_value(read.result));
+                let observation = format!("{} read {}", caller(&read), format_value(read.result));
                 let mut reads = first.iter().filter(|call| call.f == "read");
                 let Some(other) = reads.next().filter(|other| other.call != read.call) else {
-                    let reason =
-                        format!("{saw}, but the transfers so far cannot produce these balances");
+                    let reason = format!(
+                        "{observation}, but the transfers so far cannot produce these balances"
+                    );
                     return Some(reason.into());
                 };
                 return Some(Explanation {
                     named: vec![*other],
                     ..format!(
-                        "{saw}, but the transfers cannot produce these balances after {} read {}",
-                        who(other),
+                        "{observation}, but the transfers cannot produce these balances after {} read {}",
+                        caller(other),
                         format_value(other.result)
                     )
                     .into()
@@ -222,17 +224,17 @@ impl<'a> Violation<'a> {
             [one, two] if one.f == "read" && two.f == "read" && is_before(&one, &two) => {
                 Some(format!(
                     "{} read {} and then {} read {}, but the transfers cannot account for the difference",
-                    who(&one),
+                    caller(&one),
                     format_value(one.result),
-                    who(&two),
+                    caller(&two),
                     format_value(two.result)
                 ))
             }
             [one, two] if one.f == "read" && two.f == "read" => Some(format!(
                 "{} read {} and {} read {}, but no order of the transfers explains both",
-                who(&one),
+                caller(&one),
                 format_value(one.result),
-                who(&two),
+                caller(&two),
                 format_value(two.result)
             )),
             [moved, read]
@@ -240,9 +242,9 @@ impl<'a> Violation<'a> {
             {
                 Some(format!(
                     "{} read {}, which is impossible after the completed transfer of {}",
-                    who(&read),
+                    caller(&read),
                     format_value(read.result),
-                    who(&moved)
+                    caller(&moved)
                 ))
             }
             _ => None,
@@ -316,7 +318,7 @@ impl<'a> Violation<'a> {
             // to consider. Also try older reads, because the latest earlier read may omit the same
             // transfer as `read`.
             let before = reads.iter().rev().filter(|other| is_before(other, read));
-            for before in before.take(READS_BEFORE) {
+            for before in before.take(EARLIER_READS_MAX) {
                 match self.explain_unreachable_balances(before, read) {
                     Some((true, explanation)) => return Some((true, explanation)),
                     other => found = found.or(other),
@@ -373,7 +375,7 @@ impl<'a> Violation<'a> {
         };
         let reason = format!(
             "{} read {}, but {held}",
-            who(read),
+            caller(read),
             format_value(read.result)
         );
         Some(self.explanation_for(reason, &[before, *read]))
@@ -447,19 +449,19 @@ impl<'a> Violation<'a> {
                 &possible_updates,
             )
         };
-        let saw = format!("{} read {}", who(read), format_value(read.result));
+        let observation = format!("{} read {}", caller(read), format_value(read.result));
         let missing = certain_updates.iter().find(is_missing);
         let reason = match missing {
             Some((by, _)) => format!(
-                "{saw}, which omits the completed transfer by process {} of {} from {} to {}",
+                "{observation}, which omits the completed transfer by process {} of {} from {} to {}",
                 by.process,
                 by.argument["amount"],
                 name(&by.argument["from"]),
                 name(&by.argument["to"])
             ),
             None => format!(
-                "{saw}, but the transfers since {} read {} cannot produce these balances",
-                who(before),
+                "{observation}, but the transfers since {} read {} cannot produce these balances",
+                caller(before),
                 format_value(before.result)
             ),
         };

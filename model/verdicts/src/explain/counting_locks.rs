@@ -3,7 +3,7 @@
 //! Each count is a bound that holds in every linearization, so each explanation is a fact about the
 //! whole history.
 
-use super::{Explanation, Violation, format_value, is_before, times, who};
+use super::{Explanation, Violation, caller, format_value, is_before, times};
 use std::collections::BTreeMap;
 use zabsim_collections::CompactSort;
 use zabsim_histories::intake::CallInput;
@@ -100,7 +100,7 @@ impl<'a> Violation<'a> {
             Some(_) => format!(
                 "at least {} were held once the acquire of {} returned, but the semaphore has only {capacity}",
                 format_permits(used),
-                who(&last)
+                caller(&last)
             ),
             None => {
                 let (holder, tally) = owners
@@ -108,7 +108,7 @@ impl<'a> Violation<'a> {
                     .find(|(owner, _)| **owner != Some(last.process))?;
                 format!(
                     "two processes hold the lock: {} acquired it while process {} had a hold count of {}",
-                    who(&last),
+                    caller(&last),
                     (*holder)?,
                     tally.held()
                 )
@@ -129,7 +129,7 @@ impl<'a> Violation<'a> {
             tally.add(*call, lock);
             tally.released > tally.acquired
         })?;
-        let (by, tally) = (who(&last), &owners[&lock.owner(&last)]);
+        let (by, tally) = (caller(&last), &owners[&lock.owner(&last)]);
         let (acquired, released) = (tally.acquired, tally.released);
         let reason = match (lock.permits(), lock.owner(&last)) {
             (None, _) if acquired == 0 => format!("{by} released the lock without acquiring it"),
@@ -166,8 +166,8 @@ impl<'a> Violation<'a> {
         })?;
         let reason = format!(
             "{} received fencing token {token}, but {} had already received {}",
-            who(&last),
-            who(&earlier),
+            caller(&last),
+            caller(&earlier),
             format_value(&earlier.token()?.into())
         );
         Some(Explanation {

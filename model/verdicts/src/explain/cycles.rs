@@ -11,7 +11,7 @@
 //! See Biswas and Enea, "On the Complexity of Checking Transactional Consistency", OOPSLA 2019.
 
 use super::transactions::{ExternalRead, external_reads, list, micro_operations, place};
-use super::{Explanation, Violation, format_value, is_before, who};
+use super::{Explanation, Violation, caller, format_value, is_before};
 use serde_json::Value;
 use std::collections::{BTreeMap, VecDeque};
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
@@ -35,7 +35,7 @@ enum Dependency<'a> {
     /// The second transaction read a value that the first wrote to this register.
     Read(&'a Value),
     /// The first transaction read a value that is older than the second transaction's write.
-    Overwritten {
+    MissedWrite {
         register: &'a Value,
         /// The value that the first transaction read.
         read: &'a Value,
@@ -44,10 +44,10 @@ enum Dependency<'a> {
     },
     /// Both transactions wrote `register`. The transaction `reader` follows the first transaction
     /// but read the second transaction's value, so that value must be newer.
-    Replaced { register: &'a Value, reader: usize },
+    WriteOrder { register: &'a Value, reader: usize },
     /// The first transaction read a list that lacks an element appended by the second. Holds the
     /// list's register and that element.
-    Without(&'a Value, &'a Value),
+    MissedAppend(&'a Value, &'a Value),
     /// `reader` saw the first transaction's element before the second transaction's in a list.
     ListOrder { register: &'a Value, reader: usize },
 }
@@ -85,7 +85,7 @@ struct Graph<'a> {
     /// The initial values of the registers that have one, keyed by the register's JSON text.
     first: BTreeMap<String, Value>,
     /// For each edge, its reason and the number of edges that were added before it.
-    why: Lookup<Edge, (Dependency<'a>, usize)>,
+    dependency: Lookup<Edge, (Dependency<'a>, usize)>,
     /// The transitive successors of each transaction.
     after: Vec<TransactionSet>,
 }
@@ -106,11 +106,12 @@ fn visible_writes<'a>(call: &CallInput<'a>) -> Vec<(&'a Value, &'a Value)> {
 
 impl<'a> Graph<'a> {
     /// Adds an edge, and returns whether it is new.
-    fn add(&mut self, first: usize, second: usize, why: Dependency<'a>) -> bool {
-        if first == second || self.why.contains_key(&(first, second)) {
+    fn add(&mut self, first: usize, second: usize, dependency: Dependency<'a>) -> bool {
+        if first == second || self.dependency.contains_key(&(first, second)) {
             return false;
         }
-        self.why.insert((first, second), (why, self.why.len()));
+        self.dependency
+            .insert((first, second), (dependency, self.dependency.len()));
         // Update the transitive closure.
         let following = self.after[second] | 1 << second;
         for (at, after) in self.after.iter_mut().enumerate() {
@@ -122,7 +123,7 @@ impl<'a> Graph<'a> {
     }
 
     /// Whether the graph has a path from `first` to `second`.
-    fn is_after(&self, first: usize, second: usize) -> bool {
+    fn precedes(&self, first: usize, second: usize) -> bool {
         self.after[first] >> second & 1 == 1
     }
 
@@ -163,16 +164,16 @@ impl<'a> Graph<'a> {
             if written.is_none_or(|written| written == read) {
                 continue;
             }
-            if writer.is_none_or(|writer| self.is_after(writer, other)) {
-                let why = Dependency::Overwritten {
+            if writer.is_none_or(|writer| self.precedes(writer, other)) {
+                let dependency = Dependency::MissedWrite {
                     register,
                     read,
                     writer,
                 };
-                is_new |= self.add(reader, other, why);
+                is_new |= self.add(reader, other, dependency);
             }
-            if let Some(writer) = writer.filter(|_| self.is_after(other, reader)) {
-                is_new |= self.add(other, writer, Dependency::Replaced { register, reader });
+            if let Some(writer) = writer.filter(|_| self.precedes(other, reader)) {
+                is_new |= self.add(other, writer, Dependency::WriteOrder { register, reader });
             }
         }
         is_new
@@ -195,7 +196,7 @@ impl<'a> Graph<'a> {
             let is_missing =
                 |(at, value): &&(&Value, &Value)| *at == register && !list.contains(value);
             if let Some((_, value)) = written.find(is_missing).copied() {
-                self.add(reader, other, Dependency::Without(register, value));
+                self.add(reader, other, Dependency::MissedAppend(register, value));
             }
         }
     }
@@ -207,7 +208,7 @@ impl<'a> Graph<'a> {
         while let Some(at) = next.pop_front() {
             for other in 0..self.all.len() {
                 let is_known = self
-                    .why
+                    .dependency
                     .get(&(at, other))
                     .is_some_and(|(_, since)| *since < known);
                 if !is_known || before[other].is_some() {
@@ -237,22 +238,24 @@ impl<'a> Graph<'a> {
         read: Edge,
         real_time: Edge,
     ) -> Option<(String, [CallInput<'a>; 2])> {
-        let (reader, register, change) = match (self.why[&read].0, self.why[&real_time].0) {
-            (
-                Dependency::Overwritten { register, .. } | Dependency::Without(register, _),
-                Dependency::RealTime,
-            ) => (read.0, register, read.1),
-            (Dependency::Replaced { register, reader }, Dependency::RealTime) => {
-                (reader, register, read.0)
-            }
-            _ => return None,
-        };
+        let (reader, register, change) =
+            match (self.dependency[&read].0, self.dependency[&real_time].0) {
+                (
+                    Dependency::MissedWrite { register, .. }
+                    | Dependency::MissedAppend(register, _),
+                    Dependency::RealTime,
+                ) => (read.0, register, read.1),
+                (Dependency::WriteOrder { register, reader }, Dependency::RealTime) => {
+                    (reader, register, read.0)
+                }
+                _ => return None,
+            };
         let [reader, change] = [&self.all[reader], &self.all[change]];
         let seen = reader.reads.iter().find(|seen| seen.register == register)?;
         let (value, by) = (format_value(seen.value), change.call.process);
-        let what = format!("{} read {value}{}", who(&reader.call), place(register));
-        let reason = match self.why[&read].0 {
-            Dependency::Without(_, element) => {
+        let what = format!("{} read {value}{}", caller(&reader.call), place(register));
+        let reason = match self.dependency[&read].0 {
+            Dependency::MissedAppend(_, element) => {
                 format!(
                     "{what}, but process {by} had already appended {}",
                     format_value(element)
@@ -268,21 +271,22 @@ impl<'a> Graph<'a> {
 
     /// Appends to `facts` the edges from which `edge` was derived, followed by `edge` itself.
     fn collect_justification(&self, edge: Edge, facts: &mut Vec<Edge>) {
-        let (why, known) = self.why[&edge];
-        let from = match why {
-            Dependency::Overwritten {
+        let (dependency, known) = self.dependency[&edge];
+        let from = match dependency {
+            Dependency::MissedWrite {
                 writer: Some(writer),
                 ..
             } => Some((writer, edge.1)),
-            Dependency::Replaced { reader, .. } => Some((edge.0, reader)),
+            Dependency::WriteOrder { reader, .. } => Some((edge.0, reader)),
             _ => None,
         };
         let path = from
             .and_then(|(from, to)| self.shortest_path(from, to, known))
             .unwrap_or_default();
         // A single real-time edge needs no justification.
-        let is_plain = path.len() == 1 && matches!(self.why[&path[0]].0, Dependency::RealTime);
-        for step in path.into_iter().filter(|_| !is_plain) {
+        let is_single_real_time_edge =
+            path.len() == 1 && matches!(self.dependency[&path[0]].0, Dependency::RealTime);
+        for step in path.into_iter().filter(|_| !is_single_real_time_edge) {
             if facts.len() <= EDGES_MAX {
                 self.collect_justification(step, facts);
             }
@@ -295,7 +299,7 @@ impl<'a> Graph<'a> {
     /// The cycle with the shortest explanation: its edges, and the edges from which they were
     /// derived. Returns `None` if no cycle can be explained in `EDGES_MAX` edges.
     fn cycle(&self) -> Option<(Vec<Edge>, Vec<Edge>)> {
-        let cycles = (0..self.all.len()).filter(|at| self.is_after(*at, *at));
+        let cycles = (0..self.all.len()).filter(|at| self.precedes(*at, *at));
         let explanation = cycles.filter_map(|at| {
             let cycle = self.shortest_path(at, at, usize::MAX)?;
             let mut facts = Vec::new();
@@ -323,7 +327,7 @@ impl EdgeFormatter<'_, '_> {
             self.mentioned.push(at);
         }
         let call = &self.graph.all[at].call;
-        format!("{} ({})", who(call), call.place())
+        format!("{} ({})", caller(call), call.place())
     }
 
     fn format_edge(&mut self, (first, second): Edge) -> String {
@@ -336,7 +340,7 @@ impl EdgeFormatter<'_, '_> {
         };
         let (one, two) = (self.mention(first), self.mention(second));
         let [it, other] = [first, second].map(|at| all[at].call.place());
-        let why = match self.graph.why[&(first, second)].0 {
+        let justification = match self.graph.dependency[&(first, second)].0 {
             Dependency::RealTime => format!("it completed before {other} was invoked"),
             Dependency::Read(register) => {
                 format!(
@@ -345,20 +349,20 @@ impl EdgeFormatter<'_, '_> {
                     place(register)
                 )
             }
-            Dependency::Overwritten { register, read, .. } => format!(
+            Dependency::MissedWrite { register, read, .. } => format!(
                 "it read {}{}, not the {} written by {other}",
                 format_value(read),
                 place(register),
                 written(second, register)
             ),
-            Dependency::Replaced { register, reader } => format!(
+            Dependency::WriteOrder { register, reader } => format!(
                 "{} followed {it} and read the {} written by {other}{}, not the {} written by {it}",
                 self.mention(reader),
                 written(second, register),
                 place(register),
                 written(first, register)
             ),
-            Dependency::Without(register, value) => {
+            Dependency::MissedAppend(register, value) => {
                 format!(
                     "it read {} without the {} appended by {other}",
                     name(register),
@@ -371,7 +375,7 @@ impl EdgeFormatter<'_, '_> {
                 name(register)
             ),
         };
-        format!("{one} precedes {two}: {why}")
+        format!("{one} precedes {two}: {justification}")
     }
 }
 
@@ -471,7 +475,7 @@ impl<'a> Violation<'a> {
                     written: visible_writes(call),
                 })
                 .collect(),
-            why: Lookup::default(),
+            dependency: Lookup::default(),
         };
         for first in 0..calls.len() {
             for second in 0..calls.len() {
@@ -493,7 +497,7 @@ impl<'a> Violation<'a> {
                 }
             }
         }
-        let has_cycle = |graph: &Graph<'_>| (0..graph.all.len()).any(|at| graph.is_after(at, at));
+        let has_cycle = |graph: &Graph<'_>| (0..graph.all.len()).any(|at| graph.precedes(at, at));
         while !has_cycle(&graph) {
             let mut is_new = false;
             for (reader, register, value) in &values {

@@ -1,7 +1,7 @@
 //! Explains anomalies in reads of append-only lists. A string that is built by appends is treated
 //! as a list of the appended pieces.
 
-use super::{is_before, times, who};
+use super::{caller, is_before, times};
 use std::collections::BTreeSet;
 use zabsim_histories::intake::CallInput;
 use zabsim_histories::intake::calls::Fate;
@@ -80,24 +80,24 @@ impl<'a> ListRead<'a> {
     /// Finds an element that was never appended, or is duplicated, missing or out of order.
     /// `appended` lists each call that may have appended to this list, with its formatted element.
     pub fn find_anomaly(&self, appended: &[(CallInput<'a>, String)]) -> Option<Anomaly<'a>> {
-        let (by, shown, place) = (who(&self.by), &self.shown, &self.place);
-        let alone = |reason: String| Some((reason, vec![self.by]));
-        let of = |element| writers(appended, element);
+        let (by, shown, place) = (caller(&self.by), &self.shown, &self.place);
+        let reader_only = |reason: String| Some((reason, vec![self.by]));
+        let writers_of = |element| writers(appended, element);
         for element in &self.elements {
-            let count = of(element).count();
+            let count = writers_of(element).count();
             if count == 0 {
-                return alone(format!(
+                return reader_only(format!(
                     "{by} read {element}{place}, which no process appended"
                 ));
             }
-            if of(element).all(|writer| writer.call > self.by.ret) {
-                return alone(format!("{by} read {element}{place} before it was appended"));
+            if writers_of(element).all(|writer| writer.call > self.by.ret) {
+                return reader_only(format!("{by} read {element}{place} before it was appended"));
             }
             let there = (self.elements.iter())
                 .filter(|other| *other == element)
                 .count();
             if there > count {
-                return alone(format!(
+                return reader_only(format!(
                     "{by} read {element} {}{place}, but it was appended {}",
                     times(there),
                     times(count)
@@ -116,13 +116,13 @@ impl<'a> ListRead<'a> {
             );
             return Some((reason, vec![*writer, self.by]));
         }
-        if let Some(why) = self.find_missing_predecessor(appended) {
-            return Some(why);
+        if let Some(anomaly) = self.find_missing_predecessor(appended) {
+            return Some(anomaly);
         }
         // The element whose append was invoked last, among those scanned so far, with that call.
         let mut latest: Option<(&CallInput<'_>, &String)> = None;
         for element in &self.elements {
-            let mut writers = of(element);
+            let mut writers = writers_of(element);
             let (Some(writer), None) = (writers.next(), writers.next()) else {
                 continue;
             };
@@ -155,7 +155,7 @@ impl<'a> ListRead<'a> {
             ))
         });
         let (called, last) = last.max()?;
-        let by = who(&self.by);
+        let by = caller(&self.by);
         let place = &self.place;
         (appended.iter()).filter(|(_, element)| !is_present(element)).find_map(|(writer, element)| {
             if writer.fate == Fate::Ok && writer.ret < called {
@@ -166,9 +166,9 @@ impl<'a> ListRead<'a> {
                 return Some((reason, vec![*writer, self.by]));
             }
             let others = appended.iter().filter(|(by, other)| by.call == writer.call && other != element);
-            let with = others.map(|(_, other)| other).find(|other| is_present(other) && writers(appended, other).count() == 1)?;
+            let sibling = others.map(|(_, other)| other).find(|other| is_present(other) && writers(appended, other).count() == 1)?;
             let reason = format!(
-                "{by} read {with}{place}, but not {element}, which process {} had appended in the same transaction",
+                "{by} read {sibling}{place}, but not {element}, which process {} had appended in the same transaction",
                 writer.process
             );
             (writer.call != self.by.call).then(|| (reason, vec![*writer, self.by]))
@@ -179,7 +179,7 @@ impl<'a> ListRead<'a> {
     /// other, and if `other` completed first, its result must be the prefix.
     pub fn find_conflict_with(&self, other: &ListRead<'a>) -> Option<Anomaly<'a>> {
         let (one, two) = (&self.elements, &other.elements);
-        let [by, other_reader] = [self, other].map(|listed| who(&listed.by));
+        let [by, other_reader] = [self, other].map(|listed| caller(&listed.by));
         let both = vec![other.by, self.by];
         if is_before(&other.by, &self.by) && !one.starts_with(two) {
             let reason = format!(

@@ -4,7 +4,7 @@
 //! The *core* is the set of conflicting calls that the linearizability search found. Each
 //! explanation returns `None` if its pattern does not match.
 
-use super::{Explanation, PATTERN_SEARCH_CALLS_MAX, Violation, is_before, times, who};
+use super::{Explanation, PATTERN_SEARCH_CALLS_MAX, Violation, caller, is_before, times};
 use zabsim_collections::CompactSort;
 use zabsim_histories::intake::CallInput;
 use zabsim_histories::intake::calls::Fate;
@@ -38,14 +38,14 @@ impl<'a> Violation<'a> {
             }
         }
         let mut pairs = released.iter().zip(released.iter().skip(1));
-        let again = pairs.find(|(first, second)| {
+        let double_release = pairs.find(|(first, second)| {
             let is_between = |by: CallInput<'_>| by.ret > first.call && by.call < second.ret;
             first.process == second.process && !of_process("acquire", first.process).any(is_between)
         });
-        if let Some((release, _)) = again {
-            let who = who(release);
+        if let Some((release, _)) = double_release {
+            let caller = caller(release);
             return Some(
-                format!("{who} released the lock twice without acquiring it in between").into(),
+                format!("{caller} released the lock twice without acquiring it in between").into(),
             );
         }
         if let Some(explanation) = self.non_increasing_token() {
@@ -67,16 +67,16 @@ impl<'a> Violation<'a> {
                 && call.fate == Fate::Refused
                 && call.call > first.ret
         });
-        let why = match (released, refused) {
+        let cause = match (released, refused) {
             _ if first.process == second.process => {
-                format!("{} acquired it twice", who(&first))
+                format!("{} acquired it twice", caller(&first))
             }
-            (None, None) => format!("{} never released it", who(&first)),
-            (None, Some(_)) => format!("the release of {} failed", who(&first)),
+            (None, None) => format!("{} never released it", caller(&first)),
+            (None, Some(_)) => format!("the release of {} failed", caller(&first)),
             (Some(_), _) => format!(
                 "{} released it only after {} had acquired it",
-                who(&first),
-                who(&second)
+                caller(&first),
+                caller(&second)
             ),
         };
         let holders = if first.process == second.process {
@@ -84,14 +84,14 @@ impl<'a> Violation<'a> {
         } else {
             "two processes hold the lock"
         };
-        let late = released.filter(|release| release.call > second.ret);
-        let calls: Vec<CallInput<'a>> = [first, second].into_iter().chain(late).collect();
-        Some(self.explanation_for(format!("{holders}: {why}"), &calls))
+        let late_release = released.filter(|release| release.call > second.ret);
+        let calls: Vec<CallInput<'a>> = [first, second].into_iter().chain(late_release).collect();
+        Some(self.explanation_for(format!("{holders}: {cause}"), &calls))
     }
 
     /// Explains a release by a process that had not acquired the lock.
     fn release_by_non_holder(&self, release: &CallInput<'a>) -> Explanation<'a> {
-        let by = who(release);
+        let by = caller(release);
         let is_released = |acquire: &CallInput<'a>| {
             let mut releases = self.all().filter(|other| other.f == "release");
             releases.any(|other| {
@@ -109,7 +109,7 @@ impl<'a> Violation<'a> {
         match holder {
             Some(holder) => Explanation {
                 named: vec![holder],
-                ..format!("{by} released the lock, but {} held it", who(&holder)).into()
+                ..format!("{by} released the lock, but {} held it", caller(&holder)).into()
             },
             None => format!("{by} released the lock without having acquired it").into(),
         }
@@ -129,9 +129,9 @@ impl<'a> Violation<'a> {
         .or_else(|| pairs_of(&all).find(is_not_increasing))?;
         let reason = format!(
             "{} received fencing token {}, but {} had already received {}",
-            who(&second),
+            caller(&second),
             token(&second)?,
-            who(&first),
+            caller(&first),
             token(&first)?
         );
         Some(self.explanation_for(reason, &[first, second]))
@@ -154,7 +154,7 @@ impl<'a> Violation<'a> {
                 return Some(match (&released[..], before) {
                     ([release], _) => format!(
                         "{} released the lock before any process acquired it",
-                        who(release)
+                        caller(release)
                     )
                     .into(),
                     (_, 0) => "the lock was released before any process acquired it".into(),
@@ -182,8 +182,8 @@ impl<'a> Violation<'a> {
             }
             if let ([first, second], []) = (&all[..], &between[..]) {
                 let by = match first.process == second.process {
-                    true => format!("both times by {}", who(first)),
-                    false => format!("by {} and by {}", who(first), who(second)),
+                    true => format!("both times by {}", caller(first)),
+                    false => format!("by {} and by {}", caller(first), caller(second)),
                 };
                 return Some(
                     format!("the lock was {did} twice, {by}, without being {done} in between")
@@ -198,15 +198,19 @@ impl<'a> Violation<'a> {
             return Some(match last_unmatched_pair(all, &between) {
                 Some([first, second]) if all.len() > 3 => {
                     let both = match (did, first.process == second.process) {
-                        ("acquired", true) => format!("{} holds the lock twice", who(&first)),
+                        ("acquired", true) => format!("{} holds the lock twice", caller(&first)),
                         ("acquired", false) => {
-                            format!("{} and {} both hold the lock", who(&first), who(&second))
+                            format!(
+                                "{} and {} both hold the lock",
+                                caller(&first),
+                                caller(&second)
+                            )
                         }
-                        (_, true) => format!("{} released a free lock", who(&first)),
+                        (_, true) => format!("{} released a free lock", caller(&first)),
                         (_, false) => format!(
                             "{} and {} both released the lock, but only one could have held it",
-                            who(&first),
-                            who(&second)
+                            caller(&first),
+                            caller(&second)
                         ),
                     };
                     Explanation {

@@ -8,7 +8,7 @@
 use super::lists::{ListRead, pieces};
 use super::transactions::{external_reads, place};
 use super::{
-    Explanation, PATTERN_SEARCH_CALLS_MAX, Violation, format_value, is_before, times, who,
+    Explanation, PATTERN_SEARCH_CALLS_MAX, Violation, caller, format_value, is_before, times,
 };
 use serde_json::Value;
 use std::cell::LazyCell;
@@ -56,7 +56,7 @@ impl<'a> Violation<'a> {
             let expected = format_value(cas_expected_value(cas)?);
             let reason = format!(
                 "the cas of {} returned false, but the register held the expected value {expected}",
-                who(cas)
+                caller(cas)
             );
             return Some(reason.into());
         }
@@ -115,10 +115,10 @@ impl<'a> Violation<'a> {
                     return None;
                 }
                 all.compact_sort_by_key(|call| call.ret);
-                let who: Vec<String> = all.iter().map(|call| who(call)).collect();
+                let caller: Vec<String> = all.iter().map(|call| caller(call)).collect();
                 let reason = format!(
                     "{} each replaced {}, but the register held that value only {}",
-                    who.join(" and "),
+                    caller.join(" and "),
                     format_value(value),
                     times(count)
                 );
@@ -151,9 +151,9 @@ impl<'a> Violation<'a> {
             let two = read.iter().find(is_other)?;
             let reason = format!(
                 "{} read {} and {} read {}, but no write of either value can be ordered between the two reads",
-                who(&one.0),
+                caller(&one.0),
                 format_value(one.1),
-                who(&two.0),
+                caller(&two.0),
                 format_value(two.1)
             );
             let mut explanation = self.explanation_for(reason, &[one.0, two.0]);
@@ -199,7 +199,7 @@ impl<'a> Violation<'a> {
         let to = missing.last()?.to;
         missing.retain(|change| change.to == to);
         // Whether a call outside the core may have written `value` within `change.span`.
-        let wrote = |by: &CallInput<'a>, value: &Value, change: &Change<'_>| {
+        let may_have_written = |by: &CallInput<'a>, value: &Value, change: &Change<'_>| {
             let (begin, end) = change.span;
             writes(by) == Some(value)
                 && by.ret > begin
@@ -208,10 +208,13 @@ impl<'a> Violation<'a> {
         };
         let could_cause = |by: &CallInput<'a>, change: &Change<'_>| {
             let is_present = |from: &Value| {
-                let is_written = || self.all().any(|other| wrote(&other, from, change));
+                let is_written = || {
+                    self.all()
+                        .any(|other| may_have_written(&other, from, change))
+                };
                 from != to && (from == change.from || is_written())
             };
-            wrote(by, to, change) && cas_expected_value(by).is_none_or(is_present)
+            may_have_written(by, to, change) && cas_expected_value(by).is_none_or(is_present)
         };
         let writers = |changes: &[Change<'_>]| {
             let all = self.all();
@@ -220,9 +223,12 @@ impl<'a> Violation<'a> {
         };
         // If the core's first call observes a change, first look for an explanation that omits that
         // change. Any earlier write could have made it, so the explanation is shorter without it.
-        let since = missing.iter().filter(|change| change.span.0 > 0).count();
+        let later_change_count = missing.iter().filter(|change| change.span.0 > 0).count();
         let parts = [
-            (&missing[missing.len() - since..], " in between"),
+            (
+                &missing[missing.len() - later_change_count..],
+                " in between",
+            ),
             (&missing[..], ""),
         ];
         let too_few = (parts.into_iter())
@@ -231,14 +237,14 @@ impl<'a> Violation<'a> {
         let (end, begin) = held.split_last()?;
         if begin.is_empty() {
             // The core is a single observation.
-            let (who, end) = (who(core.first()?), format_value(end));
+            let (caller, end) = (caller(core.first()?), format_value(end));
             let has_no_writer = matches!(&too_few, Some((_, writers, _)) if writers.is_empty());
             return has_no_writer.then(|| {
-                format!("{who} observed {end}, which no process could have written").into()
+                format!("{caller} observed {end}, which no process could have written").into()
             });
         }
         let begin: Vec<String> = begin.iter().map(|value| format_value(value)).collect();
-        let was = format!(
+        let sequence_text = format!(
             "the value was {} and then {}",
             begin.join(", then "),
             format_value(end)
@@ -246,32 +252,36 @@ impl<'a> Violation<'a> {
         let Some((changes, writers, when)) = too_few else {
             // There are enough writes, but their preconditions or intervals conflict.
             let (begin, end) = (core.first()?.call, core.last()?.ret);
-            let near = self
+            let nearby_writes = self
                 .all()
                 .filter(|by| writes(by).is_some() && by.ret > begin && by.call < end);
-            let near: Vec<CallInput<'a>> = near.collect();
+            let nearby_writes: Vec<CallInput<'a>> = nearby_writes.collect();
             /// The maximum number of concurrent writes to display. If there are more, none are
             /// displayed.
             const NEARBY_WRITES_MAX: usize = 12;
             return Some(Explanation {
-                named: if near.len() > NEARBY_WRITES_MAX {
+                named: if nearby_writes.len() > NEARBY_WRITES_MAX {
                     Vec::new()
                 } else {
-                    near
+                    nearby_writes
                 },
-                ..format!("{was}, and no order of the other operations explains that sequence")
-                    .into()
+                ..format!(
+                    "{sequence_text}, and no order of the other operations explains that sequence"
+                )
+                .into()
             });
         };
         let to = format_value(to);
         if writers.is_empty() {
-            return Some(format!("{was}, but no process could have written {to}{when}").into());
+            return Some(
+                format!("{sequence_text}, but no process could have written {to}{when}").into(),
+            );
         }
         /// The maximum number of possible writers to name in the reason.
         const NAMED_WRITERS_MAX: usize = 3;
         let mut names = writers
             .iter()
-            .map(|by| format!("{} ({})", who(by), by.place()));
+            .map(|by| format!("{} ({})", caller(by), by.place()));
         let few = match writers.len() {
             1 => format!(
                 "one operation could have written it in that interval: {}",
@@ -286,7 +296,7 @@ impl<'a> Violation<'a> {
         Some(Explanation {
             named: writers,
             ..format!(
-                "{was}: it changed to {to} {}, but only {few}",
+                "{sequence_text}: it changed to {to} {}, but only {few}",
                 times(changes)
             )
             .into()
@@ -310,13 +320,13 @@ impl<'a> Violation<'a> {
             let elements = match pieces(text, &known) {
                 Ok(Some(pieces)) => pieces.into_iter().map(quoted).collect(),
                 Ok(None) => return self.lost_text().map(Explanation::from),
-                Err(good) => {
-                    let rest = brief(&text[good.len()..].into());
-                    let after = match good {
+                Err(valid_prefix) => {
+                    let rest = brief(&text[valid_prefix.len()..].into());
+                    let after = match valid_prefix {
                         "" => String::new(),
-                        good => format!(" after {}", brief_end(good)),
+                        valid_prefix => format!(" after {}", brief_end(valid_prefix)),
                     };
-                    let what = format!("{} read {rest}{after}", who(&call));
+                    let what = format!("{} read {rest}{after}", caller(&call));
                     return Some(format!("{what}, which no process appended").into());
                 }
             };
@@ -362,7 +372,7 @@ impl<'a> Violation<'a> {
                 (!is_present && before.fate == Fate::Ok).then(|| {
                     format!(
                         "{} read {}, but process {} had already {did} {}, and no put removed it",
-                        who(&call),
+                        caller(&call),
                         brief(call.result),
                         before.process,
                         brief(&part.into())
@@ -384,7 +394,7 @@ impl<'a> Violation<'a> {
         written: &[(CallInput<'a>, &Value)],
         read: &[(CallInput<'a>, &Value)],
     ) -> Option<Explanation<'a>> {
-        let who = who(&call);
+        let caller = caller(&call);
         let held = format_value(seen) + &register.map_or(String::new(), place);
         let is_other = |by: &CallInput<'_>| by.call != call.call;
         let writers: Vec<CallInput<'a>> = (written.iter())
@@ -393,27 +403,36 @@ impl<'a> Violation<'a> {
             .collect();
         let is_initial = seen == first;
         if writers.is_empty() && !is_initial {
-            let saw = format!("{who} {verb} {held}");
-            let words = ["wrote", "to write it"];
-            return Some(self.explain_unproduced_value(saw, (&["write", "put"], seen), words));
+            let observation = format!("{caller} {verb} {held}");
+            let verbs = ["wrote", "to write it"];
+            return Some(self.explain_unproduced_value(
+                observation,
+                (&["write", "put"], seen),
+                verbs,
+            ));
         }
         if !writers.is_empty() && !is_initial && writers.iter().all(|writer| writer.call > call.ret)
         {
-            return Some(format!("{who} {verb} {held} before it was written").into());
+            return Some(format!("{caller} {verb} {held} before it was written").into());
         }
         // An observation of `seen` proves that its write had taken effect, even if that write's
         // outcome is unknown.
-        let sees = |by: &CallInput<'a>| {
+        let reads_seen_value = |by: &CallInput<'a>| {
             let register = register.unwrap_or(&Value::Null);
             let mut reads = external_reads(*by).into_iter();
             reads.any(|read| read.register == register && read.value == seen)
         };
         let has_single_writer = writers.len() == 1 && !is_initial;
-        let witness = LazyCell::new(|| self.succeeded().filter(sees).min_by_key(|by| by.ret));
+        let witness = LazyCell::new(|| {
+            self.succeeded()
+                .filter(reads_seen_value)
+                .min_by_key(|by| by.ret)
+        });
         // Whether `by`, which wrote or read another value, proves that `seen` was overwritten, and
         // not written again, before `call` was invoked.
         let proves_overwritten = |by: &CallInput<'a>| {
-            let is_seen = || sees(by) || witness.is_some_and(|witness| is_before(&witness, by));
+            let is_seen =
+                || reads_seen_value(by) || witness.is_some_and(|witness| is_before(&witness, by));
             let cannot_restore_value = |writer: &CallInput<'_>| {
                 is_before(writer, by)
                     || writer.call > call.ret
@@ -439,14 +458,16 @@ impl<'a> Violation<'a> {
             false => "",
         };
         let reason = format!(
-            "stale read: {who} {verb} {held}{from}, but process {} had already {did} {} and {} was not written again",
+            "stale read: {caller} {verb} {held}{from}, but process {} had already {did} {} and {} was not written again",
             by.process,
             format_value(value),
             format_value(seen)
         );
         // Include the read that proves that the write had taken effect.
         let is_written = writers.iter().all(|writer| is_before(writer, &by));
-        let witness = (!is_written && !sees(&by)).then(|| *witness).flatten();
+        let witness = (!is_written && !reads_seen_value(&by))
+            .then(|| *witness)
+            .flatten();
         let calls: Vec<CallInput<'a>> = witness.into_iter().chain([by, call]).collect();
         Some(self.explanation_for(reason, &calls))
     }

@@ -4,7 +4,7 @@
 //! The *core* is the set of conflicting calls that the linearizability search found. Each
 //! explanation returns `None` if its pattern does not match.
 
-use super::{Explanation, Violation, format_value, is_before, who};
+use super::{Explanation, Violation, caller, format_value, is_before};
 use serde_json::Value;
 use zabsim_histories::intake::CallInput;
 
@@ -52,8 +52,8 @@ impl<'a> Violation<'a> {
         element: &'a Value,
     ) -> Option<Explanation<'a>> {
         let is_present = observed_membership(call, element)?;
-        let (shown, by) = (format_value(element), who(call));
-        let (required_update, again) = if is_present {
+        let (shown, by) = (format_value(element), caller(call));
+        let (required_update, reverting_verb) = if is_present {
             ("add", "added again")
         } else {
             ("remove", "removed afterward")
@@ -63,9 +63,9 @@ impl<'a> Violation<'a> {
                 .updates_of("add", element)
                 .all(|add| add.call > call.ret)
         {
-            let saw = format!("{by} observed {shown}");
+            let observation = format!("{by} observed {shown}");
             return Some(self.explain_unproduced_value(
-                saw,
+                observation,
                 (&["add"], element),
                 ["had added", "to add it"],
             ));
@@ -73,7 +73,7 @@ impl<'a> Violation<'a> {
         // Look for an earlier call that shows the opposite membership, where no update can have
         // changed the membership between the two calls.
         let shows_opposite = |other: &CallInput<'a>| {
-            let is_over =
+            let cannot_intervene =
                 |writer: CallInput<'a>| is_before(&writer, other) || writer.call > call.ret;
             let found = match other.f.as_str() {
                 "add" if other.argument == element => Some(true),
@@ -82,7 +82,9 @@ impl<'a> Violation<'a> {
             };
             is_before(other, call)
                 && found == Some(!is_present)
-                && self.updates_of(required_update, element).all(is_over)
+                && self
+                    .updates_of(required_update, element)
+                    .all(cannot_intervene)
         };
         let other = self.succeeded().find(shows_opposite)?;
         let did = match (other.f.as_str(), is_present) {
@@ -91,7 +93,7 @@ impl<'a> Violation<'a> {
             (_, false) => "observed it",
             (_, true) => "found it missing",
         };
-        let saw = if is_present {
+        let observation = if is_present {
             "observed"
         } else {
             "did not observe"
@@ -99,13 +101,14 @@ impl<'a> Violation<'a> {
         // Do not mention removals if the element is never removed.
         let unchanged = match self.updates_of(required_update, element).next() {
             None if !is_present => String::new(),
-            _ => format!(", and it was not {again}"),
+            _ => format!(", and it was not {reverting_verb}"),
         };
         let subject = match other.process == call.process {
             true => "it".to_owned(),
-            false => who(&other),
+            false => caller(&other),
         };
-        let reason = format!("{by} {saw} {shown}, but {subject} had already {did}{unchanged}");
+        let reason =
+            format!("{by} {observation} {shown}, but {subject} had already {did}{unchanged}");
         Some(self.explanation_for(reason, &[other, *call]))
     }
 
@@ -129,7 +132,7 @@ impl<'a> Violation<'a> {
             let (last, missing) = (format_value(last), format_value(add.argument));
             let reason = format!(
                 "{} observed {last} without {missing}, but process {} finished adding {missing} before the add of {last} was invoked",
-                who(&call),
+                caller(&call),
                 add.process
             );
             Some(Explanation {
@@ -143,7 +146,7 @@ impl<'a> Violation<'a> {
     fn incomparable_reads(&self) -> Option<String> {
         let is_never_removed =
             |element: &'a Value| self.updates_of("remove", element).next().is_none();
-        let only = |one: &CallInput<'a>, two: &CallInput<'a>| {
+        let exclusive_element = |one: &CallInput<'a>, two: &CallInput<'a>| {
             let mut elements = self.core_elements().into_iter();
             elements.find(|element| {
                 observed_membership(one, element) == Some(true)
@@ -154,13 +157,13 @@ impl<'a> Violation<'a> {
         let pairs = (self.core.iter().enumerate())
             .flat_map(|(at, one)| self.core[at + 1..].iter().map(move |two| (one, two)));
         pairs.into_iter().find_map(|(one, two)| {
-            let (first, second) = (only(one, two)?, only(two, one)?);
+            let (first, second) = (exclusive_element(one, two)?, exclusive_element(two, one)?);
             Some(format!(
                 "{} observed {} without {}, and {} observed {} without {}, but no order of the two adds allows both",
-                who(one),
+                caller(one),
                 format_value(first),
                 format_value(second),
-                who(two),
+                caller(two),
                 format_value(second),
                 format_value(first)
             ))

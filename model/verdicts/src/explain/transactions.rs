@@ -6,7 +6,7 @@
 //! returns `None` if its pattern does not match.
 
 use super::lists::{Anomaly, ListRead};
-use super::{Explanation, Violation, format_value, is_before, who};
+use super::{Explanation, Violation, caller, format_value, is_before};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use zabsim_collections::CompactSort;
@@ -48,12 +48,12 @@ impl<'a> Violation<'a> {
         // preferred to a complex one, even if it is not part of the core.
         const NEARBY_CALLS_MAX: usize = 200;
         let last = self.core.last()?.call;
-        let mut near: Vec<CallInput<'a>> = self.succeeded().collect();
-        near.compact_sort_by_key(|call| call.call.abs_diff(last));
-        near.truncate(NEARBY_CALLS_MAX);
+        let mut nearby_calls: Vec<CallInput<'a>> = self.succeeded().collect();
+        nearby_calls.compact_sort_by_key(|call| call.call.abs_diff(last));
+        nearby_calls.truncate(NEARBY_CALLS_MAX);
         (self
             .simple_anomaly(self.observers())
-            .or_else(|| self.simple_anomaly(near.into_iter())))
+            .or_else(|| self.simple_anomaly(nearby_calls.into_iter())))
         .or_else(|| self.intervening_value())
         .or_else(|| self.cycle())
     }
@@ -145,7 +145,7 @@ impl<'a> Violation<'a> {
             true => (list(seen.value), "appended"),
             false => (std::slice::from_ref(seen.value), "wrote"),
         };
-        let (by, register) = (who(&seen.by), name(seen.register));
+        let (by, register) = (caller(&seen.by), name(seen.register));
         values.iter().filter(|value| !value.is_null()).find_map(|value| {
             let writes_value = |step: &Step<'_>| step.kind != Kind::Read && step.value == value;
             let Some((writer, _)) = steps.iter().find(|(_, step)| writes_value(step)) else {
@@ -153,15 +153,15 @@ impl<'a> Violation<'a> {
                     return Some(format!(
                         "aborted read: {by} read {} in {register}, which only a failed transaction {verb} ({}, {})",
                         format_value(value),
-                        who(&writer),
+                        caller(&writer),
                         writer.place()
                     ));
                 }
                 // No transaction wrote the value, so it can only be the initial value. Accept that
                 // only if the user specified the initial values or another call also read this
                 // value.
-                let read_it = |(call, step): &(CallInput<'_>, Step<'_>)| step.value == value && call.call != seen.by.call;
-                let is_known = self.initial.is_object() || steps.iter().any(read_it);
+                let is_seen_by_other_call = |(call, step): &(CallInput<'_>, Step<'_>)| step.value == value && call.call != seen.by.call;
+                let is_known = self.initial.is_object() || steps.iter().any(is_seen_by_other_call);
                 if !is_list && is_known && *value == self.initial_value_of(seen.register) {
                     return None;
                 }
@@ -227,9 +227,9 @@ impl<'a> Violation<'a> {
     /// list.
     pub(super) fn as_list_read(&self, seen: &ExternalRead<'a>) -> Option<ListRead<'a>> {
         let steps = self.steps_of(seen.register);
-        let is = |kind: Kind| steps.iter().any(|(_, step)| step.kind == kind);
-        let is_list = seen.value.is_array() || seen.value.is_null() && is(Kind::Append);
-        (is_list && !is(Kind::Write)).then(|| ListRead {
+        let has_step = |kind: Kind| steps.iter().any(|(_, step)| step.kind == kind);
+        let is_list = seen.value.is_array() || seen.value.is_null() && has_step(Kind::Append);
+        (is_list && !has_step(Kind::Write)).then(|| ListRead {
             by: seen.by,
             shown: format_value(seen.value),
             place: format!(" in {}", name(seen.register)),
@@ -251,7 +251,7 @@ impl<'a> Violation<'a> {
             let missed = others.find(|other| self.misses(other, &writer))?;
             let reason = format!(
                 "fractured read: {} observed the update of process {} to {}, but not its update to {} in the same transaction",
-                who(&seen.by),
+                caller(&seen.by),
                 writer.process,
                 name(seen.register),
                 name(missed.register)
@@ -263,24 +263,24 @@ impl<'a> Violation<'a> {
     /// The other transactions whose update `seen` certainly observed: the only writer of its value,
     /// or the only appender of each of its elements.
     fn writers(&self, seen: &ExternalRead<'a>) -> Vec<CallInput<'a>> {
-        let alone = |writers: Vec<CallInput<'a>>| match writers[..] {
+        let sole_other_writer = |writers: Vec<CallInput<'a>>| match writers[..] {
             [writer] if writer.call != seen.by.call => Some(writer),
             _ => None,
         };
         if self.as_list_read(seen).is_none() {
             let written = self.written_to(seen.register).into_iter();
             let same = written.filter(|(_, value)| *value == seen.value);
-            return alone(same.map(|(by, _)| by).collect())
+            return sole_other_writer(same.map(|(by, _)| by).collect())
                 .into_iter()
                 .collect();
         }
         let appended = self.appended_to(seen.register);
-        let of = |element: &Value| {
+        let appender_of = |element: &Value| {
             let element = format_value(element);
             let same = appended.iter().filter(|(_, other)| *other == element);
-            alone(same.map(|(by, _)| *by).collect())
+            sole_other_writer(same.map(|(by, _)| *by).collect())
         };
-        list(seen.value).iter().filter_map(of).collect()
+        list(seen.value).iter().filter_map(appender_of).collect()
     }
 
     /// Whether `seen` certainly does not reflect `writer`'s update of the register.
@@ -294,9 +294,9 @@ impl<'a> Violation<'a> {
         }
         let written = self.written_to(seen.register);
         let is_changed = (written.iter()).any(|(by, value)| is_writer(by) && *value != seen.value);
-        let is_over = |by: &CallInput<'_>| is_before(by, writer) || by.call > seen.by.ret;
+        let cannot_intervene = |by: &CallInput<'_>| is_before(by, writer) || by.call > seen.by.ret;
         let mut same = written.iter().filter(|(_, value)| *value == seen.value);
-        is_changed && same.all(|(by, _)| is_over(by))
+        is_changed && same.all(|(by, _)| cannot_intervene(by))
     }
 
     /// Detects write skew: each of two transactions misses the other's update.
@@ -305,12 +305,12 @@ impl<'a> Violation<'a> {
         one: &ExternalRead<'a>,
         two: &ExternalRead<'a>,
     ) -> Option<Explanation<'a>> {
-        let are_crossed = one.by.call != two.by.call
+        let miss_each_other = one.by.call != two.by.call
             && [one, two].iter().all(|seen| seen.own == 0)
             && self.misses(one, &two.by)
             && self.misses(two, &one.by);
-        are_crossed.then(|| {
-            let (first, second) = (who(&one.by), who(&two.by));
+        miss_each_other.then(|| {
+            let (first, second) = (caller(&one.by), caller(&two.by));
             let reason = format!(
                 "write skew: {first} read {} without the update of {second}, and {second} read {} without the update of {first}",
                 name(one.register),
@@ -343,8 +343,8 @@ impl<'a> Violation<'a> {
         (changes(&one.by) && changes(&two.by) && is_unique_version).then(|| {
             let reason = format!(
                 "lost update: {} and {} both read {} in {} and then modified it",
-                who(&one.by),
-                who(&two.by),
+                caller(&one.by),
+                caller(&two.by),
                 format_value(one.value),
                 name(one.register)
             );
@@ -356,10 +356,10 @@ impl<'a> Violation<'a> {
 /// The micro-operations of a call. For a history with a single register, the register's name is
 /// null.
 pub(super) fn micro_operations<'a>(call: &CallInput<'a>) -> Vec<Step<'a>> {
-    const NAMELESS: &Value = &Value::Null;
+    const UNNAMED_REGISTER: &Value = &Value::Null;
     let step = |kind: Kind, value: &'a Value| Step {
         kind,
-        register: NAMELESS,
+        register: UNNAMED_REGISTER,
         value,
     };
     match call.f.as_str() {
@@ -408,7 +408,7 @@ fn internal_inconsistency(call: &CallInput<'_>) -> Option<String> {
         .enumerate()
         .filter(|(_, step)| step.kind == Kind::Read);
     reads.into_iter().find_map(|(at, step)| {
-        let (by, register) = (who(call), name(step.register));
+        let (by, register) = (caller(call), name(step.register));
         let Some(last) = changes_before(&steps, at).pop() else {
             let mut earlier = steps[..at].iter();
             let other = earlier

@@ -189,7 +189,7 @@ fn run_with_unlogged_session() -> Run {
 }
 
 /// Appends an event in which client 2 resumes its session on `server`.
-fn connect_again(run: &mut Run, server: u8, only_reading: bool) {
+fn connect_again(run: &mut Run, server: u8, is_read_only: bool) {
     let (time, session) = (
         run.history.last().expect("the history is not empty").time,
         run.session_of(2),
@@ -202,7 +202,7 @@ fn connect_again(run: &mut Run, server: u8, only_reading: bool) {
             conn: 2,
             timeout_ms: 4_000,
             reattached: true,
-            read_only: only_reading,
+            read_only: is_read_only,
         },
     };
     run.history.push(event);
@@ -256,7 +256,7 @@ fn a_provisional_session_stays_read_only_and_unlogged() {
 #[test]
 fn read_only_mode_must_be_announced_on_connect() {
     let mut run = run();
-    let refused = |event: &mut zabsim_types::HistoryEvent| match event.kind {
+    let make_not_read_only_error = |event: &mut zabsim_types::HistoryEvent| match event.kind {
         HistoryKind::Ok {
             id,
             zxid,
@@ -277,7 +277,7 @@ fn read_only_mode_must_be_announced_on_connect() {
     };
     let client = ProcessId(1);
     let mut own = run.history.iter_mut().filter(|e| e.process == client);
-    assert!(own.any(refused));
+    assert!(own.any(make_not_read_only_error));
     assert!(
         detail(&run).contains("was not notified"),
         "{}",
@@ -286,7 +286,7 @@ fn read_only_mode_must_be_announced_on_connect() {
 }
 
 #[test]
-fn a_session_is_made_with_the_timeout_that_was_granted() {
+fn a_session_is_created_with_the_granted_timeout() {
     let mut run = run();
     let txns = run.witness.txns.iter_mut();
     let timeout = txns.into_iter().find_map(|txn| match &mut txn.what {

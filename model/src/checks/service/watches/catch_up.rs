@@ -12,21 +12,20 @@ use zabsim_types::diagnosis;
 use zabsim_types::{HistoryEvent, WatchEvent, WatchKind, Zxid};
 
 impl<'a> Scan<'_, 'a> {
-    /// Records the catch-up event `e`, which the history event `at` holds, and consumes the
-    /// matching watches. `check_restored_watches` verifies the event once the server's zxid is
-    /// known.
+    /// Records the catch-up event `watch_event` from `history_event`, and consumes the matching
+    /// watches. `check_restored_watches` verifies the event once the server's zxid is known.
     pub(super) fn on_catch_up_event(
         &mut self,
         client: &mut Client<'a>,
-        e: &'a WatchEvent,
-        at: &HistoryEvent,
+        watch_event: &'a WatchEvent,
+        history_event: &HistoryEvent,
     ) {
-        let keys: Vec<Key> = keys_of(self.replay, e)
+        let keys: Vec<Key> = keys_of(self.replay, watch_event)
             .filter(|key| client.active.contains_key(key))
             .collect();
         // The server may have consumed a watch without an event, because the client lacked read
         // permission. The event may then belong to that watch or to a newer one on the same path.
-        let mut silently_consumed = keys_of(self.replay, e);
+        let mut silently_consumed = keys_of(self.replay, watch_event);
         if let Some(key) = silently_consumed.find(|key| client.silently_consumed.contains_key(key))
             && client.detached
         {
@@ -35,8 +34,8 @@ impl<'a> Scan<'_, 'a> {
             }
             return;
         }
-        if e.kind == WatchKind::NodeCreated
-            && keys_of(self.replay, e)
+        if watch_event.kind == WatchKind::NodeCreated
+            && keys_of(self.replay, watch_event)
                 .any(|(_, path_index)| client.paths_listed_twice.remove(&path_index))
         {
             return;
@@ -45,23 +44,23 @@ impl<'a> Scan<'_, 'a> {
         if keys.is_empty()
             && client
                 .repeatable_delete
-                .take_if(|path| *path == &*e.path)
+                .take_if(|path| *path == &*watch_event.path)
                 .is_some()
         {
             return;
         }
-        if e.kind == WatchKind::NodeDeleted && keys.len() == 2 {
-            client.repeatable_delete = Some(&e.path);
+        if watch_event.kind == WatchKind::NodeDeleted && keys.len() == 2 {
+            client.repeatable_delete = Some(&watch_event.path);
         }
-        if keys.is_empty() && client.consume_uncertain_watches(self.replay, e) {
+        if keys.is_empty() && client.consume_uncertain_watches(self.replay, watch_event) {
             return;
         }
         if keys.is_empty() || !client.detached {
-            self.report_unexpected_event(client, None, e, at);
+            self.report_unexpected_event(client, None, watch_event, history_event);
         }
         for key in keys {
             if let Some(watch) = client.disarm(key) {
-                client.catch_up_events.push((key, watch, e.kind));
+                client.catch_up_events.push((key, watch, watch_event.kind));
             }
         }
     }
@@ -73,7 +72,7 @@ impl<'a> Scan<'_, 'a> {
         client: &mut Client<'a>,
         relative_zxid: Zxid,
         server_zxid: Zxid,
-        at: &HistoryEvent,
+        history_event: &HistoryEvent,
     ) {
         for (key, watch, kind) in std::mem::take(&mut client.catch_up_events) {
             let expected = self.expected_catch_up(key, &watch, relative_zxid, server_zxid);
@@ -85,20 +84,21 @@ impl<'a> Scan<'_, 'a> {
             };
             if expected != Some(kind) && !(client.is_set_watches_request && never_existed()) {
                 let about = self.evidence_positions(watch.set_at, None);
-                self.finding.fail_with_events(at.time, &about, || {
-                    diagnosis!(
-                        "wrong-event-on-set-watches",
-                        "client {} received {kind} for {} when it restored its watches at \
+                self.finding
+                    .fail_with_events(history_event.time, &about, || {
+                        diagnosis!(
+                            "wrong-event-on-set-watches",
+                            "client {} received {kind} for {} when it restored its watches at \
                          {server_zxid} relative to {relative_zxid}; expected {}",
-                        at.process.0,
-                        self.replay.path(key.1),
-                        expected.map_or("nothing".to_owned(), |kind| kind.to_string())
-                    )
-                    .with("event", kind)
-                });
+                            history_event.process.0,
+                            self.replay.path(key.1),
+                            expected.map_or("nothing".to_owned(), |kind| kind.to_string())
+                        )
+                        .with("event", kind)
+                    });
             }
         }
-        let set = std::mem::take(&mut client.active);
+        let active_watches = std::mem::take(&mut client.active);
         client
             .silently_consumed
             .values_mut()
@@ -106,7 +106,7 @@ impl<'a> Scan<'_, 'a> {
         client.due.clear();
         client.repeatable_delete = None;
         client.detached = false;
-        for (key, mut watch) in set {
+        for (key, mut watch) in active_watches {
             self.finding.examined += 1;
             // If the watch was due at a zxid that the client had already seen, the event should
             // have arrived before the disconnect and is lost (ZOOKEEPER-1412).
@@ -123,33 +123,35 @@ impl<'a> Scan<'_, 'a> {
             };
             let next = next.filter(|due| due.zxid <= relative_zxid);
             if let Some(due) =
-                next.filter(|due| self.visibility(*due, at.process) == Visibility::Yes)
+                next.filter(|due| self.visibility(*due, history_event.process) == Visibility::Yes)
             {
                 let about = self.evidence_positions(watch.set_at, Some(due.zxid));
-                self.finding.fail_with_events(at.time, &about, || {
-                    diagnosis!(
-                        "event-lost-on-reconnect",
-                        "client {} restored its watches relative to {relative_zxid}, but never \
+                self.finding
+                    .fail_with_events(history_event.time, &about, || {
+                        diagnosis!(
+                            "event-lost-on-reconnect",
+                            "client {} restored its watches relative to {relative_zxid}, but never \
                          received the watch event for transaction {} on {}",
-                        at.process.0,
-                        due.zxid,
-                        self.replay.path(key.1)
-                    )
-                });
+                            history_event.process.0,
+                            due.zxid,
+                            self.replay.path(key.1)
+                        )
+                    });
                 continue;
             }
             if let Some(kind) = self.expected_catch_up(key, &watch, relative_zxid, server_zxid) {
                 let about = self.evidence_positions(watch.set_at, None);
-                self.finding.fail_with_events(at.time, &about, || {
-                    diagnosis!(
-                        "event-missing-on-set-watches",
-                        "client {} restored its watches at {server_zxid} relative to \
+                self.finding
+                    .fail_with_events(history_event.time, &about, || {
+                        diagnosis!(
+                            "event-missing-on-set-watches",
+                            "client {} restored its watches at {server_zxid} relative to \
                          {relative_zxid}, but did not receive {kind} for {}",
-                        at.process.0,
-                        self.replay.path(key.1)
-                    )
-                    .with("event", kind)
-                });
+                            history_event.process.0,
+                            self.replay.path(key.1)
+                        )
+                        .with("event", kind)
+                    });
                 continue;
             }
             watch.since = server_zxid;
@@ -174,29 +176,29 @@ impl<'a> Scan<'_, 'a> {
             return None;
         };
         let (_, triggers) = &self.replay.triggers[key.1 as usize];
-        let upto = |list| {
+        let applied_triggers = |list| {
             let triggers = triggers.of(list);
             &triggers[..triggers.partition_point(|(zxid, ..)| *zxid <= server_zxid)]
         };
         // A node without any logged change is either absent or unchanged since the initial tree.
-        let last = upto(WatchList::Data).last();
-        let gone = last.is_some_and(|(_, kind, _)| *kind == WatchKind::NodeDeleted);
+        let last = applied_triggers(WatchList::Data).last();
+        let is_deleted = last.is_some_and(|(_, kind, _)| *kind == WatchKind::NodeDeleted);
         let is_unseen = |last: Option<&(Zxid, WatchKind, u32)>| {
             last.is_some_and(|(zxid, ..)| *zxid > relative_zxid)
         };
         match list {
             WatchList::Data if !watch.present => {
-                last.filter(|_| !gone).map(|_| WatchKind::NodeCreated)
+                last.filter(|_| !is_deleted).map(|_| WatchKind::NodeCreated)
             }
-            _ if gone => Some(WatchKind::NodeDeleted),
+            _ if is_deleted => Some(WatchKind::NodeDeleted),
             WatchList::Data => is_unseen(last).then_some(WatchKind::NodeDataChanged),
             WatchList::Child => {
                 // A server compares the node's pzxid, which creating the node also sets. A
                 // recreated node therefore counts as a change of children.
-                let made = upto(WatchList::Data)
+                let creation = applied_triggers(WatchList::Data)
                     .iter()
                     .rfind(|(_, kind, _)| *kind == WatchKind::NodeCreated);
-                (is_unseen(upto(WatchList::Child).last()) || is_unseen(made))
+                (is_unseen(applied_triggers(WatchList::Child).last()) || is_unseen(creation))
                     .then_some(WatchKind::NodeChildrenChanged)
             }
         }

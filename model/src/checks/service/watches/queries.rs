@@ -43,16 +43,19 @@ impl<'a> Scan<'_, 'a> {
             return;
         }
         self.finding.examined += 1;
-        let set = keys().find_map(|key| client.active.get(&key));
-        if set.is_some() == reported_present {
+        let matching_watch = keys().find_map(|key| client.active.get(&key));
+        if matching_watch.is_some() == reported_present {
             return;
         }
-        let mut about: Vec<u32> = set.map(|watch| watch.set_at).into_iter().collect();
+        let mut about: Vec<u32> = matching_watch
+            .map(|watch| watch.set_at)
+            .into_iter()
+            .collect();
         about.push(self.now);
         self.finding.fail_with_events(self.history.time(self.now), &about, || {
             let (process, zxid) = (client.process.0, call.zxid);
             let (watcher, kind) = code_and_name(kind);
-            match set {
+            match matching_watch {
                 None => diagnosis!("absent-watch-reported", "the server reported at {zxid} that client {process} has {kind} on {path}, \
                      but none is set")
                 .with("watcher", watcher),

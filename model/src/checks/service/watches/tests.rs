@@ -78,7 +78,7 @@ fn a_watch_fires_once() {
 }
 
 #[test]
-fn an_event_names_its_transaction_and_its_change() {
+fn an_event_must_have_the_right_zxid_and_type() {
     let mut run = run();
     let at = position(&run, is_event);
     let HistoryKind::Watch { zxid, .. } = &mut run.history[at].kind else {
@@ -127,13 +127,13 @@ fn run_with_reconnect(change: impl Fn(&mut TestEnsemble)) -> Run {
 
 /// The kind and path of each event that reports a change missed during a disconnect.
 fn catch_up_events(run: &Run) -> Vec<(WatchKind, String)> {
-    let caught = |event: &HistoryEvent| match &event.kind {
+    let as_catch_up = |event: &HistoryEvent| match &event.kind {
         HistoryKind::Watch {
             zxid: None, event, ..
         } => Some((event.kind, event.path.to_string())),
         _ => None,
     };
-    run.history.iter().filter_map(caught).collect()
+    run.history.iter().filter_map(as_catch_up).collect()
 }
 
 #[test]
@@ -157,19 +157,19 @@ fn missed_changes_yield_catch_up_events() {
             ],
         ),
     ];
-    for (ops, notices) in changes {
+    for (ops, expected_events) in changes {
         let mut run = run_with_reconnect(|ensemble| {
             for op in ops {
                 ensemble.execute(2, op.clone());
             }
         });
-        let notices: Vec<_> = notices
+        let expected_events: Vec<_> = expected_events
             .iter()
             .map(|(kind, path)| (*kind, path.to_string()))
             .collect();
-        assert_eq!(catch_up_events(&run), notices);
+        assert_eq!(catch_up_events(&run), expected_events);
         assert!(report(&run, NAME).ok(), "{}", detail(&run));
-        if notices.is_empty() {
+        if expected_events.is_empty() {
             continue;
         }
         let at = position(&run, is_event);
@@ -194,23 +194,23 @@ fn a_catch_up_event_must_be_the_right_one() {
 /// ZOOKEEPER-1412: the client re-registers with a zxid that its server had not applied, and misses
 /// an earlier change.
 #[test]
-fn a_relative_zxid_from_the_future_hides_nothing() {
+fn a_too_high_relative_zxid_does_not_excuse_a_missed_event() {
     let mut run = run_with_reconnect(|ensemble| {
         ensemble.execute(2, set("/a", "1"));
     });
     let at = position(&run, is_event);
     run.history.remove(at);
-    let mut lie = None;
+    let mut raised_zxid = None;
     for event in &mut run.history {
         if let HistoryKind::Session {
             change: SessionChange::WatchesSet { relative, zxid, .. },
         } = &mut event.kind
         {
             *relative = *zxid;
-            lie = Some(*zxid);
+            raised_zxid = Some(*zxid);
         }
     }
-    assert!(lie.is_some());
+    assert!(raised_zxid.is_some());
     assert!(!report(&run, NAME).ok());
 }
 
@@ -335,7 +335,7 @@ fn a_catch_up_event_for_a_seen_change_is_found() {
 }
 
 #[test]
-fn at_a_quiet_end_no_event_is_outstanding() {
+fn an_event_still_due_after_a_fault_free_period_is_found() {
     let mut ensemble = TestEnsemble::new(2, 1);
     ensemble.execute(1, create("/a"));
     ensemble.execute(1, watch("/a"));
@@ -390,7 +390,7 @@ fn a_silently_consumed_watch_may_fire_after_a_reconnect() {
 /// for a watch that is still set.
 #[test]
 fn a_wrong_result_of_remove_watches_is_found() {
-    for (fires, says) in [
+    for (fires, expected_text) in [
         (true, "has data watches on /a, but none is set"),
         (false, "has no data watches on /a, but one has been set"),
     ] {
@@ -426,6 +426,6 @@ fn a_wrong_result_of_remove_watches_is_found() {
             } => HistoryKind::answered(id, (xid, conn, zxid), Ok(Reply::WatchesRemoved)),
             _ => panic!("a response"),
         };
-        assert!(detail(&run).contains(says), "{}", detail(&run));
+        assert!(detail(&run).contains(expected_text), "{}", detail(&run));
     }
 }

@@ -110,7 +110,7 @@ fn parse_role_change(text: &str) -> Option<TimelineEvent> {
 }
 
 fn parse_session_opened(text: &str) -> Option<TimelineEvent> {
-    let (which, rest) = text.strip_prefix("opens ")?.split_once(" session, at ")?;
+    let (qualifier, rest) = text.strip_prefix("opens ")?.split_once(" session, at ")?;
     let (rest, client) = match rest.split_once("; as c") {
         Some((rest, client)) => (rest, Some(ProcessId(client.parse().ok()?))),
         None => (rest, None),
@@ -119,33 +119,34 @@ fn parse_session_opened(text: &str) -> Option<TimelineEvent> {
     Some(TimelineEvent::SessionOpened {
         server,
         read_only,
-        first: which == "its",
+        first: qualifier == "its",
         client,
     })
 }
 
 fn parse_session_expiry(text: &str) -> Option<TimelineEvent> {
-    let (which, rest) = text.strip_prefix("expires the ")?.split_once(" of ")?;
+    let (qualifier, rest) = text.strip_prefix("expires the ")?.split_once(" of ")?;
     let (owner, id) = rest.split_once("; ")?;
     Some(TimelineEvent::LeaderExpiredSession {
         session: parse_session_id(id)?,
         owner: Some(owner.into()),
-        superseded: which == "former session",
+        superseded: qualifier == "former session",
     })
 }
 
 fn parse_connection_change(text: &str) -> Option<TimelineEvent> {
     if let Some(rest) = text.strip_prefix("loses its connection") {
         let (rest, in_flight) = split_in_flight(rest);
-        let checked = rest.strip_suffix(", as does whoever sends a check outside of a multi");
-        let server = checked
+        let without_lone_check =
+            rest.strip_suffix(", as does whoever sends a check outside of a multi");
+        let server = without_lone_check
             .unwrap_or(rest)
             .strip_prefix(" to ")
             .and_then(parse_server);
         return Some(TimelineEvent::ConnectionLost {
             server: server.map(|(server, _)| server),
             in_flight,
-            lone_check: checked.is_some(),
+            lone_check: without_lone_check.is_some(),
         });
     }
     let (to, after_us) = match text.strip_prefix("is connected again, to ") {
@@ -188,13 +189,13 @@ fn parse_hold(text: &str) -> Option<TimelineEvent> {
         .into_iter()
         .find_map(|(suffix, end)| Some((rest.strip_suffix(suffix)?, end)));
     let (object, end) = plain.or_else(|| {
-        let (object, how) = rest.rsplit_once("; ")?;
-        let end = match how.strip_suffix(", and it does not know") {
+        let (object, ending) = rest.rsplit_once("; ")?;
+        let end = match ending.strip_suffix(", and it does not know") {
             Some(expiry) => HoldEnd::SessionExpired {
                 at_us: parse_time(expiry.rsplit_once(' ')?.1)?,
             },
             None => HoldEnd::Released {
-                after_us: parse_duration_us(how.strip_prefix("for ")?)?,
+                after_us: parse_duration_us(ending.strip_prefix("for ")?)?,
             },
         };
         Some((object, end))
