@@ -13,7 +13,8 @@ type Events<'a> = [(&'a TimelineEntry, TimelineEvent)];
 /// Describes the likely cause of a violation. Returns `None` if the timeline matches no known
 /// pattern.
 pub(crate) fn likely_cause(report: &RunReport, violation: &Violation) -> Option<String> {
-    // A violation's time is rounded down, so include its whole millisecond.
+    // A violation's time is rounded down to a millisecond, so include every event in that
+    // millisecond.
     let until = Time::from_ms(violation.at_ms + 1);
     let before = report.timeline.iter().filter(|entry| entry.at < until);
     let events: Vec<_> = before.map(|entry| (entry, entry.event())).collect();

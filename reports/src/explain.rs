@@ -205,11 +205,13 @@ fn describe_context(
     recording: &Recording,
     out: &mut String,
 ) {
-    // A violation's time is rounded down, so include its whole millisecond.
+    // A violation's time is rounded down to a millisecond, so include every event in that
+    // millisecond.
     let at = Time::from_ms(violation.at_ms + 1);
     push_line(out, "");
     if recording.roles.is_empty() {
-        // A run that could not be reproduced has no recorded roles, so use its stored timeline.
+        // Roles are recorded by executing a saved run again. If that execution did not reproduce
+        // the run, there are no roles, so use the stored timeline.
         list_preceding_events(report, at, out);
     } else {
         let mut cursor = StateCursor::new(recording);

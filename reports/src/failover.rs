@@ -239,7 +239,7 @@ impl<'a> Diagram<'a> {
                 && scene.shows(&message.kind)
                 && lanes.contains(&message.from)
                 && lanes.contains(&message.to)
-                // A server that has not detected the leader's failure repeats its previous vote.
+                // Omit the old vote that a follower repeats until it detects the leader's failure.
                 && !message.text.ends_with("Following")
         });
         let messages = staggered(messages);

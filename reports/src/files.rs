@@ -33,7 +33,8 @@ impl std::fmt::Display for SaveError {
 /// Describes a write error, and how to raise the file size limit if that caused it.
 pub fn why_unwritten(error: &io::Error) -> String {
     match error.kind() {
-        // zabsim's own size limits use the same kind, but `ulimit` does not affect them.
+        // An error from zabsim's own size limits also has this kind, but has no OS error code.
+        // `ulimit` does not affect those limits.
         io::ErrorKind::FileTooLarge if error.raw_os_error().is_some() => {
             format!("{error} (`ulimit -f unlimited` lifts the file size limit)")
         }
@@ -109,7 +110,8 @@ fn read_earlier_run(file: &Path) -> Option<EarlierRun> {
 }
 
 /// Writes a run into `dir`, creating the directory or replacing an earlier run. Returns the paths
-/// of the files. Fails if `run.json` exceeds [`RUN_BYTES_MAX`], because it could not be loaded.
+/// of the files. Fails if `run.json` exceeds [`RUN_BYTES_MAX`], because zabsim refuses to load a
+/// larger file.
 pub fn save(dir: &Path, run: &Saved<'_>) -> Result<Vec<PathBuf>, SaveError> {
     save_with(dir, run, &[])
 }

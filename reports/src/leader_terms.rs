@@ -104,7 +104,8 @@ fn skipped_epochs(last: u32, next: u32, recording: &Recording) -> Option<String>
     let epochs = epochs_between(last, next)?;
     let between = (recording.roles.iter())
         .filter(|role| role.state == "leading" && last < role.epoch && role.epoch < next);
-    // Count only an epoch's first leader. Later candidates may still have that epoch on disk.
+    // Count only an epoch's first leader. A newly elected server reports the epoch on its disk
+    // until it has chosen a new one, so the winners of later elections may report the same epoch.
     let mut first_leaders = BTreeMap::new();
     between.for_each(|role| {
         first_leaders.entry(role.epoch).or_insert(role.server);

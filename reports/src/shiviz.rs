@@ -36,7 +36,8 @@ pub fn shiviz(recording: &Recording) -> String {
         .violation
         .as_ref()
         .map_or(recording.end, |violation| {
-            // A violation's time is rounded down, so include its whole millisecond.
+            // A violation's time is rounded down to a millisecond, so include every event in that
+            // millisecond.
             Time::from_ms(violation.at_ms + 1)
         });
     let mut events = server_events(recording);
@@ -109,7 +110,8 @@ fn server_events(recording: &Recording) -> Vec<Event> {
         let what = format!("fault ({}): {}", fault.kind, one_line(&fault.what));
         events.extend(lanes.map(|lane| local(fault.since, *lane, what.clone())));
     }
-    // The stable sort keeps simultaneous steps in order, and before their consequences.
+    // The sort is stable. Simultaneous steps therefore keep their order, and precede the role
+    // changes and other events of the same time.
     events.sort_by_key(|event| event.at);
     events
 }

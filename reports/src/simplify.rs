@@ -21,7 +21,7 @@ pub(crate) fn format_operation(text: &str) -> String {
         && let Some((what, path)) = object.split_once('"')
         && let Some(path) = path.strip_suffix('"')
     {
-        // Earlier releases included the holder limit of an exclusive lock.
+        // Remove the holder limit, which earlier releases included even for an exclusive lock.
         let mode = mode.trim_end_matches(" and as one of 1 at most");
         return format!("{verb} {what}{path}, {mode}");
     }

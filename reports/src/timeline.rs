@@ -351,7 +351,8 @@ impl Builder {
 
     /// Merges `new` into a recent similar line, or appends it.
     fn add(&mut self, mut new: Line) {
-        // Skip the search, because a program can print thousands of lines at the same virtual time.
+        // If `new` cannot merge, skip the search for a similar line. That search would be slow for
+        // a program's output, which can have thousands of lines at the same virtual time.
         if !new.can_merge() {
             return self.lines.push(new);
         }

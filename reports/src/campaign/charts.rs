@@ -30,8 +30,9 @@ impl Unit {
     }
 }
 
-/// The histogram's bin edges within each power of ten. They have two significant digits, like the
-/// values of a [`Spread`], so rounding never moves a value to another bin.
+/// The histogram's bin edges within each power of ten. A [`Spread`] rounds its values to two
+/// significant digits. The edges also have two, so that rounding never moves a value to another
+/// bin.
 const EDGES_PER_DECADE: [u64; 6] = [10, 15, 20, 30, 50, 70];
 
 /// Returns the edges of the bins that cover `first..=last`.

@@ -306,8 +306,8 @@ const METRICS: [Metric; 6] = [
     ),
 ];
 
-/// Lists the bugs that a campaign injected, or returns `None` if there are none. The comparison
-/// shows them, because they affect the campaign's results.
+/// Lists the bugs that a campaign injected, or returns `None` if there are none. The table that
+/// compares campaigns shows this list, because injected bugs affect a campaign's results.
 fn injected_bugs(summary: &Summary) -> Option<String> {
     let bugs: BTreeSet<&str> = (summary.scenarios.iter())
         .flat_map(|scenario| scenario.planted.iter().map(String::as_str))

@@ -140,8 +140,9 @@ impl Encoder {
     }
 }
 
-/// Maps zxids to JavaScript numbers. These are exact only up to 2⁵³, which covers two million
-/// epochs. If a run starts at a higher epoch than 2²⁰, the mapping subtracts the epochs before it.
+/// Maps zxids to JavaScript numbers. Such numbers are exact only up to 2⁵³, which covers two
+/// million epochs. If a run's first epoch is above 2²⁰, the mapping renumbers the epochs to start
+/// at 1.
 #[derive(Clone, Copy, Default)]
 struct ZxidNumbering {
     /// The number subtracted from every zxid's epoch.

@@ -71,12 +71,13 @@ pub fn partial_run_page(
         "writes": page.writes,
         "minimal": page.minimal,
     });
-    // `json!` would copy these large values.
+    // Assign these large values separately, because `json!` would copy them.
     data["run"] = report_metadata(page.report, window);
     data["run"]["notice"] = json!(notice);
     data["picture"] = columns::encode_recording(page.picture);
     let mut compressed = ZlibEncoder::new(Vec::new(), Compression::best());
-    // Write once, because the encoder clears its whole buffer on each write.
+    // Write all the data in one call. Small writes are slow, because the encoder clears its whole
+    // buffer on each write.
     compressed.write_all(data.to_string().as_bytes())?;
     compressed.flush()?;
     let data = STANDARD.encode(compressed.finish()?);
@@ -193,7 +194,7 @@ fn report_metadata(report: &RunReport, window: &RangeInclusive<Time>) -> Value {
 
 /// Splits `report.about` into the scenario's description and the injected bugs appended to it.
 fn split_description(report: &RunReport) -> (&str, Vec<&str>) {
-    // The first release wrote "Planted".
+    // Runs saved by the first release have "Planted" instead of "Injected".
     let begins = [" Injected: ", " Planted: "].into_iter().find_map(|word| {
         let first = report.planted.first()?;
         Some((word, report.about.find(&format!("{word}{first}, "))?))

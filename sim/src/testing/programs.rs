@@ -396,7 +396,8 @@ impl Programs {
                             unexercised.see(&outcome);
                             continue;
                         }
-                        // Later seeds no longer matter, and the earlier ones have already started.
+                        // Start no more seeds. Only the list's first failure is reported, and all
+                        // earlier seeds have already started.
                         next.store(seeds.len(), Ordering::Relaxed);
                         let mut failed = failed.lock().expect("the mutex is not poisoned");
                         let first = failed.take().filter(|(first, ..)| *first < index);

@@ -301,7 +301,7 @@ fn save_into(
     outcome: &RunOutcome,
     activity: Option<HostActivity>,
 ) -> io::Result<()> {
-    // Files from an earlier build belong to a different run.
+    // Remove the files that an earlier build saved, because they belong to a different run.
     if location.exists() {
         fs::remove_dir_all(location)?;
     }

@@ -161,7 +161,8 @@ impl Served {
 
 impl Drop for Served {
     fn drop(&mut self) {
-        // A second panic during unwinding would abort the test process.
+        // Skip the verdict if the test is already panicking. A failed verdict would panic again,
+        // which would abort the test process.
         let verdict = (self.is_started && !std::thread::panicking()).then(|| self.request("end"));
         let _ = (self.process.kill(), self.process.wait());
         let _ = std::fs::remove_dir_all(&self.dir);

@@ -21,7 +21,8 @@ pub(crate) fn read_request(frame: &[u8]) -> Result<(ConnectRequest, bool), Decod
         // The field is signed. A server refuses a client whose zxid is above its own. A negative
         // zxid never is, so zero is equivalent.
         last_zxid_seen: Zxid(u64::try_from(last_zxid_seen).unwrap_or(0)),
-        // Treat a negative timeout as zero, because the server raises either value to its minimum.
+        // A server raises a timeout that is below its minimum to that minimum, so a negative
+        // timeout is equivalent to zero.
         timeout_ms: u32::try_from(timeout_ms).unwrap_or(0),
         session,
         password: fixed_size_password(password),

@@ -150,7 +150,8 @@ impl Login {
             } => (accounts, format!("{nonce:032x}"), *is_required),
         };
         let verified = match (self.stage, Response::parse(token)) {
-            // ZooKeeper ignores the first token, so a Kerberos client fails on the challenge.
+            // Like ZooKeeper, ignore the first token's content and send a DIGEST-MD5 challenge. A
+            // Kerberos client fails when it receives that challenge.
             (Stage::NotStarted, _) => {
                 self.problem = kerberos;
                 self.stage = Stage::Challenged;

@@ -58,7 +58,8 @@ fn spinning_on_a_preempted_thread_does_not_hang() {
 #[test]
 fn uninitialized_stack_memory_is_reproducible() {
     for program in ["residue", "residue.static"].map(compiled) {
-        // The length of the directory's path changes the layout of the shim's heap.
+        // Use two working directories, because the length of that path changes the layout of the
+        // shim's heap.
         let [first, second] = ["/", env!("CARGO_TARGET_TMPDIR")].map(|directory| {
             let launch = Launch {
                 switches: 20,

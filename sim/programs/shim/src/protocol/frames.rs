@@ -34,7 +34,8 @@ pub struct Setup {
     pub host: String,
     /// Other host names that the program can resolve.
     pub names: Vec<(String, Ipv4Addr)>,
-    /// How to report file changes. With `None`, they are not reported.
+    /// How the shim reports the program's file changes to the simulator. `None` disables the
+    /// reports.
     pub disk: Option<DiskSetup>,
     /// The initial user and group ID. With `None`, the native IDs are used.
     pub user: Option<u32>,
@@ -86,7 +87,8 @@ pub struct Resume {
     /// The earliest time at which an input can arrive, other than a response to this step's
     /// outputs.
     pub until: u64,
-    /// Minimum delay between sending something and receiving a response.
+    /// Lower bound on the network's round-trip time. After the program sends data, it can run for
+    /// this long before a response could arrive.
     pub round_trip: u64,
     /// The wall clock at time 0, in nanoseconds since 1970.
     pub epoch: u64,

@@ -84,7 +84,7 @@ impl Task {
         mut self,
         [at, length, protection, mut flags, fd, offset]: [usize; 6],
     ) -> SysResult {
-        // Whether huge pages are available depends on the machine.
+        // Always refuse huge pages, because their availability depends on the machine.
         if flags & MAP_HUGETLB != 0 {
             return Err(ENOMEM);
         }
@@ -96,7 +96,8 @@ impl Task {
         } else if flags & MAP_SHARED != 0 {
             Backing::Anonymous(self.next_serial())
         } else {
-            // Thread stacks are mostly unused. This flag exempts them from `RLIMIT_DATA`.
+            // Thread stacks are mostly unused, so they must not count toward the memory limit.
+            // `MAP_GROWSDOWN` exempts a mapping from that limit, `RLIMIT_DATA`.
             if flags & MAP_STACK != 0 && protection == PROT_NONE {
                 flags |= MAP_GROWSDOWN;
             }

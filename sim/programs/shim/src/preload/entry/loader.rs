@@ -53,7 +53,8 @@ pub fn load(mut task: Task, stack: usize, argument_count: usize) -> SysResult<(u
         }
         auxiliary += 16;
     }
-    // The new contents are shorter than the old ones, so they fit even after alignment.
+    // The program's initial stack is shorter than the shim's, so it fits in the same space even
+    // after alignment.
     let stack = stack.next_multiple_of(16);
     user::write_slice(stack, &initial)?;
     Ok((linker.unwrap_or(program).entry, stack))

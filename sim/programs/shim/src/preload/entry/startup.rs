@@ -70,7 +70,8 @@ extern "C" fn start_as_executable(stack: usize) -> ! {
 
 /// Runs when the shim is preloaded, before the constructors of all other libraries.
 extern "C" fn start_preloaded(_count: i32, arguments: usize, environment: usize) {
-    // Line buffering gives each line its own timestamp, and keeps it if the program is killed.
+    // Make stdout line-buffered. Each line then gets its own timestamp, and no complete line is
+    // lost if the program is killed.
     const LINE_BUFFERED: i32 = 1;
     // SAFETY: the stream has not been used yet.
     unsafe { setvbuf(stdout, std::ptr::null_mut(), LINE_BUFFERED, 0) };
@@ -103,7 +104,7 @@ fn attach(stack: usize) -> (Task, usize) {
         let message = "PR_SET_TSC is blocked; a program that uses rdtsc may not reproduce".into();
         task.queue_event_once(Event::Warning { message });
     }
-    // Many virtual machines lack CPUID faulting, so a warning would be noise.
+    // Do not warn if this fails, because many virtual machines lack CPUID faulting.
     let _ = cpuid::trap(true);
     let _ = user::write_slice(getauxval(AT_RANDOM), &task.entropy.bytes(16));
 

@@ -38,7 +38,8 @@ pub fn patch(start: usize) -> SysResult {
 /// which may be small, so it handles only simple reads and makes an intercepted system call for the
 /// rest.
 extern "C" fn read<const CALL: usize>(first: usize, second: usize) -> usize {
-    // Reading a CPU clock would leave addresses of the shim's heap on the stack.
+    // Use a system call for a CPU clock. Reading such a clock here would leave addresses of the
+    // shim's heap on the program's stack, and those addresses can differ between runs.
     let is_cpu_clock = CALL == nr::clock_gettime
         && ((first as i32) < 0
             || matches!(first, CLOCK_PROCESS_CPUTIME_ID | CLOCK_THREAD_CPUTIME_ID));

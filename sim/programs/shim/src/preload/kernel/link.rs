@@ -24,7 +24,8 @@ pub struct Link {
     pub started: bool,
     /// The system call that the running thread is executing, if any.
     pub call: Option<u32>,
-    /// The minimum delay between sending something and receiving a response, in nanoseconds.
+    /// Lower bound on the network's round-trip time, in nanoseconds. After the program sends data,
+    /// it can run for this long before a response could arrive.
     round_trip: u64,
     /// The outputs and events that have not been sent yet.
     report: Report,

@@ -16,8 +16,8 @@ use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 pub const CALL_COST: u64 = 5_000;
 /// The modeled duration of a clock read, in nanoseconds.
 pub const CLOCK_COST: u64 = 100;
-/// After all threads were blocked, this many system calls take no virtual time. See
-/// [`Task::charge`].
+/// The number of system calls that take no virtual time, counted from when all threads were last
+/// blocked. See [`Task::charge`].
 const FREE_CALLS: u32 = 100_000;
 /// The virtual time after which a thread that does not block is preempted, in nanoseconds.
 pub const TIME_SLICE: u64 = 100_000;

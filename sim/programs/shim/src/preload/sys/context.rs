@@ -114,7 +114,8 @@ impl Context {
     /// Compensates for unwinders that look up the byte before the instruction pointer. The thread
     /// cannot resume afterward.
     pub fn prepare_unwinding(&mut self) {
-        // `push`, `pop`, `ret` and `leave` are one byte long and change the frame layout.
+        // Do not advance past `push`, `pop`, `ret` or `leave`. They are one byte long and change
+        // the frame layout, so the unwinder could use the next instruction's layout.
         if !matches!(
             user::read::<u8>(self.registers.rip),
             Ok(0x50..=0x5f | 0xc3 | 0xc9)

@@ -31,7 +31,7 @@ fn old_contents(fd: i32, at: usize, length: usize) -> Vec<u8> {
     if length == 0 {
         return Vec::new();
     }
-    // The descriptor may be write-only.
+    // If the read fails, reopen the file for reading, because `fd` may be write-only.
     let reopened = |_| fs::read_at(fs::open(&fs::descriptor_path(fd), O_RDONLY)?.0, at, length);
     let mut bytes = fs::read_at(fd, at, length)
         .or_else(reopened)
@@ -222,7 +222,8 @@ impl Task {
             S_IFREG | S_IFDIR if self.tracks_writes(&file) => {
                 let path = fs::read_link(AT_FDCWD, &fs::descriptor_path(fd))?;
                 self.wait_for_sync(file.key.1)?;
-                // Syncing another file system does not commit the journal of the host's disk.
+                // Report the fsync only for the host's own storage. Syncing a file on another file
+                // system does not commit the journal of the host's disk.
                 if matches!(self.storage_of(&path), Storage::Disk | Storage::Temporary) {
                     self.report_sync(file.key.1, file_name(&file.path));
                     if file.file_type == S_IFDIR {
@@ -303,7 +304,7 @@ impl Task {
             let name = format!("{}/{number}\0", self.setup.disk.as_ref()?.kept);
             match native!(linkat, directory, source.as_ptr(), AT_FDCWD, name.as_ptr()) {
                 Ok(_) => return Some((number, name)),
-                // The number was used before the host restarted.
+                // This number was used before the host restarted, so try the next one.
                 Err(EEXIST) => {}
                 Err(_) => return None,
             }

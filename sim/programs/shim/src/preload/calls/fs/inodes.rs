@@ -221,7 +221,8 @@ impl Task {
     pub fn parent_of(self, path: &[u8]) -> SysResult<Identity> {
         let (path, area) = (parent(path), self.area_of(parent(path)));
         let stat = fs::stat_at(AT_FDCWD, &self.native_path(path), 0)?;
-        // Load the stamp before a change replaces it.
+        // Load the directory's stamp into the inode table, before the caller's change replaces the
+        // stamp.
         self.virtualize(stat, path, area);
         Ok(Identity {
             key: stat.key(),

@@ -120,7 +120,8 @@ impl Task {
                 generated(S_IFLNK | 0o777)
             }
             Some(Node::Contents(bytes)) => {
-                // Resolvers cache `/etc/hosts` until its modification time changes.
+                // Derive the modification time from the contents, because resolvers cache
+                // `/etc/hosts` until that time changes.
                 let modified = [INITIAL_TIME[0], (inode_number(bytes, 0) % SECOND) as i64];
                 Stat {
                     size: bytes.len() as u64,

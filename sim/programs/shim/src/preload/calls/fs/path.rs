@@ -195,7 +195,7 @@ impl Kernel {
     fn create_temporary_directories(&self) {
         for mount in self.setup.mounts.iter().filter(|mount| mount.volatile) {
             let path = fs::nul_terminated(&mount.native);
-            // `chmod` is not subject to the program's umask.
+            // Set the mode with `chmod`, because `mkdir` is subject to the program's umask.
             let _ =
                 native!(mkdir, path.as_ptr()).and_then(|_| native!(chmod, path.as_ptr(), 0o1777));
         }
@@ -354,7 +354,8 @@ impl Task {
     /// own directories. Fails if `path` is a generated or system file, or is in a Python bytecode
     /// cache of the real machine.
     pub fn modify<T>(self, path: &Path, operation: impl FnOnce() -> SysResult<T>) -> SysResult<T> {
-        // A bytecode cache written by one run would change the next one.
+        // Python must not write its bytecode cache, because a cache written by one run would change
+        // the next run.
         let is_cache = || {
             path.visible
                 .split(|byte| *byte == b'/')

@@ -236,7 +236,7 @@ impl Task {
                     peer.fail(if peer.read_closed { EPIPE } else { ECONNRESET })
                 }
                 Ok(peer) => {
-                    // A TCP peer learns that it cannot write only when it tries.
+                    // A TCP peer's writing side stays open until it next tries to write.
                     peer.write_closed |= !peer.is_tcp();
                     peer.read_closed = true;
                     peer.error = aborts.then_some(ECONNRESET);

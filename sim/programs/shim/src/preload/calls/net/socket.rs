@@ -174,7 +174,8 @@ impl Kernel {
     pub fn send_window(&self, socket: &Socket) -> (usize, usize) {
         let own = socket.send_buffer.unwrap_or(WINDOW);
         match socket.peer {
-            // The peer reports reads in batches, so a very small window would stall.
+            // The peer reports its reads only in batches. With a window smaller than one batch, the
+            // sender would block and never receive a report.
             Peer::Remote(_) => (socket.in_flight, own.clamp(WINDOW / 4, WINDOW)),
             Peer::Local(id) => match self.socket_ref(id) {
                 Ok(peer) if socket.is_tcp() => (

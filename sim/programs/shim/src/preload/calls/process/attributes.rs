@@ -58,7 +58,8 @@ impl Task {
         if mask == 0 {
             return Err(EINVAL);
         }
-        // Pinning a secondary thread must not reduce the CPU count that the process sees.
+        // The affinity is stored per process, and only a call for the main thread changes it.
+        // Pinning another thread must not reduce the CPU count that the process sees.
         if let Some(process) = self.processes.get_mut(if id == 0 { &caller } else { &id }) {
             process.attributes.affinity = mask;
         }

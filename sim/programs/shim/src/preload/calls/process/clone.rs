@@ -69,7 +69,8 @@ impl Task {
         if flags & NAMESPACES != 0 {
             return self.unsupported("clone with namespaces", EPERM);
         }
-        // Descriptors and the working directory are tracked per process.
+        // The shim tracks descriptors and the working directory per process. A new thread must
+        // therefore share both with its parent, and a new process must share neither.
         let shared = flags & (CLONE_FILES | CLONE_FS);
         if shared != if is_thread { CLONE_FILES | CLONE_FS } else { 0 }
             || (!is_thread && flags & (CLONE_VM | CLONE_VFORK) == CLONE_VM)

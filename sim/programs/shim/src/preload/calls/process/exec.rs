@@ -200,7 +200,7 @@ impl Task {
         };
         let shim = format!("/proc/self/fd/{}", reserved::LIBRARY).into_bytes();
         if self.can_preload(&executable, &environment)? {
-            // The dynamic linker uses the last definition.
+            // Append a new `LD_PRELOAD`, because the dynamic linker uses the last definition.
             environment.push(
                 [
                     b"LD_PRELOAD=",
@@ -237,7 +237,8 @@ impl Task {
         let Some(exec) = &self.exec else {
             return EINVAL;
         };
-        // The dynamic linker uses `rdtsc` before the shim can emulate it.
+        // Stop trapping `rdtsc`, because the new executable's dynamic linker uses that instruction
+        // before the shim can emulate it.
         let _ = arch::trap_rdtsc(false);
         let (arguments, environment) = (
             &exec.native_arguments.pointers,

@@ -58,7 +58,8 @@ impl Task {
             self.release(file);
         }
         if tid != self.tid {
-            // The native thread stays parked on this word until Linux has killed it.
+            // Leak the futex word, because the native thread waits on it until Linux has killed
+            // that thread.
             std::mem::forget(thread.parking);
         }
     }
@@ -97,7 +98,7 @@ impl Task {
         self.destroy_unused_segments();
         self.reparent_children();
         self.notify_parent(pid, status);
-        // The simulator reaps native zombies whenever it receives a report.
+        // Send a report now, which gives the simulator a chance to reap native zombies.
         self.flush_report();
     }
 

@@ -10,7 +10,7 @@ const NATIVE: [usize; 4] = [RLIMIT_DATA, RLIMIT_FSIZE, RLIMIT_STACK, RLIMIT_AS];
 
 /// Sets a native soft limit. Returns `false` if the machine's hard limit is lower.
 fn set_native(process: i32, resource: usize, soft: u64) -> bool {
-    // The shim's heap does not count toward the program's address space.
+    // Add the size of the shim's heap, which must not count toward the program's limit.
     let soft = match resource {
         RLIMIT_AS => soft.saturating_add(crate::protocol::HEAP_BYTES as u64),
         _ => soft,

@@ -93,7 +93,7 @@ impl Task {
         }
         let deadline = self.after(format.read(at)?);
         let result = wait(Some(deadline));
-        // Linux tolerates a timeout in read-only memory.
+        // Ignore a failed write, because Linux tolerates a timeout in read-only memory.
         let _ = user::write(at, format.encode(self.remaining(deadline)));
         result
     }
