@@ -39,7 +39,7 @@ pub fn render_campaign(summary: &Summary) -> String {
     }
     let verdicts = summary.verdicts.iter();
     let verdicts: Vec<String> = verdicts
-        .map(|(word, n)| format!("{} {word}", grouped(*n)))
+        .map(|(verdict_name, n)| format!("{} {verdict_name}", grouped(*n)))
         .collect();
     if !verdicts.is_empty() {
         line!(out, "Verdicts   {}", verdicts.join(", "));
@@ -112,9 +112,9 @@ pub fn render_campaign(summary: &Summary) -> String {
         let is_new = new.is_some_and(|new| {
             new.len() < summary.failures.len() && new.contains(&failure.fingerprint)
         });
-        let mark = if is_new { "NEW: " } else { "" };
+        let new_marker = if is_new { "NEW: " } else { "" };
         render_failure(
-            (at + 1, mark),
+            (at + 1, new_marker),
             failure,
             summary.commit.contains(','),
             &mut out,
@@ -129,10 +129,10 @@ const COARSE_NOTE: &str =
     "Coarse fingerprint from an older version: these runs may have failed in different ways.";
 
 /// Appends one failure's description and the commands that reproduce it. The heading starts with
-/// `number`, then `mark` (`NEW: ` or empty). If `shows_commits` is set, each command also shows its
-/// run's commit.
+/// `number`, then `new_marker` (`NEW: ` or empty). If `shows_commits` is set, each command also
+/// shows its run's commit.
 fn render_failure(
-    (number, mark): (usize, &str),
+    (number, new_marker): (usize, &str),
     failure: &Failure,
     shows_commits: bool,
     out: &mut String,
@@ -143,7 +143,7 @@ fn render_failure(
     };
     line!(
         out,
-        "\n{number}. {mark}{} ({}), in {runs}; phase: {}; fingerprint {}",
+        "\n{number}. {new_marker}{} ({}), in {runs}; phase: {}; fingerprint {}",
         failure.check,
         failure.verdict,
         failure.phase,
@@ -156,12 +156,12 @@ fn render_failure(
         line!(out, "   {COARSE_NOTE}");
     }
     for (at, run) in failure.seeds.iter().enumerate() {
-        let what = if at == 0 { "Reproduce" } else { "Also     " };
+        let label = if at == 0 { "Reproduce" } else { "Also     " };
         let at = match shows_commits {
             true => format!("   # at commit {}", run.commit),
             false => String::new(),
         };
-        line!(out, "   {what} {}{at}", typed(&run.reproduce));
+        line!(out, "   {label} {}{at}", typed(&run.reproduce));
     }
     if let Some(minimal) = &failure.minimal {
         let state = match failure.is_minimal {

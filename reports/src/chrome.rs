@@ -159,13 +159,13 @@ impl Tracks {
     fn add_processes(&mut self, recording: &Recording) {
         let servers = (1..=recording.servers).map(|id| Lane::Server(ServerId(id)));
         let clients = (1..=recording.clients).map(|id| Lane::Client(ProcessId(id)));
-        let all = [(Lane::World, "faults".to_string())].into_iter();
-        let all = all.chain(servers.map(|lane| (lane, format!("server {lane}"))));
+        let processes = [(Lane::World, "faults".to_string())].into_iter();
+        let processes = processes.chain(servers.map(|lane| (lane, format!("server {lane}"))));
         let programs = (1..).map(ProgramId).zip(&recording.programs);
         let programs =
             programs.map(|(id, program)| (Lane::Program(id), format!("program {}", program.name)));
-        let all = all.chain(clients.map(|lane| (lane, format!("client {lane}"))));
-        for (lane, name) in all.chain(programs) {
+        let processes = processes.chain(clients.map(|lane| (lane, format!("client {lane}"))));
+        for (lane, name) in processes.chain(programs) {
             self.add_metadata("process_name", (pid(lane), 0), Value::Text(name), pid(lane));
         }
     }
@@ -189,10 +189,10 @@ impl Tracks {
                     None => ("a message".to_string(), "message", None),
                 },
                 StepInput::Disk(index) => match recording.disk.get(*index as usize) {
-                    Some(work) => (
-                        format!("{} done", work.kind),
+                    Some(disk_operation) => (
+                        format!("{} done", disk_operation.kind),
                         "disk",
-                        Some(work.file.clone()),
+                        Some(disk_operation.file.clone()),
                     ),
                     None => ("disk operation completes".to_string(), "disk", None),
                 },
@@ -238,12 +238,12 @@ impl Tracks {
         for id in (1..=recording.servers).map(ServerId) {
             let lane = Lane::Server(id);
             // A role lasts until the next one, or until the process is down.
-            let downs = recording
+            let outage_starts = recording
                 .lives
                 .iter()
                 .filter(|liveness| liveness.lane == lane && liveness.state == Liveness::Down);
             let changes = recording.roles.iter().filter(|role| role.server == id);
-            let mut ends: Vec<Time> = downs
+            let mut ends: Vec<Time> = outage_starts
                 .map(|liveness| liveness.at)
                 .chain(changes.clone().map(|role| role.at))
                 .collect();
@@ -256,12 +256,15 @@ impl Tracks {
             });
             self.add_slices(lane, "role", 100, roles.collect());
             self.add_slices(lane, "process", 200, outages(recording, lane));
-            let disk = recording.disk.iter().filter(|work| work.server == id);
-            let disk = disk.map(|work| Slice {
-                name: work.kind.to_string(),
-                since: work.since,
-                until: work.until.unwrap_or(work.since),
-                args: BTreeMap::from([("file", Value::Text(work.file.clone()))]),
+            let disk = recording
+                .disk
+                .iter()
+                .filter(|disk_operation| disk_operation.server == id);
+            let disk = disk.map(|disk_operation| Slice {
+                name: disk_operation.kind.to_string(),
+                since: disk_operation.since,
+                until: disk_operation.until.unwrap_or(disk_operation.since),
+                args: BTreeMap::from([("file", Value::Text(disk_operation.file.clone()))]),
             });
             self.add_slices(lane, "disk", 300, disk.collect());
         }
@@ -370,10 +373,10 @@ impl Tracks {
     }
 }
 
-/// Returns the first of the sorted `moments` after `at`, or `end` if there is none.
-fn first_time_after(moments: &[Time], at: Time, end: Time) -> Time {
-    let index = moments.partition_point(|moment| *moment <= at);
-    moments.get(index).copied().unwrap_or(end)
+/// Returns the first of the sorted `times` after `at`, or `end` if there is none.
+fn first_time_after(times: &[Time], at: Time, end: Time) -> Time {
+    let index = times.partition_point(|time| *time <= at);
+    times.get(index).copied().unwrap_or(end)
 }
 
 /// Returns the periods in which a process was paused or down.

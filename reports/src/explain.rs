@@ -32,9 +32,9 @@ pub fn explain(
     describe_scenario(report, &mut out);
     match &report.violation {
         Some(violation) if violation.check == PROGRAM => {
-            let after = Time::from_ms(violation.at_ms);
+            let violation_time = Time::from_ms(violation.at_ms);
             let message = visible(&by_name(&violation.message));
-            push_line(&mut out, &format!("At {after}, {message}."));
+            push_line(&mut out, &format!("At {violation_time}, {message}."));
             list_last_output(report, violation, &mut out);
             describe_context(report, violation, recording, &mut out);
         }
@@ -172,18 +172,21 @@ fn push_line(out: &mut String, text: &str) {
 
 /// Describes the violation. A stuck run gets one line per waiting client or server.
 fn describe_violation(report: &RunReport, violation: &Violation, out: &mut String) {
-    let after = Time::from_ms(violation.at_ms);
+    let violation_time = Time::from_ms(violation.at_ms);
     let message = violation.message.trim_end_matches('.');
     let text = visible(sentence(report, violation).trim_end_matches('.'));
     match report.verdict {
         Verdict::Crashed if cause(report).code == "test-panicked" => {
-            push_line(out, &format!("At {after}, {text}."));
+            push_line(out, &format!("At {violation_time}, {text}."));
         }
-        Verdict::Crashed => push_line(out, &format!("At {after}, a process panicked: {text}.")),
+        Verdict::Crashed => push_line(
+            out,
+            &format!("At {violation_time}, a process panicked: {text}."),
+        ),
         Verdict::Stuck => {
             let stuck = match timed_out(report) {
                 Some(timed_out) => format!("The run was stuck and timed out {timed_out}."),
-                None => format!("At {after}, the run was stuck."),
+                None => format!("At {violation_time}, the run was stuck."),
             };
             push_line(out, &stuck);
             for line in waits(report, &visible(message)) {
@@ -192,7 +195,10 @@ fn describe_violation(report: &RunReport, violation: &Violation, out: &mut Strin
         }
         _ => push_line(
             out,
-            &format!("At {after}, `{}` was violated: {text}.", violation.check),
+            &format!(
+                "At {violation_time}, `{}` was violated: {text}.",
+                violation.check
+            ),
         ),
     }
 }
@@ -301,7 +307,7 @@ fn describe_ensemble(cursor: &StateCursor<'_>) -> String {
         0 => "There was no leader at that time".to_string(),
         _ => leaders.join(", and ") + " at that time",
     };
-    for word in [
+    for state in [
         "elected",
         "following",
         "observing",
@@ -311,9 +317,9 @@ fn describe_ensemble(cursor: &StateCursor<'_>) -> String {
         "paused",
         "down",
     ] {
-        let who = servers_where(&|status| status.state_name() == word);
+        let who = servers_where(&|status| status.state_name() == state);
         if !who.is_empty() {
-            let _ = write!(text, "; {word}: {}", who.join(" "));
+            let _ = write!(text, "; {state}: {}", who.join(" "));
         }
     }
     text + "."
@@ -352,13 +358,13 @@ fn list_recent_faults(recording: &Recording, at: Time, out: &mut String) {
         push_line(out, "Most recent faults:");
     }
     for fault in last {
-        let over = match fault.until {
+        let suffix = match fault.until {
             until if until > at => " (still active)",
             _ => "",
         };
         push_line(
             out,
-            &format!("  {} {}{over}", fault.since, visible(&fault.what)),
+            &format!("  {} {}{suffix}", fault.since, visible(&fault.what)),
         );
     }
 }
@@ -405,8 +411,10 @@ fn describe_evidence(evidence: &Evidence, recording: &Recording, report: &RunRep
 /// Omits the client's name.
 pub(crate) fn describe_step(evidence: &Evidence) -> String {
     let text = by_name(&format_operation(&evidence.text));
-    let own = format!("c{} ", evidence.client.0);
-    text.strip_prefix(&own).unwrap_or(&text).to_string()
+    let client_prefix = format!("c{} ", evidence.client.0);
+    text.strip_prefix(&client_prefix)
+        .unwrap_or(&text)
+        .to_string()
 }
 
 /// Returns ", owned by …" if `operation` deleted another holder's node, or else an empty string.
@@ -478,8 +486,9 @@ mod tests {
             fault(12_000, 12_000, "crashes s1"),
         ];
         let text = explain(&report, &recording, None, &[]);
-        let done = "\nInjected faults:\n  4.000s pauses c1, until 10.000s\n  12.000s crashes s1\n";
-        assert!(text.contains(done), "{text}");
+        let fault_list =
+            "\nInjected faults:\n  4.000s pauses c1, until 10.000s\n  12.000s crashes s1\n";
+        assert!(text.contains(fault_list), "{text}");
         recording.faults = vec![fault(4_000, 4_000, "crashes s1"); 30];
         let text = explain(&report, &recording, None, &[]);
         assert!(text.contains("\n  and 19 more faults\n"), "{text}");
@@ -490,9 +499,9 @@ mod tests {
     #[test]
     fn an_expected_failure_is_marked_as_expected() {
         let mut report = crate::text::tests::report();
-        let assert_starts_with = |report: &RunReport, with: &str| {
+        let assert_starts_with = |report: &RunReport, prefix: &str| {
             let text = explain(report, &Recording::default(), None, &[]);
-            assert!(text.starts_with(with), "{text}");
+            assert!(text.starts_with(prefix), "{text}");
         };
         assert_starts_with(&report, "  The leader dies.\n\nAt ");
         report.as_expected = true;

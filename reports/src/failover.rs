@@ -94,7 +94,7 @@ pub fn change_of_leader(recording: &Recording, scene: Scene) -> Result<String, S
                 Scene::Election => (lost_at, elected),
                 _ => (elected, new.since),
             };
-            Some(Diagram::of(recording, scene, (from, until), None))
+            Some(Diagram::new(recording, scene, (from, until), None))
         }
         Scene::Return => rejoin_diagram(recording, old, new, lost_at),
     };
@@ -125,7 +125,7 @@ fn last_write_diagram<'a>(
         .max();
     let until = write.until.max(commit_received)?;
     let client = Lane::Client(write.client);
-    Some(Diagram::of(
+    Some(Diagram::new(
         recording,
         Scene::Write,
         (write.since, until),
@@ -152,7 +152,7 @@ fn rejoin_diagram<'a>(
             && role.at > follower_info.sent_at
             && role.phase == "broadcast"
     })?;
-    let mut diagram = Diagram::of(
+    let mut diagram = Diagram::new(
         recording,
         Scene::Return,
         (follower_info.sent_at, follows.at),
@@ -171,8 +171,8 @@ const LANE_HEIGHT: f64 = 96.0;
 
 /// Estimates the maximum width of `text` in pixels, for any font.
 fn text_width(text: &str) -> f64 {
-    let letter = |c: char| if c.is_ascii_uppercase() { 8.4 } else { 6.6 };
-    text.chars().map(letter).sum()
+    let char_width = |c: char| if c.is_ascii_uppercase() { 8.4 } else { 6.6 };
+    text.chars().map(char_width).sum()
 }
 
 /// The lanes, time range and messages of one diagram.
@@ -200,9 +200,9 @@ fn staggered<'a>(messages: impl Iterator<Item = &'a Message>) -> Vec<Arrow<'a>> 
         let Some(received) = message.received_at else {
             continue;
         };
-        let simultaneous = |time: fn(&Message) -> Option<Time>, who: fn(&Message) -> Lane| {
+        let simultaneous = |time: fn(&Message) -> Option<Time>, lane_of: fn(&Message) -> Lane| {
             let others = all.iter().filter(|other| {
-                time(other.message) == time(message) && who(other.message) == who(message)
+                time(other.message) == time(message) && lane_of(other.message) == lane_of(message)
             });
             others.count() as u64
         };
@@ -226,7 +226,7 @@ type Label = (f64, f64, f64);
 impl<'a> Diagram<'a> {
     /// Builds a diagram of the messages of `scene` that were sent between `from` and `until`. If
     /// `client` is given, it gets a lane above the servers.
-    fn of(
+    fn new(
         recording: &'a Recording,
         scene: Scene,
         (from, until): (Time, Time),
@@ -300,8 +300,8 @@ impl<'a> Diagram<'a> {
         let positions = self.positions();
         let height = TOP_MARGIN + LANE_HEIGHT * self.lanes.len() as f64;
         let x = |at: Time| {
-            let upto = positions.range(..=at).next_back();
-            upto.map_or(LEFT_MARGIN, |(_, x)| *x)
+            let previous = positions.range(..=at).next_back();
+            previous.map_or(LEFT_MARGIN, |(_, x)| *x)
         };
         let mut labels = Vec::new();
         let lanes: Vec<Markup> = (self.lanes.iter())
@@ -326,12 +326,12 @@ impl<'a> Diagram<'a> {
 
     /// Renders the time axis, skipping labels that would overlap.
     fn render_time_axis(&self, positions: &BTreeMap<Time, f64>, height: f64) -> Markup {
-        let (mut free, mut last) = (0.0, String::new());
+        let (mut next_free_x, mut last) = (0.0, String::new());
         let shown = positions.iter().filter_map(|(at, x)| {
             let text = at.to_string();
-            let is_shown = *x >= free && text != last;
+            let is_shown = *x >= next_free_x && text != last;
             is_shown.then(|| {
-                free = x + text_width(&text) + 12.0;
+                next_free_x = x + text_width(&text) + 12.0;
                 last.clone_from(&text);
                 (text, *x)
             })
@@ -364,20 +364,20 @@ impl<'a> Diagram<'a> {
                 continue;
             };
             let epoch = status.role.map_or(0, |role| role.epoch);
-            let word = status.state_name();
-            let is_same = parts
-                .last()
-                .is_some_and(|(last, of, _)| last == word && (*of == epoch || word != "leading"));
+            let state_label = status.state_name();
+            let is_same = parts.last().is_some_and(|(last, last_epoch, _)| {
+                last == state_label && (*last_epoch == epoch || state_label != "leading")
+            });
             if !is_same {
-                parts.push((word.to_string(), epoch, *x));
+                parts.push((state_label.to_string(), epoch, *x));
             }
         }
         let ends = parts.iter().skip(1).map(|(_, _, x)| *x).chain([end]);
         let ends: Vec<f64> = ends.collect();
         let mut diagram = Vec::new();
-        for (index, ((word, epoch, x), end)) in parts.iter().zip(ends).enumerate() {
+        for (index, ((state_label, epoch, x), end)) in parts.iter().zip(ends).enumerate() {
             let from = if index == 0 { LEFT_MARGIN } else { *x };
-            let caption = match word.as_str() {
+            let caption = match state_label.as_str() {
                 "leading" => format!("leads epoch {epoch}"),
                 "elected" => "is elected".to_string(),
                 "following" => "follows".to_string(),
@@ -387,7 +387,7 @@ impl<'a> Diagram<'a> {
                 other => format!("is {other}"),
             };
             // The label goes inside a leader's bar, and below any other bar.
-            let below = match word.as_str() {
+            let below = match state_label.as_str() {
                 "leading" => 4.0,
                 "elected" => 24.0,
                 _ => 18.0,
@@ -398,12 +398,12 @@ impl<'a> Diagram<'a> {
                 labels.push((from + 8.0 + wide / 2.0, y + below, wide / 2.0));
             }
             diagram.push(html! {
-                line class=(word) x1=(coordinate(from)) x2=(coordinate(end)) y1=(coordinate(y)) y2=(coordinate(y)) {}
-                @if word == "down" && index > 0 {
+                line class=(state_label) x1=(coordinate(from)) x2=(coordinate(end)) y1=(coordinate(y)) y2=(coordinate(y)) {}
+                @if state_label == "down" && index > 0 {
                     path.death d=(format!("M{0} {1}l10 10m0 -10l-10 10", coordinate(x - 5.0), coordinate(y - 5.0))) {}
                 }
                 @if fits {
-                    text class=(format!("does {word}-word")) x=(coordinate(from + 8.0)) y=(coordinate(y + below)) { (caption) }
+                    text class=(format!("does {state_label}-word")) x=(coordinate(from + 8.0)) y=(coordinate(y + below)) { (caption) }
                 }
             });
         }
@@ -420,13 +420,13 @@ impl<'a> Diagram<'a> {
     ) -> Markup {
         let message = arrow.message;
         let (from, to) = (self.lane_y(message.from), self.lane_y(message.to));
-        let down = (to - from).signum();
-        let (x1, y1) = (x(arrow.sent), from + down * 11.0);
-        let (x2, y2) = (x(arrow.received), to - down * 11.0);
+        let direction = (to - from).signum();
+        let (x1, y1) = (x(arrow.sent), from + direction * 11.0);
+        let (x2, y2) = (x(arrow.received), to - direction * 11.0);
         let name = message_label(message);
         let half = text_width(&name) / 2.0;
-        let at = |share: f64| {
-            let (x, y) = (x1 + (x2 - x1) * share, y1 + (y2 - y1) * share);
+        let at = |fraction: f64| {
+            let (x, y) = (x1 + (x2 - x1) * fraction, y1 + (y2 - y1) * fraction);
             (
                 x.clamp(LEFT_MARGIN + half, WIDTH - RIGHT_MARGIN - half),
                 y + 4.0,
@@ -441,19 +441,19 @@ impl<'a> Diagram<'a> {
             let lanes = lanes.filter(|lane| (self.lane_y(**lane) - (y - 4.0)).abs() < 16.0);
             others.count() * 3 + lanes.count() * 2
         };
-        let shares = [0.5, 0.38, 0.62, 0.26, 0.74, 0.16, 0.84].map(at);
-        let label = shares
+        let candidates = [0.5, 0.38, 0.62, 0.26, 0.74, 0.16, 0.84].map(at);
+        let label = candidates
             .into_iter()
             .min_by_key(overlap_cost)
             .unwrap_or(at(0.5));
         labels.push(label);
         let (angle, head) = ((y2 - y1).atan2(x2 - x1), 8.0);
         let arrowhead_corner = |side: f64| {
-            let turned = angle + side;
+            let corner_angle = angle + side;
             format!(
                 "L{} {}",
-                coordinate(x2 - head * turned.cos()),
-                coordinate(y2 - head * turned.sin())
+                coordinate(x2 - head * corner_angle.cos()),
+                coordinate(y2 - head * corner_angle.sin())
             )
         };
         html! {

@@ -105,8 +105,8 @@ fn entry_columns(
 /// Returns the connection that `client` had at time `at`, if any. `all` must be sorted by start
 /// time.
 fn connection_at(all: &[Connection], client: ProcessId, at: Time) -> Option<&Connection> {
-    let begun = &all[..all.partition_point(|connection| connection.since <= at)];
-    let last = begun
+    let started = &all[..all.partition_point(|connection| connection.since <= at)];
+    let last = started
         .iter()
         .rev()
         .find(|connection| connection.client == client);

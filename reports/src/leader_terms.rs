@@ -22,7 +22,7 @@ pub(crate) struct Term {
 
 /// Returns the terms of a run, sorted by start time.
 pub(crate) fn terms(recording: &Recording) -> Vec<Term> {
-    let leads = |index: usize| {
+    let is_established_leader = |index: usize| {
         let role = &recording.roles[index];
         role.established && role.state == "leading"
     };
@@ -32,12 +32,12 @@ pub(crate) fn terms(recording: &Recording) -> Vec<Term> {
         let continues = last.is_some_and(|last| {
             last.epoch == role.epoch && last.until.is_none_or(|until| role.at < until)
         });
-        if !leads(index) || continues {
+        if !is_established_leader(index) || continues {
             continue;
         }
         let mut later = (index + 1..recording.roles.len())
             .filter(|later| recording.roles[*later].server == role.server);
-        let step_down = later.find(|later| !leads(*later));
+        let step_down = later.find(|later| !is_established_leader(*later));
         let step_down = step_down.map(|step_down| recording.roles[step_down].at);
         let mut liveness_spans = recording.lives.iter();
         let crash = liveness_spans.find(|liveness| {

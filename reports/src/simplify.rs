@@ -11,9 +11,9 @@ pub(crate) fn format_operation(text: &str) -> String {
         .and_then(|rest| rest.strip_suffix(" }"));
     if let Some((verb, rest)) = inner.and_then(|inner| inner.split_once(" = \""))
         && is_word(verb)
-        && let Some((path, more)) = rest.split_once('"')
+        && let Some((path, other_fields)) = rest.split_once('"')
     {
-        return format!("{verb} {path}{more}");
+        return format!("{verb} {path}{other_fields}");
     }
     if let Some((verb, rest)) = text.split_once(", ")
         && is_word(verb)

@@ -218,7 +218,7 @@ impl Tables<'_> {
         let sql = "INSERT INTO events VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)";
         let mut insert = self.db.prepare_cached(sql)?;
         for (number, step) in recording.steps.iter().enumerate() {
-            let row = EventRow::of(step, recording);
+            let row = EventRow::from_step(step, recording);
             insert.execute(params![
                 run.0,
                 number as i64,
@@ -302,7 +302,7 @@ struct EventRow {
 }
 
 impl EventRow {
-    fn of(step: &Step, recording: &Recording) -> EventRow {
+    fn from_step(step: &Step, recording: &Recording) -> EventRow {
         let row = |kind, name: &str| EventRow {
             kind,
             name: name.to_string(),
@@ -320,10 +320,10 @@ impl EventRow {
                 None => row("message", ""),
             },
             StepInput::Disk(index) => match recording.disk.get(*index as usize) {
-                Some(work) => EventRow {
-                    detail: work.file.clone(),
-                    sent_us: Some(work.since.0 as i64),
-                    ..row("disk", &work.kind)
+                Some(disk_operation) => EventRow {
+                    detail: disk_operation.file.clone(),
+                    sent_us: Some(disk_operation.since.0 as i64),
+                    ..row("disk", &disk_operation.kind)
                 },
                 None => row("disk", ""),
             },

@@ -132,10 +132,10 @@ pub(crate) fn wrapped_list(mark: &str, items: impl Iterator<Item = String>, out:
     let mut line = String::new();
     let mut mark = mark;
     let width = mark.len().max(6);
-    let mut put = |line: &str| line!(out, "  {:<width$}  {line}", std::mem::take(&mut mark));
+    let mut push_line = |line: &str| line!(out, "  {:<width$}  {line}", std::mem::take(&mut mark));
     for item in items {
         if !line.is_empty() && line.len() + item.len() + 12 > WIDTH {
-            put(&format!("{line},"));
+            push_line(&format!("{line},"));
             line.clear();
         }
         if !line.is_empty() {
@@ -144,7 +144,7 @@ pub(crate) fn wrapped_list(mark: &str, items: impl Iterator<Item = String>, out:
         line += &item;
     }
     if !line.is_empty() {
-        put(&line);
+        push_line(&line);
     }
 }
 
@@ -372,7 +372,7 @@ fn describe_verdict(report: &RunReport) -> String {
     if fails_by_expectation(report) {
         return "FAIL: the run is not what this scenario expects".to_string();
     }
-    let word = match report.verdict {
+    let headline = match report.verdict {
         Verdict::Crashed if is_program => "CRASHED: a program failed",
         Verdict::Stuck if is_program => "STUCK: a program stopped making progress",
         Verdict::Stuck if is_vacant => "STUCK: a required claim has no holder",
@@ -394,11 +394,11 @@ fn describe_verdict(report: &RunReport) -> String {
         Verdict::Undecided => "undecided: a check reached its effort limit",
     };
     let mut text = if report.as_expected && report.verdict != Verdict::Pass {
-        format!("{word} (as this scenario expects)")
+        format!("{headline} (as this scenario expects)")
     } else if unmet(report).next().is_some() {
-        format!("{word}; but that is not what this scenario expects")
+        format!("{headline}; but that is not what this scenario expects")
     } else {
-        word.to_string()
+        headline.to_string()
     };
     if let Some(liveness) = unchecked {
         text += &format!("; liveness was {}", liveness.detail);

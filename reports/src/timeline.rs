@@ -341,7 +341,7 @@ impl Builder {
         let mut builder = Builder::default();
         for item in items {
             match item.rank {
-                Some(rank) if rank <= rank_max => builder.add(Line::of(item)),
+                Some(rank) if rank <= rank_max => builder.add(Line::from_item(item)),
                 Some(_) => *builder.hidden.entry(item.entry.topic).or_default() += 1,
                 None => {}
             }

@@ -340,16 +340,16 @@ mod tests {
                 let _ = Lock::new(&two, "/ledger").acquire().await;
             });
         });
-        let why = message
+        let reason = message
             .lines()
             .nth(1)
             .expect("the second line has the reason");
         assert!(
-            why.contains("; c2 has waited for the lock /ledger since "),
+            reason.contains("; c2 has waited for the lock /ledger since "),
             "{message}"
         );
-        assert!(why.ends_with(" and has not released it"), "{message}");
-        assert!(!why.contains("s1"), "{message}");
+        assert!(reason.ends_with(" and has not released it"), "{message}");
+        assert!(!reason.contains("s1"), "{message}");
     }
 
     /// After `close`, the client sends no heartbeats. Its session expires even though it could have

@@ -114,7 +114,7 @@ const BAND_WIDTH: f64 = 300.0;
 
 impl Scale {
     /// Returns a scale that covers all of `spreads`.
-    pub(super) fn of<'a>(spreads: impl Iterator<Item = &'a Spread>) -> Scale {
+    pub(super) fn covering<'a>(spreads: impl Iterator<Item = &'a Spread>) -> Scale {
         let longest = spreads.filter_map(|spread| spread.percentile(100)).max();
         Scale {
             longest_ms: longest.unwrap_or(0).max(10),
@@ -129,10 +129,10 @@ impl Scale {
 
     /// Renders the axis labels, one per power of ten.
     pub(super) fn axis(self) -> Markup {
-        let marks = (0..=6).map(|power| 10_u64.pow(power));
+        let ticks = (0..=6).map(|power| 10_u64.pow(power));
         html! {
             svg viewBox=(format!("0 0 {BAND_WIDTH} 14")) aria-hidden="true" {
-                @for ms in marks.filter(|ms| *ms <= self.longest_ms) {
+                @for ms in ticks.filter(|ms| *ms <= self.longest_ms) {
                     text x=(coordinate(self.position(ms).min(BAND_WIDTH - 24.0))) y="11" text-anchor=(if ms == 1 { "start" } else { "middle" }) {
                         (Unit::Ms.format(ms))
                     }

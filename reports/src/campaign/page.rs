@@ -104,7 +104,7 @@ fn heading(page: &CampaignPage<'_>) -> Markup {
             @if let Some(reason) = &summary.cut_short {
                 p.notice.theirs { "Incomplete: " (visible(reason)) }
             }
-            dl.facts { @for (what, value) in facts { div { dt { (what) } dd { (value) } } } }
+            dl.facts { @for (label, value) in facts { div { dt { (label) } dd { (value) } } } }
             (verdict_bar(summary))
         }
     }
@@ -114,10 +114,10 @@ fn heading(page: &CampaignPage<'_>) -> Markup {
 fn verdict_bar(summary: &Summary) -> Markup {
     html! {
         div.verdicts aria-hidden="true" {
-            @for (word, count) in &summary.verdicts { i class=(verdict_class(word)) style=(format!("flex: {count}")) {} }
+            @for (verdict_name, count) in &summary.verdicts { i class=(verdict_class(verdict_name)) style=(format!("flex: {count}")) {} }
         }
         ul.legend {
-            @for (word, count) in &summary.verdicts { li class=(verdict_class(word)) { (grouped(*count)) " " (visible(word)) } }
+            @for (verdict_name, count) in &summary.verdicts { li class=(verdict_class(verdict_name)) { (grouped(*count)) " " (visible(verdict_name)) } }
         }
     }
 }
@@ -127,7 +127,7 @@ fn verdict_class(verdict: &str) -> &'static str {
     let known = ["pass", "fail", "stuck", "crashed", "diverged", "hung"];
     known
         .into_iter()
-        .find(|word| *word == verdict)
+        .find(|verdict_name| *verdict_name == verdict)
         .unwrap_or("undecided")
 }
 
@@ -187,7 +187,7 @@ fn failure_entry(failure: &Failure, page: &CampaignPage<'_>) -> Markup {
 /// Renders the distributions of time without a leader, throughput and recovery time.
 fn availability_section(summary: &Summary) -> Markup {
     let spreads = &summary.recovery_ms;
-    let scale = Scale::of(spreads.values());
+    let scale = Scale::covering(spreads.values());
     // Sort by median recovery time, longest first.
     let mut kinds: Vec<(&String, &Spread)> = spreads.iter().collect();
     kinds.sort_by_key(|(kind, spread)| (std::cmp::Reverse(spread.percentile(50)), *kind));
@@ -323,20 +323,21 @@ fn campaign_comparison(page: &CampaignPage<'_>) -> Markup {
         .iter()
         .map(|(name, summary)| (name.as_str(), summary));
     let all: Vec<(&str, &Summary)> = earlier.chain([(page.name, page.summary)]).collect();
-    let values =
-        |of: fn(&Summary) -> Option<f64>| all.iter().map(|(_, s)| of(s)).collect::<Vec<_>>();
+    let values = |accessor: fn(&Summary) -> Option<f64>| {
+        all.iter().map(|(_, s)| accessor(s)).collect::<Vec<_>>()
+    };
     html! {
         @if all.len() > 1 {
             h2 { "Comparison with earlier campaigns" }
             div.wide { table {
                 thead {
-                    tr { th { "campaign" } @for (what, ..) in METRICS { th.number { (what) } } }
-                    tr { th {} @for (_, of, _) in METRICS { th { (trend(&values(of))) } } }
+                    tr { th { "campaign" } @for (label, ..) in METRICS { th.number { (label) } } }
+                    tr { th {} @for (_, accessor, _) in METRICS { th { (trend(&values(accessor))) } } }
                 }
                 tbody { @for (at, (name, summary)) in all.iter().enumerate().rev() {
                     tr.here[at + 1 == all.len()] {
                         td.theirs { (visible(name)) @if let Some(injected) = injected_bugs(summary) { small.soft { " with " (visible(&injected)) } } }
-                        @for (_, of, format) in METRICS { td.number { (of(summary).map_or("–".to_string(), format)) } }
+                        @for (_, accessor, format) in METRICS { td.number { (accessor(summary).map_or("–".to_string(), format)) } }
                     }
                 } }
             } }

@@ -148,7 +148,7 @@ struct Size {
     /// The width of the column of client names.
     left: usize,
     /// The total width available without scrolling.
-    all: usize,
+    width: usize,
     /// The minimum distance between two consecutive bar endpoints.
     gap: usize,
     /// The label width that a bar must always have room for, even if the diagram then needs
@@ -161,7 +161,7 @@ const SIZES: [Size; 2] = [
     Size {
         class: "wide",
         left: 110,
-        all: 1_110,
+        width: 1_110,
         gap: 18,
         label: 130,
     },
@@ -169,7 +169,7 @@ const SIZES: [Size; 2] = [
     Size {
         class: "narrow",
         left: 76,
-        all: 326,
+        width: 326,
         gap: 9,
         label: 20,
     },
@@ -222,15 +222,16 @@ impl Scale {
     /// Returns the scale with the widest labels that needs no scrolling. If every scale needs
     /// scrolling, limits the labels to `size.label`.
     fn new(bars: &[Bar], size: &Size) -> Scale {
-        let widths = (size.label..size.all).step_by(40).rev();
-        let mut scales = widths.map(|widest| Scale::with_labels(bars, size, widest));
+        let widths = (size.label..size.width).step_by(40).rev();
+        let mut scales =
+            widths.map(|label_width_max| Scale::with_labels(bars, size, label_width_max));
         scales
-            .find(|scale| scale.total_width <= size.all)
+            .find(|scale| scale.total_width <= size.width)
             .unwrap_or_else(|| Scale::with_labels(bars, size, size.label))
     }
 
-    /// Spaces the endpoints so that each bar fits its label, up to `widest` pixels.
-    fn with_labels(bars: &[Bar], size: &Size, widest: usize) -> Scale {
+    /// Spaces the endpoints so that each bar fits its label, up to `label_width_max` pixels.
+    fn with_labels(bars: &[Bar], size: &Size, label_width_max: usize) -> Scale {
         let endpoints: BTreeSet<u64> = (bars.iter())
             .flat_map(|bar| [Some(bar.call), bar.end])
             .flatten()
@@ -238,7 +239,8 @@ impl Scale {
         let endpoints: Vec<u64> = endpoints.into_iter().collect();
         let place = |at: u64| endpoints.partition_point(|end| *end < at);
         let mut positions: Vec<usize> = Vec::with_capacity(endpoints.len());
-        let label_width = |bar: &Bar| (label(bar, 1).chars().count() * CHAR_WIDTH + 8).min(widest);
+        let label_width =
+            |bar: &Bar| (label(bar, 1).chars().count() * CHAR_WIDTH + 8).min(label_width_max);
         let room = |positions: &[usize], end: Option<u64>| {
             let ending = bars.iter().filter(|bar| bar.end == end);
             let right =
@@ -250,12 +252,12 @@ impl Scale {
             positions.push(next.max(room(&positions, Some(*end))));
         }
         let after_last = positions.last().map_or(0, |last| last + size.gap);
-        let all = after_last.max(room(&positions, None)).max(1);
+        let natural_width = after_last.max(room(&positions, None)).max(1);
         // Stretch a short diagram to the available width, but at most by a factor of two.
-        let stretched_width = (size.all - size.left).clamp(all, 2 * all);
+        let stretched_width = (size.width - size.left).clamp(natural_width, 2 * natural_width);
         Scale {
             positions: (positions.into_iter())
-                .map(|place| size.left + place * stretched_width / all)
+                .map(|place| size.left + place * stretched_width / natural_width)
                 .collect(),
             total_width: size.left + stretched_width,
             endpoints,

@@ -14,7 +14,7 @@ use zabsim_types::{ServerId, Time, Zxid, text};
 
 /// Returns the recording's columns and string table as JSON.
 pub(super) fn encode_recording(recording: &Recording) -> Value {
-    let numbering = ZxidNumbering::of(&recording.states);
+    let numbering = ZxidNumbering::for_states(&recording.states);
     let mut encoder = Encoder {
         numbering,
         servers: u32::from(recording.servers),
@@ -38,7 +38,7 @@ pub(super) fn encode_recording(recording: &Recording) -> Value {
         json!([liveness.at, lane(liveness.lane), state])
     });
     let faults = recording.faults.iter().map(|fault| {
-        let lanes: Vec<u32> = fault.lanes.iter().map(|of| lane(*of)).collect();
+        let lanes: Vec<u32> = fault.lanes.iter().map(|target| lane(*target)).collect();
         json!([
             fault.since,
             fault.until,
@@ -62,10 +62,16 @@ pub(super) fn encode_recording(recording: &Recording) -> Value {
             hold.lost
         ])
     });
-    let connections = recording.connections.iter().map(|open| {
-        let client = lane(Lane::Client(open.client));
-        let session = open.session.to_string();
-        json!([open.since, open.until, client, open.server.0, session])
+    let connections = recording.connections.iter().map(|connection| {
+        let client = lane(Lane::Client(connection.client));
+        let session = connection.session.to_string();
+        json!([
+            connection.since,
+            connection.until,
+            client,
+            connection.server.0,
+            session
+        ])
     });
     let programs = recording.programs.iter().map(|program| {
         let clients = program.clients.iter();
@@ -76,9 +82,9 @@ pub(super) fn encode_recording(recording: &Recording) -> Value {
     let writes = violation.map_or(Vec::new(), |violation| {
         recording.writes_named(&violation.message)
     });
-    let evidence = recording.evidence.iter().map(|seen| {
-        let client = lane(Lane::Client(seen.client));
-        json!([seen.at, client, seen.operation, describe_step(seen)])
+    let evidence = recording.evidence.iter().map(|item| {
+        let client = lane(Lane::Client(item.client));
+        json!([item.at, client, item.operation, describe_step(item)])
     });
     json!({
         "end": recording.end,
@@ -118,14 +124,14 @@ struct Encoder {
 }
 
 impl Encoder {
-    /// Returns the index of `word` in the string table, adding it if it is new.
-    fn intern(&mut self, word: &str) -> u32 {
-        if let Some(index) = self.indices.get(word) {
+    /// Returns the index of `string` in the string table, adding it if it is new.
+    fn intern(&mut self, string: &str) -> u32 {
+        if let Some(index) = self.indices.get(string) {
             return *index;
         }
         let index = self.strings.len() as u32;
-        self.strings.push(word.to_string());
-        self.indices.insert(word.to_string(), index);
+        self.strings.push(string.to_string());
+        self.indices.insert(string.to_string(), index);
         index
     }
 
@@ -150,7 +156,7 @@ struct ZxidNumbering {
 }
 
 impl ZxidNumbering {
-    fn of(states: &[StateChange]) -> ZxidNumbering {
+    fn for_states(states: &[StateChange]) -> ZxidNumbering {
         let epochs = states.iter().map(|change| change.state.accepted_epoch);
         let first = epochs.filter(|epoch| *epoch > 0).min();
         ZxidNumbering {
@@ -207,12 +213,12 @@ fn encode_steps(steps: &[Step], encoder: &mut Encoder) -> Value {
         lanes.push(encoder.lane(step.lane));
         let (kind, what) = match &step.input {
             StepInput::Message(message) => (0, *message),
-            StepInput::Disk(work) => (1, *work),
-            StepInput::Timer(word) => (2, encoder.intern(word)),
-            StepInput::Stage(word) => (3, encoder.intern(word)),
-            StepInput::Link(word) => (4, encoder.intern(word)),
-            StepInput::Program(word) => (5, encoder.intern(word)),
-            StepInput::Process(word) => (6, encoder.intern(word)),
+            StepInput::Disk(disk_operation) => (1, *disk_operation),
+            StepInput::Timer(string) => (2, encoder.intern(string)),
+            StepInput::Stage(string) => (3, encoder.intern(string)),
+            StepInput::Link(string) => (4, encoder.intern(string)),
+            StepInput::Program(string) => (5, encoder.intern(string)),
+            StepInput::Process(string) => (6, encoder.intern(string)),
         };
         kinds.push(kind);
         about.push(what);
@@ -256,14 +262,14 @@ fn encode_disk_operations(disk: &[DiskWork], encoder: &mut Encoder) -> Value {
     let (mut at, mut requested) = (Deltas::default(), Deltas::default());
     let (mut servers, mut kinds, mut files) = (Vec::new(), Vec::new(), Vec::new());
     let (mut took_us, mut failed) = (Vec::new(), Vec::new());
-    for work in disk {
-        at.push_time(work.since);
-        requested.push(i64::from(work.asked));
-        servers.push(work.server.0);
-        kinds.push(encoder.intern(&work.kind));
-        files.push(encoder.intern(&work.file));
-        took_us.push(duration_us(work.since, work.until));
-        failed.push(u8::from(work.failed));
+    for disk_operation in disk {
+        at.push_time(disk_operation.since);
+        requested.push(i64::from(disk_operation.asked));
+        servers.push(disk_operation.server.0);
+        kinds.push(encoder.intern(&disk_operation.kind));
+        files.push(encoder.intern(&disk_operation.file));
+        took_us.push(duration_us(disk_operation.since, disk_operation.until));
+        failed.push(u8::from(disk_operation.failed));
     }
     json!({
         "at": at.list, "asked": requested.list, "server": servers, "kind": kinds, "file": files, "took": took_us,

@@ -108,9 +108,9 @@ fn fill_template(template: &str, parts: &[(&str, &str)]) -> String {
         template.len() + parts.iter().map(|(_, part)| part.len()).sum::<usize>(),
     );
     let mut rest = template;
-    for (mark, part) in parts {
+    for (placeholder, part) in parts {
         let (before, after) = rest
-            .split_once(mark)
+            .split_once(placeholder)
             .expect("the template has each placeholder, in this order");
         page.push_str(before);
         page.push_str(part);
@@ -195,15 +195,17 @@ fn report_metadata(report: &RunReport, window: &RangeInclusive<Time>) -> Value {
 /// Splits `report.about` into the scenario's description and the injected bugs appended to it.
 fn split_description(report: &RunReport) -> (&str, Vec<&str>) {
     // Runs saved by the first release have "Planted" instead of "Injected".
-    let begins = [" Injected: ", " Planted: "].into_iter().find_map(|word| {
-        let first = report.planted.first()?;
-        Some((word, report.about.find(&format!("{word}{first}, "))?))
-    });
-    let Some((word, begin)) = begins else {
+    let first_marker = [" Injected: ", " Planted: "]
+        .into_iter()
+        .find_map(|marker| {
+            let first = report.planted.first()?;
+            Some((marker, report.about.find(&format!("{marker}{first}, "))?))
+        });
+    let Some((marker, begin)) = first_marker else {
         return (&report.about, Vec::new());
     };
     let (about, injected) = report.about.split_at(begin);
-    let injected = injected.split(word).skip(1);
+    let injected = injected.split(marker).skip(1);
     (
         about,
         injected.map(|bug| bug.trim_end_matches('.')).collect(),

@@ -33,10 +33,10 @@ pub(crate) fn waits(message: &str) -> Vec<String> {
             continue;
         }
         output.push(match (&subject, line.strip_prefix("it ")) {
-            (Some((who, since)), Some(does)) if does.ends_with(" since") => {
-                format!("{who} {does}{since}")
+            (Some((who, since)), Some(predicate)) if predicate.ends_with(" since") => {
+                format!("{who} {predicate}{since}")
             }
-            (Some((who, _)), Some(does)) => format!("{who} {does}"),
+            (Some((who, _)), Some(predicate)) => format!("{who} {predicate}"),
             _ if line.contains(": it has ") => line.replacen(": it has ", " has ", 1),
             _ => line,
         });
@@ -84,16 +84,16 @@ pub(crate) fn own_node(message: &str) -> Option<(String, [String; 2])> {
         .split_once(WAITS_FOR_ITSELF)?;
     let (since, rest) = rest.split_once(": its node ")?;
     let since = since.split(' ').next()?;
-    let (own, rest) = rest.split_once(" is queued behind its own node ")?;
+    let (own_path, rest) = rest.split_once(" is queued behind its own node ")?;
     let (before, lost) = rest.split_once(", created by ").unwrap_or((rest, ""));
     let created = lost
         .split_once(" at ")
         .and_then(|(_, at)| at.split_once(','));
     let reason = match created {
         Some((at, _)) => format!(
-            "it requested that node at {at} and lost the response, so it also created {own}"
+            "it requested that node at {at} and lost the response, so it also created {own_path}"
         ),
-        None => format!("its other node, {own}, is queued behind that one"),
+        None => format!("its other node, {own_path}, is queued behind that one"),
     };
     let waits =
         format!("c{client} has waited since {since} for its own node {before} to be deleted");
@@ -125,13 +125,13 @@ fn split_clauses(message: &str) -> (Vec<String>, Vec<String>) {
 
 /// Removes the duration from a "no leader" clause, because reports show it separately.
 fn without_duration(what: &str) -> String {
-    let spans = what.strip_prefix(NO_LEADER).and_then(|rest| {
+    let shortened = what.strip_prefix(NO_LEADER).and_then(|rest| {
         let (span, reason) = rest
             .strip_prefix(", ")?
             .split_once(" after all faults ended, ")?;
         (!span.contains(',')).then(|| format!("{NO_LEADER}, {reason}"))
     });
-    spans.unwrap_or_else(|| what.to_string())
+    shortened.unwrap_or_else(|| what.to_string())
 }
 
 const NO_LEADER: &str = "no leader is established";
@@ -143,9 +143,9 @@ const NOT_DONE: &str = " has not finished ";
 /// remaining clauses.
 fn split_at_servers(message: &str) -> (&str, Vec<&str>) {
     let is_server = |text: &str| {
-        let does = text.trim_start_matches(|c: char| c.is_ascii_digit());
+        let predicate = text.trim_start_matches(|c: char| c.is_ascii_digit());
         let known = [" waits for ", " is paused", " is down", " has stopped"];
-        does.len() < text.len() && known.iter().any(|known| does.starts_with(known))
+        predicate.len() < text.len() && known.iter().any(|known| predicate.starts_with(known))
     };
     let ends = message.match_indices([':', ';']).map(|(at, _)| at);
     let mut ends = ends.filter(|at| message[at + 1..].strip_prefix(" s").is_some_and(is_server));

@@ -22,7 +22,7 @@ pub(super) struct Line {
 }
 
 impl Line {
-    pub(super) fn of(item: &Item<'_>) -> Line {
+    pub(super) fn from_item(item: &Item<'_>) -> Line {
         let note = || (item.event == TimelineEvent::Other).then(|| item.entry.text());
         Line {
             at: item.entry.at,
@@ -118,7 +118,7 @@ impl Line {
 /// none of those forms fits, returns a count such as `7 clients` instead. The second value then
 /// lists the names for display after the event, unless that list is also too long.
 fn format_subjects(who: &[String], report: &RunReport) -> (String, Option<String>) {
-    let mut names: Vec<Name<'_>> = who.iter().map(|name| Name::of(name)).collect();
+    let mut names: Vec<Name<'_>> = who.iter().map(|name| Name::parse(name)).collect();
     names.sort_unstable();
     let all = names.iter().map(Name::to_string).collect::<Vec<_>>();
     let all = all.join(" ");
@@ -164,7 +164,7 @@ struct Name<'a> {
 }
 
 impl Name<'_> {
-    fn of(name: &str) -> Name<'_> {
+    fn parse(name: &str) -> Name<'_> {
         let kind = name.trim_end_matches(|c: char| c.is_ascii_digit());
         let number = Some(&name[kind.len()..]).filter(|number| !number.starts_with('0'));
         match number.and_then(|number| number.parse().ok()) {
@@ -191,15 +191,15 @@ impl fmt::Display for Name<'_> {
 
 /// Joins sorted names, with a range for three or more consecutive ones: `c1 to c4, c7`.
 fn join_as_ranges(names: &[Name<'_>]) -> String {
-    let rows = names.chunk_by(Name::directly_precedes);
-    let rows: Vec<String> = rows
-        .flat_map(|row| match row {
+    let ranges = names.chunk_by(Name::directly_precedes);
+    let ranges: Vec<String> = ranges
+        .flat_map(|consecutive| match consecutive {
             [first, _, .., last] => vec![format!("{first} to {last}")],
             few => few.iter().map(Name::to_string).collect(),
         })
         .collect();
-    let has_range = rows.iter().any(|row| row.contains(" to "));
-    rows.join(if has_range { ", " } else { " " })
+    let has_range = ranges.iter().any(|range| range.contains(" to "));
+    ranges.join(if has_range { ", " } else { " " })
 }
 
 fn in_parentheses(names: Option<String>) -> String {

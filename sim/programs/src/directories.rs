@@ -35,15 +35,15 @@ fn mount(visible: &Path, native: &Path, private: bool) -> Mount {
 
 /// Returns the mount table, most specific path first, and creates the scratch directory.
 pub fn mounts(launch: &Launch, options: &Options, executable: &Path) -> io::Result<Vec<Mount>> {
-    let home = launch.folder.canonicalize()?;
+    let working_directory = launch.folder.canonicalize()?;
     let mut mounts = Vec::new();
     mounts.extend(
         options
             .visible_directory
             .iter()
-            .map(|visible| mount(visible, &home, true)),
+            .map(|visible| mount(visible, &working_directory, true)),
     );
-    mounts.push(mount(&home, &home, true));
+    mounts.push(mount(&working_directory, &working_directory, true));
     for (visible, native) in &options.volumes {
         mounts.push(mount(visible, &native.canonicalize()?, true));
     }
@@ -60,7 +60,11 @@ pub fn mounts(launch: &Launch, options: &Options, executable: &Path) -> io::Resu
             .mode(0o700)
             .create(scratch)?;
         let scratch = scratch.canonicalize()?;
-        let paths = [executable.to_owned(), executable.canonicalize()?, home];
+        let paths = [
+            executable.to_owned(),
+            executable.canonicalize()?,
+            working_directory,
+        ];
         let paths = paths.iter().chain(&options.shared_directories);
         let mut texts: Vec<&str> = paths.filter_map(|path| path.to_str()).collect();
         texts.extend(launch.command.iter().map(String::as_str));

@@ -38,7 +38,7 @@ impl Error {
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Unfit(why) => write!(f, "{why}"),
+            Self::Unfit(reason) => write!(f, "{reason}"),
             Self::Missing(name, path) => {
                 write!(
                     f,

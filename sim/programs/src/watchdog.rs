@@ -24,7 +24,7 @@ const MAX_BLOCKED_CHECKS: u32 = 1500;
 #[derive(Debug)]
 pub struct Watchdog {
     /// The native ID of the program's first process.
-    first: i32,
+    first_pid: i32,
     /// The shim's shared memory, or `None` if it is not open.
     memory: Option<File>,
     /// The call counter at the previous check, or `None` if there has been no check since `reset`.
@@ -52,9 +52,9 @@ fn signal(process: i32, signal: Signal) {
 }
 
 impl Watchdog {
-    pub fn new(first: i32) -> Self {
+    pub fn new(first_pid: i32) -> Self {
         Self {
-            first,
+            first_pid,
             memory: None,
             calls: None,
             stall: None,
@@ -63,7 +63,7 @@ impl Watchdog {
 
     /// Opens the shared memory, which exists once the shim has responded to the setup.
     pub fn attach(&mut self) {
-        let path = format!("/proc/{}/fd/{FILE}", self.first);
+        let path = format!("/proc/{}/fd/{FILE}", self.first_pid);
         self.memory = File::options().read(true).write(true).open(path).ok();
     }
 
@@ -110,7 +110,7 @@ impl Watchdog {
     /// first process to clean up.
     pub fn process_ended(&self, process: i32, status: i32) {
         if self.read(PROCESS) == Some(process) && self.write(LOST, status + 1).is_some() {
-            signal(self.first, Signal::WINCH);
+            signal(self.first_pid, Signal::WINCH);
         }
     }
 

@@ -53,15 +53,15 @@ mod tests {
             let outcome = ensemble(1).outcome(1, move |sim| async move {
                 let client = sim.connect().await;
                 let _held = claims.then(|| client.claim("office"));
-                let made = client.create("/a", "", CreateMode::Persistent).await;
-                made.expect("create succeeds");
+                let created = client.create("/a", "", CreateMode::Persistent).await;
+                created.expect("create succeeds");
             });
             outcome.history
         };
-        let silent = "// nothing to assert\nclient.create(\"/a\").await.unwrap();";
-        assert!(checks_no_client(silent, &history(false)));
-        assert!(!checks_no_client(silent, &history(true)));
-        let asserting = format!("{silent}\n    assert_eq!(data, \"x\");");
+        let without_assertion = "// nothing to assert\nclient.create(\"/a\").await.unwrap();";
+        assert!(checks_no_client(without_assertion, &history(false)));
+        assert!(!checks_no_client(without_assertion, &history(true)));
+        let asserting = format!("{without_assertion}\n    assert_eq!(data, \"x\");");
         assert!(!checks_no_client(&asserting, &history(false)));
     }
 

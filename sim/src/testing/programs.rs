@@ -147,7 +147,9 @@ impl Programs {
         Fut: Future<Output = Result<(), Box<dyn Error + Send + Sync>>>,
     {
         let call_index = CALL_COUNT.replace(CALL_COUNT.get() + 1);
-        if env_var(PROCESS).is_some_and(|mine| mine == call_index.to_string()) {
+        if env_var(PROCESS)
+            .is_some_and(|parent_call_index| parent_call_index == call_index.to_string())
+        {
             run_process(code);
         }
         let claims = ClaimSpec {
@@ -178,8 +180,8 @@ impl Programs {
     /// # Panics
     /// If `name` is not a valid host name.
     pub fn named(mut self, name: &str) -> Programs {
-        if let Err(why) = ProgramSpec::check_name(name) {
-            panic!("invalid program name \"{name}\": {why}");
+        if let Err(problem) = ProgramSpec::check_name(name) {
+            panic!("invalid program name \"{name}\": {problem}");
         }
         self.last().name = name.to_string();
         self
@@ -212,8 +214,8 @@ impl Programs {
 
     fn add_claim(mut self, what: &str, from: &str, until: Option<&str>) -> Programs {
         for pattern in std::iter::once(from).chain(until) {
-            if let Err(why) = self.patterns.admit(pattern) {
-                panic!("invalid pattern for the claim \"{what}\": {why}");
+            if let Err(problem) = self.patterns.admit(pattern) {
+                panic!("invalid pattern for the claim \"{what}\": {problem}");
             }
         }
         self.last().claims.push(ClaimSpec {
@@ -349,8 +351,8 @@ impl Programs {
             reporter.warn(&format!("no run hit the assertion {mark}"));
         }
         match unexercised.complaint() {
-            Some(why) if runs > 1 => panic!("{why}"),
-            Some(why) => reporter.warn(&why),
+            Some(problem) if runs > 1 => panic!("{problem}"),
+            Some(problem) => reporter.warn(&problem),
             None => {}
         }
     }
@@ -447,8 +449,8 @@ fn is_relevant(names: &[String], report: &RunReport, line: &TimelineEntry) -> bo
     let is_harness_output = ["prints: ", "prints: running 1 test"]
         .iter()
         .any(|suffix| line.what.ends_with(suffix));
-    let is_about = |name: &String| line.who == *name || line.text().contains(name.as_str());
-    is_before && line.topic != Topic::Turn && !is_harness_output && names.iter().any(is_about)
+    let concerns = |name: &String| line.who == *name || line.text().contains(name.as_str());
+    is_before && line.topic != Topic::Turn && !is_harness_output && names.iter().any(concerns)
 }
 
 #[cfg(all(test, target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
@@ -489,10 +491,10 @@ mod tests {
     /// `ZABSIM_FOR` select.
     #[test]
     fn claims_are_evaluated_with_own_seeds_and_in_a_search() {
-        let stays = "echo leads; sleep 99";
+        let keeps_leading = "echo leads; sleep 99";
         for (command, within, failure) in [
-            (&["sh", "-c", stays][..], false, None),
-            (&["sh", "-c", stays], true, None),
+            (&["sh", "-c", keeps_leading][..], false, None),
+            (&["sh", "-c", keeps_leading], true, None),
             (&["true"], false, Some("no claim was held")),
             (&["true"], true, Some("every program had exited")),
             (&["echo", "leads"], true, Some("every program had exited")),

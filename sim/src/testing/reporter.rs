@@ -133,7 +133,7 @@ impl Reporter {
                 full += &format!("\nexplain with: zabsim explain {location}");
                 full += &format!("\nHTML report: zabsim report {location} --out run.html");
             }
-            Some(Err(why)) => full += &format!("\ncannot save the run: {why}"),
+            Some(Err(problem)) => full += &format!("\ncannot save the run: {problem}"),
         }
         let message = violation.lines().next().unwrap_or_default();
         Failure {
@@ -149,9 +149,9 @@ impl Reporter {
         let (outcome, captured) = Capture::default().host_activity().during(run);
         let activity = captured.host_activity;
         if env_var(SEED_VARIABLE).is_some()
-            && let Some(why) = self.explain_divergence(seed, &outcome.report, &activity)
+            && let Some(problem) = self.explain_divergence(seed, &outcome.report, &activity)
         {
-            self.warn(why.trim_end());
+            self.warn(problem.trim_end());
         }
         if outcome.report.verdict != Verdict::Pass {
             let unsaved = self.unsaved_activity.lock();

@@ -22,7 +22,7 @@ struct SearchResults {
     runs: u64,
     /// For each distinct failure, the number of failed runs and the failure with the lowest seed.
     /// The key is a fingerprint, which is equal for runs that fail in the same way.
-    kinds: Lookup<Fingerprint, (u64, Failure)>,
+    failures: Lookup<Fingerprint, (u64, Failure)>,
 }
 
 /// Executes the job that `prepare_job` returns for each seed, until the seeds or the wall-clock
@@ -85,9 +85,9 @@ impl SearchResults {
         }
         let kind = Fingerprint::of(&outcome.report)
             .unwrap_or_else(|| Fingerprint::from_outside(outcome.report.verdict.word(), ""));
-        match self.kinds.get_mut(&kind) {
-            Some((times, first)) => {
-                *times += 1;
+        match self.failures.get_mut(&kind) {
+            Some((run_count, first)) => {
+                *run_count += 1;
                 // Keep the lowest seed, so that the report does not depend on thread scheduling.
                 if seed < first.seed {
                     *first = reporter.failure(outcome, seed);
@@ -103,27 +103,27 @@ impl SearchResults {
                     reporter.name(),
                     failure.line
                 );
-                self.kinds.insert(kind, (1, failure));
+                self.failures.insert(kind, (1, failure));
             }
         }
     }
 
     /// Returns the number of runs if all passed, and panics with the failures otherwise.
     fn conclude(self, reporter: &Reporter) -> u64 {
-        let mut kinds: Vec<(u64, Failure)> =
-            self.kinds.into_order().map(|(_, kind)| kind).collect();
-        kinds.compact_sort_by_key(|(_, failure)| failure.seed);
-        let Some((_, first)) = kinds.first() else {
+        let mut failures: Vec<(u64, Failure)> =
+            self.failures.into_order().map(|(_, kind)| kind).collect();
+        failures.compact_sort_by_key(|(_, failure)| failure.seed);
+        let Some((_, first)) = failures.first() else {
             reporter.passed(self.runs);
             return self.runs;
         };
-        let lines = kinds.iter().map(|(times, failure)| match times {
+        let lines = failures.iter().map(|(run_count, failure)| match run_count {
             1 => failure.line.clone(),
-            times => format!("{} ({times} runs)", failure.line),
+            run_count => format!("{} ({run_count} runs)", failure.line),
         });
-        let count = match kinds.len() {
+        let count = match failures.len() {
             1 => "1 distinct failure".to_string(),
-            kinds => format!("{kinds} distinct failures"),
+            failures => format!("{failures} distinct failures"),
         };
         panic!(
             "{count} in {} runs:\n{}\n\n{}",

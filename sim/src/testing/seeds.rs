@@ -37,7 +37,7 @@ pub(super) fn choose_seeds(own: impl IntoIterator<Item = u64>) -> Seeds {
         env_var(DURATION_VARIABLE),
     ) {
         Ok(Some(seeds)) => seeds,
-        Err(why) => panic!("{why}"),
+        Err(problem) => panic!("{problem}"),
         Ok(None) => {
             let own: Vec<u64> = own.into_iter().collect();
             assert!(
@@ -57,14 +57,16 @@ fn parse_overrides(
     time: Option<String>,
 ) -> Result<Option<Seeds>, String> {
     if let Some(text) = seed {
-        let seed = parse_seed(&text).map_err(|why| format!("{SEED_VARIABLE}: {why}"))?;
+        let seed = parse_seed(&text).map_err(|problem| format!("{SEED_VARIABLE}: {problem}"))?;
         return Ok(Some(Seeds::List(vec![seed])));
     }
     if seeds.is_none() && time.is_none() {
         return Ok(None);
     }
     let seeds = match seeds {
-        Some(text) => parse_seeds(&text).map_err(|why| format!("{SEEDS_VARIABLE}: {why}"))?,
+        Some(text) => {
+            parse_seeds(&text).map_err(|problem| format!("{SEEDS_VARIABLE}: {problem}"))?
+        }
         None => 1..=u64::MAX,
     };
     let time = match time {
@@ -121,8 +123,8 @@ mod tests {
             ("", "", "soon", "ZABSIM_FOR: invalid duration \"soon\""),
             ("", "", "0s", "ZABSIM_FOR: invalid duration \"0s\""),
         ] {
-            let why = parsed(seed, seeds, time).expect_err(part);
-            assert!(why.contains(part), "{why}");
+            let problem = parsed(seed, seeds, time).expect_err(part);
+            assert!(problem.contains(part), "{problem}");
         }
     }
 }

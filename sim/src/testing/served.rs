@@ -121,8 +121,8 @@ impl Served {
     /// If the command is rejected.
     pub fn control(&self, command: &str) {
         let response = self.request(command);
-        if let Some(why) = response["error"].as_str() {
-            panic!("`{command}`: {why}");
+        if let Some(problem) = response["error"].as_str() {
+            panic!("`{command}`: {problem}");
         }
     }
 

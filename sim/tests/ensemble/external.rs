@@ -254,7 +254,7 @@ fn invalid_faults_are_rejected_before_injection() {
         let validate = |action, lasts| clients.live.validate(&action, lasts);
         assert_eq!(validate(pause(3), Some(Duration::from_secs(1))), Ok(()));
         assert_eq!(validate(flap(1_000), None), Ok(()));
-        assert!(validate(pause(9), None).is_err_and(|why| why.contains("s9")));
+        assert!(validate(pause(9), None).is_err_and(|problem| problem.contains("s9")));
         assert!(validate(flap(0), None).is_err());
         assert!(validate(pause(1), Some(Duration::ZERO)).is_err());
     });
@@ -496,7 +496,9 @@ fn a_requested_fault_is_part_of_the_run() {
         let fault = ExternalInput::Fault(crash, Some(Duration::from_secs(1)));
         let reported = clients.live.input(Time::ZERO, fault);
         assert!(
-            reported.is_some_and(|reported| reported.is_ok_and(|did| did.contains("crashes"))),
+            reported.is_some_and(
+                |reported| reported.is_ok_and(|description| description.contains("crashes"))
+            ),
             "the result describes the fault"
         );
         clients.advance_ms(5_000);
@@ -535,13 +537,15 @@ fn a_claim_gets_its_requested_grace_period() {
                 end,
                 grace_us,
             };
-            let by_word = Some(ClaimEnd::ByWord);
-            let first = claim("one", by_word, grace_us);
+            let until_released = Some(ClaimEnd::ByWord);
+            let first = claim("one", until_released, grace_us);
             clients.live.input(Time::ZERO, first);
             let expire = ExternalInput::Expire(one.session);
             clients.live.input(Time::ZERO, expire);
             clients.advance_ms(200);
-            clients.live.input(Time::ZERO, claim("two", by_word, None));
+            clients
+                .live
+                .input(Time::ZERO, claim("two", until_released, None));
             clients.advance_ms(200);
             clients.live.input(Time::ZERO, claim("one", None, None));
         })
@@ -669,10 +673,14 @@ fn a_fault_on_all_clients_also_affects_new_clients() {
         let (first, session) = clients.connect(1, None);
         clients.live.input(Time::ZERO, ExternalInput::Close(first));
         clients.connect(2, Some(&session));
-        let every = Vec::new;
+        let all_clients = Vec::new;
         for action in [
-            Action::ClientCut { clients: every() },
-            Action::ClientStall { clients: every() },
+            Action::ClientCut {
+                clients: all_clients(),
+            },
+            Action::ClientStall {
+                clients: all_clients(),
+            },
         ] {
             let fault = ExternalInput::Fault(action, None);
             clients.live.input(Time::ZERO, fault);
@@ -742,17 +750,17 @@ fn clients_can_be_served_after_the_recording_is_full() {
         }
         assert_eq!(sessions.len(), 5);
         // A new client does not inherit the stall of the client whose slot it reuses.
-        let (id, gone) = clients.connect(2, None);
+        let (id, old_client) = clients.connect(2, None);
         let stalled = vec![
             clients
                 .live
-                .client_of(gone.session)
+                .client_of(old_client.session)
                 .expect("the session has a client"),
         ];
         for input in [
             ExternalInput::Fault(Action::ClientStall { clients: stalled }, None),
             ExternalInput::Close(id),
-            ExternalInput::Expire(gone.session),
+            ExternalInput::Expire(old_client.session),
         ] {
             clients.live.input(Time::ZERO, input);
         }
@@ -764,13 +772,13 @@ fn clients_can_be_served_after_the_recording_is_full() {
         assert_eq!(clients.call(other, 1, Op::CloseSession), Ok(Reply::Closed));
         assert!(clients.live.open_sessions().len() == 1 && clients.live.is_calm());
     }
-    let (full, record) = std::sync::mpsc::channel();
+    let (sender, receiver) = std::sync::mpsc::channel();
     let run = |continues_when_full: bool| {
-        let full = full.clone();
+        let sender = sender.clone();
         let drive = move |live: &mut Live<'_>| {
             if continues_when_full {
                 live.outlive_record(move |recorded| {
-                    full.send(recorded).expect("the receiver is alive")
+                    sender.send(recorded).expect("the receiver is alive")
                 });
             }
             drive(&mut Clients::new(live));
@@ -784,9 +792,11 @@ fn clients_can_be_served_after_the_recording_is_full() {
         continued.history.len() < 10,
         "only the final events are recorded"
     );
-    let recorded = record.try_recv().expect("the recording reached its limit");
+    let recorded = receiver
+        .try_recv()
+        .expect("the recording reached its limit");
     assert!(
-        record.try_recv().is_err(),
+        receiver.try_recv().is_err(),
         "the limit is reported only once"
     );
     assert_eq!(Some(&recorded), ended.inputs.as_ref());

@@ -335,7 +335,7 @@ fn a_lost_watch_must_be_set_again() {
 }
 
 #[test]
-fn a_herd_consists_of_many_contenders() {
+fn a_herd_is_reported_only_with_many_contenders() {
     /// Lets hosts 0 to `contenders` try to create the lock node, and makes all hosts except 0 send
     /// `watch`. Host 0 then releases the lock.
     fn contend(app: &mut Hosts<'_, '_>, contenders: usize, mode: CreateMode, watch: Op) {

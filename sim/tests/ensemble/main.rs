@@ -443,8 +443,8 @@ fn a_leader_that_stays_down_does_not_block_the_others() {
         "{}",
         describe_run(&outcome)
     );
-    let stays = |entry: &TimelineEntry| entry.text() == "stays unavailable";
-    assert!(outcome.report.timeline.iter().any(stays));
+    let stays_unavailable = |entry: &TimelineEntry| entry.text() == "stays unavailable";
+    assert!(outcome.report.timeline.iter().any(stays_unavailable));
     assert_eq!(outcome.report.elections, 2);
 }
 
@@ -479,9 +479,9 @@ fn fault_at(label: &str, at_ms: u64, action: Action) -> Fault {
     }
 }
 
-fn timeline_contains(outcome: &RunOutcome, words: &str) -> bool {
+fn timeline_contains(outcome: &RunOutcome, phrase: &str) -> bool {
     let mut timeline = outcome.report.timeline.iter();
-    timeline.any(|line| line.text().contains(words))
+    timeline.any(|line| line.text().contains(phrase))
 }
 
 /// Damage that no protocol could tolerate is skipped with a reason, and is not counted.
@@ -578,16 +578,16 @@ fn a_minority_that_stays_down_does_not_block_the_others() {
             describe_run(&outcome)
         );
         let timeline = &outcome.report.timeline;
-        let stays = |entry: &&TimelineEntry| entry.text() == "stays unavailable";
-        let dead: Vec<&str> = timeline
+        let stays_unavailable = |entry: &&TimelineEntry| entry.text() == "stays unavailable";
+        let unavailable: Vec<&str> = timeline
             .iter()
-            .filter(stays)
+            .filter(stays_unavailable)
             .map(|e| e.who.as_str())
             .collect();
-        assert_eq!(dead.len(), 2, "{}", describe_run(&outcome));
+        assert_eq!(unavailable.len(), 2, "{}", describe_run(&outcome));
         let late = timeline.iter().filter(|line| line.at > Time(4_000_000));
         let recoveries = late.filter(|line| {
-            line.text().contains("recovers from disk") && dead.contains(&line.who.as_str())
+            line.text().contains("recovers from disk") && unavailable.contains(&line.who.as_str())
         });
         assert_eq!(recoveries.count(), 0, "{}", describe_run(&outcome));
     }
@@ -608,8 +608,8 @@ impl Future for BusyLoop {
 /// A program that prevents virtual time from advancing ends the run with an explanation.
 #[test]
 fn a_program_that_never_blocks_is_stuck() {
-    type Endless = fn(zabsim::ProgramContext) -> zabsim::BoxFuture;
-    let cases: [(Endless, &str); 3] = [
+    type EndlessProgram = fn(zabsim::ProgramContext) -> zabsim::BoxFuture;
+    let cases: [(EndlessProgram, &str); 3] = [
         (
             |_| Box::pin(BusyLoop),
             "the program of c1 keeps waking itself",
@@ -637,7 +637,7 @@ fn a_program_that_never_blocks_is_stuck() {
             "the program of c1 keeps waking itself",
         ),
     ];
-    for (program, why) in cases {
+    for (program, expected_message) in cases {
         for runtime in [Runtime::default(), Runtime::Bare] {
             let options = RunOptions {
                 runtime,
@@ -655,7 +655,7 @@ fn a_program_that_never_blocks_is_stuck() {
                 .violation
                 .expect("the run has a violation")
                 .message;
-            assert!(message.contains(why), "{message}");
+            assert!(message.contains(expected_message), "{message}");
         }
     }
 }

@@ -78,15 +78,19 @@ mod tests {
     #[test]
     fn frames_are_reassembled_from_chunks_of_any_size() {
         let stream = [0, 0, 0, 2, 7, 8, 0, 0, 0, 0, 0, 0, 0, 1, 9, 0, 0];
-        for piece in 1..=stream.len() {
+        for chunk_bytes in 1..=stream.len() {
             let (mut frames, mut found) = (Frames::default(), Vec::new());
-            for bytes in stream.chunks(piece) {
+            for bytes in stream.chunks(chunk_bytes) {
                 frames.push(bytes);
                 while let Some(frame) = frames.next(2).expect("the lengths are valid") {
                     found.push(frame.to_vec());
                 }
             }
-            assert_eq!(found, [vec![7, 8], vec![], vec![9]], "{piece} at a time");
+            assert_eq!(
+                found,
+                [vec![7, 8], vec![], vec![9]],
+                "{chunk_bytes} at a time"
+            );
         }
     }
 

@@ -194,14 +194,14 @@ mod tests {
         all.extend(encode_packet(10, 1 << 32, None));
         all.extend(encode_packet(12, 0, None));
         let expected = ["LEADERINFO", "SNAP", "NEWLEADER", "UPTODATE"];
-        for piece in [1, 3, 20, all.len()] {
+        for chunk_bytes in [1, 3, 20, all.len()] {
             let mut stream = QuorumStream::default();
             let mut found = Vec::new();
-            for bytes in all.chunks(piece) {
+            for bytes in all.chunks(chunk_bytes) {
                 stream.receive(bytes);
                 found.extend(drain_packet_names(&mut stream));
             }
-            assert_eq!(found, expected, "in pieces of {piece}");
+            assert_eq!(found, expected, "in pieces of {chunk_bytes}");
         }
     }
 

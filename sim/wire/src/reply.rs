@@ -118,7 +118,7 @@ fn write_body(w: &mut Writer<'_>, reply: &Reply) {
         Reply::Synced { path } => w.text(path),
         Reply::Multi { results } => {
             for reply in results {
-                write_multi_header(w, part_opcode(reply), false, 0);
+                write_multi_header(w, multi_result_opcode(reply), false, 0);
                 write_body(w, reply);
             }
             write_multi_header(w, ERROR, true, -1);
@@ -133,7 +133,7 @@ fn write_body(w: &mut Writer<'_>, reply: &Reply) {
             for result in results {
                 match result {
                     Ok(reply) => {
-                        write_multi_header(w, part_opcode(reply), false, 0);
+                        write_multi_header(w, multi_result_opcode(reply), false, 0);
                         write_body(w, reply);
                     }
                     Err(error) => write_failed_result(w, *error),
@@ -189,7 +189,7 @@ fn write_failed_result(w: &mut Writer<'_>, error: ErrorCode) {
 }
 
 /// Returns the opcode that labels one result of a multi.
-fn part_opcode(reply: &Reply) -> i32 {
+fn multi_result_opcode(reply: &Reply) -> i32 {
     match reply {
         Reply::Created { stat: None, .. } => CREATE,
         Reply::Created { .. } => CREATE_2,

@@ -63,7 +63,7 @@ pub enum SaslProblem {
 
 impl fmt::Display for SaslProblem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let short = |user: &str| user.chars().take(NAME_CHARS_MAX).collect::<String>();
+        let shorten = |user: &str| user.chars().take(NAME_CHARS_MAX).collect::<String>();
         match self {
             SaslProblem::Kerberos => f.write_str("zabsim does not support Kerberos (SASL GSSAPI)"),
             SaslProblem::NoAccounts => f.write_str("the servers have no SASL accounts"),
@@ -74,9 +74,9 @@ impl fmt::Display for SaslProblem {
             SaslProblem::InvalidField(name) => {
                 write!(f, "missing or invalid `{name}` in a DIGEST-MD5 response")
             }
-            SaslProblem::UnknownUser(user) => write!(f, "unknown SASL user {:?}", short(user)),
+            SaslProblem::UnknownUser(user) => write!(f, "unknown SASL user {:?}", shorten(user)),
             SaslProblem::WrongPassword(user) => {
-                write!(f, "wrong password for the SASL user {:?}", short(user))
+                write!(f, "wrong password for the SASL user {:?}", shorten(user))
             }
         }
     }
@@ -124,7 +124,7 @@ impl Login {
 
     /// Whether a required login is still incomplete. Until it completes, the connection accepts
     /// only authentication requests.
-    pub(crate) fn is_awaited(&self) -> bool {
+    pub(crate) fn is_required_but_incomplete(&self) -> bool {
         matches!(self.mode, Sasl::Verify { is_required, .. } if is_required)
             && self.stage != Stage::Complete
     }
@@ -185,7 +185,7 @@ pub(crate) fn is_kerberos(token: &[u8]) -> bool {
 pub fn relayed_token(op: &Op) -> Option<Vec<u8>> {
     match op {
         Op::AddAuth { scheme, auth } if &**scheme == SASL_TOKEN => {
-            Some(auth.chars().map(|letter| letter as u8).collect())
+            Some(auth.chars().map(|character| character as u8).collect())
         }
         _ => None,
     }

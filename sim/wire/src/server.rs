@@ -368,7 +368,7 @@ impl ServerConnection {
             decoded,
         } = request::decode(frame);
         let (expected, frame) = match decoded {
-            _ if self.login.is_awaited() && !matches!(opcode, AUTH | SASL) => {
+            _ if self.login.is_required_but_incomplete() && !matches!(opcode, AUTH | SASL) => {
                 self.login.problem = Some(SaslProblem::Required);
                 self.deny(ErrorCode::SessionClosedRequireSaslAuth, false)
             }
@@ -453,8 +453,9 @@ impl ServerConnection {
                 None => return,
             },
             ServerFrame::WatchesSet { zxid } => {
-                let decoded = self.take_pending(|pending| pending.expected == Expected::WatchesSet);
-                let (xid, error) = (decoded.xid, 0);
+                let answered =
+                    self.take_pending(|pending| pending.expected == Expected::WatchesSet);
+                let (xid, error) = (answered.xid, 0);
                 Unsent::Header(Header { xid, zxid, error })
             }
             ServerFrame::Pong { zxid } => self.on_pong(zxid),

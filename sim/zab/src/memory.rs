@@ -105,13 +105,13 @@ impl MemoryDisk {
         self.files.retain(|_, file| {
             let durable = file.durable.unwrap_or(0);
             let volatile = file.bytes.len() - durable;
-            let stays = if volatile == 0 {
+            let surviving_bytes = if volatile == 0 {
                 0
             } else {
                 kept(volatile).min(volatile)
             };
-            file.bytes.truncate(durable + stays);
-            let exists = file.durable.is_some() || stays > 0;
+            file.bytes.truncate(durable + surviving_bytes);
+            let exists = file.durable.is_some() || surviving_bytes > 0;
             file.durable = Some(file.bytes.len());
             exists
         });

@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn a_learner_with_everything_gets_an_empty_diff() {
+    fn an_up_to_date_learner_gets_an_empty_diff() {
         assert_eq!(decision_for(z(3, 2), Zxid::ZERO), Decision::EmptyDiff);
     }
 

@@ -42,7 +42,7 @@ fn commit(bus: &mut Bus, txns: u32) {
 
 /// Partitions leader s3, makes it log `txns` proposals that no other server receives, and waits for
 /// the failover to s2.
-fn strand_a_proposal_on_s3(bus: &mut Bus, txns: u32) {
+fn leave_uncommitted_proposals_on_s3(bus: &mut Bus, txns: u32) {
     bus.partition(s(1), s(3));
     bus.partition(s(2), s(3));
     for _ in 0..txns {
@@ -115,7 +115,7 @@ fn snap_for_a_follower_that_missed_more_than_memory_holds() {
 #[test]
 fn trunc_for_an_uncommitted_tail() {
     let mut bus = three_servers(1, |_| {});
-    strand_a_proposal_on_s3(&mut bus, 2);
+    leave_uncommitted_proposals_on_s3(&mut bus, 2);
     bus.take_transcript();
     bus.partitions.clear();
     bus.settle();
@@ -125,7 +125,7 @@ fn trunc_for_an_uncommitted_tail() {
 #[test]
 fn trunc_and_diff_for_a_diverged_tail() {
     let mut bus = three_servers(1, |_| {});
-    strand_a_proposal_on_s3(&mut bus, 2);
+    leave_uncommitted_proposals_on_s3(&mut bus, 2);
     commit(&mut bus, 1);
     bus.take_transcript();
     bus.partitions.clear();
@@ -184,7 +184,7 @@ fn a_blank_disk_joins_and_counts_only_when_the_leader_has_proven_itself() {
 }
 
 #[test]
-fn a_blank_disk_makes_no_quorum() {
+fn a_blank_server_cannot_complete_a_quorum() {
     let mut bus = three_servers(2, |_| {});
     bus.crash(s(1));
     bus.crash(s(2));
@@ -595,8 +595,8 @@ fn hierarchical_reconfiguration_needs_both_quorums() {
         }
         bus.run_for(20 * SECOND_US);
         let membership = bus.nodes[&s(4)].peer().membership();
-        let in_force = membership.active().version() == zxid;
-        assert_eq!(in_force, by_old && by_new, "without {down:?}");
+        let is_active = membership.active().version() == zxid;
+        assert_eq!(is_active, by_old && by_new, "without {down:?}");
         if let Some(id) = down {
             let pending = membership.pending().map(|config| config.version());
             assert_eq!(pending, Some(zxid), "without {down:?}");

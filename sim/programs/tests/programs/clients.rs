@@ -18,7 +18,7 @@ fn assert_election_reproduces(language: &str) {
         std::env::var(format!("{language}_CLIENT")).expect("tests/clients/run sets the command");
     let seeds: u64 =
         std::env::var("SEEDS").map_or(5, |seeds| seeds.parse().expect("SEEDS is a number"));
-    let (begin, mut steps, mut different) = (Instant::now(), 0, std::collections::BTreeSet::new());
+    let (begin, mut steps, mut distinct) = (Instant::now(), 0, std::collections::BTreeSet::new());
     for seed in 0..seeds {
         let launches: Vec<Launch> = ["one", "two", "three"]
             .into_iter()
@@ -52,12 +52,12 @@ fn assert_election_reproduces(language: &str) {
         );
         assert!(first == second, "seed {seed} does not reproduce: {lines:?}");
         steps += first.steps + second.steps;
-        different.insert(format!("{:?}", first.outputs));
+        distinct.insert(format!("{:?}", first.outputs));
     }
     let runs = 2 * seeds as u32;
     println!(
         "{language}: {seeds} seeds reproduced, {} distinct; {:?} per run, {:?} per step",
-        different.len(),
+        distinct.len(),
         begin.elapsed() / runs,
         begin.elapsed() / steps.max(1) as u32,
     );

@@ -24,27 +24,27 @@ fn the_seed_determines_the_schedule() {
     for (seed, first) in runs.iter().enumerate() {
         assert_eq!(*first, run(&program, seed as u64, 100), "seed {seed}");
     }
-    let different: BTreeSet<String> = runs
+    let distinct: BTreeSet<String> = runs
         .iter()
         .map(|run| format!("{:?}", run.outputs))
         .collect();
     assert!(
-        different.len() > 15,
+        distinct.len() > 15,
         "{} of 20 seeds are different",
-        different.len()
+        distinct.len()
     );
 }
 
 #[test]
 fn preemption_exposes_a_race() {
     let program = compiled("races");
-    let lost = |switches| {
+    let count_lost_updates = |switches| {
         let runs = (0..20).map(|seed| run(&program, seed, switches));
         runs.filter(|run| crate::harness::text(&run.outputs, 1).contains("an update was lost"))
             .count()
     };
-    assert_eq!(lost(0), 0);
-    assert!(lost(200) > 5);
+    assert_eq!(count_lost_updates(0), 0);
+    assert!(count_lost_updates(200) > 5);
 }
 
 #[test]

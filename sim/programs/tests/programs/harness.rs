@@ -14,9 +14,9 @@ pub const LATENCY_NS: u64 = 1_000_000;
 /// selects static linking, and `.musl` or `.musl-static` selects musl.
 pub fn compiled(name: &str) -> String {
     // Concurrent tests share one build.
-    static DONE: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
-    let mut done = DONE.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(program) = done.get(name) {
+    static COMPILED: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
+    let mut executables = COMPILED.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(program) = executables.get(name) {
         return program.clone();
     }
     let sources = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/calls");
@@ -50,7 +50,7 @@ pub fn compiled(name: &str) -> String {
         );
     }
     let program = program.to_string_lossy().into_owned();
-    done.insert(name.to_owned(), program.clone());
+    executables.insert(name.to_owned(), program.clone());
     program
 }
 
@@ -136,17 +136,17 @@ pub fn run(launches: &[Launch], server: &mut dyn Server, end_ns: u64) -> Run {
     };
     // An entry is a time, a sequence number, a program and an input. A wakeup has no input.
     let mut queue = BinaryHeap::new();
-    let mut order = 0;
+    let mut sequence = 0;
     let mut wakes = BTreeMap::new();
     for program in 0..programs.len() {
         queue.push(Reverse((
             program as u64 * 1000,
-            order,
+            sequence,
             program,
             None::<UnorderedInput>,
         )));
         wakes.insert(program, program as u64 * 1000);
-        order += 1;
+        sequence += 1;
     }
     while let Some(Reverse((now, _, program, input))) = queue.pop() {
         if now > end_ns {
@@ -169,11 +169,11 @@ pub fn run(launches: &[Launch], server: &mut dyn Server, end_ns: u64) -> Run {
         let mut send = |time: u64, to: usize, input: Input| {
             queue.push(Reverse((
                 time.max(now) + 2 * LATENCY_NS,
-                order,
+                sequence,
                 to,
                 Some(UnorderedInput(input)),
             )));
-            order += 1;
+            sequence += 1;
         };
         for (time, output) in step.outputs {
             match &output {
@@ -216,8 +216,8 @@ pub fn run(launches: &[Launch], server: &mut dyn Server, end_ns: u64) -> Run {
         run.ends[program] = step.end;
         if let Some(wake) = step.wake {
             wakes.insert(program, wake.max(now));
-            queue.push(Reverse((wake.max(now), order, program, None)));
-            order += 1;
+            queue.push(Reverse((wake.max(now), sequence, program, None)));
+            sequence += 1;
         }
     }
     run

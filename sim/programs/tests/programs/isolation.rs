@@ -55,7 +55,7 @@ impl Host {
 }
 
 #[test]
-fn the_machine_is_fixed() {
+fn the_program_sees_the_same_host_on_every_machine() {
     for (script, expected) in [
         (
             "pwd -P; echo $HOME; realpath ../host; readlink /proc/$$/cwd",
@@ -180,7 +180,7 @@ fn the_use_of_outside_files_is_reported_and_caches_are_not_written() {
 }
 
 #[test]
-fn a_child_with_a_missing_library_fails_alone() {
+fn a_missing_library_fails_only_the_child_process() {
     let script = "sed s/libc.so.6/libQ.so.6/ /bin/true >t; chmod +x t; ./t || echo $?";
     assert_eq!(Host::new().run(script), "127");
 }
@@ -196,7 +196,7 @@ fn read_only_directories_can_be_removed() {
 #[test]
 #[ignore = "runs as a child process of the next test"]
 fn under_seccomp() {
-    the_machine_is_fixed();
+    the_program_sees_the_same_host_on_every_machine();
     let mut host = Host::new();
     for name in ["ipc", "messages"] {
         host.run(&format!("'{}'", compiled(name)));

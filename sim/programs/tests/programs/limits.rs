@@ -110,7 +110,7 @@ fn a_busy_thread_is_reported_with_its_stack() {
 }
 
 #[test]
-fn processes_threads_and_files_run_out() {
+fn a_call_that_exceeds_a_resource_limit_fails() {
     for (mode, expected) in [
         ("fork", "7 children, then EAGAIN\n"),
         ("thread", "31 threads, then EAGAIN\n"),
@@ -188,7 +188,7 @@ fn a_kill_by_the_machine_is_not_a_crash_of_the_program() {
         .expect("the step succeeds")
         .end;
     assert!(
-        matches!(&end, Some(End::Unknown(why)) if why.contains("signal 9")),
+        matches!(&end, Some(End::Unknown(problem)) if problem.contains("signal 9")),
         "{end:?}"
     );
 }
@@ -201,8 +201,8 @@ fn count_live_processes(group: i32) -> usize {
     all.filter_map(|entry| std::fs::read_to_string(entry.path().join("stat")).ok())
         .filter(|stat| {
             let mut fields = stat.rsplit(") ").next().unwrap_or_default().split(' ');
-            let (state, _, own) = (fields.next(), fields.next(), fields.next());
-            state != Some("Z") && own.and_then(|own| own.parse().ok()) == Some(group)
+            let (state, _, process_group) = (fields.next(), fields.next(), fields.next());
+            state != Some("Z") && process_group.and_then(|id| id.parse().ok()) == Some(group)
         })
         .count()
 }

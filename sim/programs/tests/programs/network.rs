@@ -154,7 +154,7 @@ fn a_pause_only_advances_the_clock() {
 #[test]
 fn scripts_and_their_children_are_simulated() {
     let directory = tempfile::tempdir().expect("a temporary directory can be created");
-    let lines = "#!/usr/bin/env sh\necho $(uname -n) at $(date +%s)\nexec sh -c 'sleep 5; date +%s; printf end'\n";
+    let script = "#!/usr/bin/env sh\necho $(uname -n) at $(date +%s)\nexec sh -c 'sleep 5; date +%s; printf end'\n";
     // Write the script in a child process. Otherwise a concurrent test could inherit the open file,
     // and executing it would fail with `ETXTBSY`.
     let written = std::process::Command::new("sh")
@@ -162,7 +162,7 @@ fn scripts_and_their_children_are_simulated() {
             "-c",
             "printf %s \"$1\" >start && chmod +x start",
             "sh",
-            lines,
+            script,
         ])
         .current_dir(directory.path())
         .status();

@@ -27,7 +27,7 @@ pub struct ZooKeeper {
     last_zxid: i64,
     sessions: BTreeMap<Client, i64>,
     /// The bytes received so far of each client's incomplete request.
-    parts: BTreeMap<Client, Vec<u8>>,
+    partial_requests: BTreeMap<Client, Vec<u8>>,
     /// The watches that have not fired, as (path, whether it is a child watch, client).
     watches: Vec<(String, bool, Client)>,
 }
@@ -90,7 +90,7 @@ impl Server for ZooKeeper {
     }
 
     fn receive(&mut self, from: Client, bytes: &[u8]) -> Option<Responses> {
-        let mut all = self.parts.remove(&from).unwrap_or_default();
+        let mut all = self.partial_requests.remove(&from).unwrap_or_default();
         all.extend(bytes);
         let mut responses = Vec::new();
         while let Some((length, rest)) = all.split_first_chunk() {
@@ -102,7 +102,7 @@ impl Server for ZooKeeper {
             all.drain(..4 + length);
             responses.extend(self.response(from, &message));
         }
-        self.parts.insert(from, all);
+        self.partial_requests.insert(from, all);
         Some(responses)
     }
 }
@@ -176,7 +176,7 @@ impl ZooKeeper {
         };
         self.nodes.entry(String::new()).or_default();
         let message = &mut &*message;
-        let (number, operation) = (int(message), int(message));
+        let (xid, operation) = (int(message), int(message));
         let reply = match operation {
             // create, create2, createContainer
             1 | 15 | 19 => self.create(session, operation, message, &mut responses),
@@ -209,10 +209,7 @@ impl ZooKeeper {
             _ => Err(UNIMPLEMENTED),
         };
         let (error, body) = reply.map_or_else(|error| (error, Vec::new()), |body| (0, body));
-        let mut reply = Writer::default()
-            .int(number)
-            .long(self.last_zxid)
-            .int(error);
+        let mut reply = Writer::default().int(xid).long(self.last_zxid).int(error);
         reply.0.extend(body);
         responses.push((client, reply.frame()));
         responses

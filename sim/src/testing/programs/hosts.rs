@@ -45,8 +45,8 @@ impl Programs {
     /// # Panics
     /// If the pattern is invalid, or the patterns of this test exceed the limits on their size.
     pub fn ready_on_line(mut self, pattern: &str) -> Programs {
-        if let Err(why) = self.patterns.admit(pattern) {
-            panic!("invalid readiness pattern: {why}");
+        if let Err(problem) = self.patterns.admit(pattern) {
+            panic!("invalid readiness pattern: {problem}");
         }
         self.host(|host| host.ready = Some(Readiness::Line(pattern.to_string())))
     }

@@ -186,7 +186,7 @@ fn null_is_accepted_as_in_zookeeper() {
 /// also make it a container.
 #[test]
 fn create_flags_depend_on_the_opcode() {
-    let alone = |opcode, flags: &str| {
+    let decode_standalone = |opcode, flags: &str| {
         let ttl = if opcode == 21 { "0000000000000005" } else { "" };
         let body = format!("00000002 2f61 00000000 00000000 {flags} {ttl}");
         match decode_op(opcode, &body) {
@@ -208,7 +208,7 @@ fn create_flags_depend_on_the_opcode() {
         (21, "00000000", invalid(0, Some(5))),
     ] {
         assert_eq!(
-            alone(opcode, flags),
+            decode_standalone(opcode, flags),
             (mode, opcode != 1),
             "{opcode} {flags}"
         );

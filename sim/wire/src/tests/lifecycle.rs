@@ -50,17 +50,17 @@ fn expiry_is_reported_before_the_connection_closes() {
 /// A prefix of the right password must not become valid when it is padded to 16 bytes.
 #[test]
 fn a_password_of_the_wrong_length_stays_invalid() {
-    let right = [7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 0];
+    let correct_password = [7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 0];
     for length in [0, 4, 15, 17] {
         let mut frame = from_hex("00000000 0000000000000000 00000fa0 0100000000000001");
         frame.extend((length as i32).to_be_bytes());
-        frame.extend(right.iter().cycle().take(length));
+        frame.extend(correct_password.iter().cycle().take(length));
         let mut server = ServerConnection::new(Limits::default());
         server.receive(&(frame.len() as i32).to_be_bytes());
         server.receive(&frame);
         match drain_events(&mut server).pop() {
             Some(Event::Frame(ClientFrame::Connect(request))) => {
-                assert_ne!(request.password, right, "{length}");
+                assert_ne!(request.password, correct_password, "{length}");
             }
             other => panic!("{other:?}"),
         }
@@ -68,7 +68,7 @@ fn a_password_of_the_wrong_length_stays_invalid() {
 }
 
 #[test]
-fn a_four_letter_word_gets_a_response_and_closes() {
+fn the_connection_closes_after_the_response_to_a_four_letter_word() {
     for word in Word::ALL {
         let mut server = ServerConnection::new(Limits::default());
         server.receive(&word.text().as_bytes()[..3]);

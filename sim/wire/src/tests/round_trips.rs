@@ -162,9 +162,9 @@ fn op() -> impl Strategy<Value = Op> {
             version
         }),
         (text(), text()).prop_map(|(scheme, auth)| Op::AddAuth { scheme, auth }),
-        (text(), any::<bool>()).prop_map(|(path, all)| Op::AddWatch {
+        (text(), any::<bool>()).prop_map(|(path, is_recursive)| Op::AddWatch {
             path,
-            mode: match all {
+            mode: match is_recursive {
                 true => AddWatchMode::PersistentRecursive,
                 false => AddWatchMode::Persistent,
             }
@@ -341,14 +341,14 @@ proptest! {
     #[test]
     fn requests_and_replies_round_trip(
         exchanges in vec((exchange(), event()), 1..6),
-        piece in 1..200_usize,
+        chunk_bytes in 1..200_usize,
     ) {
         let (mut client, mut server) = connected();
         for ((requested, _), _) in &exchanges {
             client.send(requested).expect("the frame can be encoded");
         }
         let mut received = Vec::new();
-        for bytes in client.take_output().chunks(piece) {
+        for bytes in client.take_output().chunks(chunk_bytes) {
             server.receive(bytes);
             received.extend(drain_events(&mut server));
         }
@@ -360,19 +360,19 @@ proptest! {
             server.send(sent.clone());
             expected.extend([event, sent]);
         }
-        let mut got = Vec::new();
-        for bytes in drain_output(&mut server).chunks(piece) {
+        let mut decoded = Vec::new();
+        for bytes in drain_output(&mut server).chunks(chunk_bytes) {
             client.receive(bytes);
             while let Some(frame) = client.poll_frame().expect("the frame is valid") {
-                got.push(frame);
+                decoded.push(frame);
             }
         }
-        prop_assert_eq!(got.iter().collect::<Vec<_>>(), expected);
+        prop_assert_eq!(decoded.iter().collect::<Vec<_>>(), expected);
     }
 
     #[test]
     fn handshakes_round_trip(
-        seen in 0..i64::MAX as u64,
+        last_zxid in 0..i64::MAX as u64,
         timeout_ms in 0..i32::MAX as u32,
         session in any::<i64>(),
         password in any::<[u8; 16]>(),
@@ -380,7 +380,7 @@ proptest! {
     ) {
         let session = SessionId(session);
         let connect = ClientFrame::Connect(ConnectRequest {
-            last_zxid_seen: Zxid(seen), timeout_ms, session, password, read_only,
+            last_zxid_seen: Zxid(last_zxid), timeout_ms, session, password, read_only,
         });
         let server_id = ServerId(3);
         let connected = ServerFrame::Connected(ConnectReply {
@@ -399,7 +399,7 @@ proptest! {
     /// Neither end panics or hangs on arbitrary bytes. Decoded requests are answered, to exercise
     /// the reply path too.
     #[test]
-    fn any_bytes_are_read_or_refused(
+    fn arbitrary_bytes_cause_no_panic_or_hang(
         frames in vec((0..120_i32, vec(any::<u8>(), 0..60)), 1..5),
     ) {
         let (mut client, mut server) = connected();

@@ -93,7 +93,7 @@ fn kerberos_is_named_as_the_problem() {
 }
 
 #[test]
-fn a_required_login_comes_first() {
+fn a_request_before_a_required_login_is_denied() {
     let denied = Err(ErrorCode::SessionClosedRequireSaslAuth);
     assert_eq!(
         call(&mut verifying("secret", true), Op::WhoAmI),

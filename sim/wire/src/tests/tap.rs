@@ -80,7 +80,9 @@ fn an_invalid_frame_is_reported_and_decoding_continues() {
     let (mut tap, mut client, _) = connected();
     // An unknown opcode.
     let received = tap.client_says(&from_hex("00000008 00000001 000003e7"));
-    assert!(matches!(&received[..], [Heard::Unreadable(why)] if why.contains("unknown operation")));
+    assert!(
+        matches!(&received[..], [Heard::Unreadable(text)] if text.contains("unknown operation"))
+    );
     let op = Op::Sync {
         path: "/".into(),
         mode: SyncMode::Leader,
@@ -92,7 +94,7 @@ fn an_invalid_frame_is_reported_and_decoding_continues() {
     // A reply that matches no request.
     let received = tap.server_says(&from_hex("00000010 00000063 0000000000000001 00000000"));
     assert!(
-        matches!(&received[..], [Heard::Unreadable(why)] if why.contains("waits for its answer"))
+        matches!(&received[..], [Heard::Unreadable(text)] if text.contains("waits for its answer"))
     );
 }
 
@@ -104,7 +106,7 @@ fn four_letter_words_and_other_protocols_are_not_decoded() {
     // The start of a TLS handshake.
     let mut tap = Tap::new(ServerId(1));
     let received = tap.client_says(&from_hex("16030100 f4010000 f00303"));
-    assert!(matches!(&received[..], [Heard::Unreadable(why)] if why.contains("TLS")));
+    assert!(matches!(&received[..], [Heard::Unreadable(text)] if text.contains("TLS")));
     // The error is reported only once.
     assert_eq!(tap.client_says(&from_hex("16030100")), []);
 }

@@ -377,7 +377,7 @@ mod tests {
     }
 
     #[test]
-    fn encoding_round_trips_and_prefixes_do_not() {
+    fn only_the_complete_encoding_round_trips() {
         let mut groups = QuorumConfig::majority([1, 2, 3].map(PeerId));
         groups.observers.insert(PeerId(9));
         groups.rule = QuorumRule::Hierarchical {

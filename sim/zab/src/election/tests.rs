@@ -435,7 +435,7 @@ fn peer_between_roles_does_not_respond() {
 
 /// Five peers finish their election despite heavy message loss in the first ten seconds.
 #[test]
-fn lossy_elections_end() {
+fn elections_finish_despite_message_loss() {
     for salt in 0..200u64 {
         let mut bus = Bus::new(&five_voters());
         bus.seq = salt << 32;

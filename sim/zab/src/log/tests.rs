@@ -104,7 +104,7 @@ fn a_segment_with_a_successor_is_never_torn() {
 
 /// A bit flip in any byte that a mark declares durable is reported as corruption.
 #[test]
-fn damage_below_a_mark_is_refused() {
+fn damage_to_bytes_marked_durable_is_rejected() {
     let (bytes, offsets) = segment();
     let last_mark = offsets[3] - MARK_LEN;
     for at in 0..last_mark {
@@ -193,7 +193,7 @@ fn header_that_disagrees_with_the_file_name_is_rejected() {
 }
 
 #[test]
-fn zxids_follow_each_other_within_an_epoch_and_across() {
+fn a_zxid_must_be_the_next_in_its_epoch_or_start_a_later_epoch() {
     let z = |epoch, counter| Zxid::new(crate::Epoch(epoch), counter);
     assert!(follows(z(1, 4), z(1, 5)) && follows(z(1, 4), z(3, 1)) && follows(Zxid::ZERO, z(0, 1)));
     assert!(!follows(z(1, 4), z(1, 6)), "a gap");

@@ -65,7 +65,7 @@ pub(super) fn parse_configuration(bytes: &[u8]) -> Result<Arc<Configuration>, St
             "{file}: found {len} bytes, expected a configuration"
         ));
     }
-    check_small(file, bytes)?;
+    verify_metadata_file(file, bytes)?;
     match Configuration::decode(&bytes[SMALL_LEN..]) {
         Some((config, [])) => Ok(Arc::new(config)),
         _ => Err(format!(
@@ -75,7 +75,7 @@ pub(super) fn parse_configuration(bytes: &[u8]) -> Result<Arc<Configuration>, St
 }
 
 /// Verifies a metadata file's magic number, kind and checksum.
-fn check_small(file: FileName, bytes: &[u8]) -> Result<(), String> {
+fn verify_metadata_file(file: FileName, bytes: &[u8]) -> Result<(), String> {
     let verify = || {
         if u32_at(bytes, 0) != SMALL_FILE_MAGIC || u32_at(bytes, 8) != kind_of(file) {
             return Err("another file's content".to_string());
@@ -102,7 +102,7 @@ pub(super) fn parse_small_file(file: FileName, bytes: &[u8]) -> Result<Epoch, St
         let len = bytes.len();
         return Err(format!("{file}: found {len} bytes, expected {SMALL_LEN}"));
     }
-    check_small(file, bytes)?;
+    verify_metadata_file(file, bytes)?;
     Ok(Epoch(u32_at(bytes, 12)))
 }
 

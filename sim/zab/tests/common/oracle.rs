@@ -54,15 +54,15 @@ impl Oracle {
         *self.counts.entry(what.into()).or_default() += 1;
     }
 
-    /// Records that server `by` considers `zxid` committed. Checks agreement and total order: all
-    /// committed transactions must form one chain.
-    fn commit(&mut self, by: PeerId, zxid: Zxid) {
+    /// Records that `server` considers `zxid` committed. Checks agreement and total order:
+    /// all committed transactions must form one chain.
+    fn commit(&mut self, server: PeerId, zxid: Zxid) {
         let last = self.last_committed();
         if zxid <= last {
             let known = self.committed.binary_search_by_key(&zxid, |txn| txn.zxid);
             assert!(
                 zxid == Zxid::ZERO || known.is_ok(),
-                "{by} commits {zxid}, which other servers skipped"
+                "{server} commits {zxid}, which other servers skipped"
             );
             return;
         }
@@ -75,7 +75,7 @@ impl Oracle {
         }
         assert_eq!(
             at, last,
-            "{by} commits {zxid}, but its history skips the committed {last}"
+            "{server} commits {zxid}, but its history skips the committed {last}"
         );
         self.committed.extend(chain.into_iter().rev());
     }

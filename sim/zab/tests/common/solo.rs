@@ -21,7 +21,7 @@ pub struct Solo {
     /// Whether disk operations are held until `release_disk`.
     pub disk_is_stuck: bool,
     /// The disk operations that are being held.
-    stuck: Vec<DiskOp>,
+    held_ops: Vec<DiskOp>,
 }
 
 impl Solo {
@@ -40,7 +40,7 @@ impl Solo {
             lines: Vec::new(),
             links: Vec::new(),
             disk_is_stuck: false,
-            stuck: Vec::new(),
+            held_ops: Vec::new(),
         };
         solo.input(Input::Boot);
         solo
@@ -58,7 +58,7 @@ impl Solo {
                 let peer_of = |link: LinkId| Some(links[link.0 as usize]);
                 self.lines.extend(describe_effect(s(1), effect, peer_of));
                 match effect {
-                    Effect::Disk(op) if self.disk_is_stuck => self.stuck.push(op.clone()),
+                    Effect::Disk(op) if self.disk_is_stuck => self.held_ops.push(op.clone()),
                     Effect::Disk(op) => inputs.extend(self.disk.perform(op.clone())),
                     Effect::Deliver { txn, .. } => {
                         inputs.push_back(Input::Applied { zxid: txn.zxid });
@@ -74,7 +74,7 @@ impl Solo {
     /// Performs the held disk operations.
     pub fn release_disk(&mut self) {
         self.disk_is_stuck = false;
-        for op in std::mem::take(&mut self.stuck) {
+        for op in std::mem::take(&mut self.held_ops) {
             if let Some(done) = self.disk.perform(op) {
                 self.input(done);
             }

@@ -339,11 +339,11 @@ impl CrashTest {
         self.settle();
         let floor = self.machine.storage.floor();
         let history = self.expected().history.clone();
-        let fixed = history
+        let up_to_floor = history
             .iter()
             .filter(|record| zxid_of(record) <= floor)
             .count();
-        let reported = fixed + usize::from(share) * (history.len() - fixed + 1) / 256;
+        let reported = up_to_floor + usize::from(share) * (history.len() - up_to_floor + 1) / 256;
         let to = reported
             .checked_sub(1)
             .map_or(Zxid::ZERO, |last| zxid_of(&history[last]));

@@ -339,7 +339,7 @@ fn recover_after_damage(mut disk: Disk, change: impl FnOnce(&mut Disk)) -> Vec<E
 /// After any bit flip or truncation of one file, recovery either fails or returns history that this
 /// server really had.
 #[test]
-fn no_damage_to_one_file_panics_a_boot_or_invents_history() {
+fn a_damaged_file_never_causes_a_panic_or_invented_history() {
     let files: BTreeMap<FileName, Payload> = populated_machine()
         .disk
         .files

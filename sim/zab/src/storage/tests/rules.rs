@@ -202,7 +202,7 @@ fn trunc_waits_for_a_complete_snapshot() {
 }
 
 #[test]
-fn an_abandoned_snapshot_leaves_nothing() {
+fn an_abandoned_snapshot_leaves_no_file() {
     let mut machine = populated_machine();
     let names = machine.disk.names();
     machine.call(|storage, out| storage.begin_snapshot(zxid(2, 1), &initial_membership(), out));
@@ -292,7 +292,7 @@ fn trunc_at_any_zxid_keeps_exactly_the_prefix() {
 
 #[test]
 fn trunc_to_an_unknown_zxid_is_fatal_and_changes_nothing() {
-    for (to, why) in [
+    for (to, expected_message) in [
         (zxid(1, 1), "found a history from ⟨1,2⟩ to ⟨2,1⟩"),
         (zxid(2, 2), "found a history from ⟨1,2⟩ to ⟨2,1⟩"),
         (zxid(2, 0), "⟨2,0⟩ is not in it"),
@@ -300,7 +300,10 @@ fn trunc_to_an_unknown_zxid_is_fatal_and_changes_nothing() {
         let mut machine = populated_machine();
         let names = machine.disk.names();
         let events = machine.truncate(to);
-        assert!(fatal_message(&events).contains(why), "{events:?}");
+        assert!(
+            fatal_message(&events).contains(expected_message),
+            "{events:?}"
+        );
         assert_eq!(machine.disk.names(), names);
     }
 }
@@ -410,7 +413,7 @@ fn disk_error_is_fatal() {
 
 #[test]
 #[should_panic(expected = "the predecessor of ⟨1,3⟩ must be the last appended transaction")]
-fn a_hole_is_never_logged() {
+fn appending_after_a_gap_panics() {
     let mut machine = Machine::new();
     let txn = Arc::new(Txn::new(zxid(1, 3), zxid(1, 2), b""));
     machine.call(|storage, out| storage.append(txn, out));

@@ -15,7 +15,7 @@ use crate::preload::sys::user::Buffers;
 /// The number of ordinary system calls that one `fork` or `execve` counts as.
 const PROCESS_CALLS: u32 = 250;
 /// The modeled CPU time of one `fork` or `execve`, in nanoseconds.
-const PROCESS_COST: u64 = 2 * MILLISECOND;
+const PROCESS_COST_NS: u64 = 2 * MILLISECOND;
 const NOFOLLOW: usize = AT_SYMLINK_NOFOLLOW;
 
 /// Returns whether a call polled and found nothing ready. Such a call must advance virtual time, or
@@ -49,7 +49,7 @@ impl Task {
             | sigaltstack => {}
             write | writev | fstat | newfstatat | ioctl | lseek if self.is_console(a[0] as i32) => {
             }
-            fork | vfork | execve | execveat => self.charge(PROCESS_CALLS, PROCESS_COST),
+            fork | vfork | execve | execveat => self.charge(PROCESS_CALLS, PROCESS_COST_NS),
             _ => {
                 let is_cheap = matches!(call, clock_gettime | gettimeofday | time)
                     && !self.scheduler.has_cpu_timers;

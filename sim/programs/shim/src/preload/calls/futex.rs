@@ -6,7 +6,7 @@ use super::time::Format::Timespec;
 use crate::preload::prelude::*;
 
 /// The bit set that matches every waiter.
-const ANY: u32 = FUTEX_BITSET_MATCH_ANY;
+const ANY_WAITER: u32 = FUTEX_BITSET_MATCH_ANY;
 
 impl Task {
     pub fn futex(
@@ -41,7 +41,11 @@ impl Task {
                 if user::read::<u32>(at)? != value {
                     return Err(EAGAIN);
                 }
-                let bits = if command == FUTEX_WAIT { ANY } else { third };
+                let bits = if command == FUTEX_WAIT {
+                    ANY_WAITER
+                } else {
+                    third
+                };
                 match self.block(Wait::Futex(futex, bits), deadline) {
                     Woken::Event => Ok(0),
                     Woken::Timeout => Err(ETIMEDOUT),
@@ -49,13 +53,17 @@ impl Task {
                     Woken::Signal => Err(RESTART),
                 }
             }
-            FUTEX_WAKE => Ok(self.wake_futex(futex, value, ANY)),
+            FUTEX_WAKE => Ok(self.wake_futex(futex, value, ANY_WAITER)),
             FUTEX_WAKE_BITSET => Ok(self.wake_futex(futex, value, third)),
             FUTEX_CMP_REQUEUE if user::read::<u32>(at)? != third => Err(EAGAIN),
             FUTEX_REQUEUE | FUTEX_CMP_REQUEUE => {
-                let mut count = self.wake_futex(futex, value, ANY);
+                let mut count = self.wake_futex(futex, value, ANY_WAITER);
                 let target = self.locate_memory(second, shared);
-                for tid in self.futex_waiters(futex, ANY).into_iter().take(timeout) {
+                for tid in self
+                    .futex_waiters(futex, ANY_WAITER)
+                    .into_iter()
+                    .take(timeout)
+                {
                     if let Some(Wait::Futex(location, _)) =
                         self.threads.get_mut(&tid).map(|thread| &mut thread.wait)
                     {
@@ -71,8 +79,8 @@ impl Task {
                 } else {
                     0
                 };
-                Ok(self.wake_futex(futex, value, ANY)
-                    + self.wake_futex(self.locate_memory(second, shared), limit, ANY))
+                Ok(self.wake_futex(futex, value, ANY_WAITER)
+                    + self.wake_futex(self.locate_memory(second, shared), limit, ANY_WAITER))
             }
             FUTEX_TRYLOCK_PI => self.try_lock_pi(at, futex),
             FUTEX_LOCK_PI | FUTEX_LOCK_PI2 => self.lock_pi(at, futex, deadline()?),
@@ -118,7 +126,7 @@ impl Task {
         let word: u32 = user::read(at)?;
         match (word & FUTEX_TID_MASK) as Pid {
             0 => {
-                let waiters = if self.futex_waiters(futex, ANY).is_empty() {
+                let waiters = if self.futex_waiters(futex, ANY_WAITER).is_empty() {
                     0
                 } else {
                     FUTEX_WAITERS
@@ -139,7 +147,7 @@ impl Task {
         }
         let owner = || user::read::<u32>(at).map(|word| (word & FUTEX_TID_MASK) as Pid);
         self.thread().pi_owner = Some(owner()?);
-        let woken = self.block(Wait::Futex(futex, ANY), deadline);
+        let woken = self.block(Wait::Futex(futex, ANY_WAITER), deadline);
         let awaited = self.thread().pi_owner.take();
         match woken {
             Woken::Timeout => Err(ETIMEDOUT),
@@ -155,7 +163,7 @@ impl Task {
     /// Transfers the PI futex at address `at` to its longest-waiting thread, or frees the futex if
     /// no thread waits. `flags` are added to the futex word.
     fn hand_over_pi(mut self, at: usize, futex: Location, flags: u32) -> SysResult {
-        let waiters = self.futex_waiters(futex, ANY);
+        let waiters = self.futex_waiters(futex, ANY_WAITER);
         let next = waiters.first().copied();
         for tid in &waiters {
             if let Some(Some(owner)) = self.threads.get_mut(tid).map(|thread| &mut thread.pi_owner)
@@ -163,7 +171,7 @@ impl Task {
                 *owner = waiters[0];
             }
         }
-        self.wake_futex(futex, 1, ANY);
+        self.wake_futex(futex, 1, ANY_WAITER);
         user::write(at, next.map_or(0, |tid| tid as u32 | FUTEX_WAITERS) | flags)
     }
 
@@ -189,7 +197,7 @@ impl Task {
             }
         }
         if clear_tid != 0 && user::write(clear_tid, 0u32).is_ok() {
-            self.wake_futex(self.locate_memory(clear_tid, true), 1, ANY);
+            self.wake_futex(self.locate_memory(clear_tid, true), 1, ANY_WAITER);
         }
     }
 
@@ -202,7 +210,7 @@ impl Task {
         if is_pi {
             return self.hand_over_pi(at, futex, FUTEX_OWNER_DIED);
         }
-        self.wake_futex(futex, 1, ANY);
+        self.wake_futex(futex, 1, ANY_WAITER);
         user::write(at, word & FUTEX_WAITERS | FUTEX_OWNER_DIED)
     }
 }

@@ -13,8 +13,8 @@ use crate::preload::sys::fs::{self, OwnedFd};
 /// shim's path, the executable's descriptor, the executable's path, the program's `argument_count`
 /// arguments, and the program's environment.
 pub fn load(mut task: Task, stack: usize, argument_count: usize) -> SysResult<(usize, usize)> {
-    let words = user::pointers(stack + 8)?;
-    let [_, fd, path, strings @ ..] = &words[..] else {
+    let argv = user::pointers(stack + 8)?;
+    let [_, fd, path, strings @ ..] = &argv[..] else {
         return Err(EINVAL);
     };
     let (arguments, environment) = strings.split_at_checked(argument_count).ok_or(EINVAL)?;
@@ -32,7 +32,7 @@ pub fn load(mut task: Task, stack: usize, argument_count: usize) -> SysResult<(u
     };
 
     let mut initial = [&[argument_count], arguments, &[0], environment, &[0]].concat();
-    let native_environment = stack + 8 * (words.len() + 2);
+    let native_environment = stack + 8 * (argv.len() + 2);
     let mut auxiliary = native_environment + 8 * (user::pointers(native_environment)?.len() + 1);
     let [uid, gid] = task.owner();
     loop {

@@ -41,9 +41,9 @@ pub struct Probe {
     /// The probe is canceled if an iteration has more instructions than this.
     max_steps: u32,
     /// The lowest register state so far. A spinning thread is suspended in this state.
-    least: Option<Registers>,
+    lowest_state: Option<Registers>,
     /// The virtual time that the thread has already spent in this loop, in nanoseconds.
-    waited: u64,
+    waited_ns: u64,
 }
 
 impl Task {
@@ -59,14 +59,14 @@ impl Task {
         let (next, deadline) = self.scan_threads(Some(self.tid));
         let others_can_run = next.is_some_and(|(tid, _)| tid != self.tid);
         if watch_word(watch::HUNG).load(SeqCst) == 0 {
-            let may_be_released = others_can_run
+            let can_be_unblocked = others_can_run
                 || deadline.min(self.next_timer()) != u64::MAX
                 || self.scheduler.has_cpu_timers
                 || self
                     .threads
                     .values()
                     .any(|thread| matches!(thread.wait, Wait::Files(_)));
-            if may_be_released {
+            if can_be_unblocked {
                 // Stepping is slow, so look for long loops only after a long stall.
                 let stalled_ms = watch_word(watch::STALLED_MS).load(SeqCst) as u32;
                 self.start_probe(
@@ -95,15 +95,15 @@ impl Task {
 
     /// Starts single-stepping the thread. The arguments initialize the `Probe` fields of the same
     /// names.
-    fn start_probe(mut self, context: &mut Context, waited: u64, max_steps: u32) {
+    fn start_probe(mut self, context: &mut Context, waited_ns: u64, max_steps: u32) {
         self.probe = Some(Box::new(Probe {
             start: None,
             calls: watch_word(watch::CALLS).load(SeqCst),
             steps: 0,
             iterations: 0,
             max_steps,
-            least: None,
-            waited,
+            lowest_state: None,
+            waited_ns,
         }));
         context.single_step(true);
     }
@@ -120,21 +120,21 @@ impl Task {
         let Some(probe) = &mut self.probe else { return };
         let state = (context.registers, context.vector_registers());
         probe.steps += 1;
-        probe.least = Some(probe.least.unwrap_or(state.0).min(state.0));
+        probe.lowest_state = Some(probe.lowest_state.unwrap_or(state.0).min(state.0));
         if *probe.start.get_or_insert(state) == state {
             (probe.steps, probe.iterations) = (0, probe.iterations + 1);
         }
         if probe.steps > probe.max_steps || probe.calls != watch_word(watch::CALLS).load(SeqCst) {
             self.cancel_probe(context);
-        } else if probe.iterations > ITERATIONS && probe.least == Some(state.0) {
-            let waited = probe.waited;
+        } else if probe.iterations > ITERATIONS && probe.lowest_state == Some(state.0) {
+            let waited_ns = probe.waited_ns;
             self.cancel_probe(context);
-            if waited > self.setup.busy {
+            if waited_ns > self.setup.busy {
                 self.report_hung(context);
             }
-            let duration = (waited / 4).max(TIME_SLICE);
+            let duration = (waited_ns / 4).max(TIME_SLICE);
             self.suspend_spinner(context, duration);
-            self.start_probe(context, waited + duration, MAX_LOOP_LENGTH);
+            self.start_probe(context, waited_ns + duration, MAX_LOOP_LENGTH);
         }
     }
 

@@ -54,7 +54,7 @@ pub struct Scheduler {
     /// The number of system calls since all threads were last blocked.
     busy_calls: u32,
     /// The virtual time since all threads were last blocked, in nanoseconds.
-    busy_time: u64,
+    busy_time_ns: u64,
 }
 
 /// A pointer to [`Thread::parking`], which a thread may use while it is not scheduled.
@@ -176,7 +176,7 @@ impl Task {
                 thread.wake(reason);
                 return Parking::of(thread);
             }
-            (self.scheduler.busy_calls, self.scheduler.busy_time) = (0, 0);
+            (self.scheduler.busy_calls, self.scheduler.busy_time_ns) = (0, 0);
             if deadline < self.link.horizon_ns {
                 self.now = self.now.max(deadline);
                 self.fire_timers();
@@ -282,7 +282,7 @@ impl Task {
             return;
         }
         self.now += duration;
-        self.scheduler.busy_time += duration;
+        self.scheduler.busy_time_ns += duration;
         if self.now >= self.link.horizon_ns {
             self.end_step(self.now);
         }
@@ -294,7 +294,7 @@ impl Task {
 
     /// Whether the program has exceeded its limit on virtual time without all threads blocking.
     pub fn exceeds_busy_limit(self) -> bool {
-        self.scheduler.busy_time > self.setup.busy && !self.scheduler.frozen
+        self.scheduler.busy_time_ns > self.setup.busy && !self.scheduler.frozen
     }
 
     /// Returns the index of the running thread's next preemption point, and whether the thread will

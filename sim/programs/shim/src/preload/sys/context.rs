@@ -188,10 +188,10 @@ impl Context {
         alternate: Stack,
         mask: u64,
     ) -> SysResult<()> {
-        let switches = action.flags & SA_ONSTACK != 0
+        let switches_stacks = action.flags & SA_ONSTACK != 0
             && alternate.size > 0
             && !alternate.contains(self.registers.rsp);
-        let top = if switches {
+        let top = if switches_stacks {
             alternate.base.wrapping_add(alternate.size)
         } else {
             self.registers.rsp.saturating_sub(RED_ZONE)

@@ -10,7 +10,7 @@ use crate::preload::sys::fs;
 use crate::preload::sys::user::Buffers;
 
 /// The maximum number of removed bytes in one report of a truncation.
-const CHUNK: usize = 4 << 20;
+const TRUNCATION_CHUNK_BYTES: usize = 4 << 20;
 
 /// The state of the simulated disk, including the faults that the simulator has injected.
 #[derive(Default)]
@@ -173,7 +173,7 @@ impl Task {
             new_size
         };
         loop {
-            let next = new_size.max(size.saturating_sub(CHUNK));
+            let next = new_size.max(size.saturating_sub(TRUNCATION_CHUNK_BYTES));
             let old = old_contents(fd, next, size.saturating_sub(next));
             native!(ftruncate, fd, next)?;
             if next != size {

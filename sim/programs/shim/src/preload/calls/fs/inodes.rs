@@ -129,8 +129,9 @@ impl Task {
             }
             *inode
         };
-        let keeps_time = matches!(area, Area::Shared | Area::Machine) && !native.is(S_IFDIR);
-        let modified = inode.modified.unwrap_or(if keeps_time {
+        let keeps_native_mtime =
+            matches!(area, Area::Shared | Area::Machine) && !native.is(S_IFDIR);
+        let modified = inode.modified.unwrap_or(if keeps_native_mtime {
             native.modified
         } else {
             INITIAL_TIME

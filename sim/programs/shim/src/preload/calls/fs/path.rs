@@ -275,27 +275,28 @@ impl Task {
                 .filter(|mount| mount.visible != mount.native)
                 .map(|mount| &mount.visible)
         };
-        let is_plain = is_absolute && name.len() == visible.len();
-        let reenters = || {
+        let is_normalized = is_absolute && name.len() == visible.len();
+        let leaves_mount = || {
             root(&base).is_some_and(|root| {
-                let ups = name
+                let parent_steps = name
                     .split(|byte| *byte == b'/')
                     .take_while(|part| *part == b"..")
                     .count();
-                strip_directory(&join(&base, &b"../".repeat(ups)), root).is_none()
+                strip_directory(&join(&base, &b"../".repeat(parent_steps)), root).is_none()
             })
         };
-        let (directory, mut native) = if is_plain || (is_absolute && root(name) == root(&visible)) {
-            (AT_FDCWD, self.native_path(name))
-        } else if !is_absolute
-            && area != Area::System
-            && root(&base) == root(&visible)
-            && !reenters()
-        {
-            (directory, name.to_vec())
-        } else {
-            (AT_FDCWD, self.native_path(&visible))
-        };
+        let (directory, mut native) =
+            if is_normalized || (is_absolute && root(name) == root(&visible)) {
+                (AT_FDCWD, self.native_path(name))
+            } else if !is_absolute
+                && area != Area::System
+                && root(&base) == root(&visible)
+                && !leaves_mount()
+            {
+                (directory, name.to_vec())
+            } else {
+                (AT_FDCWD, self.native_path(&visible))
+            };
         native.push(0);
         let mut path = Path {
             visible,

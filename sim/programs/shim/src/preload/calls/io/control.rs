@@ -7,7 +7,7 @@ use crate::preload::sys::fs::OwnedFd;
 /// The status flags that `F_SETFL` can change.
 const SETTABLE_FLAGS: usize = O_APPEND | O_NONBLOCK | O_DIRECT | O_NOATIME;
 /// The offset of `l_pid` in `struct flock`.
-const LOCK_OWNER: usize = 24;
+const LOCK_PID_OFFSET: usize = 24;
 
 impl Task {
     pub fn fcntl(mut self, fd: i32, command: usize, argument: usize) -> SysResult {
@@ -56,12 +56,12 @@ impl Task {
     /// with the simulated one.
     fn find_lock(self, fd: i32, command: usize, lock: usize) -> SysResult {
         native!(fcntl, fd, command, lock)?;
-        let native_id: i32 = user::read(lock + LOCK_OWNER)?;
+        let native_id: i32 = user::read(lock + LOCK_PID_OFFSET)?;
         if usize::from(user::read::<u16>(lock)?) == F_UNLCK || native_id <= 0 {
             return Ok(0);
         }
         let owners = self.select_processes(|_, process| process.native_id == native_id);
-        user::write(lock + LOCK_OWNER, owners.last().copied().unwrap_or(0))
+        user::write(lock + LOCK_PID_OFFSET, owners.last().copied().unwrap_or(0))
     }
 
     pub fn flock(self, fd: i32, operation: usize) -> SysResult {

@@ -25,7 +25,7 @@ struct Interest {
     data: u64,
     /// The file's wakeup counters when this interest was last reported. `None` if the interest is
     /// level-triggered or has not been reported yet.
-    seen: Option<Edges>,
+    reported_edges: Option<Edges>,
 }
 
 /// An `epoll` instance.
@@ -72,13 +72,13 @@ impl Task {
     /// unless the file has had a wakeup since the last report.
     fn pending_events(self, interest: &Interest, thread: Pid) -> u32 {
         let ready = self.readiness(interest.file, thread) & interest.events;
-        let (Some(seen), 1..) = (interest.seen, ready) else {
+        let (Some(reported_edges), 1..) = (interest.reported_edges, ready) else {
             return ready;
         };
         let edges = self.edges(interest.file);
         events_if(
-            (edges.read != seen.read && ready & !WRITABLE != 0)
-                || (edges.write != seen.write && ready & WRITABLE != 0),
+            (edges.read != reported_edges.read && ready & !WRITABLE != 0)
+                || (edges.write != reported_edges.write && ready & WRITABLE != 0),
             ready,
         )
     }
@@ -116,7 +116,7 @@ impl Task {
             file,
             events: event.events | EPOLLERR | EPOLLHUP,
             data: event.data,
-            seen: None,
+            reported_edges: None,
         });
         let interests = self.interests(epoll)?;
         let index = interests
@@ -154,7 +154,8 @@ impl Task {
                 });
                 reported.push(Interest {
                     events: events_if(interest.events & EPOLLONESHOT == 0, interest.events),
-                    seen: (interest.events & EPOLLET != 0).then(|| self.edges(interest.file)),
+                    reported_edges: (interest.events & EPOLLET != 0)
+                        .then(|| self.edges(interest.file)),
                     ..*interest
                 });
             }

@@ -58,15 +58,15 @@ impl Pipe {
     /// Writes as much as fits, skipping the first `done` bytes of `buffers`. Returns the number of
     /// bytes written.
     pub fn write(&mut self, buffers: &Buffers, done: usize) -> SysResult {
-        let room = self.capacity - self.bytes.len();
+        let free_bytes = self.capacity - self.bytes.len();
         if self.open[READERS] == 0 {
             return Err(EPIPE);
         }
         // Small writes are atomic.
-        if room == 0 || (buffers.length <= PIPE_BUF && buffers.length > room) {
+        if free_bytes == 0 || (buffers.length <= PIPE_BUF && buffers.length > free_bytes) {
             return Err(EAGAIN);
         }
-        let bytes = buffers.gather(done, room)?;
+        let bytes = buffers.gather(done, free_bytes)?;
         self.bytes.extend(&bytes);
         self.edges.read += 1;
         Ok(bytes.len())
@@ -165,17 +165,20 @@ impl Task {
         } else {
             WRITERS
         };
-        let (is_alone, seen) = (
+        let (has_no_partner, opened_before) = (
             pipe.borrow().open[partner] == 0,
             pipe.borrow().opened[partner],
         );
-        if is_alone && partner == READERS && flags & O_NONBLOCK != 0 {
+        if has_no_partner && partner == READERS && flags & O_NONBLOCK != 0 {
             return Err(ENXIO);
         }
         let file = self.create_file(Kind::Pipe(PipeEnd::new(&pipe, flags)), flags);
         self.thread().held_files.push(file);
         self.wake_all(Wait::Ipc);
-        while is_alone && flags & O_NONBLOCK == 0 && pipe.borrow().opened[partner] == seen {
+        while has_no_partner
+            && flags & O_NONBLOCK == 0
+            && pipe.borrow().opened[partner] == opened_before
+        {
             if self.block(Wait::Ipc, None) == Woken::Signal {
                 return Err(RESTART);
             }

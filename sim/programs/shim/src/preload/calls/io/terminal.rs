@@ -94,28 +94,31 @@ impl Terminal {
         } else {
             byte
         };
-        let is =
+        let is_control_char =
             |mode: u32, index: usize| local & mode != 0 && byte != 0 && byte == characters[index];
         let signals = [(VINTR, SIGINT), (VQUIT, SIGQUIT), (VSUSP, SIGTSTP)];
-        if let Some((_, signal)) = signals.into_iter().find(|(index, _)| is(ISIG, *index)) {
+        if let Some((_, signal)) = signals
+            .into_iter()
+            .find(|(index, _)| is_control_char(ISIG, *index))
+        {
             (self.line, self.input) = Default::default();
             self.echo(&[b'^', byte ^ 0x40]);
             return Some(signal);
         }
-        if is(ICANON, VERASE) || is(ICANON, VKILL) {
-            let keep = if is(ICANON, VKILL) {
+        if is_control_char(ICANON, VERASE) || is_control_char(ICANON, VKILL) {
+            let keep = if is_control_char(ICANON, VKILL) {
                 0
             } else {
                 self.line.len().saturating_sub(1)
             };
             self.echo(&b"\x08 \x08".repeat(self.line.len() - keep));
             self.line.truncate(keep);
-        } else if !is(ICANON, VEOF) {
+        } else if !is_control_char(ICANON, VEOF) {
             self.line.truncate(CAPACITY - 1);
             self.line.push(byte);
             self.echo(&[byte]);
         }
-        if local & ICANON != 0 && (byte == b'\n' || is(ICANON, VEOF)) {
+        if local & ICANON != 0 && (byte == b'\n' || is_control_char(ICANON, VEOF)) {
             self.input.push_back(std::mem::take(&mut self.line));
         }
         None

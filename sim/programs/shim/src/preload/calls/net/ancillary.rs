@@ -8,7 +8,7 @@ use crate::preload::sys::user::{ControlHeader, MessageHeader};
 use std::net::IpAddr;
 
 /// The size of a control message's header, in bytes.
-const HEADER: usize = size_of::<ControlHeader>();
+const HEADER_BYTES: usize = size_of::<ControlHeader>();
 /// The maximum number of descriptors in one message (`SCM_MAX_FD`).
 const MAX_FILES: usize = 253;
 
@@ -16,17 +16,17 @@ const MAX_FILES: usize = 253;
 struct ControlWriter<'a> {
     message: &'a mut MessageHeader,
     /// The unused space in the buffer, in bytes.
-    room: usize,
+    free_bytes: usize,
 }
 
 impl ControlWriter<'_> {
     /// Appends a control message. If it does not fit, truncates it and sets `MSG_CTRUNC`.
     fn push<T>(&mut self, level: usize, kind: usize, values: &[T]) -> SysResult<()> {
-        let length = self.room.min(HEADER + size_of_val(values));
-        if length < HEADER + size_of_val(values) {
+        let length = self.free_bytes.min(HEADER_BYTES + size_of_val(values));
+        if length < HEADER_BYTES + size_of_val(values) {
             self.message.flags |= MSG_CTRUNC;
         }
-        if length >= HEADER {
+        if length >= HEADER_BYTES {
             let at = self.message.control + self.message.control_length;
             user::write(
                 at,
@@ -36,10 +36,14 @@ impl ControlWriter<'_> {
                     kind: kind as u32,
                 },
             )?;
-            user::copy(at + HEADER, values.as_ptr() as usize, length - HEADER)?;
-            let used = length.next_multiple_of(8).min(self.room);
+            user::copy(
+                at + HEADER_BYTES,
+                values.as_ptr() as usize,
+                length - HEADER_BYTES,
+            )?;
+            let used = length.next_multiple_of(8).min(self.free_bytes);
             self.message.control_length += used;
-            self.room -= used;
+            self.free_bytes -= used;
         }
         Ok(())
     }
@@ -49,14 +53,14 @@ impl Task {
     /// Adds the control messages of `sendmsg` on a Unix socket to `packet`.
     pub(super) fn read_ancillary(self, message: &MessageHeader, packet: &mut Packet) -> SysResult {
         let mut offset = 0;
-        while offset + HEADER <= message.control_length {
+        while offset + HEADER_BYTES <= message.control_length {
             let header: ControlHeader = user::read(message.control + offset)?;
-            if !(HEADER..=message.control_length - offset).contains(&header.length) {
+            if !(HEADER_BYTES..=message.control_length - offset).contains(&header.length) {
                 return Err(EINVAL);
             }
             let (data, count) = (
-                message.control + offset + HEADER,
-                (header.length - HEADER) / 4,
+                message.control + offset + HEADER_BYTES,
+                (header.length - HEADER_BYTES) / 4,
             );
             match (header.level as usize, header.kind as usize) {
                 (SOL_SOCKET, SCM_RIGHTS) if packet.files.len() + count <= MAX_FILES => {
@@ -112,9 +116,9 @@ impl Task {
         mut packet: Packet,
     ) -> SysResult<()> {
         let close_on_exec = message.flags & MSG_CMSG_CLOEXEC != 0;
-        let room = std::mem::take(&mut message.control_length);
+        let free_bytes = std::mem::take(&mut message.control_length);
         let mut writer = ControlWriter {
-            room: if message.control == 0 { 0 } else { room },
+            free_bytes: if message.control == 0 { 0 } else { free_bytes },
             message,
         };
         let socket = self.socket_ref(id)?;
@@ -153,7 +157,7 @@ impl Task {
         self.discard_files(
             packet
                 .files
-                .split_off(count.min(writer.room.saturating_sub(HEADER) / 4)),
+                .split_off(count.min(writer.free_bytes.saturating_sub(HEADER_BYTES) / 4)),
         );
         let fds: Vec<i32> = packet
             .files

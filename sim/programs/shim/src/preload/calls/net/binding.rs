@@ -35,12 +35,12 @@ impl Socket {
         else {
             return false;
         };
-        let both = |name| {
+        let both_set = |name| {
             self.integer_option(SOL_SOCKET, name) != 0
                 && other.integer_option(SOL_SOCKET, name) != 0
         };
         let may_share =
-            both(SO_REUSEPORT) || (both(SO_REUSEADDR) && other.state != State::Listening);
+            both_set(SO_REUSEPORT) || (both_set(SO_REUSEADDR) && other.state != State::Listening);
         self.kind == other.kind
             && !may_share
             && (other.is_bound_to(address) || self.covers(address.ip(), taken.ip()))

@@ -8,18 +8,18 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 pub const SERVER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(127, 0, 0, 53)), 53);
 
 /// The size of a DNS message's header, in bytes.
-const HEADER: usize = 12;
+const HEADER_BYTES: usize = 12;
 /// The header flags of an authoritative response, with recursion desired and available.
-const RESPONSE: u16 = 0x8580;
+const RESPONSE_FLAGS: u16 = 0x8580;
 /// The response code `NXDOMAIN`.
 const NO_SUCH_NAME: u16 = 3;
 /// The type and class of an IPv4 address record.
-const ADDRESS: [u8; 4] = [0, 1, 0, 1];
+const TYPE_A_CLASS_IN: [u8; 4] = [0, 1, 0, 1];
 
 impl Task {
     /// Returns the response to a query, or `None` if the query is malformed.
     pub(super) fn dns_response(self, query: &[u8]) -> Option<Vec<u8>> {
-        let (mut rest, mut labels) = (query.get(HEADER..)?, Vec::new());
+        let (mut rest, mut labels) = (query.get(HEADER_BYTES..)?, Vec::new());
         while let length @ 1.. = *rest.split_off_first()? {
             labels.push(rest.split_off(..usize::from(length))?);
         }
@@ -27,16 +27,25 @@ impl Task {
         let own = (self.setup.host.clone(), self.setup.address);
         let mut hosts = [&own].into_iter().chain(&self.setup.names);
         let host = hosts.find(|(host, _)| host.as_bytes().eq_ignore_ascii_case(&name));
-        let flags = RESPONSE | if host.is_none() { NO_SUCH_NAME } else { 0 };
-        let record = host.filter(|_| kind == ADDRESS);
+        let flags = RESPONSE_FLAGS | if host.is_none() { NO_SUCH_NAME } else { 0 };
+        let record = host.filter(|_| kind == TYPE_A_CLASS_IN);
         let header = [flags, 1, record.is_some().into(), 0, 0].map(u16::to_be_bytes);
-        let question = &query[HEADER..query.len() - rest.len()];
+        let question = &query[HEADER_BYTES..query.len() - rest.len()];
         let mut response = [&query[..2], header.as_flattened(), question].concat();
         if let Some((_, address)) = record {
             // The record's name is a pointer to the name in the question. The TTL is 0 because
             // addresses can change.
-            let (pointer, ttl, length) = ([0xc0, HEADER as u8], [0; 4], [0, 4]);
-            response.extend([&pointer[..], &ADDRESS, &ttl, &length, &address.octets()].concat());
+            let (pointer, ttl, length) = ([0xc0, HEADER_BYTES as u8], [0; 4], [0, 4]);
+            response.extend(
+                [
+                    &pointer[..],
+                    &TYPE_A_CLASS_IN,
+                    &ttl,
+                    &length,
+                    &address.octets(),
+                ]
+                .concat(),
+            );
         }
         Some(response)
     }

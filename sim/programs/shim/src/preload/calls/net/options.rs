@@ -7,7 +7,7 @@ use crate::preload::prelude::*;
 use crate::protocol::WINDOW;
 
 /// An enabled `struct linger` with a timeout of zero.
-const ABORT: [u8; 8] = [1, 0, 0, 0, 0, 0, 0, 0];
+const ZERO_LINGER: [u8; 8] = [1, 0, 0, 0, 0, 0, 0, 0];
 /// The upper limit of `SO_SNDBUF` and `SO_RCVBUF`, in bytes.
 const MAX_BUFFER: usize = 4 << 20;
 /// The upper limit of TCP's exponential backoff between retransmissions.
@@ -51,7 +51,8 @@ impl Socket {
 
     /// Makes closing this socket reset the connection, by setting `SO_LINGER` to zero.
     pub fn abort_on_close(&mut self) {
-        self.options.insert((SOL_SOCKET, SO_LINGER), ABORT.to_vec());
+        self.options
+            .insert((SOL_SOCKET, SO_LINGER), ZERO_LINGER.to_vec());
     }
 
     pub fn aborts_on_close(&self) -> bool {
@@ -59,7 +60,7 @@ impl Socket {
             && self
                 .options
                 .get(&(SOL_SOCKET, SO_LINGER))
-                .is_some_and(|value| *value == ABORT)
+                .is_some_and(|value| *value == ZERO_LINGER)
     }
 
     /// Returns the event that tells the simulator this socket's connect, user and keepalive

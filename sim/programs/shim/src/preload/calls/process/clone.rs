@@ -11,7 +11,7 @@ use crate::preload::sys::context::{Context, Registers, Stack};
 use std::rc::Rc;
 
 /// The flags that create namespaces, which the shim does not support.
-const NAMESPACES: usize = CLONE_NEWNS
+const NAMESPACE_FLAGS: usize = CLONE_NEWNS
     | CLONE_NEWCGROUP
     | CLONE_NEWUTS
     | CLONE_NEWIPC
@@ -19,14 +19,14 @@ const NAMESPACES: usize = CLONE_NEWNS
     | CLONE_NEWPID
     | CLONE_NEWNET;
 /// The flags that the shim implements itself and does not pass to Linux.
-const EMULATED: usize =
+const EMULATED_FLAGS: usize =
     CLONE_PARENT_SETTID | CLONE_CHILD_CLEARTID | CLONE_CHILD_SETTID | CLONE_PIDFD;
 
 /// The state of a `clone` in progress. It is reference-counted, and the parent and the child each
 /// own one reference.
 #[repr(C)]
 #[derive(Clone, Copy)]
-struct Record {
+struct CloneState {
     /// The stack on which the shim handles the child's calls. The gate expects it at offset 0.
     stack: Stack,
     flags: usize,
@@ -43,7 +43,7 @@ struct Record {
 }
 
 #[allow(unsafe_code, reason = "the record's address passes through a register")]
-impl Record {
+impl CloneState {
     /// Copies the record at `address`.
     fn read(address: usize) -> Self {
         // SAFETY: the caller's reference keeps the record alive, and it is never modified.
@@ -66,7 +66,7 @@ impl Task {
         [flags, stack, parent_tid, child_tid, tls, _]: [usize; 6],
     ) -> SysResult {
         let is_thread = flags & CLONE_THREAD != 0;
-        if flags & NAMESPACES != 0 {
+        if flags & NAMESPACE_FLAGS != 0 {
             return self.unsupported("clone with namespaces", EPERM);
         }
         // The shim tracks descriptors and the working directory per process. A new thread must
@@ -117,7 +117,7 @@ impl Task {
             },
             ..Thread::default()
         };
-        let record = Rc::new(Record {
+        let record = Rc::new(CloneState {
             stack: Stack {
                 flags: 0,
                 ..shim_stack
@@ -137,7 +137,7 @@ impl Task {
             record.child.1.unpark();
         }
         std::mem::forget(Rc::clone(&record));
-        let native_flags = flags & !EMULATED | if is_thread { 0 } else { CLONE_PARENT };
+        let native_flags = flags & !EMULATED_FLAGS | if is_thread { 0 } else { CLONE_PARENT };
         context.start_clone(native_flags, stack, tls, Rc::into_raw(record) as usize);
         Ok(0)
     }
@@ -174,11 +174,11 @@ impl Task {
     }
 
     /// Waits until the child is scheduled, and then completes its side of the call. `address` is
-    /// the address of the `Record`.
+    /// the address of the `CloneState`.
     pub fn finish_clone_in_child(self, context: &mut Context, address: usize) -> SysResult {
-        let record = Record::read(address);
+        let record = CloneState::read(address);
         record.child.1.park();
-        Record::release(address);
+        CloneState::release(address);
         context.finish_clone(record.registers);
         self.record_native_ids();
         if record.flags & CLONE_CHILD_SETTID != 0 {
@@ -188,22 +188,22 @@ impl Task {
     }
 
     /// Completes the parent's side of the call, and removes the simulated child if the native
-    /// `result` is an error. `address` is the address of the `Record`.
+    /// `result` is an error. `address` is the address of the `CloneState`.
     pub fn finish_clone_in_parent(
         mut self,
         context: &mut Context,
         result: SysResult,
         address: usize,
     ) -> SysResult {
-        let record = Record::read(address);
+        let record = CloneState::read(address);
         let child = record.child.0;
         if result.is_ok() && record.flags & CLONE_VFORK != 0 {
             record.parent.1.park();
         }
-        Record::release(address);
+        CloneState::release(address);
         context.finish_clone(record.registers);
         let Ok(native_id) = result else {
-            Record::release(address);
+            CloneState::release(address);
             self.set_running(record.parent.0);
             self.thread().wake(Woken::Event);
             if result == Err(EAGAIN) {

@@ -105,7 +105,7 @@ impl Credentials {
     /// Implements `setreuid` and `setregid`.
     pub fn setre(&mut self, kind: Id, real: u32, effective: u32) -> SysResult {
         let old = self.get(kind);
-        let saves = real != UNCHANGED || ![UNCHANGED, old[0]].contains(&effective);
+        let updates_saved_id = real != UNCHANGED || ![UNCHANGED, old[0]].contains(&effective);
         let effective = if effective == UNCHANGED {
             old[1]
         } else {
@@ -113,7 +113,15 @@ impl Credentials {
         };
         self.setres(
             kind,
-            [real, effective, if saves { effective } else { UNCHANGED }],
+            [
+                real,
+                effective,
+                if updates_saved_id {
+                    effective
+                } else {
+                    UNCHANGED
+                },
+            ],
         )
     }
 

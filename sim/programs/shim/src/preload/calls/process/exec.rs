@@ -79,10 +79,10 @@ fn parse_shebang(head: &[u8]) -> Option<Strings> {
         .split(|byte| matches!(byte, b'\n' | 0))
         .next()?
         .trim_ascii();
-    let words = line
+    let command_line = line
         .splitn(2, u8::is_ascii_whitespace)
         .map(|word| word.trim_ascii().to_vec());
-    (!line.is_empty()).then(|| words.collect())
+    (!line.is_empty()).then(|| command_line.collect())
 }
 
 /// Returns the last value of the variable with `prefix` (`NAME=`), or an empty value.
@@ -140,12 +140,12 @@ impl Task {
             if head.starts_with(b"\x7fELF\x01") {
                 return self.unsupported("execve of a 32-bit executable", ENOEXEC);
             }
-            let Some(words) = parse_shebang(&head) else {
+            let Some(command_line) = parse_shebang(&head) else {
                 return Ok((Executable::parse(file)?, path.standalone()));
             };
-            path = self.resolve(AT_FDCWD, &words[0])?;
-            arguments[0] = std::mem::replace(&mut name, words[0].clone());
-            arguments.splice(..0, words);
+            path = self.resolve(AT_FDCWD, &command_line[0])?;
+            arguments[0] = std::mem::replace(&mut name, command_line[0].clone());
+            arguments.splice(..0, command_line);
         }
         Err(ELOOP)
     }

@@ -6,7 +6,7 @@ use crate::preload::prelude::*;
 const UNLIMITED: u64 = u64::MAX;
 /// The limits that Linux enforces. The shim itself enforces the limits on descriptors, threads, CPU
 /// time and queued signals.
-const NATIVE: [usize; 4] = [RLIMIT_DATA, RLIMIT_FSIZE, RLIMIT_STACK, RLIMIT_AS];
+const NATIVE_LIMITS: [usize; 4] = [RLIMIT_DATA, RLIMIT_FSIZE, RLIMIT_STACK, RLIMIT_AS];
 
 /// Sets a native soft limit. Returns `false` if the machine's hard limit is lower.
 fn set_native(process: i32, resource: usize, soft: u64) -> bool {
@@ -42,7 +42,7 @@ impl Task {
         self.process().attributes.limits =
             std::array::from_fn(|resource| self.initial_limit(resource));
         set_native(0, RLIMIT_CORE, 0);
-        for (resource, flag) in NATIVE.into_iter().zip(['d', 'f', 's', 'v']) {
+        for (resource, flag) in NATIVE_LIMITS.into_iter().zip(['d', 'f', 's', 'v']) {
             if !set_native(0, resource, self.initial_limit(resource)[0]) {
                 let message =
                     format!("`ulimit -H{flag}` is below the simulated limit, so results may vary");
@@ -71,7 +71,7 @@ impl Task {
             }
             let process = self.target(id)?;
             process.attributes.limits[resource] = [soft, hard];
-            if NATIVE.contains(&resource) && !process.zombie {
+            if NATIVE_LIMITS.contains(&resource) && !process.zombie {
                 set_native(process.native_id, resource, soft);
             } else if resource == RLIMIT_CPU {
                 self.apply_cpu_limit(self.target_pid(id));

@@ -25,7 +25,7 @@ pub const fn bit(signal: i32) -> u64 {
 const UNBLOCKABLE: u64 = bit(SIGKILL) | bit(SIGSTOP);
 const IGNORED_BY_DEFAULT: u64 = bit(SIGCHLD) | bit(SIGCONT) | bit(SIGURG) | bit(SIGWINCH);
 /// The signals whose default action stops the process.
-const STOPPING: u64 = bit(SIGSTOP) | bit(SIGTSTP) | bit(SIGTTIN) | bit(SIGTTOU);
+const STOP_SIGNALS: u64 = bit(SIGSTOP) | bit(SIGTSTP) | bit(SIGTTIN) | bit(SIGTTOU);
 
 /// The part of `siginfo_t` that is in use.
 #[repr(C)]
@@ -82,14 +82,14 @@ fn disposition(process: &Process, signal: i32) -> Disposition {
     match process.actions[signal as usize].handler {
         IGNORE => Disposition::Ignore,
         DEFAULT if bit(signal) & IGNORED_BY_DEFAULT != 0 => Disposition::Ignore,
-        DEFAULT if bit(signal) & STOPPING != 0 => Disposition::Stop,
+        DEFAULT if bit(signal) & STOP_SIGNALS != 0 => Disposition::Stop,
         DEFAULT => Disposition::Terminate,
         _ => Disposition::Handle,
     }
 }
 
 /// Returns the set of signals that appear in `queue`.
-fn set_of(queue: &[SignalInfo]) -> u64 {
+fn signal_set(queue: &[SignalInfo]) -> u64 {
     queue.iter().fold(0, |set, info| set | bit(info.signal))
 }
 
@@ -112,7 +112,7 @@ impl Task {
     /// Returns the set of signals that are pending for thread `tid` or for its process.
     pub fn pending_signals(self, tid: Pid) -> u64 {
         let thread = &self.threads[&tid];
-        set_of(&thread.pending) | set_of(&self.processes[&thread.pid].pending)
+        signal_set(&thread.pending) | signal_set(&self.processes[&thread.pid].pending)
     }
 
     /// Returns the signals that thread `tid` must handle now. A signal that was sent to the whole
@@ -124,10 +124,10 @@ impl Task {
         let older = self
             .threads_of(thread.pid)
             .take_while(|(other, _)| *other != tid);
-        let shared = older.fold(set_of(&process.pending), |set, (_, other)| {
+        let shared = older.fold(signal_set(&process.pending), |set, (_, other)| {
             set & !accepted_signals(other)
         });
-        (set_of(&thread.pending) | shared) & accepted_signals(thread)
+        (signal_set(&thread.pending) | shared) & accepted_signals(thread)
     }
 
     /// Sends a signal to a process, or to its thread `tid`. Invalid signals are ignored.
@@ -137,9 +137,9 @@ impl Task {
             return;
         }
         if signal == SIGCONT {
-            self.discard_signals(pid, STOPPING);
+            self.discard_signals(pid, STOP_SIGNALS);
             self.set_stopped(pid, None);
-        } else if bit(signal) & STOPPING != 0 {
+        } else if bit(signal) & STOP_SIGNALS != 0 {
             self.discard_signals(pid, bit(SIGCONT));
         }
         let is_unblocked = self
@@ -162,7 +162,7 @@ impl Task {
                     Some(None) => return,
                     None => &mut process.pending,
                 };
-                if signal >= SIGRTMIN || set_of(queue) & bit(signal) == 0 {
+                if signal >= SIGRTMIN || signal_set(queue) & bit(signal) == 0 {
                     queue.push(info);
                     kernel.signals_sent += 1;
                 }
@@ -219,7 +219,7 @@ impl Task {
             return None;
         }
         let take = |queue: &mut Vec<SignalInfo>| {
-            let lowest = (set_of(queue) & set).trailing_zeros() as i32 + 1;
+            let lowest = (signal_set(queue) & set).trailing_zeros() as i32 + 1;
             let index = queue.iter().position(|info| info.signal == lowest)?;
             Some(queue.remove(index))
         };
