@@ -4,6 +4,7 @@ use crate::timeline::epochs_between;
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::recording::{Lane, Liveness, Recording};
 use zabsim_types::run::{RunReport, Topic};
+use zabsim_types::text::rounded_duration;
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{ServerId, Time};
 
@@ -73,7 +74,7 @@ pub(crate) fn describe(report: &RunReport, recording: &Recording) -> Vec<String>
             Some((_, until)) if until.as_ms() < term.since.as_ms() => {
                 format!(
                     ", after {} without a leader",
-                    format_duration(until, term.since)
+                    rounded_duration(term.since.since(until))
                 )
             }
             Some((server, until)) if until > term.since => {
@@ -135,12 +136,5 @@ fn end_reason(report: &RunReport, term: &Term, until: Time) -> String {
     match entry.map(|line| line.event()) {
         Some(TimelineEvent::SteppedDown { reason }) => format!("stepped down: {reason}"),
         _ => "stepped down".to_string(),
-    }
-}
-
-fn format_duration(since: Time, until: Time) -> String {
-    match until.since(since) / 1_000 {
-        ms @ 0..1_000 => format!("{ms} ms"),
-        ms => format!("{}.{} s", ms / 1_000, ms % 1_000 / 100),
     }
 }

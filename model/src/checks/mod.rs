@@ -325,15 +325,6 @@ struct Evidence<'a> {
 }
 
 impl<'a> Evidence<'a> {
-    #[cfg(test)]
-    fn new(
-        events: &'a [HistoryEvent],
-        witness: Option<&'a CommittedLog>,
-        options: &'a Options,
-    ) -> Result<Evidence<'a>, Box<Finding>> {
-        Evidence::from_tree(events, witness, options, None, Time::ZERO)
-    }
-
     /// Indexes the history and replays the log `witness`, starting from `tree`. `None` is an empty
     /// database. Violations before `since` are ignored. If the history or the log is malformed,
     /// returns the finding of the `well-formed` check as an error.

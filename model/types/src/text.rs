@@ -93,9 +93,12 @@ pub fn op(op: &Op) -> String {
             with_stat,
             acl,
         } => {
-            let ttl = mode
-                .ttl_ms()
-                .map(|ms| format!("ttl = \"{}\"", duration(ms.max(0) as u64 * 1_000)));
+            let ttl = mode.ttl_ms().map(|ms| {
+                format!(
+                    "ttl = \"{}\"",
+                    duration((ms.max(0) as u64).saturating_mul(1_000))
+                )
+            });
             vec![
                 string_entry("create", path),
                 data(d),
@@ -225,6 +228,15 @@ pub fn acl(acl: &Acl) -> String {
     });
     let entries: Vec<String> = entries.collect();
     format!("acl = [{}]", entries.join(", "))
+}
+
+/// Formats a duration in microseconds for a reader, rounded down: `40 µs`, `12 ms` or `1.5 s`.
+pub fn rounded_duration(us: u64) -> String {
+    match us {
+        0..1_000 => format!("{us} µs"),
+        1_000..1_000_000 => format!("{} ms", us / 1_000),
+        _ => format!("{}.{} s", us / 1_000_000, us % 1_000_000 / 100_000),
+    }
 }
 
 /// Parses a duration such as `250ms` into microseconds, saturating on overflow. Returns `None` if

@@ -8,6 +8,10 @@
 //! Between steps, every commit has time to reach every server, so it does not matter where a client
 //! is attached. `client_replay` uses the client library. `frame_replay` handles the cases that a
 //! client library cannot reproduce, and all cases over TCP.
+//!
+//! These two drivers and the reference model's (`zabsim_model::conformance`) share the case format
+//! and every comparison. Each executes the steps itself, because each tests a different layer: the
+//! client's own session handling, the servers' frames, or a model that has no connections.
 
 mod client_replay;
 mod frame_replay;

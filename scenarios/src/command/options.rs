@@ -2,20 +2,13 @@
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
-use zabsim_format::format::{Scenario, duration_text, parse_time_us};
+use zabsim_format::format::{Scenario, time_span_us};
 use zabsim_simulator::parse_seed;
-
-/// The longest accepted duration: a leap year.
-const DURATION_MAX_US: u64 = 366 * 86_400 * 1_000_000;
 
 /// Parses a duration of at most a year. `option` names the flag in the error.
 pub(super) fn duration(option: &str, text: &str) -> Result<Duration, String> {
-    let hint = match parse_time_us(text) {
-        Some(us @ 0..=DURATION_MAX_US) => return Ok(Duration::from_micros(us)),
-        Some(_) => format!("use at most a year ({})", duration_text(DURATION_MAX_US)),
-        None => "use a whole number with a unit (ms, s, m or h), as in 90s".to_string(),
-    };
-    Err(invalid_duration(option, text, &hint))
+    let us = time_span_us(text).map_err(|hint| invalid_duration(option, text, &hint))?;
+    Ok(Duration::from_micros(us))
 }
 
 /// Like [`duration`], but rejects zero.

@@ -22,7 +22,8 @@ fn compare(
     needs_completed_replay: bool,
     tally: &Tally,
 ) -> Result<(), TestCaseError> {
-    let Ok(evidence) = Evidence::new(&run.history, Some(&run.witness), &run.options) else {
+    let (log, since) = (Some(&run.witness), zabsim_types::Time::ZERO);
+    let Ok(evidence) = Evidence::from_tree(&run.history, log, &run.options, None, since) else {
         return Ok(());
     };
     // The replay stops at a transaction that contradicts the model. The checks then examine no

@@ -236,7 +236,7 @@ impl Lookahead {
                     continue;
                 }
             };
-            let name = name.expect("the call was examined");
+            let name = name.expect("the child has a name");
             let path: ZPath = format!("{base}/{name}").into();
             if ephemerals.contains(&path) {
                 self.observations(&path)

@@ -357,7 +357,7 @@ impl<'a> Violation<'a> {
                 .iter()
                 .zip(&observed)
                 .map(|(one, other)| one.abs_diff(*other))
-                .sum::<u64>()
+                .fold(0, u64::saturating_add)
         });
         let as_read = |candidate: Balances| -> Value {
             let named = accounts.iter().map(|account| (*account).clone());
@@ -393,7 +393,7 @@ impl<'a> Violation<'a> {
             let [from, to] = ["from", "to"].map(|side| name(&by.argument[side]));
             let amount = integer(&by.argument["amount"])?;
             let each = accounts.iter().map(|account| {
-                amount * (i64::from(**account == to) - i64::from(**account == from))
+                amount.saturating_mul(i64::from(**account == to) - i64::from(**account == from))
             });
             Some(each.collect())
         };

@@ -465,17 +465,16 @@ impl<'a> Value<'a> {
 }
 
 const HOUR_MS: u64 = 3_600_000;
-const YEAR_US: u64 = 365 * 24 * 3_600_000_000;
+/// The longest accepted duration: a leap year.
+const YEAR_US: u64 = 366 * 24 * 3_600_000_000;
 
-/// Parses the duration in a command or option, up to a year, in microseconds.
+/// Parses the duration in a command or option, up to a year, in microseconds. The error is a
+/// hint.
 pub fn time_span_us(text: &str) -> Result<u64, String> {
     match parse_time_us(text) {
         Some(us @ 0..=YEAR_US) => Ok(us),
-        Some(_) => Err(format!(
-            "at most a year is allowed, {}",
-            duration_text(YEAR_US)
-        )),
-        None => Err("expected a duration such as 5s (units: ms, s, m, h)".to_string()),
+        Some(_) => Err(format!("use at most a year ({})", duration_text(YEAR_US))),
+        None => Err("use a whole number with a unit (ms, s, m or h), as in 90s".to_string()),
     }
 }
 
@@ -504,10 +503,10 @@ pub(crate) mod tests {
         assert_eq!(parse_time_us("250ms"), Some(250_000));
         assert_eq!(parse_time_us("7us"), Some(7));
         assert_eq!(parse_time_us("2m"), Some(120_000_000));
-        assert_eq!(parse_time_us("8760h"), Some(YEAR_US));
+        assert_eq!(parse_time_us("8784h"), Some(YEAR_US));
         assert_eq!(parse_time_us("99999999999999999999s"), Some(u64::MAX));
-        assert_eq!(time_span_us("8760h"), Ok(YEAR_US));
-        let too_long = time_span_us("8761h").expect_err("longer than a year");
+        assert_eq!(time_span_us("8784h"), Ok(YEAR_US));
+        let too_long = time_span_us("8785h").expect_err("longer than a year");
         assert!(too_long.contains("at most a year"), "{too_long}");
         for bad in ["", "5", "s", "5 s", "-5s", "1.5s", "5sec", "9000h0"] {
             assert_eq!(parse_time_us(bad), None, "{bad}");

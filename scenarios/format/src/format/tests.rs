@@ -90,12 +90,12 @@ fn errors_report_their_line_and_allowed_values() {
         (
             "duration = \"100000h\"\n",
             3,
-            &["\"100000h\"", "at most", "8760h"],
+            &["\"100000h\"", "at most", "8784h"],
         ),
         (
             "duration = \"99999999999999999999us\"\n",
             3,
-            &["at most", "8760h"],
+            &["at most", "8784h"],
         ),
         ("tick = \"100000h\"\n", 3, &["\"100000h\"", "1ms to 1h"]),
         (

@@ -147,11 +147,6 @@ impl Tree {
         self.nodes.get(empty_as_root(path))
     }
 
-    #[cfg(test)]
-    pub(crate) fn stat(&self, path: &str) -> Option<Stat> {
-        self.node(path).map(Node::stat)
-    }
-
     /// The distinct ACLs in the tree, in path order.
     pub(crate) fn distinct_acls(&self) -> Vec<Acl> {
         let mut acls = Vec::new();
@@ -433,6 +428,12 @@ fn join(parent: &str, name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    impl Tree {
+        pub(crate) fn stat(&self, path: &str) -> Option<Stat> {
+            self.node(path).map(Node::stat)
+        }
+    }
 
     /// Creates a node as the `nth` child ever created under its parent.
     fn create(tree: &mut Tree, path: &str, owner: Owner, nth: i32, zxid: u64) {

@@ -13,6 +13,14 @@ use crate::database::Outcome;
 use crate::tests::create;
 use zabsim_types::Xid;
 
+impl Ensemble<'_> {
+    /// An ensemble for tests that do not reconfigure.
+    pub(crate) const FIXED: Ensemble<'static> = Ensemble {
+        reconfiguring: false,
+        has_synced_quorum: &|_| false,
+    };
+}
+
 /// A leader's prepare stage in isolation.
 struct Fixture {
     overlay: Overlay,

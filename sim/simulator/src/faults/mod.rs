@@ -231,12 +231,6 @@ impl Nemesis {
         .collect()
     }
 
-    /// Returns the fault at `index`.
-    #[cfg(test)]
-    pub(crate) fn fault(&self, index: FaultIndex) -> &Fault {
-        &self.faults[index].fault
-    }
-
     /// Whether any fault is waiting for an event.
     pub(crate) fn has_event_triggers(&self) -> bool {
         !self.armed.is_empty() || self.dormant.iter().any(|class| !class.is_empty())

@@ -10,6 +10,13 @@ use super::*;
 use crate::plan::Action;
 use std::collections::{BTreeMap, BTreeSet};
 
+impl Nemesis {
+    /// Returns the fault at `index`.
+    fn fault(&self, index: FaultIndex) -> &Fault {
+        &self.faults[index].fault
+    }
+}
+
 /// A fake view of an ensemble.
 struct FakeView {
     voters: Vec<ServerId>,

@@ -629,14 +629,5 @@ pub(crate) fn is_scripted(id: CallId) -> bool {
     id.0 & LOCAL_CALL_MASK >= FIRST_SCRIPTED_CALL
 }
 
-/// Formats a duration in microseconds with a suitable unit.
-pub(crate) fn format_duration(us: u64) -> String {
-    match us {
-        0..1_000 => format!("{us} µs"),
-        1_000..1_000_000 => format!("{} ms", us / 1_000),
-        _ => format!("{}.{} s", us / 1_000_000, us % 1_000_000 / 100_000),
-    }
-}
-
 #[cfg(test)]
 mod tests;

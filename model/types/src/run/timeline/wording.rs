@@ -3,6 +3,7 @@
 use super::{HoldEnd, HoldKind, TimelineEvent};
 use crate::run::LONE_CHECK;
 use crate::text::quoted;
+use crate::text::rounded_duration;
 use std::fmt;
 
 impl TimelineEvent {
@@ -115,9 +116,9 @@ impl TimelineEvent {
             } => format!(" as c{}", client.0),
             Reconnected {
                 after_us: Some(us), ..
-            } => format!(" after {}", format_duration(*us)),
+            } => format!(" after {}", rounded_duration(*us)),
             Held { end, .. } => match end {
-                HoldEnd::Released { after_us } => format!(" for {}", format_duration(*after_us)),
+                HoldEnd::Released { after_us } => format!(" for {}", rounded_duration(*after_us)),
                 HoldEnd::Lost => " until its connection is lost".into(),
                 HoldEnd::HolderCrashed => " until it crashes".into(),
                 HoldEnd::SessionExpired { at_us } => {
@@ -171,14 +172,6 @@ fn describe_hold(kind: HoldKind, object: &str, is_plural: bool) -> String {
         HoldKind::Leadership => format!("lead{s} {object}"),
         HoldKind::Barrier => format!("{is} inside the barrier {object}"),
         HoldKind::Claim => format!("claim{s} {}", quoted(object)),
-    }
-}
-
-fn format_duration(us: u64) -> String {
-    match us {
-        0..1_000 => format!("{us} µs"),
-        1_000..1_000_000 => format!("{} ms", us / 1_000),
-        _ => format!("{}.{} s", us / 1_000_000, us % 1_000_000 / 100_000),
     }
 }
 

@@ -14,21 +14,6 @@ pub(crate) struct CrashReport {
     pub(crate) vanished: usize,
 }
 
-impl CrashReport {
-    /// Returns the number of appended bytes that were lost.
-    #[cfg(test)]
-    pub(crate) fn lost_bytes(&self) -> usize {
-        self.files.iter().map(FileLoss::lost).sum()
-    }
-
-    /// Returns the number of files that have zeroed sectors or end in the middle of their unsynced
-    /// data.
-    #[cfg(test)]
-    pub(crate) fn torn_files(&self) -> usize {
-        self.files.iter().filter(|loss| loss.is_torn()).count()
-    }
-}
-
 /// Lists the loss of each file, then the outcome of the in-flight operations.
 impl fmt::Display for CrashReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -4,6 +4,19 @@ use super::*;
 use proptest::prelude::*;
 use zab::{Epoch, Ticket, Zxid};
 
+impl CrashReport {
+    /// Returns the number of appended bytes that were lost.
+    fn lost_bytes(&self) -> usize {
+        self.files.iter().map(|loss| loss.lost()).sum()
+    }
+
+    /// Returns the number of files that have zeroed sectors or end in the middle of their unsynced
+    /// data.
+    fn torn_files(&self) -> usize {
+        self.files.iter().filter(|loss| loss.is_torn()).count()
+    }
+}
+
 const LOG: FileName = FileName::Log {
     generation: 0,
     first: Zxid::new(Epoch(1), 1),

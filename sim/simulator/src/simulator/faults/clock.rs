@@ -6,7 +6,7 @@ use super::{FaultContext, Undo};
 use crate::environment::event_queue::Event;
 use crate::environment::host_event::HostOrder;
 use crate::plan::Target;
-use crate::record::client_timeline::format_duration;
+use zabsim_types::text::rounded_duration;
 
 impl Simulator {
     /// Moves the clocks of the target servers forward by `by_us`.
@@ -26,7 +26,7 @@ impl Simulator {
             simulator.servers[server].clock.jump(simulator.now, by_us);
             simulator.adjust_timers(server);
         })?;
-        Some(format!("{set} ahead by {}", format_duration(by_us)))
+        Some(format!("{set} ahead by {}", rounded_duration(by_us)))
     }
 
     /// Makes the clocks of the target servers drift by `ppm` parts per million. A negative value

@@ -4,10 +4,10 @@ use super::super::{Simulator, ensemble_view};
 use super::FaultContext;
 use crate::environment::network::Node;
 use crate::plan::Target;
-use crate::record::client_timeline::format_duration;
 use std::collections::BTreeSet;
 use zabsim_collections::CompactSort;
 use zabsim_types::ServerId;
+use zabsim_types::text::rounded_duration;
 
 impl Simulator {
     /// Resolves `target` to server indexes.
@@ -154,7 +154,7 @@ const LISTED_MAX: usize = 5;
 
 /// Formats a range of microseconds, such as `5 to 82 ms`.
 pub(super) fn format_range((min, max): (u64, u64)) -> String {
-    let (min, max) = (format_duration(min), format_duration(max));
+    let (min, max) = (rounded_duration(min), rounded_duration(max));
     if min == max {
         return max;
     }
