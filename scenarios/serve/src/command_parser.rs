@@ -315,7 +315,7 @@ mod tests {
         ] {
             let reason = parse(&text).expect_err(&text);
             assert!(
-                reason.contains("at most a year is allowed"),
+                reason.contains("use at most a year"),
                 "{text}: {reason}"
             );
         }
