@@ -8,3 +8,4 @@ pub mod library;
 mod mutation;
 pub(crate) mod random;
 pub mod situations;
+mod text_file;

@@ -314,10 +314,7 @@ mod tests {
             format!("client_delay = [1]\nextra = \"{forever}\""),
         ] {
             let reason = parse(&text).expect_err(&text);
-            assert!(
-                reason.contains("use at most a year"),
-                "{text}: {reason}"
-            );
+            assert!(reason.contains("use at most a year"), "{text}: {reason}");
         }
     }
 

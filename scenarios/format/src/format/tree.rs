@@ -71,7 +71,7 @@ impl Scenario {
 }
 
 fn load(path: &Path) -> Result<LoadedTree, String> {
-    let (tree, warnings) = if crate::library::has_extension(path, "jsonl") {
+    let (tree, warnings) = if crate::text_file::has_extension(path, "jsonl") {
         (read_history(path)?, Vec::new())
     } else {
         let recovered = Directory::open(path).and_then(|directory| recover(&directory));

@@ -6,7 +6,7 @@
 //! Source: `QuorumPeerConfig` in ZooKeeper 3.9.
 
 use super::SERVERS_MAX;
-use crate::library::read_bounded;
+use crate::text_file::read_bounded;
 use std::collections::BTreeMap;
 use std::path::Path;
 use zabsim_simulator::plan::Ensemble;
