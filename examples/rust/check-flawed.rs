@@ -25,7 +25,7 @@ async fn run(servers: &str, name: &str) -> Result<(), Error> {
     while client.state() == SessionState::SyncConnected {
         println!("{name} has checked, and writes");
         for _record in 0..5 {
-            // Models computation, which takes no virtual time.
+            // Computation takes no virtual time, so sleep to model the time that a write takes.
             sleep(Duration::from_millis(200)).await;
         }
         println!("{name} has written");

@@ -70,9 +70,9 @@ const FIRST_ATTEMPT_DIVISOR: u64 = 20;
 /// The minimum effort per call for the first attempt, because each search visits all calls.
 const FIRST_ATTEMPT_EFFORT_PER_CALL: u64 = 64;
 
-/// Checks whether `calls` are linearizable. `bound` is the same history bound to the model of an
-/// object. At least three quarters of `effort` go to the verdict, and the rest is reserved for
-/// explaining a violation.
+/// Checks whether `calls` are linearizable. `bound` holds the same calls, translated into
+/// operations of the object's model. At least three quarters of `effort` go to the verdict, and the
+/// rest is reserved for explaining a violation.
 pub fn decide(calls: &Calls, bound: Bound, effort: Effort) -> Verdict {
     verdict_of(calls, decision::decide(calls, bound, effort), None)
 }

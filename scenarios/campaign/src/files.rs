@@ -17,7 +17,7 @@ pub const SUMMARY: &str = "summary.json";
 const SUMMARY_TEXT: &str = "summary.txt";
 const JUNIT: &str = "junit.xml";
 const LOCK: &str = "campaign.lock";
-/// The file that describes a run without a report, because the run hung or aborted its process.
+/// The file that records why a run has no report: it hung or aborted its process.
 pub const WHY: &str = "why.txt";
 
 /// The maximum number of file names in the error for a directory without a campaign.

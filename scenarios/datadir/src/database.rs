@@ -13,7 +13,8 @@ use zabsim_types::{Acl, CONFIG_NODE, SessionId, Stat, ZPath, Zxid, parent_of};
 /// One incarnation of a node.
 struct Entry {
     stored: StoredNode,
-    /// The index of the parent's entry, which is lower than this entry's. The root has its own.
+    /// The index of the parent in `entries`. Parents precede their children. The root points to
+    /// itself.
     parent: usize,
     is_deleted: bool,
 }
@@ -21,6 +22,7 @@ struct Entry {
 /// A tree and its sessions.
 #[derive(Default)]
 pub(crate) struct Database {
+    /// Each open session's timeout, in milliseconds.
     pub sessions: BTreeMap<SessionId, u32>,
     entries: Vec<Entry>,
     /// The index in `entries` of each existing path.
@@ -131,7 +133,7 @@ impl Database {
             is_ephemeral,
             life,
             parent_creates,
-            is_original,
+            is_plain_create,
         } = change
         else {
             return;
@@ -142,8 +144,9 @@ impl Database {
         // An entry with another parent belongs to an incarnation that the log has deleted.
         let existing = self.paths.get(path).copied();
         let existing = existing.filter(|index| self.entries[*index].parent == parent);
-        // If the node exists, ZooKeeper updates the parent only for the original operation.
-        if existing.is_none() || *is_original {
+        // If the node exists, ZooKeeper updates the parent for the `create` opcode, but not for
+        // `create2`, `createContainer` or `createTTL`.
+        if existing.is_none() || *is_plain_create {
             let parent = &mut self.entries[parent].stored.node;
             let creates = match *parent_creates {
                 -1 => parent.next_sequence.wrapping_add(1),

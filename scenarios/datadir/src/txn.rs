@@ -53,7 +53,7 @@ pub enum Change {
         /// The number of children ever created under the parent, or −1 if it was not logged.
         parent_creates: i32,
         /// Whether this is the original `create` operation, which returns no `Stat`.
-        is_original: bool,
+        is_plain_create: bool,
     },
     /// Deletes the node at this path.
     Delete(ZPath),
@@ -135,7 +135,7 @@ fn read_change(reader: &mut Reader<'_>, kind: i32) -> Result<Change, Damage> {
                 CREATE_TTL => Life::Ttl(reader.long("TTL")?),
                 _ => Life::Unbound,
             },
-            is_original: kind == CREATE,
+            is_plain_create: kind == CREATE,
         },
         DELETE | DELETE_CONTAINER => Change::Delete(reader.stored_text("path")?),
         SET_DATA | RECONFIG => Change::SetData {

@@ -51,7 +51,7 @@ struct Count {
 /// What the responses reveal about each path, indexed by zxid.
 pub(crate) struct Lookahead {
     by_path: Lookup<ZPath, PathObservations>,
-    /// The number of a node's first sequential child.
+    /// The sequence number of a node's first sequential child.
     first_sequence: i32,
 }
 

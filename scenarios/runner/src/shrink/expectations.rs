@@ -7,9 +7,9 @@ use zabsim_format::format::{Expect, FaultOutcome, Scenario};
 
 /// Drops the expectations that a smaller scenario need not meet.
 ///
-/// Always keeps the `held` expectation, because the failure may be a violation of it. If the
-/// failure is itself a missed expectation, keeps all expectations about results. The search then
-/// removes the irrelevant ones.
+/// Always keeps `held` (the resources that must have a holder), because it configures a check that
+/// may be the one that failed. If the failing check is `expectation`, also keeps what the scenario
+/// expects of the run's results. The search then removes the irrelevant ones.
 pub(super) fn keep_relevant(generated: &Scenario, failure: &Fingerprint) -> Scenario {
     let mut expect = Expect {
         outcomes: vec![Vec::new(); generated.plan.ops.len()],

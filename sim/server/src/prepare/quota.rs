@@ -14,9 +14,10 @@
 //! Source: ZooKeeper 3.9 `DataTree.updateQuotaStat`, `Quotas`, `StatsTrack`,
 //! `ZooKeeperServer.checkQuota`.
 
+use super::Preparing;
 use std::collections::BTreeMap;
 use zabsim_collections::CompactCollect;
-use zabsim_types::Data;
+use zabsim_types::{Data, ErrorCode, ZPath, parent_of};
 
 /// The root of the quota nodes. Its subtree mirrors the paths that have quotas.
 pub(crate) const QUOTA_NODE: &str = "/zookeeper/quota";
@@ -133,6 +134,74 @@ impl QuotaValues {
             text += &format!("{name}={value}");
         }
         Some(text.into_bytes().into())
+    }
+}
+
+impl Preparing<'_> {
+    /// The nearest path at or above `path` that has a quota, if any.
+    pub(super) fn nearest_quota_path(&self, path: &str) -> Option<String> {
+        let quotas = self.node(QUOTA_NODE)?;
+        if quotas.children == 0 {
+            return None;
+        }
+        let mut at = Some(path);
+        while let Some(path) = at.filter(|path| *path != "/") {
+            if self.node(&limits_path(path)).is_some() {
+                return Some(path.to_owned());
+            }
+            at = parent_of(path);
+        }
+        None
+    }
+
+    /// Checks that adding `delta` at `path` stays within the hard limits.
+    pub(super) fn check_quota(&self, path: &str, delta: Amount) -> Result<(), ErrorCode> {
+        if !self.rules.enforce_quota {
+            return Ok(());
+        }
+        let Some(quota_path) = self.nearest_quota_path(path) else {
+            return Ok(());
+        };
+        let stats = stats_path(&quota_path);
+        let limits = self.node(&limits_path(&quota_path));
+        let (Some(limits), Some(now)) = (limits, self.node(&stats)) else {
+            return Ok(());
+        };
+        let now = self.original_quota_stats.get(&*stats).unwrap_or(&now.data);
+        match QuotaValues::read(&limits.data).would_exceed(QuotaValues::read(now).amount(), delta) {
+            true => Err(ErrorCode::QuotaExceeded),
+            false => Ok(()),
+        }
+    }
+
+    /// Adds `delta` to the usage of the quota that covers `path`.
+    pub(super) fn add_usage(&mut self, path: &str, delta: Amount) {
+        if let Some(quota_path) = self.nearest_quota_path(path) {
+            self.update_usage(&quota_path, |now| now.and(delta));
+        }
+    }
+
+    /// Applies `change` to the usage of the quota on `quota_path`, if it has a stats node.
+    pub(super) fn update_usage(&mut self, quota_path: &str, change: impl FnOnce(Amount) -> Amount) {
+        let stats: ZPath = stats_path(quota_path).into();
+        let Some(mut node) = self.node(&stats) else {
+            return;
+        };
+        let values = QuotaValues::read(&node.data);
+        let new_data = values.write(change(values.amount()));
+        let old = std::mem::replace(&mut node.data, new_data);
+        self.original_quota_stats
+            .entry(stats.clone())
+            .or_insert(old);
+        self.overlay.put(self.zxid, stats, Some(node));
+    }
+
+    /// The final data of the stats nodes that this request changed.
+    pub(super) fn changed_quota_stats(&self) -> Vec<(ZPath, Data)> {
+        let paths = self.original_quota_stats.keys();
+        paths
+            .filter_map(|path| Some((path.clone(), self.node(path)?.data)))
+            .collect()
     }
 }
 

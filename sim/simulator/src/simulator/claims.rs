@@ -1,5 +1,5 @@
-//! Records claims in the history. A *claim* is the statement of a client, a program or a control
-//! command that it holds a resource, such as a lock or leadership.
+//! Records claims in the history. A *claim* declares that a client or program holds a resource,
+//! such as a lock or leadership.
 //!
 //! This module also records *unaware spans*: the periods in which a holder could not detect that it
 //! had lost a claim. The mutual exclusion check excuses an overlap that such a period explains.
@@ -271,7 +271,7 @@ impl Simulator {
     }
 
     /// Records that sessions may expire early, for example because a server's clock jumped ahead.
-    pub(super) fn sessions_may_end_early(&mut self) {
+    pub(super) fn begin_early_expiry_window(&mut self) {
         self.claims.early_until = self.now.plus(EARLY_EXPIRY_WINDOW_US);
     }
 

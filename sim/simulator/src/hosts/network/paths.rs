@@ -29,7 +29,8 @@ pub(super) struct Paths {
     latency_us: (u64, u64),
     /// The paths that have been created so far.
     used: Lookup<Ends, Path>,
-    /// The active faults of each path, each with the ID of its injection, by which it is removed.
+    /// The active faults per path, as (injection ID, impairment). The ID identifies a fault when it
+    /// ends.
     faults: Lookup<Ends, Vec<(u32, Impairment)>>,
 }
 

@@ -216,7 +216,7 @@ impl Simulator {
         let mut clients = self.pick_clients(context);
         clients.retain(|client| self.clients[*client].session_id() != SessionId::NONE);
         self.apply_to_clients(&clients, "expires the session of", |simulator, client| {
-            simulator.sessions_may_end_early();
+            simulator.begin_early_expiry_window();
             simulator.expire_external(simulator.clients[client].session_id());
         })
     }

@@ -20,7 +20,7 @@ impl Simulator {
         // Only a server's clock can expire a session early. If the fault selects only programs,
         // their jump must not excuse overlapping claims.
         if !servers.is_empty() {
-            self.sessions_may_end_early();
+            self.begin_early_expiry_window();
         }
         let set = self.apply_to_servers(&servers, "sets the clock of", |simulator, server| {
             simulator.servers[server].clock.jump(simulator.now, by_us);

@@ -210,7 +210,8 @@ impl Task {
         self.begin_step();
     }
 
-    /// Waits for a step and applies its inputs. The running thread may already have exited.
+    /// Waits for a step and applies its inputs. The scheduler can call this after the current
+    /// thread has exited, so it must not access that thread's state.
     pub fn begin_step(mut self) {
         let step: Resume = receive();
         self.now = self.now.max(step.now);

@@ -108,7 +108,7 @@ pub struct Image {
     /// The initial stack pointer.
     pub stack_start: usize,
     pub shared_mappings: Vec<SharedMapping>,
-    /// The shim's stacks of threads that have exited. New threads reuse them.
+    /// Shim stacks left by exited threads. New threads reuse them.
     pub free_stacks: Vec<Stack>,
 }
 
