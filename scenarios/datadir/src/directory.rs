@@ -43,7 +43,8 @@ impl Directory {
         if fs::metadata(path).map_err(io_error(path))?.is_dir() {
             found.add_directory(path)?;
             found.add_directory(&path.join(VERSION_DIRECTORY))?;
-            if found.is_empty() {
+            // dataLogDir can be next to dataDir or inside it.
+            if found.logs.is_empty() {
                 for child in children(path)? {
                     found.add_directory(&child.join(VERSION_DIRECTORY))?;
                 }
@@ -66,6 +67,15 @@ impl Directory {
             return Ok(());
         }
         let paths = children(directory)?;
+        let is_compressed_log = |path: &&PathBuf| {
+            let plain = path.with_extension("");
+            path.extension().is_some_and(|it| it == "gz")
+                && named(&plain, "log").is_some()
+                && !paths.contains(&plain)
+        };
+        if let Some(path) = paths.iter().find(is_compressed_log) {
+            return Err(Error::CompressedLog(path.clone()));
+        }
         for (prefix, known) in [("log", &mut self.logs), ("snapshot", &mut self.snapshots)] {
             let files = paths.iter().filter(|path| path.is_file());
             let mut files: Vec<_> = files.filter_map(|path| named(path, prefix)).collect();

@@ -53,6 +53,12 @@ pub enum Error {
         .1.display()
     )]
     SeveralServers(PathBuf, PathBuf),
+    /// A transaction log was compressed, which servers never do.
+    #[error(
+        "{}: the transaction log is compressed\nhint: decompress it in a copy of the directory",
+        .0.display()
+    )]
+    CompressedLog(PathBuf),
     /// A file is larger than [`FILE_BYTES_MAX`](crate::FILE_BYTES_MAX).
     #[error(
         "{}: larger than 1 GiB, the limit for a snapshot or log\nhint: use a copy of the \

@@ -124,3 +124,18 @@ fn unreadable(path: &str) -> String {
          hint: pass a current copy of a server's data directory with --tree"
     )
 }
+
+/// Returns the servers' last committed zxid. Without local sessions, that transaction creates the
+/// session that this function opens.
+pub fn last_zxid(
+    servers: &[SocketAddr],
+    secure: Secure<'_>,
+    is_over: &dyn Fn() -> bool,
+) -> Result<Zxid, String> {
+    let mut session = Session::open_with(servers, secure, is_over)?;
+    let (path, mode) = ("/".into(), SyncMode::Leader);
+    session.call(&[Op::Sync { path, mode }])?;
+    let zxid = session.zxid;
+    session.close();
+    Ok(zxid)
+}

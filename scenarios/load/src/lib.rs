@@ -14,7 +14,7 @@ mod link;
 mod session;
 
 pub use chroot::{Chroot, chroot_if_used};
-pub use existing_tree::read_tree;
+pub use existing_tree::{last_zxid, read_tree};
 pub use session::Secure;
 
 use driver::Driver;

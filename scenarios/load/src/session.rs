@@ -100,7 +100,12 @@ impl Session {
                 return Ok(frame);
             }
             match (&self.socket).read(&mut buffer).map_err(connection_error)? {
-                0 => return Err("the server closed the connection".to_owned()),
+                0 => {
+                    return Err("the server closed the connection\n\
+                         hint: it may require SASL; `record` can read the existing nodes from a \
+                         data directory with --tree"
+                        .to_owned());
+                }
                 bytes => self.wire.receive(&buffer[..bytes]),
             }
         }

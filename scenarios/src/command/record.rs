@@ -177,16 +177,35 @@ fn existing_tree(
     stop: &Stop,
     output: &mut Output<'_>,
 ) -> Result<Option<InitialTree>, String> {
+    let secure = |index: usize, socket| match relay {
+        Some(relay) => relay.connect(socket, &arguments.to[index]),
+        None => Ok(Stream::plain(socket)),
+    };
     let Some(path) = &arguments.tree else {
-        let secure = |index: usize, socket| match relay {
-            Some(relay) => relay.connect(socket, &arguments.to[index]),
-            None => Ok(Stream::plain(socket)),
-        };
-        return zabsim_load::read_tree(servers, &secure, &|| stop.is_set());
+        let tree = zabsim_load::read_tree(servers, &secure, &|| stop.is_set())?;
+        if tree.is_some() {
+            output.note(
+                "clients cannot identify containers or TTL nodes, so `check` accepts the removal \
+                 of any existing node that once had children, and of no other\n\
+                 hint: for an exact check, pass a current copy of a data directory with --tree",
+            );
+        }
+        return Ok(tree);
     };
     let recovered = Directory::open(path).and_then(|directory| recover(&directory));
     let recovered = recovered.map_err(|error| error.to_string())?;
     recovered.warnings.iter().for_each(|it| output.warning(it));
+    // The comparison is optional, because the servers may reject an anonymous session.
+    let copied = recovered.tree.zxid();
+    if let Ok(current) = zabsim_load::last_zxid(servers, &secure, &|| stop.is_set())
+        && current.0 > copied.0 + 1
+    {
+        output.warning(&format!(
+            "{} ends at zxid {copied}, but the servers are at {current}\n\
+             hint: if a node has changed since, take a new copy, or `check` will reject the history",
+            path.display()
+        ));
+    }
     Ok(Some(recovered.tree))
 }
 

@@ -24,7 +24,7 @@ import zabsim.ZabsimExtension;
 import zabsim.ZabsimTest;
 import zabsim.curator.TestingServer;
 
-/** Tests of the Maven artifact. Only {@code throwsOnItsHost} must fail. */
+/** Tests of the Maven artifact. Only those whose names start with "throws" must fail. */
 class IntegrationTest {
     private static final CyclicBarrier BOTH_RUNNING = new CyclicBarrier(2);
     private static final Set<String> ENSEMBLES = ConcurrentHashMap.newKeySet();
@@ -39,6 +39,16 @@ class IntegrationTest {
     @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 1)
     void throwsOnItsHost(Host host) {
         throw new IllegalStateException("host " + host.getIndex() + " is " + state);
+    }
+
+    @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 1, program = "user = 7")
+    void throwsInAnotherThread() throws InterruptedException {
+        long user = new com.sun.security.auth.module.UnixSystem().getUid();
+        Thread thread = new Thread(() -> {
+            throw new AssertionError("thread of user " + user);
+        });
+        thread.start();
+        thread.join();
     }
 
     @RepeatedTest(2)

@@ -77,8 +77,17 @@ class TestGroup:
 @quick()
 def test_thread():
     threading.Thread(target=lambda: 1 / 0).start()
+
+@quick(program="user = 7")
+async def test_task():
+    import asyncio, os
+    async def fail():
+        raise KeyError(f"task of user {os.getuid()}")
+    asyncio.ensure_future(fail())
+    await asyncio.sleep(1)
 """, "--import-mode=importlib", code=1)
-    assert "3 failed" in output
+    assert "4 failed" in output
+    assert "KeyError: 'task of user 7'" in output
     assert re.search(r'slow-reader failed at .*\nTraceback.*\n.*test_it.py", line 7', output)
     assert "ValueError: slow-reader got {a b}\n\\x3a:error::\\x1b[2J" in output
     assert "ZABSIM_SEED=7 pytest 'test_it.py::test_hosts[{a b}]'" in output

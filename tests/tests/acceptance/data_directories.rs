@@ -187,6 +187,25 @@ fn a_missing_log_is_reported_as_a_gap() {
 }
 
 #[test]
+fn logs_are_found_inside_the_data_directory_and_missed_if_absent() {
+    let copy = copy_of("3.8.0-plain");
+    let (logs, expected) = (copy.path().join("txlog/version-2"), load(copy.path()));
+    fs::create_dir_all(&logs).expect("a writable directory");
+    for log in ["log.1", "log.13", "log.23"] {
+        fs::rename(copy.path().join(log), logs.join(log)).expect("the log exists");
+    }
+    assert_eq!(load(copy.path()).ok(), Some(expected.expect("intact")));
+
+    fs::rename(logs.join("log.23"), logs.join("log.23.gz")).expect("the log exists");
+    assert!(matches!(load(copy.path()), Err(Error::CompressedLog(_))));
+
+    fs::remove_dir_all(&logs).expect("the directory exists");
+    let ran = inspect(&[copy.path()], &[]);
+    assert_eq!(ran.code, 1, "{ran:?}");
+    assert!(ran.out.contains("no transaction log found"), "{}", ran.out);
+}
+
+#[test]
 fn a_data_directory_in_place_of_a_history_gets_a_hint() {
     let snapshot = data("3.8.0-plain").join("version-2/snapshot.21");
     for command in ["check", "run"] {

@@ -132,6 +132,8 @@ pub enum FindingKind {
     Epoch,
     /// Servers with the same last zxid would restart with different trees.
     TreesDiffer,
+    /// The directory lacks logs or snapshots, so some comparisons are impossible.
+    Incomplete,
     /// A log skips transactions that a snapshot contains. This is harmless.
     CoveredGap,
     /// A log has transactions that a later epoch dropped. This is harmless.

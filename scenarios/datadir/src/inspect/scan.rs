@@ -98,8 +98,27 @@ pub(super) fn scan<'a>(
     server.summary.last_zxid = last.unwrap_or_default().into();
     if let Some(home) = &directory.home {
         scan_epochs(&mut server.summary, home, findings);
+        report_missing_files(&server, findings);
     }
     Ok(server)
+}
+
+/// Reports a directory without logs as a problem, because no gap could be found in it. A directory
+/// without snapshots gets only a note.
+fn report_missing_files(server: &Server<'_>, findings: &mut Findings) {
+    let (name, lacks_logs) = (server.name(), server.directory.logs.is_empty());
+    let missing = match lacks_logs {
+        true => "no transaction log found, so gaps cannot be detected",
+        false if server.directory.snapshots.is_empty() => {
+            "no snapshot found, so only the logged transactions are checked"
+        }
+        false => return,
+    };
+    findings.add(FindingKind::Incomplete, name, |finding| {
+        finding.is_problem = lacks_logs;
+        finding.message =
+            format!("{name}: {missing}; pass a directory that contains dataDir and dataLogDir");
+    });
 }
 
 fn scan_snapshots(

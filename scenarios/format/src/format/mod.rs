@@ -335,7 +335,8 @@ fn read_ensemble(top: &Table<'_>) -> Result<Ensemble, FormatError> {
     let number =
         |key, default: i64, min, max| top.get(key).map_or(Ok(default), |v| v.int::<i64>(min, max));
     let defaults = match top.get("zoo_cfg") {
-        Some(file) => zoo_cfg::read(file.str()?.as_ref()).map_err(|reason| file.error(reason))?,
+        Some(file) => zoo_cfg::read(tree::without_here(file.str()?).as_ref())
+            .map_err(|reason| file.error(reason))?,
         None => Ensemble::of(3),
     };
     // A scenario with only programs may have no servers, because programs can implement their own

@@ -97,11 +97,16 @@ fn read_history(path: &Path) -> Result<InitialTree, String> {
     InitialTree::new(zxid, sessions, nodes.cloned().collect()).map_err(|error| invalid(&error))
 }
 
+/// Removes a leading `{here}/`, because a relative path already starts at that directory.
+pub(super) fn without_here(path: &str) -> &str {
+    path.strip_prefix("{here}/").unwrap_or(path)
+}
+
 pub(super) fn read(top: &Table<'_>, scenario: &mut Scenario) -> Result<(), FormatError> {
     if let Some(value) = top.get("tree") {
         match value.str()? {
             "" => return Err(value.error("`tree` is empty\nhint: specify a data directory")),
-            path => scenario.set_tree_source(path),
+            path => scenario.set_tree_source(without_here(path)),
         }
     }
     Ok(())

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import contextlib
+import gc
 import importlib
 import importlib.util
 import inspect
@@ -13,7 +14,7 @@ import sys
 import threading
 import traceback
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Awaitable, Iterator
 from types import ModuleType
 from typing import Any
 
@@ -102,10 +103,26 @@ def _run(program: str, host: Host) -> None:
     wanted = inspect.signature(function).parameters
     result = function(**{name: value for name, value in values.items() if name in wanted})
     if inspect.iscoroutine(result):
-        # Importing asyncio is slow, and every host of every run would pay for it.
-        import asyncio
+        _run_async(result)
 
-        asyncio.run(result)
+
+def _run_async(test: Awaitable[object]) -> None:
+    """Run a coroutine. Also fail if a task raises an exception that no code retrieves."""
+    # Importing asyncio is slow, and every host of every run would pay for it.
+    import asyncio
+
+    def on_error(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+        if "exception" in context:
+            _fail(context["exception"])
+        loop.default_exception_handler(context)
+
+    async def run() -> None:
+        asyncio.get_running_loop().set_exception_handler(on_error)
+        await test
+
+    asyncio.run(run())
+    # A task reports an unretrieved exception only when it is destroyed.
+    gc.collect()
 
 
 def main() -> None:

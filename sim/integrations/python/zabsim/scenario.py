@@ -88,6 +88,7 @@ def render(
             f"environment = {{ {variables} }}",
             # A test that blocks before its assertions must not pass.
             'kind = "job"' if program == "host" and not simulation.endless else "",
+            simulation.program,
             "[[program.claims]]",
             f"from = '{host.CLAIM} (?<what>.+)$'",
             f"until = '{host.RELEASE} (?<what>.+)$'",

@@ -26,6 +26,7 @@ class Simulation(NamedTuple):
     faults: str
     environment: Mapping[str, str]
     scenario: str
+    program: str
 
 
 @overload
@@ -44,6 +45,7 @@ def simulate(
     faults: str = ...,
     environment: Mapping[str, str] | None = ...,
     scenario: str = ...,
+    program: str = ...,
 ) -> Callable[[Callable[..., object]], Callable[..., None]]: ...
 
 
@@ -60,6 +62,7 @@ def simulate(
     faults: str = "standard",
     environment: Mapping[str, str] | None = None,
     scenario: str = "",
+    program: str = "",
 ) -> Any:
     """Run a pytest test inside the simulation, once for each seed.
 
@@ -76,6 +79,7 @@ def simulate(
         faults: A fault profile (`zabsim list profiles`).
         environment: Variables for the hosts, which do not inherit those of pytest.
         scenario: TOML to add to the scenario, such as settings and `[[fault]]` tables.
+        program: TOML keys to add to each `[[program]]` table, such as `jaas` and `tls`.
     """
     if test is not None and not callable(test):
         raise TypeError("simulate takes only keyword options\nhint: write simulate(copies=3)")
@@ -91,8 +95,7 @@ def simulate(
                 raise ValueError(f'duplicate host name "{name}"\nhint: rename the function')
             programs[name] = Program(other, count)
         wanted: dict[str, inspect.Parameter] = {}
-        for program in programs.values():
-            body = program.function
+        for body, _ in programs.values():
             if inspect.isgeneratorfunction(body) or inspect.isasyncgenfunction(body):
                 raise TypeError(f"{body.__name__} is a generator, so its body would never run")
             for name, parameter in inspect.signature(body).parameters.items():
@@ -100,7 +103,8 @@ def simulate(
                 if name != "host" and parameter.default is parameter.empty and not is_variadic:
                     wanted[name] = inspect.Parameter(name, parameter.POSITIONAL_OR_KEYWORD)
         simulation = Simulation(
-            programs, endless, chosen, servers, duration, faults, environment or {}, scenario
+            programs, endless, chosen, servers, duration, faults, environment or {}, scenario,
+            program,
         )
 
         @functools.wraps(function)
@@ -120,7 +124,7 @@ def simulate(
         request = inspect.Parameter("request", inspect.Parameter.POSITIONAL_OR_KEYWORD)
         vars(run).update(
             __signature__=inspect.Signature(list({**wanted, "request": request}.values())),
-            zabsim_functions={name: program.function for name, program in programs.items()},
+            zabsim_functions={name: each.function for name, each in programs.items()},
         )
         return run
 

@@ -32,24 +32,31 @@ final class HostMain {
     }
 
     /** Takes the class, method, parameter types, connection string, index and exception file. */
-    public static void main(String[] arguments) throws IOException {
+    public static void main(String[] arguments) {
         Path exceptionFile = Path.of(arguments[5]);
+        Thread.setDefaultUncaughtExceptionHandler((thread, error) -> fail(error, exceptionFile));
         try {
             Class<?> type = Class.forName(arguments[0]);
             Method test = ReflectionSupport.findMethod(type, arguments[1], arguments[2]).get();
             run(type, test, new Host(arguments[3], Integer.parseInt(arguments[4])));
         } catch (Throwable thrown) {
-            Throwable error =
-                thrown instanceof InvocationTargetException ? thrown.getCause() : thrown;
-            error.printStackTrace();
-            try {
-                save(error, exceptionFile);
-            } finally {
-                System.exit(1);
-            }
+            boolean isWrapped = thrown instanceof InvocationTargetException;
+            fail(isWrapped ? thrown.getCause() : thrown, exceptionFile);
         }
         // Client libraries can leave non-daemon threads running.
         System.exit(0);
+    }
+
+    /** Reports the error and exits. Shutdown hooks are skipped, because one may be the caller. */
+    private static synchronized void fail(Throwable error, Path exceptionFile) {
+        try {
+            error.printStackTrace();
+            save(error, exceptionFile);
+        } catch (IOException unsaved) {
+            unsaved.printStackTrace();
+        } finally {
+            Runtime.getRuntime().halt(1);
+        }
     }
 
     private static void run(Class<?> type, Method test, Host host) throws Exception {

@@ -50,6 +50,7 @@ record Scenario(Class<?> type, Method method, ZabsimTest settings) {
             settings.mustFinish() ? "kind = \"job\"" : "",
             "claims = { from = '" + Host.HOLDS + "(?<what>.+) at .+$', until = '" + Host.RELEASES
                 + "(?<what>.+)$', grace = \"200ms\" }",
+            settings.program(),
             "");
     }
 

@@ -13,7 +13,8 @@ import org.junit.jupiter.api.extension.ExtendWith;
  *
  * <p>Each host is a separate JVM that creates the test class and calls the method, with its
  * lifecycle methods. These methods can take a {@link Host}. Other JUnit extensions do not run on
- * the hosts. The test fails if a host throws, if claims overlap, or if any other check fails.
+ * the hosts. The test fails if a host throws in any thread, if claims overlap, or if any other
+ * check fails.
  *
  * <p>The system properties or environment variables {@code ZABSIM_SEED} (one seed) and {@code
  * ZABSIM_SEEDS} (a range such as {@code 1..500}) override {@link #seeds}.
@@ -47,4 +48,7 @@ public @interface ZabsimTest {
 
     /** Additional lines for the scenario file: top-level keys, then tables such as faults. */
     String scenario() default "";
+
+    /** Additional keys for the hosts' {@code [[program]]} table, such as {@code jaas}. */
+    String program() default "";
 }
