@@ -148,6 +148,11 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
                 "Run the regression tests that need PyPI and Maven packages",
             ),
             task(
+                "fetch-zookeeper",
+                "tests/servers/fetch",
+                "Download ZooKeeper releases from Maven Central",
+            ),
+            task(
                 "datadirs",
                 "tests/servers/datadirs",
                 "Compare trees loaded from data directories with real servers",

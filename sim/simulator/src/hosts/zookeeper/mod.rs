@@ -15,6 +15,7 @@ mod members;
 mod output;
 mod placeholders;
 mod release;
+mod unobservable;
 
 pub(crate) use class_archive::RunOnce;
 pub(crate) use client_port::EnsembleConnection;

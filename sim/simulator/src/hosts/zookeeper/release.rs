@@ -9,12 +9,14 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 use zabsim_collections::CompactSort;
 
-/// Checks that the real server's program and class path exist.
+/// Checks that the real server's program and class path exist, and that zabsim supports its
+/// settings.
 ///
 /// # Errors
 ///
 /// Returns a message that names what is missing and explains how to fix it.
 pub fn find_servers(foreign: &ForeignServer) -> Result<(), String> {
+    super::unobservable::check_settings(foreign)?;
     let here = env::current_dir().unwrap_or_default();
     let argv: &[String] = match &foreign.program {
         ServerProgram::ZooKeeper(home) => {
