@@ -38,7 +38,7 @@ def install(clients: list[str]) -> None:
         partial = PLACE / "partial"
         shutil.rmtree(partial, ignore_errors=True)
         subprocess.run(
-            ["mvn", "--batch-mode", "--quiet", "--file", HERE.parent / "regressions/pom.xml",
+            ["mvn", "--batch-mode", "--quiet", "--file", HERE.parent / "servers/pom.xml",
              "dependency:copy-dependencies", f"-Dzookeeper.version={ZOOKEEPER}",
              f"-DoutputDirectory={partial}"], check=True)
         partial.rename(JARS)

@@ -314,7 +314,7 @@ mod tests {
             format!("client_delay = [1]\nextra = \"{forever}\""),
         ] {
             let reason = parse(&text).expect_err(&text);
-            assert!(reason.contains("use at most a year"), "{text}: {reason}");
+            assert!(reason.contains("at most a year"), "{text}: {reason}");
         }
     }
 
@@ -339,7 +339,7 @@ mod tests {
         assert!(
             parse("wait calm for long")
                 .expect_err("the duration is invalid")
-                .contains("5s")
+                .contains("as in 90s")
         );
     }
 }

@@ -183,7 +183,8 @@ fn a_missing_log_is_reported_as_a_gap() {
     fs::remove_file(copy.path().join("log.13")).expect("the log exists");
     let ran = inspect(&[copy.path()], &[]);
     assert_eq!(ran.code, 1, "{ran:?}");
-    assert!(ran.out.contains("0x13"), "{}", ran.out);
+    // A snapshot contains the missing log's transactions up to 0x21.
+    assert!(ran.out.contains("lacks zxid 0x22;"), "{}", ran.out);
 }
 
 #[test]
