@@ -14,6 +14,7 @@ source examples/twins.sh
 # Each row has a name, a scenario in examples/NAME, and a regular expression for the twin's report.
 ENTRIES=(
     "patroni synchronous lost [0-9]+ acknowledged commits"
+    "bookkeeper bookkeeper items:writer"
     "beam beam element [0-9]+ was counted [2-9] times"
 )
 NAMES=("${ENTRIES[@]%% *}")
