@@ -3,6 +3,7 @@
 Each program takes the connection string, followed by a command that restarts all servers.
 """
 
+import os
 import shutil
 import subprocess
 import sys
@@ -14,7 +15,7 @@ from common import BUILT, HERE, Ensemble
 AIOZK = "0.32.0"
 ZOOKEEPER = "3.9.6"
 PLACE = BUILT / "clients-libraries"
-JARS = PLACE / f"zookeeper-{ZOOKEEPER}"
+JARS = BUILT / "zookeeper" / ZOOKEEPER
 COMMANDS = {
     "go": [PLACE / "go-client"],
     "aiozk": [PLACE / "python/bin/python", HERE / "python/aiozk_failover.py"],
@@ -35,13 +36,9 @@ def install(clients: list[str]) -> None:
     if "java-newest" in clients and not JARS.exists():
         if not shutil.which("mvn"):
             sys.exit("error: the java-newest client needs Maven\nhint: apt-get install maven")
-        partial = PLACE / "partial"
-        shutil.rmtree(partial, ignore_errors=True)
-        subprocess.run(
-            ["mvn", "--batch-mode", "--quiet", "--file", HERE.parent / "servers/pom.xml",
-             "dependency:copy-dependencies", f"-Dzookeeper.version={ZOOKEEPER}",
-             f"-DoutputDirectory={partial}"], check=True)
-        partial.rename(JARS)
+        fetch = [HERE.parent / "servers/fetch", ZOOKEEPER]
+        environment = os.environ | {"CARGO_TARGET_DIR": str(BUILT)}
+        subprocess.run(fetch, env=environment, stdout=subprocess.DEVNULL, check=True)
 
 
 def test(name: str) -> Callable[[Ensemble, Path], tuple[bool, str]]:
