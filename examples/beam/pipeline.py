@@ -10,6 +10,7 @@ import sys
 import time
 from collections.abc import Iterator
 
+# The type checker runs without the packages that `examples/install` provides.
 import apache_beam as beam  # type: ignore[import-not-found]
 from apache_beam.options.pipeline_options import PipelineOptions  # type: ignore[import-not-found]
 from kazoo.client import KazooClient  # type: ignore[import-not-found]

@@ -7,6 +7,7 @@ Element N has the value 100**N, so each pair of digits in the total counts one e
 
 import sys
 
+# The type checker runs without the packages that `examples/install` provides.
 from kazoo.client import KazooClient  # type: ignore[import-not-found]
 
 ELEMENTS = range(20)

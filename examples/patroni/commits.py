@@ -14,6 +14,7 @@ from contextlib import closing
 from pathlib import Path
 from typing import Any
 
+# The type checker runs without the packages that `examples/install` provides.
 import psycopg2  # type: ignore[import-untyped]
 
 ACKNOWLEDGED = Path("results/acknowledged")

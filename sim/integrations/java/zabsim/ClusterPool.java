@@ -13,7 +13,7 @@ final class ClusterPool {
     private static final Namespace NAMESPACE = Namespace.create(ClusterPool.class);
 
     /** A value that JUnit closes with its context. JUnit 5.13 changed the interface for that. */
-    @SuppressWarnings("deprecation")
+    @SuppressWarnings("deprecation") // JUnit before 5.13 closes only a CloseableResource.
     private record Scoped<T>(T value, Runnable cleanup)
             implements Store.CloseableResource, AutoCloseable {
         @Override
