@@ -41,6 +41,7 @@ impl CommittedLog {
 /// Like [`slice::partition_point`], but faster if the result is at or just after `hint`.
 /// Consecutive responses usually carry nearby zxids.
 pub(crate) fn partition_near<T>(all: &[T], hint: usize, is_before: impl Fn(&T) -> bool) -> usize {
+    // Search a few elements from `hint` first, and the whole slice only if the result is elsewhere.
     let window = &all[hint..all.len().min(hint + 8)];
     let offset = window.partition_point(&is_before);
     let is_at_or_after_hint = hint == 0 || is_before(&all[hint - 1]);

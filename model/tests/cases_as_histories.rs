@@ -298,8 +298,8 @@ fn recorded_cases_are_legal_histories() {
         };
         converted_count += 1;
         match check_history(&history) {
-            Ok(judged) if judged.verdict() == Verdict::Pass => {}
-            Ok(judged) => wrong.push(format!("{}: {:?}", case["id"], judged.conflict)),
+            Ok(checked) if checked.verdict() == Verdict::Pass => {}
+            Ok(checked) => wrong.push(format!("{}: {:?}", case["id"], checked.conflict)),
             Err(fault) => wrong.push(format!("{}: {fault}", case["id"])),
         }
     }
@@ -334,8 +334,8 @@ fn a_read_in_flight_during_a_close_may_succeed() {
         step("pipeline", ops, json!({"stream": [close, after]}));
         recorder.write_line(json!({"type": "meta", "event": "end"}));
         let lines = recorder.lines.iter().map(Value::to_string);
-        let judged = check_history(&lines.collect::<Vec<_>>().join("\n"));
-        judged.expect("the history is valid").verdict()
+        let checked = check_history(&lines.collect::<Vec<_>>().join("\n"));
+        checked.expect("the history is valid").verdict()
     };
     for (args, result) in [
         (json!({"op": "sync", "path": "/"}), json!({"path": "/"})),

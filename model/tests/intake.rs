@@ -318,6 +318,7 @@ fn damaged(mut bytes: Vec<u8>, damages: &[(Damage, Index)]) -> Vec<u8> {
 /// whole file.
 fn check_error_location(fault: &Fault, bytes: &[u8]) -> Result<(), TestCaseError> {
     prop_assert!(!fault.what.is_empty());
+    // Skip gzip files, whose lines cannot be counted from the compressed bytes.
     if bytes.starts_with(&[0x1f, 0x8b]) {
         return Ok(());
     }
@@ -378,6 +379,7 @@ fn recorded_lines() -> Vec<String> {
         .expect("the file is valid UTF-8")
 }
 
+/// The end marker of a recorded history. Its timestamp is later than any in the recording.
 const END: &str = r#"{"type":"meta","event":"end","time_ns":9000000000000000}"#;
 
 /// The first `count` lines, followed by the recorder's end marker.
@@ -522,13 +524,14 @@ fn corrupted_logs_always_yield_a_verdict() {
         .map(|count| {
             let recording = znode::read(&prefix_with_end_marker(&lines, count)[..], &mut |_| {});
             let recording = recording.expect("the history is valid");
-            let judged = znode::judge(&recording, &Settings::default())
+            let checked = znode::judge(&recording, &Settings::default())
                 .expect("the history matches the model");
-            assert!(judged.is_legal());
-            (recording, judged.filled.witness)
+            assert!(checked.is_legal());
+            (recording, checked.filled.witness)
         })
         .collect();
     let corruptions = prop::collection::vec(any_log_corruption(), 0..4);
+    // The numbers of illegal and of legal histories.
     let verdicts = [Cell::new(0), Cell::new(0)];
     let check_corrupted = |(which, corruptions): (Index, Vec<_>)| {
         let (recording, log) = which.get(&explained);
@@ -540,11 +543,11 @@ fn corrupted_logs_always_yield_a_verdict() {
         let options = Default::default();
         znode::write(&mut file, &options, &recording.events, Some(&log))
             .expect("writing to memory succeeds");
-        let judged = znode::check(&file[..], &settings, &mut |_| {});
-        let judged = judged.map_err(|fault| TestCaseError::fail(fault.to_string()))?;
-        prop_assert!(!corruptions.is_empty() || judged.is_legal());
-        prop_assert!(judged.doubt.is_none(), "nothing is guessed");
-        let count = &verdicts[usize::from(judged.is_legal())];
+        let checked = znode::check(&file[..], &settings, &mut |_| {});
+        let checked = checked.map_err(|fault| TestCaseError::fail(fault.to_string()))?;
+        prop_assert!(!corruptions.is_empty() || checked.is_legal());
+        prop_assert!(checked.doubt.is_none(), "nothing is guessed");
+        let count = &verdicts[usize::from(checked.is_legal())];
         count.set(count.get() + 1);
         Ok(())
     };

@@ -528,6 +528,8 @@ impl TestEnsemble {
                 _ => None,
             }
         };
+        // For each one-shot watch: its path, the event that the client missed (if any), and the
+        // read that sets the watch again if there is no such event.
         let mut catch_ups = Vec::new();
         for (path, present) in &own.data {
             let kind = match stat(path) {
@@ -548,8 +550,8 @@ impl TestEnsemble {
             };
             catch_ups.push((path.clone(), kind, watch_children(path)));
         }
-        let deleted = |path: &ZPath, catch_ups: &VecDeque<HistoryKind>| {
-            catch_ups.iter().any(|kind| {
+        let has_delete_event = |path: &ZPath, inbox: &VecDeque<HistoryKind>| {
+            inbox.iter().any(|kind| {
                 matches!(kind, HistoryKind::Watch { zxid: None, event, .. }
                     if event.path == *path && event.kind == WatchKind::NodeDeleted)
             })
@@ -559,7 +561,7 @@ impl TestEnsemble {
                 Some(kind) => {
                     // The client library reports one delete event for a node's data watch and child
                     // watch.
-                    if kind == WatchKind::NodeDeleted && deleted(&path, &own.inbox) {
+                    if kind == WatchKind::NodeDeleted && has_delete_event(&path, &own.inbox) {
                         continue;
                     }
                     let event = WatchEvent { kind, path };

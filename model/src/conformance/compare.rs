@@ -237,6 +237,7 @@ impl Comparison {
 
     /// Compares the fields of a successful reply, and fails if the recording has additional fields.
     fn compare_body(&mut self, at: &str, recorded: &Value, reply: &Reply) -> Result<(), Mismatch> {
+        // The fields that any recorded reply may have, in addition to those of its body.
         let head = [
             "err", "name", "zxid", "type", "hdr_err", "kind", "xid", "op",
         ];

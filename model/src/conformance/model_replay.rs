@@ -289,14 +289,14 @@ impl Replay {
     /// Then expires the timed-out sessions, and removes empty containers and expired TTL nodes.
     fn sleep(&mut self, ms: u64, silent: &[String], received: &mut Inbox) {
         self.now_ms += ms as i64;
-        let mut over = Vec::new();
+        let mut expired = Vec::new();
         for (name, conn) in &mut self.conns {
             if conn.open && !silent.contains(name) {
                 conn.last_active_ms = self.now_ms;
             } else if let Some(timeout_ms) = self.service.timeout_of(conn.session)
                 && conn.last_active_ms + i64::from(timeout_ms) <= self.now_ms
             {
-                over.push(conn.session);
+                expired.push(conn.session);
                 if std::mem::take(&mut conn.open) {
                     received.entry(name.clone()).or_default().closed = true;
                 }
@@ -307,10 +307,10 @@ impl Replay {
             let mut conns = self.conns.values();
             conns.any(|conn| conn.open && conn.session == *session)
         };
-        over.retain(|session| !is_connected(session));
-        over.compact_sort();
-        over.dedup();
-        for session in over {
+        expired.retain(|session| !is_connected(session));
+        expired.compact_sort();
+        expired.dedup();
+        for session in expired {
             self.tick();
             let notices = self.service.expire(session);
             self.record_txn_time();
@@ -325,6 +325,8 @@ impl Replay {
         self.deliver_notices(notices, received);
     }
 
+    /// Executes one request, and compares its reply and the watch events that precede the reply.
+    /// `any_order` allows those events to arrive in a different order.
     fn run_request(
         &mut self,
         step: &Step,
@@ -354,7 +356,8 @@ impl Replay {
         self.comparison.response(request, &step.reply, &response)
     }
 
-    /// Executes pipelined requests. Each connection's replies and watch events form one stream.
+    /// Executes pipelined requests. Each connection's replies and watch events form one stream. A
+    /// request that follows a closeSession on its connection may have no reply in that stream.
     fn run_pipeline(&mut self, step: &Step, received: &mut Inbox) -> Result<(), Mismatch> {
         let prepared_at = match self.race {
             Race::PreparedTogether => Some(self.service.model().last_zxid()),
@@ -365,14 +368,14 @@ impl Replay {
             sent.compact_sort_by_key(|(_, sent)| !matches!(sent, Request::Op(Op::AddAuth { .. })));
         }
         let mut streams = Streams::of(step);
-        let (mut over, mut silent) = (None, self.race.silent());
+        let (mut closed_conn, mut silent_writes_left) = (None, self.race.silent());
         for (name, request) in sent {
             let stream = streams.get(name);
             let xid = self.assign_xid(name, request);
-            if over == Some(name) {
+            if closed_conn == Some(name) {
                 let recorded = stream.reply_to(xid);
-                if recorded.is_none() && silent > 0 && is_update(request) {
-                    silent -= 1;
+                if recorded.is_none() && silent_writes_left > 0 && is_update(request) {
+                    silent_writes_left -= 1;
                     self.serve(name, (xid, request), None, received);
                 }
                 if let Some(recorded) = recorded {
@@ -393,7 +396,7 @@ impl Replay {
                 .value("xid", &recorded["xid"], response.xid)?;
             self.comparison.response(request, recorded, &response)?;
             if *request == Request::Op(Op::CloseSession) {
-                over = Some(name);
+                closed_conn = Some(name);
             }
         }
         streams.end(received)
@@ -506,7 +509,7 @@ impl Replay {
     }
 
     /// Compares the watch events and connection closes in `received` with those recorded for
-    /// `step`.
+    /// `step`. `any_order` allows the events to arrive in a different order.
     fn compare_received(
         &mut self,
         step: &Step,

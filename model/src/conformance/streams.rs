@@ -28,6 +28,7 @@ pub(super) struct Streams<'a>(BTreeMap<&'a str, Stream<'a>>);
 pub(super) struct Stream<'a>(&'a [Value]);
 
 impl<'a> Streams<'a> {
+    /// Collects the streams that were recorded for `step`.
     pub fn of(step: &'a Step) -> Streams<'a> {
         let list = |value: &'a Value| Stream(value.as_array().map_or(&[], Vec::as_slice));
         let others = step.reply["streams"].as_object().into_iter().flatten();

@@ -252,7 +252,7 @@ impl<'a> Mutator<'a> {
             .filter(|call| *call.op() == Op::CloseSession)
             .map(|call| (call.session, call.zxid))
             .collect();
-        let ended = |call: Call<'a>| {
+        let with_owners_close = |call: Call<'a>| {
             let Outcome::Ok(reply) = call.outcome() else {
                 return None;
             };
@@ -260,8 +260,8 @@ impl<'a> Mutator<'a> {
             let owner = stat_of(reply)?.ephemeral_owner;
             Some((call, reply, *closed.get(&owner)?))
         };
-        let seen: Vec<_> = calls().copied().filter_map(ended).collect();
-        let (earlier_read, reply, end) = *seen.get(rng.below(seen.len()))?;
+        let ephemeral_reads: Vec<_> = calls().copied().filter_map(with_owners_close).collect();
+        let (earlier_read, reply, end) = *ephemeral_reads.get(rng.below(ephemeral_reads.len()))?;
         let later_reads: Vec<_> = calls()
             .filter(|call| call.zxid >= end && read_key(call.op()).is_some())
             .filter(|call| matches!(call.outcome(), Outcome::Ok(_)))
@@ -274,12 +274,12 @@ impl<'a> Mutator<'a> {
             call.process().0,
             earlier_read.op()
         );
-        let (asked, answered) = (earlier_read.op().clone(), reply.clone());
+        let (earlier_request, earlier_reply) = (earlier_read.op().clone(), reply.clone());
         self.with_edit(what, None, |events| {
             if let HistoryKind::Invoke { request, .. } = &mut events[call.invoked as usize].kind {
-                *request = asked;
+                *request = earlier_request;
             }
-            set_reply(&mut events[call.done as usize], answered);
+            set_reply(&mut events[call.done as usize], earlier_reply);
         })
     }
 }

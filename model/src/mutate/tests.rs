@@ -41,9 +41,9 @@ fn tally_corruptions(samples: u64) -> BTreeMap<Corruption, Tally> {
                 let verdict = judge(&changed, &Settings::default());
                 let tally = tallies.entry(kind).or_default();
                 let what = match (&verdict, corrupted.may_be_legal) {
-                    (Ok(judged), None) if judged.verdict() != Verdict::Fail => "not rejected",
-                    (Ok(judged), Some(_)) if judged.verdict() == Verdict::Pass => {
-                        let witness = &judged.filled.witness;
+                    (Ok(checked), None) if checked.verdict() != Verdict::Fail => "not rejected",
+                    (Ok(checked), Some(_)) if checked.verdict() == Verdict::Pass => {
+                        let witness = &checked.filled.witness;
                         let broken =
                             violated_guarantees(&changed.events, witness, &options_for(&changed));
                         if broken.is_empty() {
@@ -52,7 +52,7 @@ fn tally_corruptions(samples: u64) -> BTreeMap<Corruption, Tally> {
                         }
                         broken[0]
                     }
-                    (Ok(judged), Some(_)) if judged.verdict() == Verdict::Undecided => {
+                    (Ok(checked), Some(_)) if checked.verdict() == Verdict::Undecided => {
                         tally.undecided += 1;
                         continue;
                     }

@@ -181,7 +181,7 @@ fn parse_configuration(lines: BTreeMap<&str, &str>) -> Result<Configuration, Con
     let mut configuration = Configuration::default();
     for (key, value) in lines {
         let key_number = || parse_number(key.split_once('.').map_or(key, |(_, after)| after));
-        let first = if key == "version" {
+        let is_new_key = if key == "version" {
             configuration.version = i64::from_str_radix(value, 16).or(Err(MARSHALLING_ERROR))?;
             true
         } else if key.starts_with("group") {
@@ -203,7 +203,7 @@ fn parse_configuration(lines: BTreeMap<&str, &str>) -> Result<Configuration, Con
                 .insert(validate_member_id(id)?, member)
                 .is_none()
         };
-        if !first {
+        if !is_new_key {
             return Err(ConfigError::AfterAclCheck);
         }
     }

@@ -90,18 +90,22 @@ pub(crate) struct Mark {
 /// One change, with the previous values that are needed to undo it.
 #[derive(Clone, Debug)]
 pub(super) enum Undo {
+    /// A node was created.
     Create {
         path: ZPath,
         /// The parent's previous pzxid.
         pzxid: Zxid,
     },
+    /// A node was deleted.
     Delete {
         path: ZPath,
         node: Box<Node>,
         /// The parent's previous pzxid.
         pzxid: Zxid,
+        /// The parent's previous value of `Node::last_ephemeral_cleanup`.
         last_ephemeral_cleanup: Zxid,
     },
+    /// A node's data was replaced.
     Set {
         path: ZPath,
         data: Data,
@@ -109,6 +113,7 @@ pub(super) enum Undo {
         mzxid: Zxid,
         mtime: i64,
     },
+    /// A node's ACL was replaced. The previous ACL is the last entry of `Node::former_acls`.
     SetAcl {
         path: ZPath,
         aversion: i32,
@@ -124,8 +129,11 @@ pub(super) enum Undo {
         path: ZPath,
         data: Data,
     },
+    /// This path lost its quota, because its limits node was deleted.
     QuotaRemoved(ZPath),
+    /// This path got a quota, because its limits node was created.
     QuotaAdded(ZPath),
+    /// A local session became global.
     SessionUpgraded(SessionId),
     SessionOpened(SessionId),
     SessionClosed(SessionId),
@@ -405,6 +413,7 @@ impl Model {
             }
             Op::GetAllChildrenNumber { path } => {
                 self.readable_node(path, rights)?;
+                // Start at −1, because the node itself does not count.
                 let mut number = -1;
                 self.each_at_or_below(path, |_| number += 1);
                 Ok(Reply::ChildrenNumber { number })

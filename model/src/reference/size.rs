@@ -17,6 +17,8 @@ pub fn frame_len(op: &Op) -> usize {
 
 /// The encoded size of a request without its header, in bytes.
 fn body_len(op: &Op) -> usize {
+    // A trailing `+ 4` is an integer field (flags, version, mode or watcher type), `+ 1` is the
+    // watch flag, and `+ 8` is the configuration version.
     match op {
         Op::Create {
             path,

@@ -142,6 +142,8 @@ impl WatchTable {
         may_read: impl Fn(SessionId, &Acl) -> bool,
     ) -> Vec<(SessionId, WatchEvent)> {
         let mut fired = Vec::new();
+        // The sessions whose data watch has reported the current deletion. A delete triggers the
+        // data list and then the child list, where these sessions must not get a second event.
         let mut observed_deleted: Vec<(SessionId, &ZPath)> = Vec::new();
         for trigger in triggers {
             let sessions = self.take_watchers(trigger);

@@ -270,6 +270,8 @@ impl ConflictContext<'_, '_> {
         let call = &self.history.calls[at as usize];
         let actual = call.observed().expect("the call has a response");
         let differences = text::differences(actual, expected);
+        // The call indexes of the updates to show. `gap_zxid` is a transaction that set a differing
+        // field, but whose zxid is in no update's reply.
         let mut places: BTreeSet<u32> = BTreeSet::new();
         let mut gap_zxid = None;
         for zxid in differing_zxids(&differences, actual.ok(), expected.as_ref().ok()) {
@@ -376,10 +378,10 @@ impl ConflictContext<'_, '_> {
         let answered = self.history.answered.iter().copied();
         let updates_of_path = answered.filter(|at| {
             let other = &self.history.calls[*at as usize];
-            let own = other.is_update()
+            let is_earlier_success = other.is_update()
                 && other.zxid < before
                 && matches!(other.outcome(), Outcome::Ok(reply) if !matches!(reply, Reply::MultiFailed { .. }));
-            own && changes_node(other, path)
+            is_earlier_success && changes_node(other, path)
         });
         updates_of_path.max_by_key(|at| self.history.calls[*at as usize].zxid)
     }
@@ -401,14 +403,14 @@ impl ConflictContext<'_, '_> {
     /// The first response with a `Stat` that contains `zxid`, as a list of at most one operation.
     fn first_stat_with(self, zxid: Zxid) -> Vec<Operation> {
         let mut answered = self.history.answered.iter();
-        let names = |at: &&u32| match self.history.calls[**at as usize].outcome() {
+        let has_zxid = |at: &&u32| match self.history.calls[**at as usize].outcome() {
             Outcome::Ok(reply) => reply
                 .stat()
                 .is_some_and(|stat| stat.czxid == zxid || stat.mzxid == zxid || stat.pzxid == zxid),
             _ => false,
         };
         answered
-            .find(names)
+            .find(has_zxid)
             .map(|at| self.call(*at))
             .into_iter()
             .collect()
@@ -436,7 +438,7 @@ impl ConflictContext<'_, '_> {
                 // event. A persistent watch needs the event for this exact change.
                 let has_persistent_watch =
                     matches!(history.calls[watch_call as usize].op(), Op::AddWatch { .. });
-                let notification = history.events[from..=to].iter().any(|event| {
+                let is_notified_or_excused = history.events[from..=to].iter().any(|event| {
                     event.process == call.process()
                         && match &event.kind {
                             HistoryKind::Watch { zxid, event, .. } => {
@@ -452,7 +454,7 @@ impl ConflictContext<'_, '_> {
                             _ => false,
                         }
                 });
-                if !notification {
+                if !is_notified_or_excused {
                     return vec![self.call(watch_call), self.call(*at)];
                 }
                 break;
@@ -488,14 +490,14 @@ impl ConflictContext<'_, '_> {
     pub(super) fn event(self, at: u32) -> Option<Operation> {
         let event = self.history.events.get(at as usize)?;
         let line = self.recording.line_of_event.get(at as usize).copied();
-        let notification = |zxid: Option<Zxid>, asked: String| Operation {
+        let notification = |zxid: Option<Zxid>, description: String| Operation {
             line: line.unwrap_or_default(),
             answer_line: 0,
             call: None,
             process: event.process,
             session: event.session,
             zxid,
-            asked,
+            asked: description,
             answered: None,
         };
         Some(match &event.kind {
@@ -578,6 +580,7 @@ fn differing_zxids(
             if differs(&["mzxid", "mtime", "version", "data", "dataLength"]) {
                 zxids.insert(stat.mzxid);
             }
+            // `others` ends the name that `text::differences` gives to differing lists of children.
             if differs(&["pzxid", "cversion", "numChildren", "others"]) {
                 zxids.insert(stat.pzxid);
             }

@@ -93,8 +93,8 @@ pub(super) struct Constraints {
     /// history position of the latest invocation among the updates up to `zxid`. `observed` is the
     /// position at which a client first saw `zxid` or a later zxid.
     spans: Vec<(Zxid, u32, u32)>,
-    /// The intervals of history positions in which some client had no session. Servers may then
-    /// have created sessions that no client learned of.
+    /// The intervals of history positions in which some client had no session. During those
+    /// intervals, servers may have created sessions that no client learned of.
     pub without_session: Vec<(u32, u32)>,
 }
 
@@ -253,9 +253,11 @@ impl Constraints {
 
     /// Records the zxids and changes in notifications, and fills `without_session`.
     fn record_events(&mut self, history: &History<'_>, from_start: bool) {
+        // For each client, the history position since which it has had no session, or `None` while
+        // it has one.
         let mut sessionless_since: Lookup<u32, Option<u32>> = Lookup::new();
         for (at, event) in history.events.iter().enumerate() {
-            let process = sessionless_since
+            let since = sessionless_since
                 .entry(event.process.0)
                 .or_insert(from_start.then_some(0));
             match &event.kind {
@@ -275,11 +277,11 @@ impl Constraints {
                 HistoryKind::Session { change } => match change {
                     SessionChange::WatchesSet { zxid, .. } => self.record_zxid(*zxid),
                     SessionChange::Connected { .. } => {
-                        if let Some(from) = process.take() {
+                        if let Some(from) = since.take() {
                             self.without_session.push((from, at as u32));
                         }
                     }
-                    SessionChange::Expired => *process = Some(at as u32),
+                    SessionChange::Expired => *since = Some(at as u32),
                     SessionChange::Closed
                     | SessionChange::WatchesNamed(_)
                     | SessionChange::AuthFailed
@@ -295,8 +297,8 @@ impl Constraints {
         // For each call index, the lowest zxid among the completed updates from that call on.
         let mut from = vec![Zxid::NO_STATE; history.calls.len() + 1];
         for (at, call) in history.calls.iter().enumerate().rev() {
-            let own = call.is_update() && call.is_definite();
-            from[at] = if own {
+            let is_completed_update = call.is_update() && call.is_definite();
+            from[at] = if is_completed_update {
                 from[at + 1].min(call.zxid)
             } else {
                 from[at + 1]
@@ -322,6 +324,8 @@ impl Constraints {
                 let life = lifetimes
                     .entry(event.session)
                     .or_insert_with(|| new_lifetime(event.session));
+                // The session was created before every update that any client invoked after this
+                // event.
                 let calls = &history.calls;
                 let later = calls.partition_point(|call| call.invoked < at as u32);
                 if from[later] != Zxid::NO_STATE {
@@ -403,6 +407,7 @@ impl Constraints {
         }
         let conns = connections(history);
         for (slot, session) in history.sessions.iter().enumerate() {
+            // The zxid of the session's last completed update so far.
             let mut last = Zxid::ZERO;
             let from = self.unanswered.len();
             for at in &session.invoked_calls {
@@ -454,6 +459,7 @@ impl Constraints {
             .chunk_by_mut(|one, other| one.slot == other.slot)
         {
             let end = from + of_session.len() as u32;
+            // For each connection, the index of its last update so far that was not rejected.
             let mut last: Lookup<u32, u32> = Lookup::new();
             for (at, unanswered) in (from..).zip(of_session) {
                 unanswered.session_end = end;

@@ -60,7 +60,7 @@ pub(super) enum Proof {
     Subtree(Box<Contradiction>),
     /// The responses contradict each other, whatever the log contains.
     Responses,
-    /// Every possible log fails a check.
+    /// Any violation that the checks find in this log is proven, because no other log can pass.
     AllLogsFail,
     /// There is no proof, so another log may be legal.
     None,
@@ -235,6 +235,8 @@ pub(super) fn fill(
             }
             SearchResult::Torn { zxid }
         }
+        // Either this is the only possible log, or every log loses a notification. In both cases,
+        // no other log can pass if this one fails.
         SearchResult::Whole if !search.has_chosen() || search.all_logs_lose_an_event() => {
             proof = Proof::AllLogsFail;
             SearchResult::Whole
@@ -356,7 +358,7 @@ pub(super) fn fails_in_every_subtree_log(
 
 /// The result of trying other logs after a check rejected the first log found.
 pub(super) enum OtherLogs {
-    /// Every log is rejected.
+    /// The caller rejected every log that explains the responses.
     Refused,
     /// This log passes.
     Accepted(Box<ReconstructedLog>),

@@ -115,6 +115,7 @@ pub fn read_initial_tree(input: impl Read) -> Result<Option<InitialTree>, Fault>
 pub fn begins(line: &str) -> bool {
     let value = json::parse(line.as_bytes()).ok();
     value.is_some_and(|value| {
+        // A Jepsen history also has `type`, but names its operations in `f`.
         let is_recorded = value["type"].is_string() && value["f"].is_null();
         !value["time_us"].is_null() || !value["time_ns"].is_null() && is_recorded
     })
@@ -137,6 +138,7 @@ fn read_from(mut source: Source<'_>, progress: &mut dyn FnMut(u64)) -> Result<Re
             continue;
         }
         reader.parse_line(&text)?;
+        // Report progress every 16 MiB.
         if source.read() - reported >= 16 << 20 {
             reported = source.read();
             progress(reported);
@@ -404,7 +406,8 @@ impl Reader {
     }
 
     /// Registers a call whose invocation is the next event to be appended. Fails if the ID is in
-    /// use.
+    /// use. `op_name` and `has_null_acl` are stored in the `Invocation`. Only the recorded format
+    /// uses those two fields.
     fn record_invocation(
         &mut self,
         id: CallId,

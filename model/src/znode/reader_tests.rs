@@ -34,9 +34,9 @@ fn read_lines(lines: &[String]) -> Result<Recording, Fault> {
 #[test]
 fn a_small_history_is_parsed_and_summarized() {
     let recording = read_lines(&lines()).expect("the history is valid");
-    let judged = judge(&recording, &Settings::default()).expect("completions match invocations");
-    assert!(judged.is_legal(), "{:?}", judged.conflict);
-    let text = judged.understood.to_string();
+    let checked = judge(&recording, &Settings::default()).expect("completions match invocations");
+    assert!(checked.is_legal(), "{:?}", checked.conflict);
+    let text = checked.understood.to_string();
     assert!(
         text.contains("3 operations of 1 clients in 1 sessions"),
         "{text}"
@@ -51,6 +51,8 @@ fn a_small_history_is_parsed_and_summarized() {
 /// Less common operations are parsed, and their results are compared with the model.
 #[test]
 fn uncommon_operations_are_parsed_and_checked() {
+    // The two lines of a call. `asked` holds the request's fields, and `kind` is the type of the
+    // completion.
     let call = |id: u64, asked: &str, kind: &str, result: &str, zxid: u64| {
         [
             format!(
@@ -280,21 +282,21 @@ fn errors_report_their_line() {
 /// of a sync, and the state of a notification.
 #[test]
 fn inconsistent_fields_are_rejected() {
-    let asked = r#"{"i":5,"type":"invoke","process":0,"session":"0x7","id":2,"op":"multi","ops":[{"op":"create2","path":"/b","data":"y"},{"op":"delete","path":"/a","version":0}],"time_ns":6000}"#;
-    let multi = |results: &str, asked: Option<&str>| {
+    let invocation = r#"{"i":5,"type":"invoke","process":0,"session":"0x7","id":2,"op":"multi","ops":[{"op":"create2","path":"/b","data":"y"},{"op":"delete","path":"/a","version":0}],"time_ns":6000}"#;
+    let multi = |results: &str, invocation: Option<&str>| {
         let mut lines = lines();
-        if let Some(asked) = asked {
-            lines[5] = asked.to_owned();
+        if let Some(invocation) = invocation {
+            lines[5] = invocation.to_owned();
         }
         let two = r#"[{"err":-103},{"err":-2}]"#;
         lines[6] = lines[6].replace(two, &format!("[{results}]"));
         read_lines(&lines).map(drop)
     };
     let stat = r#""stat":{"czxid":3,"mzxid":3,"ctime":5,"mtime":5,"version":0,"cversion":0,"aversion":0,"ephemeralOwner":0,"dataLength":1,"numChildren":0,"pzxid":3}"#;
-    let made = |part: &str| {
+    let with_create_fields = |part: &str| {
         let results =
             format!("{{\"path\":\"/b\",{stat}{part}}},{{\"type\":\"delete\",\"hdr_err\":0}}");
-        multi(&results, Some(asked))
+        multi(&results, Some(invocation))
     };
     let error = |more: &str| multi(&format!("{{\"err\":-103{more}}},{{\"err\":-2}}"), None);
     let valid = [
@@ -303,8 +305,8 @@ fn inconsistent_fields_are_rejected() {
             r#"{"type":"error","hdr_err":0,"err":0,"name":"OK"},{"err":-101,"name":"NoNode"}"#,
             None,
         ),
-        made(r#","type":"create2","hdr_err":0"#),
-        made(r#","type":"createContainer""#),
+        with_create_fields(r#","type":"create2","hdr_err":0"#),
+        with_create_fields(r#","type":"createContainer""#),
     ];
     for read in valid {
         assert_eq!(read, Ok(()));
@@ -335,7 +337,7 @@ fn inconsistent_fields_are_rejected() {
         ),
         (error(r#","hdr_err":0"#), 7, "its `err` is -103"),
         (
-            made(r#","hdr_err":-110"#),
+            with_create_fields(r#","hdr_err":-110"#),
             7,
             "has the error -110 in its header (`hdr_err`), but it has no `err`",
         ),
@@ -350,13 +352,17 @@ fn inconsistent_fields_are_rejected() {
             "has `type` check; expected error, because the operation failed with BadVersion",
         ),
         (
-            made(r#","type":"delete""#),
+            with_create_fields(r#","type":"delete""#),
             7,
             "has `type` delete; expected create2, because the operation succeeded",
         ),
-        (made(r#","type":"error""#), 7, "has `type` error; expected"),
         (
-            made(r#","type":"create""#),
+            with_create_fields(r#","type":"error""#),
+            7,
+            "has `type` error; expected",
+        ),
+        (
+            with_create_fields(r#","type":"create""#),
             7,
             "has `type` create; expected",
         ),
@@ -480,34 +486,40 @@ fn nemesis_lines_are_never_errors() {
 #[test]
 fn a_partial_multi_result_is_illegal() {
     let two = r#""results":[{"err":-103},{"err":-2}]"#;
-    let asked = r#"{"i":5,"type":"invoke","process":0,"session":"0x7","id":2,"op":"multi","ops":[{"op":"create","path":"/b","data":"y"},{"op":"delete","path":"/a","version":0}],"time_ns":6000}"#;
-    let check_history = |asked: Option<&str>, results: &str| {
+    let invocation = r#"{"i":5,"type":"invoke","process":0,"session":"0x7","id":2,"op":"multi","ops":[{"op":"create","path":"/b","data":"y"},{"op":"delete","path":"/a","version":0}],"time_ns":6000}"#;
+    let check_history = |invocation: Option<&str>, results: &str| {
         let mut lines = lines();
-        if let Some(asked) = asked {
-            lines[5] = asked.to_owned();
+        if let Some(invocation) = invocation {
+            lines[5] = invocation.to_owned();
         }
         lines[6] = lines[6].replace(two, results);
         let recording = read_lines(&lines).unwrap_or_else(|fault| panic!("{results}: {fault}"));
         judge(&recording, &Settings::default()).expect("completions match invocations")
     };
     let whole = r#""results":[{"path":"/b"},{}]"#;
-    assert!(check_history(Some(asked), whole).is_legal());
+    assert!(check_history(Some(invocation), whole).is_legal());
     assert!(check_history(None, two).is_legal());
-    let halves = [
+    let partial_results = [
         (None, r#""results":[{"err":-103}]"#),
         (None, r#""results":[{"err":-103},{"err":-2},{"err":-2}]"#),
         (None, r#""results":[]"#),
         (None, r#""results":[{"err":-103},null]"#),
-        (Some(asked), r#""results":[{"path":"/b"}]"#),
-        (Some(asked), r#""results":[{"path":"/b"},null]"#),
-        (Some(asked), r#""results":[{},{}]"#),
-        (Some(asked), r#""results":[{"path":"/b"},{},{"path":"/c"}]"#),
-        (Some(asked), r#""results":[{"path":"/b"},{"err":-103}]"#),
+        (Some(invocation), r#""results":[{"path":"/b"}]"#),
+        (Some(invocation), r#""results":[{"path":"/b"},null]"#),
+        (Some(invocation), r#""results":[{},{}]"#),
+        (
+            Some(invocation),
+            r#""results":[{"path":"/b"},{},{"path":"/c"}]"#,
+        ),
+        (
+            Some(invocation),
+            r#""results":[{"path":"/b"},{"err":-103}]"#,
+        ),
     ];
-    for (asked, results) in halves {
-        let judged = check_history(asked, results);
-        assert_eq!(judged.verdict(), Verdict::Fail, "{results}");
-        let conflict = judged.conflict.expect("a failure has a conflict");
+    for (invocation, results) in partial_results {
+        let checked = check_history(invocation, results);
+        assert_eq!(checked.verdict(), Verdict::Fail, "{results}");
+        let conflict = checked.conflict.expect("a failure has a conflict");
         let lines: Vec<(u64, u64)> = (conflict.parts.iter())
             .map(|part| (part.line, part.answer_line))
             .collect();
@@ -555,8 +567,8 @@ fn native_histories_are_parsed() {
         (again.format, &again.events),
         (Format::Own, &recording.events)
     );
-    let judged = judge(&again, &Settings::default()).expect("completions match invocations");
-    assert!(judged.is_legal(), "{:?}", judged.conflict);
+    let checked = judge(&again, &Settings::default()).expect("completions match invocations");
+    assert!(checked.is_legal(), "{:?}", checked.conflict);
     let mut twice = own.clone();
     twice.insert(2, own[1].clone());
     let fault = read_lines(&twice).expect_err("a second invocation is rejected");

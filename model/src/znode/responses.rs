@@ -382,7 +382,7 @@ mod tests {
             &[&notification, &notification],
         ]
         .concat();
-        let judged = check_history(&lines);
-        assert_eq!(judged.verdict(), Verdict::Pass, "{:?}", judged.conflict);
+        let checked = check_history(&lines);
+        assert_eq!(checked.verdict(), Verdict::Pass, "{:?}", checked.conflict);
     }
 }

@@ -112,7 +112,9 @@ pub(super) struct Search<'h, 'a> {
     pub history: &'h History<'a>,
     pub constraints: &'h Constraints,
     settings: &'h Settings,
+    /// The state after the transactions in `txns`.
     pub model: Model,
+    /// The log of the current attempt.
     pub txns: Vec<CommittedTxn>,
     /// The candidates chosen for gaps, each with its index in the log.
     chosen: Vec<(usize, Candidate)>,
@@ -127,7 +129,8 @@ pub(super) struct Search<'h, 'a> {
     choices: Vec<Choice>,
     /// The number of failures that involved each node.
     failures: Lookup<ZPath, u64>,
-    /// The memoized states: the place, the zxid, the length of the unobserved tail and the digest.
+    /// The memoized states. Each key holds the point in the search step, the zxid, the length of
+    /// the unobserved tail, and the result of `digest`.
     visited_states: LookupSet<(MemoPoint, Zxid, u32, u64)>,
     /// The number of transactions replayed, including those undone.
     pub effort: u64,
@@ -251,6 +254,13 @@ impl<'h, 'a> Search<'h, 'a> {
 
     /// Runs or resumes the search. Pauses and returns `None` once the total effort exceeds `until`,
     /// except during the greedy first attempt.
+    ///
+    /// The search has up to four phases. Each starts from an empty log if the previous one fails:
+    ///
+    /// 1. The greedy first attempt takes the first candidate for each gap, and never backtracks.
+    /// 2. The search uses look-ahead, and backjumps over choices that are unrelated to the failure.
+    /// 3. If backjumping skipped a choice, the search backtracks through every choice.
+    /// 4. If watches pruned a candidate, the search runs again and allows lost notifications.
     pub fn run(&mut self, until: u64) -> Option<SearchResult> {
         let mut state = match self.state.take() {
             Some(state) => state,
@@ -532,6 +542,7 @@ impl<'h, 'a> Search<'h, 'a> {
     fn digest(&self, state: &State) -> u64 {
         let mut hasher = Fnv::default();
         self.model.digest().hash(&mut hasher);
+        // `sweepable` affects the search only while a failed container removal is still possible.
         let swept = state.at.0 - state.sweepable.0 <= SWEEP_RACE;
         let swept = swept.then_some(state.sweepable);
         (
@@ -714,6 +725,7 @@ impl<'h, 'a> Search<'h, 'a> {
 
     /// Fills the current gap with its most likely candidate, and saves the others for backtracking.
     fn fill_gap(&mut self, state: &mut State) -> Result<(), Reason> {
+        // When rebuilding the best attempt, repeat the choice that it made at this gap.
         if let Some(deepest) = &self.best_attempt
             && let Some((at, candidate)) = deepest.chosen.get(self.chosen.len())
             && *at == self.txns.len()

@@ -170,6 +170,7 @@ impl Subtree {
             events: Vec::with_capacity(history.events.len()),
             outside_zxids: Vec::new(),
         };
+        // The projected request and response of each call, by call index.
         let mut kept = Vec::with_capacity(history.calls.len());
         for call in &history.calls {
             if subtree.couples_to_siblings(call.op()) {
@@ -395,10 +396,10 @@ impl Subtree {
         match (op, reply) {
             (Op::MultiRead { ops }, Reply::MultiRead { results }) => {
                 let inside = |(op, result): &(&Op, &OpResult)| {
-                    let others = result
+                    let has_outside_cause = result
                         .as_ref()
                         .is_err_and(|error| may_have_outside_cause(*error));
-                    op.path().is_some_and(|path| self.contains(path)) && !others
+                    op.path().is_some_and(|path| self.contains(path)) && !has_outside_cause
                 };
                 let parts = ops.iter().zip(results).filter(inside);
                 let (ops, results): (Vec<Op>, Vec<OpResult>) = parts
@@ -430,6 +431,8 @@ impl Subtree {
             }
             Op::Create { path, mode, .. } if mode.is_sequential() => {
                 let inside = parent_of(path).is_some_and(|parent| self.contains(parent));
+                // If this create may have named the root or an ancestor, the subtree cannot be
+                // isolated.
                 let could_be = |made: &str| crate::committed_log::sequence_of(made, path).is_some();
                 let mut above = Some(&*self.root);
                 while let (Some(node), false) = (above, inside) {
@@ -494,7 +497,8 @@ fn is_within(path: &str, above: &str) -> bool {
 
 impl Constraints {
     /// Copies the constraints of the whole history into these constraints of `subtree`, because the
-    /// whole history gives tighter bounds. `history` is the projected history.
+    /// whole history gives tighter bounds. `whole` was derived from `history_of_whole`, and `self`
+    /// from the projected `history`.
     fn narrow(
         &mut self,
         whole: &Constraints,
@@ -509,7 +513,7 @@ impl Constraints {
         let inside = |change: &&ObservedChange| subtree.contains(&change.path);
         self.gap_changes = whole.gap_changes.iter().filter(inside).cloned().collect();
         self.notified = whole.notified.iter().filter(inside).cloned().collect();
-        let places: Lookup<u64, &UnansweredUpdate> = whole
+        let updates_by_call_id: Lookup<u64, &UnansweredUpdate> = whole
             .unanswered
             .iter()
             .map(|unanswered| {
@@ -527,7 +531,7 @@ impl Constraints {
                 conn,
                 moved,
                 ..
-            }) = places.get(&id.0)
+            }) = updates_by_call_id.get(&id.0)
             {
                 (unanswered.above, unanswered.below) = (*above, *below);
                 (unanswered.conn, unanswered.moved) = (*conn, *moved);

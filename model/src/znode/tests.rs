@@ -26,17 +26,17 @@ fn recorded_histories_are_accepted() {
         (5_744, 3, 0, 7),
     ];
     for (name, expected) in NAMES.into_iter().zip(expected) {
-        let judged = check_history(&recording(name));
-        assert_eq!(judged.conflict, None, "{name}");
+        let checked = check_history(&recording(name));
+        assert_eq!(checked.conflict, None, "{name}");
         assert_eq!(
-            judged.verdict(),
+            checked.verdict(),
             Verdict::Pass,
             "{name}: {:?}",
-            judged.filled.fill
+            checked.filled.fill
         );
-        let filled = &judged.filled;
+        let filled = &checked.filled;
         let found = (
-            judged.understood.operations,
+            checked.understood.operations,
             filled.unknown,
             filled.happened,
             filled.gaps,
@@ -44,7 +44,7 @@ fn recorded_histories_are_accepted() {
         assert_eq!(found, expected, "{name}");
         // A check that examined nothing proves nothing.
         let idle = |report: &&Report| report.examined == 0;
-        let idle: Vec<&str> = judged
+        let idle: Vec<&str> = checked
             .reports
             .iter()
             .filter(idle)
@@ -53,10 +53,10 @@ fn recorded_histories_are_accepted() {
         let all_answered = filled.unknown == 0;
         // The checks from `timeliness` on need options or recipe steps that these recordings lack.
         let all = crate::checks::ALL.iter().map(|check| check.name);
-        let of_programs: Vec<&str> = all.skip_while(|name| *name != "timeliness").collect();
+        let inapplicable_checks: Vec<&str> = all.skip_while(|name| *name != "timeliness").collect();
         for name in idle {
             assert!(
-                of_programs.contains(&name) || all_answered && name == "unknown-outcomes",
+                inapplicable_checks.contains(&name) || all_answered && name == "unknown-outcomes",
                 "{name}"
             );
         }
@@ -350,8 +350,8 @@ fn the_search_avoids_logs_that_lose_a_watch_event() {
     let guessed = check_history(&events);
     assert_eq!(guessed.conflict, None);
     assert_eq!(guessed.filled.fill, SearchResult::Whole);
-    let sixth = |judged: &CheckedHistory| {
-        let mut txns = judged.filled.witness.txns.iter();
+    let sixth = |checked: &CheckedHistory| {
+        let mut txns = checked.filled.witness.txns.iter();
         let txn = txns.find(|txn| txn.zxid == Zxid(6));
         describe(&txn.expect("the update took effect").what)
     };

@@ -78,6 +78,8 @@ impl Case<'_, '_> {
             has_response_conflict();
         }
         let response_conflict = response_conflict.into_inner().flatten();
+        // The log explains all responses but fails a check, and nothing proves the violation yet.
+        // Either prove that every log fails, or find another log that passes.
         if let (None, Proof::None, SearchResult::Whole, Some(Diagnosed { report, .. })) = (
             &response_conflict,
             &filled.proof,

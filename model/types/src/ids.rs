@@ -15,7 +15,7 @@ impl Zxid {
     pub const ZERO: Zxid = Zxid(0);
 
     /// The header zxid (−1 on the wire) of a reply that reflects no state, as for a check outside a
-    /// multi.
+    /// multi. It is greater than every other zxid, so it also serves as an infinite upper bound.
     pub const NO_STATE: Zxid = Zxid(u64::MAX);
 
     /// The zxid of transaction `counter` in `epoch`.

@@ -266,6 +266,7 @@ trait StepField {
     fn append_to(self, out: &mut Vec<u8>);
 }
 
+/// Implements `StepField` for each type, as the little-endian bytes of the given integer.
 macro_rules! little_endian {
     ($($type:ty: |$value:ident| $integer:expr;)+) => {
         $(impl StepField for $type {

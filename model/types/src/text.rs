@@ -376,7 +376,8 @@ pub fn result(result: Result<&Reply, &ErrorCode>) -> String {
     }
 }
 
-/// A field in which two results differ: its name, the actual value and the expected value.
+/// A field in which two results differ: its name, the actual value and the expected value. The name
+/// `answer` denotes the whole result.
 pub type Difference = (String, String, String);
 
 /// Lists the fields in which two results differ. The list is empty if the results are equal.

@@ -6,7 +6,8 @@
 //! looks for a known pattern in or near the core, and states a fact that holds for the whole
 //! history. If no pattern matches, the caller uses a generic explanation.
 //!
-//! A call's `call` and `ret` fields are the history positions of its invocation and completion.
+//! A call's `call` and `ret` fields are the history positions of its invocation and completion. Its
+//! `f` field is the operation's name, as in Jepsen, and `fate` is its outcome.
 
 use serde_json::Value;
 use zabsim_collections::{CompactSort, LookupSet};
@@ -128,7 +129,7 @@ fn caller(call: &RawCall) -> String {
     format!("process {}", call.process)
 }
 
-/// Formats a value, with `nil` for null.
+/// Formats a value, with `nil` for null. EDN's symbolic numbers, such as `##Inf`, get no quotes.
 fn format_value(value: &Value) -> String {
     match value {
         Value::Null => "nil".to_owned(),
@@ -167,7 +168,8 @@ impl<'a> Violation<'a> {
         calls.filter(|call| call.fate != CallOutcome::Refused)
     }
 
-    /// The successful calls of the core, last completion first.
+    /// The successful calls of the core, last completion first. Their results are the observations
+    /// that an explanation must account for.
     fn observers(&self) -> impl Iterator<Item = CallInput<'a>> + '_ {
         let known = |call: &CallInput<'_>| call.fate == CallOutcome::Ok;
         self.core.iter().rev().copied().filter(known)
@@ -343,7 +345,7 @@ impl<'a> Violation<'a> {
         let core_dequeued = self.dequeued_elements(self.core.iter().copied());
         for (call, element) in &core_dequeued {
             let enqueues = enqueue(element);
-            let out = all_dequeued
+            let dequeue_count = all_dequeued
                 .iter()
                 .filter(|(_, other)| other == element)
                 .count();
@@ -361,7 +363,7 @@ impl<'a> Violation<'a> {
                     format!("{} dequeued {element} before it was enqueued", caller(call)).into(),
                 );
             }
-            if out > enqueues.len() {
+            if dequeue_count > enqueues.len() {
                 let dequeuers = all_dequeued.iter().filter(|(_, other)| other == element);
                 return Some(Explanation {
                     shown: dequeuers.map(|(by, _)| *by).collect(),
@@ -369,7 +371,7 @@ impl<'a> Violation<'a> {
                     ..format!(
                         "{element} was enqueued {} but dequeued {}",
                         times(enqueues.len()),
-                        times(out)
+                        times(dequeue_count)
                     )
                     .into()
                 });

@@ -38,6 +38,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let mut newest_at_sync: Lookup<u32, (Zxid, u32)> = Lookup::default();
     let mut syncs = history.syncs.iter().peekable();
     let mut floors = vec![(Zxid::ZERO, None); history.sessions.len()];
+    // The numbers of stale syncs that were excused because the leader was deposed, and because the
+    // leader lagged its followers.
     let (mut deposed, mut lagging) = (0, 0);
     // Each client's current server, and the server whose lag was excused in each epoch.
     let mut servers: Lookup<ProcessId, ServerId> = Lookup::new();

@@ -30,12 +30,15 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     let read_only = history.read_only_connections();
+    // `old` trails the main loop by the bound. `newest` is the highest zxid in the responses that
+    // `old` has passed, so the current response must be at least that new.
     let mut old = history
         .answered
         .iter()
         .map(|at| &history.calls[*at as usize])
         .peekable();
     let mut newest = Zxid::ZERO;
+    // The periods in which a fault was active, each as (start, end).
     let mut unrest = staleness.unrest.clone();
     unrest.compact_sort();
     let mut unrest = unrest.into_iter().peekable();

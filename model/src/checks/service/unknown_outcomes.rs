@@ -79,6 +79,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
 /// unanswered requests on its connection must have executed too.
 fn check_prefixes(evidence: &Evidence<'_>, replay: &Replay<'_>, finding: &mut Finding) {
     let history = &evidence.history;
+    // The transactions without a reply, in the groups that the module documentation describes. The
+    // key is the session's index and the index of the group's first call in that session.
     let mut gaps: Lookup<(u32, u32), Vec<&Unanswered>> = Lookup::new();
     for txn in &replay.unanswered {
         gaps.entry((txn.slot, txn.base)).or_default().push(txn);

@@ -297,15 +297,16 @@ impl<'a> Scan<'_, 'a> {
         }
         client.detached = false;
         self.report_late_events(client, call.zxid, true, at);
-        if let Some(asked) = self.replay.asked[index] {
-            let key = (Kind::OneShot(asked.list), asked.place);
+        // `Replay::asked` holds the one-shot watch that each read requests, if any.
+        if let Some(requested) = self.replay.asked[index] {
+            let key = (Kind::OneShot(requested.list), requested.place);
             if at < self.since && self.wrong.contains(&(index as u32)) {
                 client.uncertain.insert(key);
                 return;
             }
             match call.observed() {
                 Some(Ok(_)) => self.add_watch(client, key, true, call.zxid),
-                Some(Err(ErrorCode::NoNode)) if asked.applies_if_absent => {
+                Some(Err(ErrorCode::NoNode)) if requested.applies_if_absent => {
                     self.add_watch(client, key, false, call.zxid);
                 }
                 _ => {}
@@ -391,6 +392,7 @@ impl<'a> Scan<'_, 'a> {
             if due > zxid || (due == zxid && !is_reply) {
                 return;
             }
+            // The client may lack read permission, so the server may have sent no event.
             if self.visibility(change, process) != Visibility::Yes {
                 match key.0 {
                     Kind::OneShot(_) => {
@@ -459,7 +461,7 @@ impl<'a> Scan<'_, 'a> {
     }
 
     /// Checks that a watch was due to report `watch_event` at `zxid`, and then consumes or advances
-    /// every such watch.
+    /// every such watch. `at` is the history event that holds `watch_event`.
     fn check_event(
         &mut self,
         client: &mut Client<'a>,

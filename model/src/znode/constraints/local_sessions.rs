@@ -63,6 +63,7 @@ pub(crate) fn mark_closes(history: &mut History<'_>) {
         .answered
         .iter()
         .map(|at| &history.calls[*at as usize]);
+    // The number of responses that carry each zxid, and the zxid in the reply to each close.
     let mut zxids: Lookup<Zxid, u32> = Lookup::new();
     let mut closes: Lookup<SessionId, Zxid> = Lookup::new();
     for call in answered {
@@ -139,10 +140,10 @@ mod tests {
 
     #[test]
     fn a_local_session_enters_the_log_with_its_first_ephemeral() {
-        let judged = check_history(true);
-        assert_eq!(judged.conflict, None);
-        assert_eq!(judged.filled.fill, SearchResult::Whole);
-        let txns = judged.filled.witness.txns.iter();
+        let checked = check_history(true);
+        assert_eq!(checked.conflict, None);
+        assert_eq!(checked.filled.fill, SearchResult::Whole);
+        let txns = checked.filled.witness.txns.iter();
         let of_sessions: Vec<(u64, SessionId, bool)> = txns
             .filter_map(|txn| match txn.what {
                 TxnKind::CreateSession { .. } => Some((txn.zxid.0, txn.session, true)),

@@ -23,6 +23,8 @@ pub(super) fn pin(constraints: &mut Constraints, history: &History<'_>) {
         .gap_changes
         .iter()
         .filter(|change| is_create_or_set(change.kind));
+    // The changes that have no pinned update yet: the zxid, the path, and whether the change is a
+    // creation.
     let mut unpinned: Vec<(Zxid, &ZPath, bool)> = gap_changes
         .map(|change| {
             (

@@ -278,10 +278,11 @@ fn parse_acl(fields: &Fields<'_>) -> Result<Option<Acl>, Fault> {
 pub(crate) fn has_null_acl(fields: &Fields<'_>) -> bool {
     let list = |name| fields.get(name).and_then(Value::as_array).into_iter();
     let has_null = |entry: &Value| entry[1].is_null() || entry[2].is_null();
-    let is_part = |part: &Value| fields.element(part).is_ok_and(|part| has_null_acl(&part));
+    let part_has_null_acl =
+        |part: &Value| fields.element(part).is_ok_and(|part| has_null_acl(&part));
     fields.is_null("acl")
         || list("acl").flatten().any(has_null)
-        || list("ops").flatten().any(is_part)
+        || list("ops").flatten().any(part_has_null_acl)
 }
 
 /// Parses a successful reply, or the error list of a failed multi.

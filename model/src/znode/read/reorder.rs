@@ -64,6 +64,7 @@ pub(crate) fn restore_receive_order(
     let events_with_lines = events.into_iter().zip(lines);
     let mut placed: Vec<_> = sort_keys.into_iter().zip(events_with_lines).collect();
     placed.compact_sort_by_key(|(sort_key, _)| *sort_key);
+    // Raise the timestamps where necessary, so that time does not decrease in the new order.
     let mut last = Default::default();
     let with_monotonic_times = placed.into_iter().map(|(_, (mut event, line))| {
         event.time = event.time.max(last);
@@ -90,6 +91,8 @@ fn assign_sort_keys(
         last = last.max(*at);
         sort_keys[*at as usize] = (last, side, if side == 0 { 0 } else { rseqs[*at as usize] });
     }
+    // For each event, `upper` holds the position of the next reply in `rseq` order, or `u32::MAX`
+    // if there is none.
     let mut next = u32::MAX;
     let mut upper = vec![u32::MAX; list.len()];
     for (upper, at) in upper.iter_mut().zip(list).rev() {
@@ -98,6 +101,8 @@ fn assign_sort_keys(
             next = sort_keys[*at as usize].0;
         }
     }
+    // A notification keeps its position if it is between the previous reply (`lower`) and the next
+    // reply (`upper`). Otherwise it moves to just inside that range.
     let mut lower = None;
     for (upper, at) in upper.into_iter().zip(list) {
         if !is_watch(*at) {
@@ -117,6 +122,8 @@ fn assign_sort_keys(
 /// Moves each `closed` session event after its client's remaining completions, such as the reply to
 /// the close request. Returns whether any event moved.
 fn move_closed_events(events: &[HistoryEvent], sort_keys: &mut [(u32, i8, u64)]) -> bool {
+    // The client and index of each `closed` event that may still move, because its client has had
+    // no later session event.
     let mut waiting: Vec<(ProcessId, usize)> = Vec::new();
     let mut moved = false;
     for (at, event) in events.iter().enumerate() {

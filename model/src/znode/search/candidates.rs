@@ -181,6 +181,7 @@ impl<'h, 'a> Search<'h, 'a> {
             .iter()
             .skip(state.sessions_created)
             .zip(1u64..);
+        // To bound the cost, examine only the next 64 sessions, and only deadlines in this epoch.
         let mut near = due
             .take(64)
             .take_while(|(life, _)| life.created_by.epoch() == state.at.epoch());
@@ -225,7 +226,7 @@ impl<'h, 'a> Search<'h, 'a> {
     }
 
     /// Applies a candidate, rolls it back and returns its priority. Returns `None` if the candidate
-    /// cannot execute here or contradicts an observation.
+    /// cannot execute here or contradicts an observation. `is_optional` is as for `candidates`.
     fn try_candidate(
         &mut self,
         state: &State,
@@ -234,7 +235,7 @@ impl<'h, 'a> Search<'h, 'a> {
     ) -> Option<Priority> {
         let (stamp, _, op) = self.candidate_request(state, candidate);
         let mark = self.model.mark();
-        let deadline = match (candidate, op) {
+        let priority = match (candidate, op) {
             (_, Some(op)) => {
                 if stamp.session != SessionId::NONE && !self.model.has_session(stamp.session) {
                     return None;
@@ -272,7 +273,7 @@ impl<'h, 'a> Search<'h, 'a> {
             }
         };
         self.model.roll_back_to(mark);
-        deadline
+        priority
     }
 
     /// The priority of the candidate that was just applied to the model, or `None` if it

@@ -11,7 +11,7 @@ use crate::znode::constraints::ObservedChange;
 use zabsim_collections::CompactSort;
 use zabsim_types::{Op, OpResult, SessionId, ZPath, Zxid, parent_of};
 
-/// The reason why an attempted log is impossible.
+/// Where and why an attempted log proved impossible.
 #[derive(Clone, PartialEq, Debug)]
 pub(in crate::znode) struct Failure {
     /// The transaction at which the attempt failed.
@@ -19,6 +19,7 @@ pub(in crate::znode) struct Failure {
     pub why: Reason,
 }
 
+/// The way in which an attempted log contradicts the history, or is otherwise abandoned.
 #[derive(Clone, PartialEq, Debug)]
 pub(in crate::znode) enum Reason {
     /// The response to the call with this index differs from the model's result. `expected` is that
@@ -61,14 +62,17 @@ impl Search<'_, '_> {
             return self.choices.pop();
         };
         while let Some(choice) = self.choices.pop() {
+            // A choice is related to the node if the candidate that it took, or any remaining
+            // alternative, may affect the node.
             let at = self.chosen.partition_point(|(at, _)| *at < choice.txns);
-            let now = self.chosen.get(at).filter(|(at, _)| *at == choice.txns);
-            let now = now.is_some_and(|(_, candidate)| self.may_affect(candidate, path));
+            let taken = self.chosen.get(at).filter(|(at, _)| *at == choice.txns);
+            let taken_may_affect =
+                taken.is_some_and(|(_, candidate)| self.may_affect(candidate, path));
             let other = |other: &Move| match other {
                 Move::FillGap(candidate) => self.may_affect(candidate, path),
                 Move::ExtendEpoch => true,
             };
-            if now || choice.rest.iter().any(other) {
+            if taken_may_affect || choice.rest.iter().any(other) {
                 return Some(choice);
             }
             self.has_backjumped = true;

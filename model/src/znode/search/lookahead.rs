@@ -75,6 +75,7 @@ impl Lookahead {
                 _ => None,
             })
             .collect();
+        // The latest listing of each node's children, with its zxid.
         let mut lists: Lookup<&str, (Zxid, &[Arc<str>])> = Lookup::default();
         let mut calls: Vec<&Call<'_>> = history
             .answered
@@ -201,6 +202,8 @@ impl Lookahead {
             created_by,
             count: stat.version,
         });
+        // `cversion` counts creates plus deletes, and `num_children` is creates minus deletes.
+        // Their sum is twice the number of creates.
         let doubled = stat.cversion.wrapping_add(stat.num_children);
         observations.counts.push(Count {
             zxid,

@@ -155,6 +155,7 @@ impl UnchangedSpans {
         last.is_some_and(|(other, _, to)| other == kind && at <= to)
     }
 
+    /// Records the nodes to which `op` gives an ACL that may deny reading.
     fn record_restricted_paths(&mut self, op: &Op, history: &History<'_>) {
         match op {
             Op::Multi { ops } => ops
@@ -176,6 +177,8 @@ impl UnchangedSpans {
         }
     }
 
+    /// Whether a server may consume this watch without an event, because the watch is one-shot and
+    /// the client may be unable to read the node.
     fn may_be_consumed_silently(&self, kind: Kind, path: &str) -> bool {
         matches!(kind, Kind::Data | Kind::Child)
             && (self.restricted_paths.contains(path)
@@ -255,6 +258,8 @@ impl UnchangedSpans {
         }
     }
 
+    /// Ends the current interval of each watch that `event` may belong to. `zxid` is the zxid of
+    /// the change, or `None` if the event carries none.
     fn on_watch_event<'a>(
         &mut self,
         client: &mut Client<'a>,
@@ -282,6 +287,8 @@ impl UnchangedSpans {
             None => (client.highest_seen, Zxid::NO_STATE),
         };
         client.awaits_zxid_bound |= zxid == Zxid::NO_STATE;
+        // Advance the persistent watch on the node, and then the recursive watches on the node and
+        // on each of its ancestors.
         let mut above = Some(path);
         let mut kind = Kind::Persistent;
         while let Some(watched_path) = above {

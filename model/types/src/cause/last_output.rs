@@ -152,6 +152,7 @@ fn names_error(line: &str) -> bool {
 
 /// The line without colors, directories, numbers, times and IDs.
 fn normalized(line: &str) -> String {
+    // Remove the ANSI escape sequences, each of which ends at its first letter.
     let mut parts = line.split("\x1b[");
     let mut plain = parts.next().unwrap_or_default().to_owned();
     for part in parts {
@@ -168,6 +169,7 @@ fn normalized(line: &str) -> String {
             true => token.rsplit('/').next().unwrap_or(token),
             false => token,
         };
+        // Keep a name such as `Utf8Error`, although it contains a digit.
         let is_type_name = token.starts_with(char::is_uppercase)
             && token.chars().all(char::is_alphanumeric)
             && token.contains(char::is_lowercase);

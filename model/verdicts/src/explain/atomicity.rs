@@ -39,6 +39,7 @@ impl<'a> Violation<'a> {
             return None;
         }
         let mut observations: Vec<Observation<'a>> = Vec::new();
+        // The register and value of each write that may have taken effect.
         let mut written: Vec<(&'a Value, &'a Value)> = Vec::new();
         for call in self.all() {
             let writes = micro_operations(&call)

@@ -86,7 +86,10 @@ impl<'a> Violation<'a> {
             Some(was_read) => format!("{} had already read {}", caller(was_read), earlier.amount),
             None => String::new(),
         };
-        // Select the fewest updates that rule out the result, largest first.
+        // Select the fewest updates that rule out the result, largest first. `towards` flips the
+        // sign of an amount if necessary, so that a positive amount moves the counter away from
+        // `read`. `excess` is the resulting distance from `read`, which is ruled out once the
+        // distance is positive.
         let is_low = read < least;
         let towards = |amount: i64| {
             if is_low {
@@ -143,7 +146,7 @@ impl<'a> Violation<'a> {
                 "{by} read {read}, but {since}, and the updates since then make it at most {bound}"
             ),
         };
-        // The maximum number of updates to display.
+        // The maximum number of calls to display. If more are involved, only the reads are shown.
         const SHOWN_UPDATES_MAX: usize = 12;
         let mut explanation = self.explanation_for(reason, &calls);
         if calls.len() > SHOWN_UPDATES_MAX {
@@ -160,19 +163,21 @@ impl<'a> Violation<'a> {
             let balances: Option<Vec<i64>> = balances.values().map(integer).collect();
             balances?.into_iter().try_fold(0, i64::checked_add)
         };
-        let mut first = self
+        let mut successful = self
             .all()
             .filter(|call| call.fate == CallOutcome::Ok)
             .collect::<Vec<_>>();
-        first.compact_sort_by_key(|call| call.ret);
-        let (before, first_total) = first.iter().find_map(|call| Some((*call, total(call)?)))?;
+        successful.compact_sort_by_key(|call| call.ret);
+        let (before, first_total) = successful
+            .iter()
+            .find_map(|call| Some((*call, total(call)?)))?;
         // Transfers preserve the total in any order, so all reads of the same accounts must agree
         // on it.
         let accounts = |call: &CallInput<'a>| {
             let balances = call.result.as_object();
             balances.map(|balances| balances.keys().collect::<Vec<_>>())
         };
-        let wrong_total = first.iter().copied().find_map(|call| {
+        let wrong_total = successful.iter().copied().find_map(|call| {
             let total = total(&call).filter(|total| *total != first_total)?;
             if accounts(&call) != accounts(&before) {
                 return None;
@@ -198,13 +203,15 @@ impl<'a> Violation<'a> {
         // balances.
         let last = self.observers().find(|call| call.result.is_object());
         let last = last.filter(|_| self.core.len() != 2);
-        if let Some(held) = last.and_then(|read| self.explain_with_possible_balances(&read)) {
-            return Some(held);
+        if let Some(explanation_with_balances) =
+            last.and_then(|read| self.explain_with_possible_balances(&read))
+        {
+            return Some(explanation_with_balances);
         }
         let explanation = match self.core[..] {
             [read] if read.f == "read" => {
                 let observation = format!("{} read {}", caller(&read), format_value(read.result));
-                let mut reads = first.iter().filter(|call| call.f == "read");
+                let mut reads = successful.iter().filter(|call| call.f == "read");
                 let Some(other) = reads.next().filter(|other| other.call != read.call) else {
                     let reason = format!(
                         "{observation}, but the transfers so far cannot produce these balances"
@@ -366,9 +373,9 @@ impl<'a> Violation<'a> {
                 .collect::<Map<_, _>>()
                 .into()
         };
-        let held = self.legal_results(Object::Bank, read, candidates.into_iter().map(as_read));
-        let nearest: Vec<String> = held.iter().take(LISTED_MAX).map(format_value).collect();
-        let held = match held.len() {
+        let legal = self.legal_results(Object::Bank, read, candidates.into_iter().map(as_read));
+        let nearest: Vec<String> = legal.iter().take(LISTED_MAX).map(format_value).collect();
+        let held = match legal.len() {
             0 => return None,
             1..=LISTED_MAX => format!("the balances were {}", nearest.join(" or ")),
             _ => format!("the closest possible balances are {}", nearest[0]),

@@ -203,6 +203,7 @@ impl<'a> Graph<'a> {
 
     /// The shortest path from `from` to `to` that uses only the first `known` edges added, if any.
     fn shortest_path(&self, from: usize, to: usize, known: usize) -> Option<Vec<Edge>> {
+        // Breadth-first search. `before` holds the predecessor of each transaction reached so far.
         let mut before = vec![None; self.all.len()];
         let mut next = VecDeque::from([from]);
         while let Some(at) = next.pop_front() {
@@ -484,6 +485,7 @@ impl<'a> Violation<'a> {
                 }
             }
         }
+        // The reader, register and value of each read that is not a list read.
         let mut values: Vec<(usize, &'a Value, &'a Value)> = Vec::new();
         // Cache whether a register is a list, because deciding that scans the whole history.
         let mut lists: Lookup<(&'a Value, bool, bool), bool> = Lookup::default();
@@ -498,6 +500,7 @@ impl<'a> Violation<'a> {
             }
         }
         let has_cycle = |graph: &Graph<'_>| (0..graph.all.len()).any(|at| graph.precedes(at, at));
+        // Each new edge may imply more edges, so repeat until there is a cycle or nothing changes.
         while !has_cycle(&graph) {
             let mut is_new = false;
             for (reader, register, value) in &values {

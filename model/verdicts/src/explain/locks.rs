@@ -167,6 +167,8 @@ impl<'a> Violation<'a> {
                 });
             }
         }
+        // Look for too many acquires between releases, and then for the reverse. Each row holds the
+        // calls to count, their verb, the opposite operation's name, and that operation's verb.
         let each = [
             (&acquired, "acquired", "release", "released"),
             (&released, "released", "acquire", "acquired"),

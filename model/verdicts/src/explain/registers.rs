@@ -134,6 +134,8 @@ impl<'a> Violation<'a> {
         written: &[(CallInput<'a>, &'a Value)],
         read: &[(CallInput<'a>, &'a Value)],
     ) -> Option<Explanation<'a>> {
+        // Whether the read `then`, which returned `value`, needs no further explanation after the
+        // read `first`: either `then` completed earlier, or a write of `value` fits between them.
         let can_follow = |first: &CallInput<'a>, (then, value): &(CallInput<'a>, &'a Value)| {
             let mut writers = written.iter().filter(|(_, other)| other == value);
             is_before(then, first)
@@ -180,6 +182,8 @@ impl<'a> Violation<'a> {
         if !is_sequential || core.iter().any(|call| call.fate != CallOutcome::Ok) {
             return None;
         }
+        // `held` is the sequence of values that the core's calls observed or wrote. `missing` holds
+        // the changes in that sequence that no call of the core made.
         let mut held: Vec<&Value> = Vec::new();
         let mut missing: Vec<Change<'_>> = Vec::new();
         for (at, call) in core.iter().enumerate() {
@@ -423,6 +427,7 @@ impl<'a> Violation<'a> {
             reads.any(|read| read.register == register && read.value == seen)
         };
         let has_single_writer = writers.len() == 1 && !is_initial;
+        // The read of `seen` that completed first, if any.
         let witness = LazyCell::new(|| {
             self.succeeded()
                 .filter(reads_seen_value)
@@ -442,6 +447,8 @@ impl<'a> Violation<'a> {
                 && is_before(by, &call)
                 && writers.iter().all(cannot_restore_value)
         };
+        // The calls that may prove the overwrite, in order of preference. Each row holds whether
+        // the calls must be in the core, the calls, and their verb.
         let others = [
             (true, written, "written"),
             (true, read, "read"),

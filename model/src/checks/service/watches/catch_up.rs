@@ -34,6 +34,7 @@ impl<'a> Scan<'_, 'a> {
             }
             return;
         }
+        // A path that the request lists under both data and exists watches may get an extra event.
         if watch_event.kind == WatchKind::NodeCreated
             && keys_of(self.replay, watch_event)
                 .any(|(_, path_index)| client.paths_listed_twice.remove(&path_index))

@@ -233,7 +233,7 @@ fn a_new_connection_without_its_watches_is_found() {
 
 /// A run in which client 1 watches an absent node, which is created and deleted while the client is
 /// disconnected. The client may miss both changes. It reconnects to replica 0, and then moves to
-/// replica `second`. Replica 1 has applied only the create.
+/// the replica with the index `second`. Replica 1 has applied only the create.
 fn two_connections(second: usize) -> Run {
     let mut ensemble = TestEnsemble::new(2, 2);
     ensemble.execute(1, watch_exists("/a"));

@@ -11,6 +11,8 @@ impl TimelineEvent {
     /// several subjects. `is_plural` selects the form for several subjects.
     pub fn headline(&self, is_plural: bool) -> String {
         use TimelineEvent::*;
+        // The verb endings and words that agree with the subject, each named after its singular
+        // form.
         let (s, es, is, its, it) = match is_plural {
             true => ("", "", "are", "their", "they"),
             false => ("s", "es", "is", "its", "it"),
