@@ -144,6 +144,7 @@ where
 pub fn ensemble(voters: u8) -> Setup {
     Setup {
         plan: DirectedTest::plan(voters),
+        // The `calm` profile has no random faults.
         profile: "calm".to_string(),
     }
 }
@@ -213,6 +214,7 @@ impl Setup {
     {
         let this = &self;
         let reporter = Reporter::of_this_test(|_, line| match line.topic {
+            // Of the entries about holding a resource, show only the claims.
             Topic::Turn => line.is_claim(),
             // Omit recovery and synchronization from a failure's timeline, because they are
             // routine.

@@ -110,7 +110,8 @@ impl RealServerSettings {
 /// The program that a real server runs.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ServerProgram {
-    /// Apache ZooKeeper, given as the directory of an unpacked release or as a class path.
+    /// Apache ZooKeeper, given as the directory of an unpacked release, a class path, or the
+    /// version number of an installed release.
     ZooKeeper(String),
     /// A command and its arguments, with placeholders such as `{configuration}`.
     Command(Vec<String>),
@@ -276,7 +277,8 @@ pub(crate) fn scripted_call(op: usize) -> CallId {
     CallId(FIRST_SCRIPTED_CALL + op as u64)
 }
 
-/// Returns the ID of a client's call in the history, which is unique across clients.
+/// Returns the ID of a client's call in the history, which is unique across clients. The low 40
+/// bits hold the client-local ID, and the higher bits hold the client's number.
 pub(crate) fn history_id(client: u32, call: CallId) -> CallId {
     CallId(u64::from(client) << 40 | call.0)
 }
@@ -316,7 +318,8 @@ impl Plan {
         self.ensemble.read_only_mode && (named.is_empty() || named.contains(&client))
     }
 
-    /// Enables reconfiguration if the plan has joiners or a scripted reconfig operation.
+    /// Enables reconfiguration if the plan has a scripted reconfig operation, or servers that start
+    /// outside the configuration (`Ensemble::joiners`).
     pub(crate) fn with_first_configuration(self) -> Plan {
         let has_reconfig_op = self
             .ops

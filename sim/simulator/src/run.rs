@@ -192,6 +192,7 @@ pub(crate) fn simulate(plan: &Plan, seed: u64, options: RunOptions, driver: Driv
         if let Some(start) = starting_tree {
             simulator.start_from(start);
         }
+        // The closure executes the training run from which the JVM's class archive is built.
         simulator.add_real_servers(|plan, program| {
             run(plan, 1, vec![program], RunOptions::default());
         });

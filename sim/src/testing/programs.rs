@@ -443,7 +443,8 @@ impl Unexercised {
 }
 
 /// Whether a failure message shows the timeline entry `line`. The entry must concern one of the
-/// programs in `names`, and must not be later than the failure.
+/// programs in `names`, and must not be later than the failure. Entries about holding a resource
+/// (`Topic::Turn`) and the output of Rust's test harness are omitted.
 fn is_relevant(names: &[String], report: &RunReport, line: &TimelineEntry) -> bool {
     let end_ms = report.violation.as_ref().map(|found| found.at_ms);
     let is_before = end_ms.is_none_or(|end_ms| line.at.as_ms() <= end_ms);

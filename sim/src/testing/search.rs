@@ -83,9 +83,9 @@ impl SearchResults {
             reporter.warn_once(outcome);
             return;
         }
-        let kind = Fingerprint::of(&outcome.report)
+        let fingerprint = Fingerprint::of(&outcome.report)
             .unwrap_or_else(|| Fingerprint::from_outside(outcome.report.verdict.word(), ""));
-        match self.failures.get_mut(&kind) {
+        match self.failures.get_mut(&fingerprint) {
             Some((run_count, first)) => {
                 *run_count += 1;
                 // Keep the lowest seed, so that the report does not depend on thread scheduling.
@@ -103,7 +103,7 @@ impl SearchResults {
                     reporter.name(),
                     failure.line
                 );
-                self.failures.insert(kind, (1, failure));
+                self.failures.insert(fingerprint, (1, failure));
             }
         }
     }
@@ -111,7 +111,7 @@ impl SearchResults {
     /// Returns the number of runs if all passed, and panics with the failures otherwise.
     fn conclude(self, reporter: &Reporter) -> u64 {
         let mut failures: Vec<(u64, Failure)> =
-            self.failures.into_order().map(|(_, kind)| kind).collect();
+            self.failures.into_order().map(|(_, entry)| entry).collect();
         failures.compact_sort_by_key(|(_, failure)| failure.seed);
         let Some((_, first)) = failures.first() else {
             reporter.passed(self.runs);

@@ -26,7 +26,8 @@ const SETTINGS: ExternalSettings = ExternalSettings {
     record_bytes_max: 1 << 20,
 };
 
-/// External clients that the test drives one frame at a time.
+/// External clients that the test drives one frame at a time. The tests pass `Time::ZERO` as the
+/// time of an input. That time is in the past, so the input applies immediately.
 struct Clients<'a, 'w> {
     live: &'a mut Live<'w>,
     /// The frames that each connection has received and the test has not taken yet.
@@ -391,6 +392,7 @@ fn credentials_do_not_survive_a_reconnect() {
             scheme: "digest".into(),
             auth: "me:secret".into(),
         };
+        // ZooKeeper's clients send authentication requests with the xid -4.
         clients.call(id, -4, add_auth()).expect("addAuth succeeds");
         let mut guarded = create("/mine", CreateMode::Persistent);
         if let Op::Create { acl, .. } = &mut guarded {

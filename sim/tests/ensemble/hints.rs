@@ -15,6 +15,7 @@ use zabsim_types::{
     Time, Xid, Zxid,
 };
 
+/// The number of program copies: one lock holder, and the eight contenders of the smallest herd.
 const HOSTS: u32 = 9;
 
 /// The copies of one program, each with a session. Hosts are numbered from 0.
@@ -24,6 +25,7 @@ struct Hosts<'a, 'b> {
     sessions: Vec<(ConnectionId, ConnectRequest)>,
 }
 
+/// The connect request that creates a session.
 const NEW_SESSION: ConnectRequest = ConnectRequest {
     last_zxid_seen: Zxid::ZERO,
     timeout_ms: 5_000,

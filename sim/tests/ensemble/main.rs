@@ -196,7 +196,7 @@ fn a_run_is_a_function_of_its_plan_and_its_seed() {
     assert_eq!(sequential, bare);
 }
 
-/// Every kind of fault can be injected and reverted.
+/// Each listed fault is injected in a run of its own, which must pass and serve its clients.
 #[test]
 fn every_fault_fires_and_the_ensemble_recovers() {
     let server = |id| Target::Server(ServerId(id));
@@ -336,9 +336,11 @@ fn every_fault_fires_and_the_ensemble_recovers() {
             lasts_us: Some(1_500_000),
         };
         plan.faults = vec![first, second];
+        // Validation rejects a duration on an instantaneous fault. Remove durations, starting with
+        // the second fault's, until the plan is valid.
         for fault in [1, 0] {
             if zabsim::validate(&plan).is_err() {
-                plan.faults[fault].lasts_us = None; // the fault is instantaneous
+                plan.faults[fault].lasts_us = None;
             }
         }
         let outcome = zabsim::run(&plan, 1, writers(3), RunOptions::default());

@@ -8,6 +8,7 @@ use zabsim_types::{
     Zxid,
 };
 
+/// Returns a request that resumes the session `resumed`, or creates a session if it is `None`.
 fn connect_frame(resumed: Option<&ConnectReply>, password: [u8; 16]) -> ClientFrame {
     ClientFrame::Connect(ConnectRequest {
         last_zxid_seen: Zxid::ZERO,

@@ -18,8 +18,8 @@ pub(crate) fn read_request(frame: &[u8]) -> Result<(ConnectRequest, bool), Decod
     let password = r.buffer("passwd")?.unwrap_or_default();
     let has_read_only = r.remaining() > 0;
     let request = ConnectRequest {
-        // The field is signed. A server refuses a client whose zxid is above its own. A negative
-        // zxid never is, so zero is equivalent.
+        // The field is signed. A server only checks whether the client's zxid is above its own, so
+        // a negative zxid is equivalent to zero.
         last_zxid_seen: Zxid(u64::try_from(last_zxid_seen).unwrap_or(0)),
         // A server raises a timeout that is below its minimum to that minimum, so a negative
         // timeout is equivalent to zero.
@@ -45,7 +45,7 @@ fn fixed_size_password(bytes: &[u8]) -> [u8; 16] {
 
 pub(crate) fn write_request(request: &ConnectRequest, out: &mut Vec<u8>) {
     let mut w = Writer::begin(out);
-    w.int(0);
+    w.int(0); // protocolVersion
     w.zxid(request.last_zxid_seen);
     w.int(i32::try_from(request.timeout_ms).unwrap_or(i32::MAX));
     w.long(request.session.0);
@@ -57,7 +57,7 @@ pub(crate) fn write_request(request: &ConnectRequest, out: &mut Vec<u8>) {
 /// Appends a connect response. It includes the `readOnly` byte only if the request did.
 pub(crate) fn write_reply(reply: &ConnectReply, has_read_only: bool, out: &mut Vec<u8>) {
     let mut w = Writer::begin(out);
-    w.int(0);
+    w.int(0); // protocolVersion
     w.int(i32::try_from(reply.timeout_ms).unwrap_or(i32::MAX));
     w.long(reply.session.0);
     w.buffer(Some(&reply.password));

@@ -173,6 +173,7 @@ impl<'a> Reader<'a> {
 
     /// Reads an ACL. Returns `None` for null.
     pub fn acl_or_null(&mut self) -> DecodeResult<Option<Acl>> {
+        // An entry takes at least 12 bytes: the permissions and two length prefixes.
         let entries = self.vector_or_null("acl", 12, |r| {
             let perms = Perms(r.int("acl permissions")?);
             // A real server parses an entry without a scheme, and rejects it only later.

@@ -116,6 +116,7 @@ fn read_packet(bytes: &[u8]) -> Result<Option<(QuorumPacket, usize)>, DecodeErro
     const RECORD: &str = "packet between servers";
     // The size of the type, the zxid and the payload's length prefix.
     const HEADER_BYTES: usize = 16;
+    // The smallest packet is a header and the four-byte count of `authinfo`.
     if bytes.len() < HEADER_BYTES + 4 {
         return Ok(None);
     }
@@ -146,7 +147,8 @@ fn read_packet(bytes: &[u8]) -> Result<Option<(QuorumPacket, usize)>, DecodeErro
         return Ok(None);
     };
     let mut auth_reader = Reader::new(rest, RECORD);
-    // Skip `authinfo`, the client's identities in a forwarded request.
+    // Skip `authinfo`, the client's identities in a forwarded request. Each identity is two
+    // length-prefixed strings: a scheme and an ID.
     let count = auth_reader.int("authinfo")?;
     let mut auth_bytes = 4;
     for _ in 0..i64::from(count) * 2 {
@@ -170,6 +172,7 @@ fn read_packet(bytes: &[u8]) -> Result<Option<(QuorumPacket, usize)>, DecodeErro
 mod tests {
     use super::*;
 
+    /// Encodes a packet with the type number `kind` and a null `authinfo`.
     fn encode_packet(kind: i32, zxid: u64, data: Option<&[u8]>) -> Vec<u8> {
         let mut bytes = kind.to_be_bytes().to_vec();
         bytes.extend(zxid.to_be_bytes());

@@ -51,8 +51,8 @@ pub struct HostOptions {
     /// The model against which to check the program's own history of operations, or `None` if the
     /// program writes no history.
     pub history: Option<HistorySpec>,
-    /// The options of the claims in `ProgramSpec::claims`, in the same order. A claim without an
-    /// entry has the default options.
+    /// The options of the program's claims (its statements that it holds a resource), in the order
+    /// of `ProgramSpec::claims`. A claim without an entry has the default options.
     pub claims: Vec<ClaimOptions>,
     /// The SASL accounts and TLS certificates that the servers use for this program's connections.
     #[serde(default)]

@@ -18,7 +18,8 @@ pub struct Setting {
     pub of: fn(&mut Plan) -> Field<'_>,
     /// The comment that follows the setting in `format.toml`.
     pub about: &'static str,
-    /// An example value for a setting whose default, such as "never", cannot be written.
+    /// One example value if the setting's default, such as "never", cannot be written in a
+    /// scenario. Otherwise empty.
     pub example: &'static [&'static str],
 }
 
@@ -137,7 +138,7 @@ pub struct Ensemble {
     /// Ticks of silence before a leader or learner drops the connection (`syncLimit`).
     pub sync_limit: u32,
     /// Transactions between snapshots (`snapCount`). Each server samples its own value from the
-    /// range `(n/2, n]`.
+    /// range `(snap_count / 2, snap_count]`.
     pub snap_count: u32,
     /// Number of snapshots to retain, along with the logs that follow the oldest.
     pub snap_retain: u32,

@@ -12,12 +12,14 @@ use zabsim_types::{HistoryEvent, HistoryKind, ProcessId, Unaware};
 /// `unaware` lists the periods in which a client could not notice a loss.
 pub(crate) fn lines(history: &[HistoryEvent], unaware: &[Unaware]) -> Vec<TimelineEntry> {
     let mut lines: Vec<TimelineEntry> = Vec::new();
+    // The index in `lines` of each claim that is still held, by (holder, resource).
     let mut open: Lookup<(&str, &str), usize> = Lookup::new();
     for event in history {
         let HistoryKind::Claim(claim) = &event.kind else {
             continue;
         };
 
+        // Process 0 stands for a holder that is not a client, such as a program.
         let who = match event.process {
             ProcessId(0) => claim.who.to_string(),
             ProcessId(client) => format!("c{client}"),

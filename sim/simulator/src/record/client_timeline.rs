@@ -235,6 +235,7 @@ impl<'a> TimelineBuilder<'a> {
             }
             // Claims get their own entries in `claims.rs`.
             HistoryKind::Claim(claim) => {
+                // Process 0 stands for a holder that is not a client, such as a program.
                 let claimant = match who {
                     ProcessId(0) => claim.who.to_string(),
                     client => self.display_name(client),
@@ -380,6 +381,8 @@ impl<'a> TimelineBuilder<'a> {
         }
     }
 
+    /// Adds the entry for a change of a client's session. If the client `has_crashed` by the end of
+    /// the run, a disconnect is shown as that crash.
     fn add_session_change(
         &mut self,
         at: Time,
@@ -546,7 +549,7 @@ impl<'a> TimelineBuilder<'a> {
         self.set_end(hold, self.end_of(hold, None));
     }
 
-    /// Updates how the hold's entry says that the hold ended.
+    /// Sets the end that the hold's timeline entry shows.
     fn set_end(&mut self, hold: Hold, new: HoldEnd) {
         if let Content::Event(TimelineEvent::Held { end, .. }) = &mut self.lines[hold.line].content
         {

@@ -3,9 +3,8 @@
 //!
 //! A transaction is captured when it is proposed. It commits when an established leader reports it,
 //! individually or as part of the epoch's initial history. A leader reports only the last committed
-//! zxid, so the earlier transactions are found by following each one's link to its predecessor. The
-//! invariant checks that run at each step decode every transaction, and this module reuses their
-//! results.
+//! zxid, so the earlier transactions are found by following each one's link to its predecessor.
+//! This module reuses the decoded transactions of the invariant checks, which run at each step.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -33,6 +33,7 @@ pub(crate) fn lines(
     name: impl Fn(ProcessId) -> String,
 ) -> Vec<TimelineEntry> {
     let is_named = |zxid: &Zxid| violation.message.contains(&zxid.to_string());
+    // A zxid is written as ⟨epoch,counter⟩, so a message without that bracket mentions none.
     if !violation.message.contains('⟨') {
         return Vec::new();
     }

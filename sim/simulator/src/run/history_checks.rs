@@ -97,9 +97,9 @@ pub(super) fn check_options(simulator: &Simulator, ending: &Ending) -> Options {
     options
 }
 
-/// Checks the history of a run in progress from `since` onward. `pieces` holds the state from
-/// earlier calls. The returned flag is true if a self-contained segment of the history ends here,
-/// so that later calls can skip it.
+/// Checks the history of a run in progress from `since` onward. `pieces` holds the state that the
+/// checks reached in earlier calls. The returned flag is true if a self-contained segment of the
+/// history ends here, so that later calls can skip it.
 pub(crate) fn check_segment(
     simulator: &mut Simulator,
     pieces: &mut Pieces,
@@ -120,20 +120,20 @@ pub(crate) fn check_segment(
         );
         return (all.into_iter().map(|item| item.report).collect(), false);
     }
-    let ends = simulator.is_quiescent();
+    let ends_segment = simulator.is_quiescent();
     let (history, log) = (&simulator.records.history, simulator.log.committed_so_far());
-    pieces.check(history, log, &options, since, ends)
+    pieces.check(history, log, &options, since, ends_segment)
 }
 
 /// Checks the history against the committed log and the reference model, and returns the earliest
 /// violation. Appends each check's result to `checks` and stores the committed log in `log`.
-/// `about` receives the indexes of the history events that the violation involves.
+/// `cited_events` receives the indexes of the history events that the violation involves.
 pub(super) fn check_history(
     simulator: &mut Simulator,
     options: &Options,
     checks: &mut Vec<CheckReport>,
     log: &mut Option<CommittedLog>,
-    about: &mut Vec<u32>,
+    cited_events: &mut Vec<u32>,
 ) -> Option<Finding> {
     let lost = std::mem::take(&mut simulator.log.lost);
     let witness = match std::mem::take(&mut simulator.log).into_witness() {
@@ -175,7 +175,7 @@ pub(super) fn check_history(
         .filter_map(|item| Some((item, item.report.violation.as_ref()?)));
     let first = violated.min_by_key(|(_, violation)| violation.at_ms);
     let found = first.map(|(first, violation)| {
-        about.clone_from(&first.report.about);
+        cited_events.clone_from(&first.report.about);
         (violation.clone(), first.cause.clone().unwrap_or_default())
     });
     checks.extend(all.into_iter().map(|item| CheckReport::from(item.report)));

@@ -61,7 +61,8 @@ pub fn run_with_programs(
     run_live(plan, seed, clients, options, settings, drive)
 }
 
-/// Drives the programs through startup, faults, recovery and the final checks.
+/// Drives the programs through startup, faults, recovery and the final checks. An event that
+/// concerns the whole run is recorded under the first program.
 fn run_phases(live: &mut Live<'_>, programs: Vec<ProgramSpec>, recovery_us: u64) {
     declare(live, &programs);
     let examines_tree = live.ensemble().servers() > 0
@@ -101,6 +102,8 @@ fn run_phases(live: &mut Live<'_>, programs: Vec<ProgramSpec>, recovery_us: u64)
         live.now().plus(recovery_us),
         Simulator::has_live_programs,
     );
+    // Keep running until each service that failed recently has either stayed up for long enough
+    // (its probation) or turned out to be in a crash loop.
     while !live.is_over()
         && let Some(end) = live.simulator.probation_end()
     {
@@ -115,7 +118,8 @@ fn run_phases(live: &mut Live<'_>, programs: Vec<ProgramSpec>, recovery_us: u64)
     live.advance(live.now());
 }
 
-/// Records the last committed zxid if it differs from `recorded`.
+/// Records the last committed zxid if it differs from `recorded`. Expectations about ZooKeeper's
+/// tree need these inputs to determine the time of each commit.
 fn record_commit(live: &mut Live<'_>, recorded: &mut Option<Zxid>) {
     let last = live.simulator.log.committed_so_far().txns.last();
     let zxid = last.map_or(Zxid::ZERO, |txn| txn.zxid);

@@ -32,7 +32,7 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
     // recording has stopped, because the history is incomplete. The checks' earlier results remain
     // valid.
     let (mut ending, mut violation, mut checks) = (ending, None, Vec::new());
-    let (mut history_time, mut log, mut about) = (Duration::ZERO, None, Vec::new());
+    let (mut history_time, mut log, mut cited_events) = (Duration::ZERO, None, Vec::new());
     let limit = simulator.history_limit_violation();
     let mut undecided = limit.map(|limit| (limit, Cause::new("history-limit")));
     if matches!(ending, Ending::Panicked(_)) || !simulator.is_recorded {
@@ -57,7 +57,13 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
                     }
                     found
                 }
-                true => check_history(&mut simulator, &options, &mut checks, &mut log, &mut about),
+                true => check_history(
+                    &mut simulator,
+                    &options,
+                    &mut checks,
+                    &mut log,
+                    &mut cited_events,
+                ),
                 false => None,
             };
             history_time = history_started.elapsed();
@@ -146,8 +152,13 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
             simulator.clients.len() as u32,
         );
         let violation = violation.clone();
-        let mut recording =
-            recorder.finish(simulator.now, lanes, &records.history, violation, &about);
+        let mut recording = recorder.finish(
+            simulator.now,
+            lanes,
+            &records.history,
+            violation,
+            &cited_events,
+        );
         recording.programs.clone_from(&programs);
         recording
     });

@@ -152,6 +152,7 @@ impl Simulator {
                 let client = &self.clients[*client];
                 (client.id, client.session_id())
             }
+            // Process 0 stands for a holder that is not a client.
             Claimant::Named(_) => (ProcessId(0), SessionId::NONE),
         };
         let claim = ClaimEvent {
@@ -275,7 +276,8 @@ impl Simulator {
         self.claims.early_until = self.now.plus(EARLY_EXPIRY_WINDOW_US);
     }
 
-    /// Starts an `UnawareSpan` for each connected holder whose session expired early.
+    /// Starts an `UnawareSpan` for each connected holder whose session expired early, which means
+    /// in the period that `begin_early_expiry_window` started.
     pub(super) fn begin_early_expiry_spans(&mut self) {
         // This runs after every event, so return early if no claim is open. Also return early if
         // the ensemble has local sessions, because the committed log does not show whether a local

@@ -45,6 +45,8 @@ impl Simulator {
                 .push_back(DeferredEvent::Input { link, input });
             return;
         }
+        // The probe is a second connection, on which the session looks for a read-write server. The
+        // session's inputs and effects call it the *trial* connection.
         if link.is_some() && link == process.probe {
             let input = match input {
                 Input::Connected => Input::TrialConnected,
@@ -218,6 +220,7 @@ impl Simulator {
             }
         };
         let process = &self.clients[client];
+        // If the session ended in this step, attribute the outcome to the session that ended.
         let session = match process.session_id() {
             SessionId::NONE => process.session_before,
             session => session,
@@ -584,8 +587,8 @@ impl Simulator {
     }
 
     /// Handles an arrival on a second connection that a fault opened for the client's session. Once
-    /// the server accepts the connection, it takes over the session. Later arrivals are ignored,
-    /// unless the connection's purpose is to close the session.
+    /// the server has accepted the connection, the simulator resumes the session on it. Later
+    /// arrivals are ignored, unless the connection's purpose is to close the session.
     fn arrive_at_duplicate(&mut self, client: usize, arrival: Arrival) {
         if self.session_closers.contains_key(&arrival.link) {
             self.arrive_at_session_closer(arrival);

@@ -1,7 +1,8 @@
 //! Passes the servers' and clients' events to their two observers. The *nemesis* fires the faults
 //! that an event triggers. The *step checks* verify the protocol's invariants after each event.
 //!
-//! `server` and `client` are zero-based indexes.
+//! `server` and `client` are zero-based indexes. `quiescence.rs` defines a *quiet* and an *idle*
+//! ensemble.
 
 use super::{Simulator, ensemble_view};
 use crate::environment::network::Node;
@@ -136,7 +137,9 @@ impl Simulator {
         self.violated |= self.checks.is_violated();
     }
 
-    /// Passes a server's effect to the checks before it is performed.
+    /// Passes a server's effect to the checks before it is performed. Closing a link to a peer and
+    /// leaving a role are also reported as `Restless`, because they must not happen in a quiet
+    /// ensemble.
     pub(super) fn check_effect(&mut self, server: usize, effect: &Effect) {
         match effect {
             Effect::Zab(zab::Effect::Send { link, message }) => {
@@ -237,7 +240,8 @@ impl Simulator {
                     .set_apply_scheduled(self.servers[server].id, false);
             }
             Input::ExpireSession { session } => ClientEvent::Ends(*session),
-            // Skip messages on a link that the server has closed, because the server ignores them.
+            // Report the messages about sessions that other servers send. Skip those on a link that
+            // this server has closed, because the server ignores them.
             Input::Zab(zab::Input::Message { link, message })
                 if matches!(message, zab::Message::App(_))
                     && self.net.is_open(link.0 as u32, server as Node) =>
@@ -317,7 +321,7 @@ impl Simulator {
 
     /// Clears a server's damaged flag after a leader has synchronized it. The leader may be
     /// reporting a synchronization from before the damage, so the flag is cleared only if the disk
-    /// is also marked as fit to vote and has no flipped bit.
+    /// also has the `Initialized` file, which allows the server to vote, and has no flipped bit.
     pub(super) fn mark_resynchronized(&mut self, server: usize) {
         let process = &mut self.servers[server];
         let marked = process

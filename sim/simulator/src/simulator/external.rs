@@ -86,6 +86,7 @@ enum State {
 
 /// A client frame that awaits its response.
 enum PendingFrame {
+    /// A request for an operation.
     Request {
         /// The xid that the client chose.
         client_xid: Xid,
@@ -283,6 +284,7 @@ impl Simulator {
         ConnectionId(self.external.as_ref().map_or(0, |external| external.opened))
     }
 
+    /// Moves the pending outputs for external clients into `outputs`, in order.
     pub(crate) fn take_external_outputs(&mut self, outputs: &mut Vec<ExternalOutput>) {
         outputs.append(&mut self.external_mut().outputs);
     }
@@ -291,6 +293,7 @@ impl Simulator {
     /// Returns a description, or `None` if the session cannot be expired now, for example without a
     /// leader.
     pub(super) fn expire_external(&mut self, session: SessionId) -> Option<String> {
+        // If the servers do not use ZAB, their leader is unknown, so use any serving server.
         let any = self.servers.iter().find(|server| server.serves());
         let any = any.filter(|_| self.plan.ensemble.is_opaque());
         let leader = self.established_leader().or(any.map(|server| server.id))?;

@@ -158,7 +158,8 @@ pub(crate) struct Simulator {
     pub(crate) limitation: Option<Diagnosis>,
     /// A description of a loop that keeps virtual time from advancing, if one was detected.
     pub(crate) livelock: Option<Diagnosis>,
-    /// The step counter, which advances with each event.
+    /// Advances with each event, so that a task that keeps waking itself within one event can be
+    /// detected.
     step_counter: StepCounter,
     /// Number of events since virtual time last advanced.
     events_at_instant: u32,

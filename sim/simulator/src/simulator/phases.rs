@@ -43,6 +43,7 @@ impl Simulator {
             .copied()
             .filter(|&server| self.servers[server].pause_count > 0)
             .collect();
+        // Add a pause that no fault owns, so that these servers stay paused after `undo_all`.
         for &server in &paused {
             self.pause_server(server);
         }
@@ -86,7 +87,7 @@ impl Simulator {
                 continue;
             }
             broken.push(server);
-            // A damaged server does not count until it is resynchronized and fit to vote.
+            // A damaged server does not count until it has been resynchronized and may vote again.
             let rest = self.servers.iter().map(|server| server.id);
             let rest = rest.filter(|id| {
                 let index = usize::from(id.0) - 1;

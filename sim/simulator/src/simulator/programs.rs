@@ -18,8 +18,8 @@ use zabsim_types::run::{Topic, Verdict, Violation};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{ClaimEnd, ProcessId, ProgramId, Time};
 
-/// Once a program has failed this many times after all faults ended, a restart no longer clears its
-/// failure.
+/// A program that fails this many times after all faults have ended is in a crash loop. A restart
+/// then no longer clears `ProgramProcess::failing`.
 const FAILURES_MAX: u32 = 3;
 
 /// The state of one copy of an unmodified program.
@@ -226,6 +226,7 @@ impl Simulator {
                 is_protected: protected,
                 ..ProgramProcess::default()
             });
+            // Unschedule the timed faults. `HostEvent::AllReady` schedules them again.
             if delays_faults {
                 self.nemesis.hold();
                 self.queue

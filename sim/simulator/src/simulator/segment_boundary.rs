@@ -1,4 +1,4 @@
-//! Detects when a run is *at rest*: nothing that happened so far can affect later events. The
+//! Detects when a run is *quiescent*: nothing that happened so far can affect later events. The
 //! history can be split there, and each segment checked independently.
 
 use super::Simulator;

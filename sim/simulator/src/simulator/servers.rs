@@ -143,6 +143,8 @@ impl Simulator {
                 crash.after_effects -= 1;
             }
         }
+        // A pending crash happens at the end of the step at the latest, even if the step had fewer
+        // effects than the crash waits for.
         if let Some(crash) = self.servers[server].crash {
             self.crash_server(server, crash.unsynced, crash.restart_after_us);
         }
@@ -349,6 +351,7 @@ impl Simulator {
                 self.log_text(
                     Topic::Recovery,
                     ServerId(learner.0),
+                    // Omit the prefix `sync-` of the mark's name.
                     format!("synchronizes with {id}: {}", &name[5..]),
                 );
             }
@@ -387,6 +390,7 @@ impl Simulator {
             }
             Note::SnapshotInstalled { .. } => self.count_mark("snapshot-installed"),
             Note::SnapshotTaken { .. } => self.count_mark("snapshot-taken"),
+            // A server that started with a blank disk has been synchronized.
             Note::Mark("blank-ready") => {
                 self.count_mark("blank-ready");
                 self.mark_resynchronized(server);
@@ -428,6 +432,7 @@ impl Simulator {
         let process = &mut self.servers[server];
         let id = process.id;
         process.failed_starts += 1;
+        // The backoff starts from at least 1 ms, and doubles with each of the first 8 failures.
         let restart = process
             .restart_stream
             .range(self.plan.climate.restart_us)

@@ -99,6 +99,7 @@ pub(super) fn new_server(
             tick_us,
             init_limit: ensemble.init_limit,
             sync_limit: ensemble.sync_limit,
+            // ZooKeeper's `finalizeWait`.
             finalize_wait_us: 200_000,
             notify_us: (200_000, NOTIFY_TICKS_MAX * tick_us),
             commit_log_count: ensemble.commit_log_count as usize,
@@ -108,6 +109,7 @@ pub(super) fn new_server(
             snap_retain: ensemble.snap_retain as usize,
             bugs: plan.bugs,
         },
+        // ZooKeeper's default bounds: 2 to 20 ticks.
         session_timeout_ms: (ensemble.tick_ms * 2, ensemble.tick_ms * 20),
         apply_batch: 100,
         snapshot_chunk_nodes: ensemble.snapshot_chunk_nodes as usize,

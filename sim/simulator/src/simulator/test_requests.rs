@@ -181,8 +181,11 @@ pub(crate) struct Mailbox {
 #[derive(Default)]
 pub(crate) struct Inbox {
     pub(crate) frames: VecDeque<ServerFrame>,
+    /// Whether the server has accepted the connection.
     accepted: bool,
+    /// Whether the connection was refused or has ended.
     pub(crate) closed: bool,
+    /// The task that waits for the next frame or connection event, if any.
     pub(crate) waker: Option<Waker>,
 }
 

@@ -210,7 +210,7 @@ fn programs_have_the_same_trace_bare_and_under_madsim() {
     assert_eq!(completed, 160);
 }
 
-/// A wait queue that wakes all of its tasks at once.
+/// A wait queue that wakes all of its tasks together.
 #[derive(Default)]
 struct WaitQueue {
     waiting: Mutex<Vec<Waker>>,

@@ -71,6 +71,8 @@ pub(crate) fn configuration_of(txn: &CommittedTxn) -> Option<Configuration> {
     // The data of a reconfiguration ends with a version line that holds the transaction's own zxid.
     // The data of an ordinary write to the node does not.
     let members = text.strip_suffix(&format!("\nversion={:x}", txn.zxid.0))?;
+    // Parse the members with the built-in server's code, as a reconfiguration that replaces an
+    // empty configuration of any version (-1).
     let change = Change {
         joining: None,
         leaving: None,

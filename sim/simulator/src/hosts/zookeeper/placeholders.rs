@@ -4,7 +4,7 @@ use std::env;
 use std::path::Path;
 
 /// Returns the placeholders and their values for the server with the zero-based index `server`,
-/// which runs in `directory`.
+/// which runs in `directory`. `{here}` is zabsim's own working directory.
 pub(super) fn placeholders(directory: &Path, server: usize) -> [(&'static str, String); 4] {
     let here = env::current_dir().unwrap_or_default();
     [

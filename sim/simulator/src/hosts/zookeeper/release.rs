@@ -9,16 +9,16 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 use zabsim_collections::CompactSort;
 
-/// Checks that the real server's program and class path exist, and that zabsim supports its
+/// Checks that the real servers' program and class path exist, and that zabsim supports their
 /// settings.
 ///
 /// # Errors
 ///
 /// Returns a message that names what is missing and explains how to fix it.
-pub fn find_servers(foreign: &RealServerSettings) -> Result<(), String> {
-    super::unobservable::check_settings(foreign)?;
+pub fn find_servers(settings: &RealServerSettings) -> Result<(), String> {
+    super::unobservable::check_settings(settings)?;
     let here = env::current_dir().unwrap_or_default();
-    let argv: &[String] = match &foreign.program {
+    let argv: &[String] = match &settings.program {
         ServerProgram::ZooKeeper(home) => {
             let class_path = resolve_class_path(home, &here)?;
             let is_missing = |part: &&str| !part.ends_with('*') && !Path::new(part).exists();
@@ -34,10 +34,10 @@ pub fn find_servers(foreign: &RealServerSettings) -> Result<(), String> {
     check_placeholders(
         SERVERS_NAME,
         argv,
-        &foreign.environment,
+        &settings.environment,
         &placeholders(&here, 0),
     )
-    .and_then(|()| executable(foreign).map(drop))
+    .and_then(|()| executable(settings).map(drop))
     .map_err(|error| error.to_string())
 }
 
@@ -46,8 +46,8 @@ const SERVERS_NAME: &str = "the servers";
 
 /// Returns the executable that the first server starts. Returns `None` if the executable is in the
 /// server's own directory, which does not exist yet.
-pub(crate) fn executable(foreign: &RealServerSettings) -> Result<Option<PathBuf>, SetupError> {
-    let name = match &foreign.program {
+pub(crate) fn executable(settings: &RealServerSettings) -> Result<Option<PathBuf>, SetupError> {
+    let name = match &settings.program {
         ServerProgram::ZooKeeper(_) => "java",
         ServerProgram::Command(argv) => argv.first().map_or("", String::as_str),
     };
@@ -58,7 +58,7 @@ pub(crate) fn executable(foreign: &RealServerSettings) -> Result<Option<PathBuf>
     resolve(
         SERVERS_NAME,
         name,
-        &foreign.environment,
+        &settings.environment,
         &placeholders(&here, 0),
     )
     .map(Some)

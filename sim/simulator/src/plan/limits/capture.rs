@@ -20,6 +20,7 @@ thread_local! {
 /// Which part of a run to keep in its recording and its trace. The default keeps everything.
 #[derive(Clone, Debug)]
 pub struct Capture {
+    /// The maximum number of steps to keep. A *step* is a process's handling of one input.
     pub(crate) steps_max: usize,
     /// The time around which steps are kept.
     pub(crate) focus: Time,

@@ -249,6 +249,7 @@ impl Folding<'_> {
             ClassSetItem::Empty(_) | ClassSetItem::Literal(_) => 1,
             ClassSetItem::Range(range) => u64::from(range.end.c).abs_diff(range.start.c.into()),
             ClassSetItem::Ascii(class) => unless_negated(class.negated, 128),
+            // 1,000 is a round upper bound on the number of code points in `\d` or `\s`.
             ClassSetItem::Perl(class) => match class.kind {
                 ClassPerlKind::Word => unless_negated(class.negated, WORD_CODE_POINTS),
                 _ => unless_negated(class.negated, 1_000),

@@ -20,7 +20,9 @@ use zabsim_types::{
 };
 
 impl Recorder {
-    /// Records the step in which a client's session handles `input`.
+    /// Records the step in which a client's session handles `input`. A `Trial` input concerns the
+    /// client's *probe*, a second connection on which it looks for a read-write server. A session
+    /// has only one timer, which is recorded in slot 0.
     pub(super) fn on_client_input(
         &mut self,
         at: Time,
@@ -125,7 +127,8 @@ impl Recorder {
     }
 
     /// Completes the recording of a run that ended at `end`. `cited_events` holds the indexes of
-    /// the history events that are involved in the `violation`.
+    /// the history events that are involved in the `violation`. `servers` and `clients` are the
+    /// numbers of server and client lanes.
     pub(crate) fn finish(
         mut self,
         end: Time,
@@ -221,7 +224,7 @@ impl ClientActivity {
                     outcome: OperationOutcome::Open,
                     answer: String::new(),
                     zxid: None,
-                    asked: step.map(|(asked, _)| *asked),
+                    asked: step.map(|(started, _)| *started),
                     ended: step.and_then(|(_, ended)| *ended),
                 });
             }

@@ -33,7 +33,7 @@ impl Recorder {
             | DiskOp::List { ticket }
             | DiskOp::Read { ticket, .. } => *ticket,
         };
-        let (Lane::Server(server), Some(&asked)) = (lane, self.current.get(&lane)) else {
+        let (Lane::Server(server), Some(&submitting_step)) = (lane, self.current.get(&lane)) else {
             return;
         };
         self.disk.insert((lane, ticket), self.window.disk.end());
@@ -41,7 +41,7 @@ impl Recorder {
             server,
             kind: kind.into(),
             file: name,
-            asked,
+            asked: submitting_step,
             since: at,
             until: None,
             failed: false,

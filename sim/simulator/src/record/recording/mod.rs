@@ -559,6 +559,7 @@ impl Recorder {
         // bound the cuts. They need their own limit.
         let max = self.window.capture.steps_max.max(CUTS_KEPT_MIN);
         if self.recording.cuts.len() >= max {
+            // After the focus time, drop the new cuts. Until then, drop the oldest ones.
             if at > self.window.capture.focus {
                 before.retain(|_, since| *since <= self.window.capture.focus);
             } else {

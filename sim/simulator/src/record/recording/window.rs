@@ -67,8 +67,8 @@ impl<T> Tail<T> {
     }
 }
 
-/// A sliding window over a run's steps. It closes once it is full and a quarter of its steps are
-/// later than the capture's focus time.
+/// A sliding window over a run's steps. The window *closes*, and records nothing more, once it is
+/// full and a quarter of its steps are later than the capture's focus time.
 #[derive(Debug, Default)]
 pub(super) struct Window {
     /// The maximum number of steps, and the focus time around which to keep them.

@@ -81,6 +81,8 @@ pub(super) fn observe<'a>(
             _ => {}
         }
     }
+    // The programs' startup does not count as fault-free, and neither does any period with an
+    // active fault (`unrest`).
     let mut disrupted = vec![(Time::ZERO, begin.unwrap_or(run.end))];
     disrupted.extend(
         outcome

@@ -559,6 +559,8 @@ impl Simulator {
         };
         self.external_mut().by_session.insert(reply.session, client);
         self.record_session_change(client, change);
+        // An empty list tells the history checks that the new connection starts without the
+        // session's earlier watches and credentials.
         self.record_session_change(client, SessionChange::WatchesNamed(Box::default()));
     }
 

@@ -252,6 +252,7 @@ impl Simulator {
         let link = self
             .net
             .connect(&mut self.queue, self.now, LinkKind::Duplicate, node, to);
+        // The connection stays open for 50 ms to 2 s.
         let lasts = stream.range((50_000, 2_000_000));
         self.queue
             .push(self.now.plus(lasts), Event::CloseDuplicate { link });

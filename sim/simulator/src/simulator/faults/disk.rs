@@ -33,7 +33,8 @@ impl Simulator {
         })
     }
 
-    /// Makes the next fsync of each running target fail.
+    /// Makes the next fsync of each running target fail. `fault` selects whether later disk
+    /// operations fail too.
     pub(super) fn fail_disk(
         &mut self,
         context: FaultContext,

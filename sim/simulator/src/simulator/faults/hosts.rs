@@ -19,9 +19,9 @@ use zabsim_types::text::duration;
 impl Simulator {
     /// Returns the indexes of the programs that `target` selects.
     ///
-    /// The targets `all` and `rest` include programs only if the fault also names a program, or if
-    /// there are no servers. These two targets, and the choice of a random copy, skip the programs
-    /// in `taken`.
+    /// The targets `all` and `rest` include programs only if the fault also has a `HostTarget`, or
+    /// if there are no servers. These two targets, and the choice of a random copy, skip the
+    /// programs in `taken`.
     pub(super) fn resolve_programs(
         &mut self,
         context: FaultContext,

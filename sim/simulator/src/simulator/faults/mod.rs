@@ -226,8 +226,9 @@ impl Simulator {
         }
     }
 
-    /// Records the outcome of a fault. Its timeline entries are inserted at the index `line`, so
-    /// that they precede the entries for the fault's own consequences.
+    /// Records the outcome of a fault. `line` is the length of the timeline before the fault was
+    /// applied. The outcome's entries are inserted there, so that they precede the entries for the
+    /// fault's consequences.
     fn report_outcome(&mut self, fault: usize, outcome: &FaultOutcome, line: usize) {
         let kind = self.plan.faults[fault].kind();
         let label = self.plan.faults[fault].label.clone();

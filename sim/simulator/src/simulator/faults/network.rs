@@ -39,6 +39,8 @@ impl Simulator {
             .map(|group| to_indexes(group).into_iter().collect())
             .collect();
         let mut named = BTreeSet::new();
+        // Add the programs to the groups. Resolve `rest` last, because it selects only the programs
+        // that no other target has named.
         for is_rest in [false, true] {
             for (group, set) in groups.iter().zip(&mut sets) {
                 for target in group

@@ -9,7 +9,8 @@ use zabsim_types::{ServerId, Time};
 /// One second, in microseconds.
 const SEC: u64 = 1_000_000;
 
-/// Returns one action of each type that has a duration. They target s1 or c1.
+/// Returns a selection of actions whose effects last until the fault is undone. Those with a target
+/// affect s1 or c1.
 fn lasting_actions() -> Vec<Action> {
     let one = || Target::Server(ServerId(1));
     let other = || Target::Server(ServerId(2));

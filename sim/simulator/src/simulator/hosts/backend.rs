@@ -78,6 +78,7 @@ impl ServerBackend for HostBackend {
         match op {
             // ZooKeeper has no sync that waits for a quorum, so use its ordinary sync.
             Op::Sync { mode, .. } => *mode = SyncMode::Leader,
+            // The initial configuration has version 0 on built-in servers, but not on real ones.
             Op::Reconfig { from_config, .. } if *from_config == 0 => {
                 *from_config = FIRST_REAL_VERSION;
             }

@@ -159,8 +159,8 @@ impl Simulator {
         }
     }
 
-    /// Forwards data in both directions. Also responds to a four-letter word (an admin command),
-    /// unless a fault pauses or stalls the server.
+    /// Forwards data in both directions between a program's socket and its server. Also responds to
+    /// a four-letter word (an admin command), unless a fault pauses or stalls the server.
     fn pump(&mut self, host: HostId, number: u32) {
         let Some(connection) = self.unit(host).connections.get_mut(&number) else {
             return;

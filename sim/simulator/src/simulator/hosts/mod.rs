@@ -73,8 +73,8 @@ impl Simulator {
         host < self.servers.len()
     }
 
-    /// Schedules the hosts whose network state has changed, and the delivery of any pending frames
-    /// and orders to programs.
+    /// Schedules the hosts whose network state has changed. Also schedules the delivery to programs
+    /// of any pending frames and *orders*, the instructions that start or end a fault on a host.
     #[inline]
     pub(super) fn schedule_hosts(&mut self) {
         if let Some(hosts) = &mut self.hosts {
@@ -333,6 +333,7 @@ impl Simulator {
 
     /// Gives a host a new address, which the other hosts see at their next DNS lookup.
     pub(super) fn move_host(&mut self, moved: HostId) {
+        // Servers cannot resolve the names of programs, so skip the servers if a program moved.
         let first = if self.is_server(moved) {
             0
         } else {

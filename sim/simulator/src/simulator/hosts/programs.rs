@@ -292,7 +292,8 @@ impl Simulator {
     }
 
     /// Handles a line of output: records it, and matches it against the patterns that claim a
-    /// resource or signal readiness.
+    /// resource or signal readiness. Text from a tapped file (see `properties.rs`) is passed to
+    /// `record_tapped_text` instead.
     pub(super) fn program_prints(&mut self, host: HostId, stream: u32, bytes: &[u8]) {
         let unit = self.unit(host);
         if let Some(tap) = Tap::of(stream, &unit.options) {
@@ -305,6 +306,7 @@ impl Simulator {
         let line = String::from_utf8_lossy(bytes);
         let line = line.trim_end_matches(['\n', '\r']).to_string();
         let (claims, is_ready) = (unit.claims.read(&line), unit.is_ready_line(&line));
+        // Stream 2 is stderr.
         let printed = match stream {
             2 => ProgramEvent::PrintsError(line),
             _ => ProgramEvent::Prints(line),

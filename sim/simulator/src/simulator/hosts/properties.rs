@@ -1,6 +1,7 @@
 //! Records the programs' output for the properties that are checked after the run: printed lines,
-//! SDK assertions, operation histories and poll results. Also starts the *check commands*, which
-//! are programs that verify the final state.
+//! SDK assertions, operation histories and poll results. All but the printed lines come from
+//! *tapped* files, whose writes the simulator receives as output streams. This module also starts
+//! the *check commands*, which are programs that verify the final state.
 
 use crate::environment::external::ProgramEnd;
 use crate::environment::host_event::HostEvent;

@@ -103,6 +103,7 @@ impl Simulator {
                 ),
             });
         }
+        // The leader may have proposals that no packet has shown, so read them from its log files.
         if history > committed {
             observer
                 .log
@@ -198,9 +199,10 @@ impl Simulator {
         }
     }
 
-    /// Marks a leader as established when it starts to broadcast. Counting acknowledgments is not
-    /// enough. The simulator expects a quorum of the pending configuration too, but a leader that
-    /// is unaware of that configuration starts without one.
+    /// Marks a leader as established when it starts to broadcast. `observe_leader_receive` can miss
+    /// that moment, because it also waits for acknowledgments from a quorum of the pending
+    /// configuration. A leader that is unaware of that configuration starts without those
+    /// acknowledgments.
     fn observe_broadcast(&mut self, server: usize, packet: &QuorumPacket) {
         let epoch = self.servers[server].role.epoch;
         let serves = match packet.kind {
@@ -361,6 +363,7 @@ impl Simulator {
                 self.fire_note_triggers(server, None, CONFIGURATION_ACTIVE);
             }
             Kind::Proposal => {
+                // `present` yields the active configuration and then the pending one.
                 let pending = self.memberships.present().nth(1);
                 if pending.is_some_and(|next| next.version().0 == packet.zxid.0) {
                     self.fire_note_triggers(server, None, CONFIGURATION_PENDING);

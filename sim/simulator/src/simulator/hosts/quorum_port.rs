@@ -1,6 +1,7 @@
 //! Observes the traffic between real servers. All of the traffic is added to the trace. Packets on
 //! the quorum port are also parsed, to trigger faults and to infer the ensemble's state
-//! (`quorum.rs`).
+//! (`quorum.rs`). A learner connects to its leader, so the leader's end is the one for which
+//! `is_incoming` is true.
 
 use super::quorum::packet_name;
 use crate::faults::EventKind;

@@ -123,6 +123,8 @@ impl Simulator {
             .as_ref()
             .and_then(|external| external.settings.clock_start_us);
         let (now, reading_us) = (self.now, self.servers[server].clock.read(self.now));
+        // Unless the run sets a start time, the simulated clock starts at `CLOCK_START_US`. Shift
+        // that reading to the date at which the hosts' wall clocks start.
         let wall_us = if start_us.is_some() {
             reading_us
         } else {

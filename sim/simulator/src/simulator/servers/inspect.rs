@@ -50,6 +50,7 @@ impl Simulator {
             is_up: process.is_up(),
             mode,
             applied: process.applied,
+            // ZooKeeper counts the root twice, as "" and as "/".
             node_count: nodes + 1,
             connections: links.filter(is_client).count(),
             ..ServerStatus::default()
