@@ -31,6 +31,7 @@ fn faulty_labs() -> impl Iterator<Item = (u64, Lab)> {
         "mkdir", "other", "watch", "list", "getData", "setData", "sync", "delete",
     ];
     (1..=300_u64).map(move |seed| {
+        // An xorshift generator. `next(n)` returns a number below `n`.
         let mut state = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15);
         let mut next = |below: u64| {
             state ^= state << 13;
@@ -118,6 +119,7 @@ fn participants_agree_on_the_outcome() {
             lab.spawn(async move {
                 loop {
                     client.open().await;
+                    // For every fourth seed, participant "two" votes no.
                     match vote_and_await_outcome(&client, name, seed % 4 > 0 || name != "two").await
                     {
                         Ok(_) => break,
@@ -177,8 +179,8 @@ fn aborting_a_missing_transaction_fails() {
     lab.run();
 }
 
-/// The addition took effect, but its reply was lost and the session ended before the check. The
-/// error must not claim that nothing was added.
+/// The addition took effect, but its reply was lost and the session ended before the client could
+/// read the counter again. The error must not claim that nothing was added.
 #[test]
 fn ambiguous_addition_stays_ambiguous_after_expiry() {
     let mut lab = Lab::new();
@@ -320,6 +322,7 @@ fn cache_syncs_after_an_unexpected_session_change() {
     });
     lab.run();
     assert_eq!(lab.unfired_faults(), 0);
+    // Strip the client number. The request of kind "other" is the `addWatch`.
     let request_kinds: Vec<&str> = lab.requests.iter().map(|request| &request[2..]).collect();
     let expected_tail = ["getData", "sync", "other", "getData", "list"];
     assert!(request_kinds.ends_with(&expected_tail), "{request_kinds:?}");

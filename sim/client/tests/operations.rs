@@ -54,25 +54,25 @@ fn reply(port: &Port, call: CallId, result: OpResult) {
 /// The ready list lets a driver skip the ports that have no commands.
 #[test]
 fn port_is_listed_as_ready_when_it_has_commands() {
-    let calling = ReadyList::default();
+    let ready_list = ReadyList::default();
     let [first, second] = [3, 7].map(|number| {
         let (port, client) = attached_client();
-        port.call_by(&calling, number);
+        port.call_by(&ready_list, number);
         (port, client)
     });
-    assert_eq!(calling.next(0), None);
+    assert_eq!(ready_list.next(0), None);
     let mut pending = [&second, &first, &second].map(|(_, client)| Box::pin(client.get_data("/a")));
     for method in &mut pending {
         assert!(poll(method.as_mut()).is_pending());
     }
-    assert_eq!(calling.next(4), Some(7));
-    assert_eq!([calling.next(0), calling.next(0)], [Some(3), None]);
+    assert_eq!(ready_list.next(4), Some(7));
+    assert_eq!([ready_list.next(0), ready_list.next(0)], [Some(3), None]);
     let mut commands = Vec::new();
     second.0.take_commands(&mut commands);
     assert_eq!(commands.len(), 2);
     let mut again = Box::pin(second.1.get_data("/b"));
     assert!(poll(again.as_mut()).is_pending());
-    assert_eq!(calling.next(0), Some(7));
+    assert_eq!(ready_list.next(0), Some(7));
 }
 
 /// Runs `method`, and responds to its request with `result`. Returns the request and the method's

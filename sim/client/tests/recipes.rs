@@ -295,6 +295,7 @@ fn an_abandoned_acquisition_leaves_nothing_behind() {
         ],
     ];
     for faults in faults {
+        // An outage lasts 50,000 µs, so the timeouts fall before, at and after its end.
         for timeout_us in [0, 1, 20_000, 49_999, 50_000, 50_001, 120_000] {
             let mut lab = Lab::new();
             lab.service.set_next_sequence("/locks", 0);
@@ -673,6 +674,7 @@ fn lock_is_safe_and_live_under_random_faults() {
         "create", "list", "watch", "delete", "sync", "getData", "mkdir",
     ];
     for seed in 1..=1_000_u64 {
+        // An xorshift generator. `next(n)` returns a number below `n`.
         let mut state = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15);
         let mut next = |below: u64| {
             state ^= state << 13;

@@ -114,6 +114,7 @@ impl ClientConnections {
                     _ if op.is_update() => PendingRequest::Request(*xid),
                     _ => PendingRequest::Read(*xid),
                 });
+                // A server treats a `check` outside a multi as an unknown operation.
                 connection.may_close |= matches!(op, Op::Check { .. });
             }
             ClientFrame::SetWatches { .. } => {

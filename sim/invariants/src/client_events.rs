@@ -46,8 +46,8 @@ impl Checks {
 
     /// Records that the apply stage of `server` was scheduled (`true`) or has run (`false`).
     #[inline]
-    pub fn set_apply_scheduled(&mut self, server: ServerId, awaits: bool) {
-        self.ensemble.server_mut(server).is_apply_scheduled = awaits;
+    pub fn set_apply_scheduled(&mut self, server: ServerId, is_scheduled: bool) {
+        self.ensemble.server_mut(server).is_apply_scheduled = is_scheduled;
     }
 
     /// Updates the model of the client connections with `event`, and runs the checks that apply to

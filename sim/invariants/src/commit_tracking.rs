@@ -115,7 +115,7 @@ impl Checks {
             let before = s.disk.history.before(at);
             let zxid = s.disk.history.entries()[at].zxid;
             let end = ensemble.transactions.committed().len();
-            let known = ensemble
+            let commit_index = ensemble
                 .transactions
                 .get(zxid)
                 .and_then(|f| f.commit_index());
@@ -125,9 +125,9 @@ impl Checks {
                 server,
                 before,
                 zxid,
-                known.unwrap_or(end),
+                commit_index.unwrap_or(end),
             );
-            if known.is_none() && leads {
+            if commit_index.is_none() && leads {
                 self.commit_next(server, zxid);
                 grew = true;
             }
@@ -177,7 +177,9 @@ impl Checks {
         }
     }
 
-    /// Handles `server` applying `zxid` to its tree.
+    /// Handles `server` applying `zxid` to its tree. `digest` is the tree's digest afterward, if
+    /// the server reports one. `committed` is true for a delivery, and false if the server does not
+    /// treat the transaction as committed, as in a log replay.
     #[inline]
     pub(super) fn on_applied(
         &mut self,
@@ -193,15 +195,15 @@ impl Checks {
         let s = ensemble.server_mut(server);
         let before = std::mem::replace(&mut s.applied, zxid);
         s.has_delivered |= committed;
-        let known = zxid <= s.committed;
-        if committed && known {
+        let is_within_commit_point = zxid <= s.committed;
+        if committed && is_within_commit_point {
             s.delivered = s.delivered.max(zxid);
         }
         disk_only_recovery::on_applied(ensemble, check_log, server, zxid);
         if !committed {
             return;
         }
-        if !known {
+        if !is_within_commit_point {
             integrity::on_uncommitted(ensemble, check_log, server, zxid);
             return;
         }

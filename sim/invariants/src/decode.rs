@@ -42,13 +42,16 @@ const MARK_LEN: usize = 24;
 const RECORD_HEADER_LEN: usize = 28;
 
 /// Appends the transactions in the complete frames of `bytes` to `into`. Returns the offset at
-/// which the complete frames end.
+/// which the complete frames end. A *frame* is a log file's header, a record, or a mark that states
+/// how much of the file is durable.
 pub(super) fn read_records(bytes: &[u8], into: &mut Vec<Record>) -> usize {
     let mut at = 0;
     while let Some(frame) = bytes.get(at..).filter(|rest| rest.len() >= 4) {
         let len = match &frame[..4] {
             SEGMENT_MAGIC => SEGMENT_LEN,
             MARK_MAGIC => MARK_LEN,
+            // A record's header has the zxid at offset 8, the preceding zxid at 16 and the
+            // payload's length at 24.
             RECORD_MAGIC | RECONFIGURATION_MAGIC if frame.len() >= RECORD_HEADER_LEN => {
                 RECORD_HEADER_LEN + u64_at(frame, 24, 4) as usize
             }
@@ -94,6 +97,7 @@ pub(super) fn read_epoch(bytes: &[u8]) -> Option<Epoch> {
     if bytes.len() != EPOCH_LEN || !bytes.starts_with(EPOCH_MAGIC) {
         return None;
     }
+    // The epoch follows the magic number, the checksum and the file kind.
     Some(Epoch(u64_at(bytes, 12, 4) as u32))
 }
 

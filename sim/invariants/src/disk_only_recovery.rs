@@ -2,6 +2,9 @@
 //! operations made durable. Nothing durable is missing, nothing truncated returns, and memory is
 //! never ahead of the disk.
 //!
+//! The *tail* is the last zxid of a log. A snapshot from the leader (SNAP) replaces all earlier log
+//! and snapshot files, and starts a new *generation* of them.
+//!
 //! The check runs `zab`'s full recovery at every crash and at the end, and rebuilds the tree after
 //! every snapshot. At role changes it reads only new bytes. The rules are:
 //!

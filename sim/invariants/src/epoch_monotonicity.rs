@@ -46,7 +46,8 @@ pub(super) fn on_written(
     check_accepted_not_below_current(check_log, server, &ensemble.server(server).disk);
 }
 
-/// Checks that a crash did not lower the epochs. `before` holds acceptedEpoch and currentEpoch.
+/// Checks that a crash did not lower the epochs. `before` holds acceptedEpoch and currentEpoch from
+/// before the crash, in that order.
 pub(super) fn on_reload(
     ensemble: &ObservedEnsemble,
     check_log: &mut CheckLog,

@@ -1,5 +1,6 @@
 //! **Leadership** (primary uniqueness): an epoch has at most one leader, for a single term, and
-//! that leader has the required quorums.
+//! that leader has the required quorums. A *term* is one uninterrupted period in which a server
+//! leads.
 //!
 //! - Sending NEWLEADER requires a quorum of ACKEPOCH. Establishing the epoch requires a quorum of
 //!   ACK(NEWLEADER). An established leader needs no new quorum to send NEWLEADER to a late learner,

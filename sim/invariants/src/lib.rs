@@ -9,6 +9,10 @@
 //!
 //! # Terms
 //!
+//! - **Learner**: a follower or an observer.
+//! - **Established**: a leader is established once a quorum has acknowledged its NEWLEADER. Its log
+//!   at that point is its *initial history*.
+//! - **Tail**: the last zxid of a log. The *durable tail* is the last zxid of its durable prefix.
 //! - **Committed**: part of the ensemble's single committed sequence. Only a leader extends it,
 //!   with its initial history when it is established and then with each commit. All other commit
 //!   points, logs and deliveries are compared with this sequence.
@@ -129,6 +133,7 @@ use zabsim_types::recording::ServerState;
 use zabsim_types::run::{CheckReport, Violation};
 use zabsim_types::{ServerId, Time};
 
+/// Defines `CheckId` and `STEP_CHECKS` from the list of check modules.
 macro_rules! checks {
     ($($id:ident = $module:ident,)*) => {
         /// Identifies a check by its index in [`STEP_CHECKS`].

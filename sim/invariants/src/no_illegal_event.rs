@@ -48,7 +48,7 @@ pub(super) fn on_illegal(
     });
 }
 
-/// Returns the stable name of `why` for a violation's cause.
+/// Returns the stable name of `reason` for a violation's cause.
 const fn reason_code(reason: IllegalMessage) -> &'static str {
     match reason {
         IllegalMessage::OtherEpoch => "other-epoch",

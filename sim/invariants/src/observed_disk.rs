@@ -9,26 +9,20 @@ use zab::{DiskOp, Epoch, FileName, Payload, Ticket, Zxid};
 /// A disk operation that is awaiting completion.
 #[derive(Clone, Debug)]
 enum Pending {
-    Synced {
-        file: FileName,
-        len: u64,
-    },
+    /// An fsync, which makes the first `len` bytes of `file` durable.
+    Synced { file: FileName, len: u64 },
     /// A write of acceptedEpoch. `None` means that the bytes are malformed.
     Accepted(Option<Epoch>),
     /// A write of currentEpoch. `None` means that the bytes are malformed.
     Current(Option<Epoch>),
     /// A write of the file that marks the disk as able to vote.
     Initialized,
-    Renamed {
-        to: FileName,
-    },
-    Truncated {
-        file: FileName,
-        len: u64,
-    },
-    Deleted {
-        file: FileName,
-    },
+    /// A rename, such as the one that completes a snapshot.
+    Renamed { to: FileName },
+    /// A truncation of `file` to `len` bytes.
+    Truncated { file: FileName, len: u64 },
+    /// A deletion of `file`.
+    Deleted { file: FileName },
     /// A write of a file that the model does not track.
     Other,
 }
@@ -64,7 +58,8 @@ pub(super) enum DiskChange {
 #[derive(Clone, Debug)]
 pub(super) struct Disk {
     pub(super) history: History,
-    /// The generation and zxid of each complete snapshot.
+    /// The generation and zxid of each complete snapshot. The *generation* is the number of times
+    /// that a snapshot from a leader had replaced the database.
     pub(super) snapshots: BTreeSet<(u32, Zxid)>,
     /// The durable acceptedEpoch, or `None` if there is no valid file.
     pub(super) accepted: Option<Epoch>,

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use zab::{Configuration, DiskOp, Epoch, LinkId, Message, PeerState, Phase, Role, Ticket, Zxid};
 use zabsim_types::ServerId;
 
-/// A kind of damage.
+/// A way in which a fault destroys or corrupts durable data.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Damage {
     /// The disk is erased. This implies a crash, and the server can detect it.

@@ -43,6 +43,7 @@ impl ReadersServed {
         }
     }
 
+    /// Stops requiring read-only service from a server that has left the election phase.
     pub(super) fn on_role(&mut self, server: ServerId, role: &Role) {
         if role.phase != Phase::Election {
             self.must_serve.remove(&server);
@@ -53,8 +54,8 @@ impl ReadersServed {
         self.must_serve.remove(&server);
     }
 
-    /// Allows `server` to close a connection in this step if the coverage mark gives a valid
-    /// reason.
+    /// Allows `server` to close a connection in this step if `mark` gives a valid reason. `mark` is
+    /// a coverage mark, the name of a rare code path that the server has just taken.
     pub(super) fn on_mark(&mut self, ensemble: &ObservedEnsemble, server: ServerId, mark: &str) {
         if let Some(exempt_step) = self.must_serve.get_mut(&server)
             && matches!(mark, "too-many-connections" | "client-out-of-turn")

@@ -9,9 +9,10 @@
 //!   or has reconnected.
 //! - A learner that is not paused reports client activity every half tick. It is a violation if a
 //!   session expires while a learner has withheld its activity for a full tick.
-//! - A local session's timeout is counted on its own server. Learners' reports do not count,
-//!   because other servers refuse the client. A local session must expire within two ticks after
-//!   its timeout. Its expiry has no transaction, so the check watches its connection close.
+//! - A *local session* is known to only one server, which counts its timeout. Learners' reports do
+//!   not count, because other servers refuse the client. A local session must expire within two
+//!   ticks after its timeout. Its expiry has no transaction, so the check watches its connection
+//!   close.
 //!
 //! A server does not count a frame as activity if the connection is throttled, the frame is too
 //! long, or authentication has failed. Sessions that sent such a frame are exempt, as are sessions
@@ -263,8 +264,8 @@ impl SessionTimeout {
         }
     }
 
-    /// Runs when the session timer fires. Checks that the previous sweep expired every overdue
-    /// local session.
+    /// Runs when the session timer fires, which makes the server look for expired sessions (a
+    /// *sweep*). Checks that the previous sweep expired every overdue local session.
     pub(super) fn on_sweep(
         &mut self,
         ensemble: &ObservedEnsemble,

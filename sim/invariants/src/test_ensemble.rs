@@ -102,6 +102,7 @@ impl TestEnsemble {
         self.checks.observe(Time(self.now_us), id, &observed);
     }
 
+    /// Reports a note, which is an event that the server's ZAB layer emits about its own progress.
     pub(super) fn note(&mut self, id: ServerId, note: Note) {
         self.observe(id, Observed::Zab(&note));
     }
@@ -182,6 +183,7 @@ impl TestEnsemble {
         files
     }
 
+    /// Starts the server, which recovers from its disk, replays its log and enters an election.
     pub(super) fn boot(&mut self, id: ServerId) {
         self.observe(id, Observed::Booted);
         self.set_role(id, PeerState::Looking, Phase::Recovery, 0, None);
@@ -235,6 +237,7 @@ impl TestEnsemble {
         self.set_role(id, PeerState::Looking, Phase::Election, 0, None);
     }
 
+    /// Reports that the server has replaced its tree with a snapshot at `zxid`.
     pub(super) fn report_restored(&mut self, id: ServerId, zxid: Zxid) {
         let note = zabsim_server::Note::Restored {
             zxid: zabsim_types::Zxid(zxid.0),
@@ -242,6 +245,8 @@ impl TestEnsemble {
         self.observe(id, Observed::Service(&note));
     }
 
+    /// Reports that the server has applied `zxid`: as a delivery if `committed` is true, and as
+    /// replay otherwise.
     pub(super) fn report_applied(
         &mut self,
         id: ServerId,
@@ -330,6 +335,7 @@ impl TestEnsemble {
         let host = self.host(id);
         host.log.truncate(keep);
         host.applied = host.applied.min(keep);
+        // The log file's header has 24 bytes.
         let len = 24 + host.log.iter().map(|t| t.record.len()).sum::<usize>();
         host.bytes.truncate(len);
         host.synced = len;
@@ -440,6 +446,8 @@ impl TestEnsemble {
         self.send(follower, leader, Message::AckNewLeader { epoch });
     }
 
+    /// Reports that `leader` has established `epoch` on its whole log, and starts its broadcast
+    /// phase.
     pub(super) fn establish(&mut self, leader: ServerId, epoch: u32) {
         let history = self.tail(leader);
         let established = Note::Established {
@@ -645,6 +653,7 @@ fn crc32(bytes: &[u8]) -> u32 {
     })
 }
 
+/// Encodes a file header: `magic`, a checksum, and the 32-bit words in `rest`.
 fn encode_header(magic: &[u8; 4], rest: &[u32]) -> Vec<u8> {
     let mut bytes = magic.to_vec();
     bytes.extend_from_slice(&[0; 4]);
@@ -658,10 +667,12 @@ pub(super) fn encode_epoch_file(kind: u32, epoch: u32) -> Payload {
     encode_header(b"ZEPO", &[kind, epoch]).into()
 }
 
+/// Encodes the header of `LOG`: format version 1, generation 0, and first zxid 1 as two words.
 fn segment_header() -> Vec<u8> {
     encode_header(b"ZLOG", &[1, 0, 1, 0])
 }
 
+/// Encodes the snapshot of an empty database, with format version 1, generation 0 and zxid 0.
 fn empty_snapshot() -> Payload {
     let mut bytes = encode_header(b"ZSNP", &[1, 0, 0, 0]);
     // The checksums also cover the generation and the zxid, which are 0.

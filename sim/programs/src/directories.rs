@@ -66,6 +66,8 @@ pub fn mounts(launch: &Launch, options: &Options, executable: &Path) -> io::Resu
             working_directory,
         ];
         let paths = paths.iter().chain(&options.shared_directories);
+        // The texts that may name an entry of a real temporary directory, which must then stay
+        // visible.
         let mut texts: Vec<&str> = paths.filter_map(|path| path.to_str()).collect();
         texts.extend(launch.command.iter().map(String::as_str));
         texts.extend(launch.environment.iter().map(|(_, value)| value.as_str()));

@@ -2,7 +2,8 @@
 //!
 //! The watchdog reads a call counter from memory that it shares with the shim inside the program.
 //! It measures a stall in CPU time rather than elapsed time, so load on the machine cannot trigger
-//! it. A thread that is blocked in Linux uses no CPU time, so that stall is measured in checks.
+//! it. A thread that is blocked in Linux uses no CPU time, so the watchdog instead counts the
+//! consecutive checks that find the thread blocked.
 
 use crate::step::End;
 use rustix::process::{Pid, Signal, kill_process};
@@ -42,7 +43,7 @@ struct Stall {
     /// The thread's CPU time at the start of the period.
     start: Duration,
     /// The CPU time since `start` at which to interrupt the thread next.
-    next_request: Duration,
+    next_interrupt: Duration,
     /// The number of consecutive checks that found the thread blocked in Linux.
     blocked_checks: u32,
 }
@@ -135,11 +136,12 @@ impl Watchdog {
             self.stall = Some(Stall {
                 position,
                 start: used,
-                next_request: INTERVAL / 2,
+                next_interrupt: INTERVAL / 2,
                 blocked_checks: 0,
             });
             return None;
         };
+        // The thread is blocked if its state is sleeping (S), waiting for disk (D) or zombie (Z).
         if file("stat")?
             .rsplit(") ")
             .next()?
@@ -156,14 +158,16 @@ impl Watchdog {
         }
         stall.blocked_checks = 0;
         let stalled = used.saturating_sub(stall.start);
+        // The shim normally reports a hang itself. Do so here only if it has failed to for a
+        // further `limit`, or for one second if that is longer.
         if stalled > limit.saturating_add(limit.max(Duration::from_secs(1))) {
             return Some(End::Hung {
                 thread: file("comm")?.trim_end().to_owned(),
                 stack: String::new(),
             });
         }
-        if stalled > stall.next_request.min(limit) {
-            stall.next_request = stalled * 5 / 4;
+        if stalled > stall.next_interrupt.min(limit) {
+            stall.next_interrupt = stalled * 5 / 4;
             // The shim looks for a spin loop, or reports the stack if the limit is exceeded.
             self.write(HUNG, i32::from(stalled > limit))?;
             self.write(STALLED_MS, stalled.as_millis() as i32)?;

@@ -117,6 +117,7 @@ impl Inner {
         }
     }
 
+    /// Discards watch `id` and its undelivered events. The watch stays registered on the server.
     pub(crate) fn forget_persistent(&mut self, id: u64) {
         self.persistent.remove(&id);
     }

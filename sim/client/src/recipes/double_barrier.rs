@@ -84,6 +84,7 @@ impl DistributedDoubleBarrier {
         self.client
             .record_step(&self.path, RecipeStep::BarrierReached);
         let own = EphemeralNode::create_under(&self.client, &self.path, "", None).await?;
+        // Only an injected bug sets this flag, which lets the client enter without being admitted.
         let mut woken = false;
         loop {
             let Some((admitted, changed)) = self.read_admitted().await? else {

@@ -96,7 +96,8 @@ impl GroupMembership {
         })
     }
 
-    /// For an injected bug: adopts an existing node with the same member name.
+    /// For an injected bug: adopts an existing node whose name ends with `label`, which contains
+    /// the member name.
     async fn same_name_node(&self, label: &str) -> Result<Option<EphemeralNode>, ClientError> {
         let names = list_children(&self.client, &self.path, false).await?;
         let Some(name) = names.iter().find(|name| name.ends_with(label)) else {

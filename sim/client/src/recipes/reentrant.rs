@@ -126,6 +126,7 @@ impl ReentrantLock {
         if self.current_guard().is_none() {
             self.request_revocation().await?;
         }
+        // This injected bug takes the lock without waiting for the holder to release it.
         if !self.client.bugs().waits_after_revocation() {
             let _taken = self.share_guard(self.lock.acquire_unchecked().await?);
             return self.acquire().await;
@@ -195,6 +196,7 @@ impl Held {
     pub async fn revocation_requested(&self) -> Result<(), ClientError> {
         loop {
             match self.client.get_data_watch(self.node().clone()).await {
+                // The holder's node has no data until a contender writes a request to it.
                 Ok(((Some(_), _), _)) => return Ok(()),
                 Ok((_, changed)) => {
                     if let Watched::SessionEnded = changed.await {
@@ -219,6 +221,8 @@ impl Deref for Held {
 impl Drop for Held {
     fn drop(&mut self) {
         let mut port = self.client.port().lock();
+        // This injected bug deletes the lock's node while other acquisitions still exist. Normally
+        // the node is deleted when the shared guard is dropped.
         if !port.bugs.last_release_frees_lock() && Arc::strong_count(&self.guard) > 1 {
             let (path, guid) = (self.guard.node().clone(), port.next_guid());
             port.discard("/".into(), guid, Some(path), false);

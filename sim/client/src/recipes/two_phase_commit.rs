@@ -124,6 +124,7 @@ impl TwoPhaseCommit {
         let mut multi = Multi::new();
         if self.client.bugs().commits_with_all_votes() {
             for participant in &*self.participants {
+                // A yes vote raises the version of the participant's node from 0 to 1.
                 multi = multi.check(participant.clone(), 1);
             }
         }
@@ -167,6 +168,7 @@ impl TwoPhaseCommit {
                     changes.push(changed);
                 }
             }
+            // If only the transaction's own watch is in the list, no vote is missing.
             if changes.len() == 1 {
                 self.commit().await?;
             } else if let Watched::SessionEnded = select_all(changes).await {

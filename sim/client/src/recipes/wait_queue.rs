@@ -197,6 +197,7 @@ impl Contender {
 
     /// Waits until this contender becomes a holder.
     pub(super) async fn wait_until_first(self) -> Result<Holder, ClientError> {
+        // Whether the watch on the predecessor has fired. Only an injected bug uses this flag.
         let mut woken = false;
         loop {
             let position = match woken && !self.client.bugs().relists_when_woken() {
@@ -310,6 +311,7 @@ impl Contender {
         if own.owner != self.client.session() {
             return Err(ClientError::SessionExpired);
         }
+        // Without injected bugs, the next four flags are false and `capacity` is not raised.
         let bugs = self.client.bugs();
         let (compares_as_text, compares_full_names) = (
             !bugs.sorts_sequences_as_numbers(),
@@ -324,6 +326,8 @@ impl Contender {
         }
         let mut present = false;
         let mut ahead = 0;
+        // The nearest contender that this one must wait for, as its distance in the queue (negative
+        // means earlier) and its name.
         let mut predecessor: Option<(i32, &str)> = None;
         for name in names {
             let mut markers = self.kind.queue_markers().iter();
@@ -383,7 +387,8 @@ impl Contender {
             .discard(object, guid, Some(path), false);
     }
 
-    /// Registers the hold with the port, and returns its ID and fencing token.
+    /// Registers the hold with the client's [`Port`](crate::Port), which marks it as uncertain when
+    /// the connection breaks. Returns the hold's ID and fencing token.
     fn register_hold(&self) -> Result<(u64, Zxid), HoldRefused> {
         let own = self.own_node();
         let mut port = self.client.port().lock();

@@ -77,6 +77,7 @@ impl Wake for WakeFlag {
 
 type Task = Pin<Box<dyn Future<Output = ()> + Send>>;
 
+/// An event that is due at a later virtual time.
 enum ScheduledEvent {
     /// Fires a timer, given the client's index and the timer's ID.
     Fire(usize, u64),
@@ -93,6 +94,7 @@ pub struct Lab {
     mocks: Vec<MockSession>,
     /// Each task's index, wake flag and future. The future is `None` once the task has ended.
     tasks: Vec<(usize, Arc<WakeFlag>, Option<Task>)>,
+    /// The scripted faults that have not fired yet.
     rules: Vec<FaultRule>,
     /// The virtual time in microseconds.
     now: u64,
@@ -385,8 +387,8 @@ impl Lab {
         self.deliver_events();
     }
 
-    /// Crashes a client's process. Its task stops and its connection breaks, but its session
-    /// remains.
+    /// Crashes the process of the client with index `client`. The task with index `task` stops and
+    /// the connection breaks, but the session remains.
     pub fn kill(&mut self, client: usize, task: usize) {
         self.mocks[client].port.kill();
         self.mocks[client].is_crashed = true;
@@ -523,6 +525,7 @@ impl Lab {
     }
 }
 
+/// Returns the outcome of a request that gets no reply. `sent` is whether the client had sent it.
 fn lost_outcome(error: ErrorCode, sent: bool) -> Outcome {
     Outcome::Lost {
         error,

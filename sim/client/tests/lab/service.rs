@@ -12,12 +12,15 @@ pub(super) struct Node {
     czxid: Zxid,
     mzxid: Zxid,
     version: i32,
+    /// The session that owns an ephemeral node, or `NONE` for a persistent node.
     pub(super) owner: SessionId,
+    /// The sequence number of the next sequential child.
     next_sequence: i32,
 }
 
 pub(super) type Tree = BTreeMap<String, Node>;
 
+/// A single in-memory ZooKeeper server. It identifies a client by its index, counted from 0.
 pub struct Service {
     pub(super) tree: Tree,
     /// The tree after each write, oldest first, for stale reads.

@@ -13,8 +13,11 @@ use zabsim_types::{
 /// An input that the test may generate at any time, even if it makes no sense in the current state.
 #[derive(Clone, Debug)]
 enum Action {
+    /// The program opens a session.
     Open,
+    /// A connection attempt succeeds.
     Connected,
+    /// The connection breaks, or an attempt fails.
     Disconnected,
     /// A read-write server accepts the session.
     Granted,
@@ -28,6 +31,7 @@ enum Action {
     /// The server replies to the oldest in-flight request: with success if true, else with
     /// `NoNode`.
     ReplyToOldest(bool),
+    /// The server sends a reply that matches no request.
     ReplyWithWrongXid,
     /// The server rejects the oldest in-flight request with `AuthFailed`.
     RejectCredentials,
@@ -68,14 +72,19 @@ fn any_action() -> impl Strategy<Value = Action> {
 struct Driver {
     session: Session,
     now_us: u64,
+    /// When the session's timer fires, or `None` if it is not set.
     timer: Option<Time>,
+    /// The number of requests submitted so far, which is also the ID of the last one.
     call_count: u64,
     /// The number of completions of each call.
     completed: BTreeMap<u64, u32>,
     /// The unanswered requests on the current connection.
     sent: Vec<(Xid, Op)>,
+    /// Whether a server has accepted the session on the current connection.
     attached: bool,
+    /// Whether the program has opened a session that has not ended.
     open: bool,
+    /// Whether a second connection is probing for a read-write server.
     is_probing: bool,
 }
 

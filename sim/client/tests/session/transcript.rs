@@ -1,4 +1,8 @@
 //! A harness that records a session's inputs and effects as text.
+//!
+//! Each input is a line that starts with its time in milliseconds. Its effects follow on lines that
+//! start with `->`. `#1` is an xid, `0x11` a session ID, and ⟨1,9⟩ a zxid as epoch and counter. A
+//! *trial* is the second connection with which the client probes for a read-write server.
 
 use zabsim_client::{Config, Effect, Input, Outcome, Session};
 use zabsim_types::{

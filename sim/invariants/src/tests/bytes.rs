@@ -33,6 +33,7 @@ fn detects_two_digests_at_one_zxid() {
 #[test]
 fn detects_a_different_tree_rebuilt_from_disk() {
     let mut ensemble = TestEnsemble::serving();
+    // The scripted servers report placeholder digests, so the rebuilt tree cannot match them.
     ensemble.check_at_end();
     ensemble.assert_violates("same-zxid-same-digest", "s1's tree at ⟨1,2⟩ has the digest");
 }

@@ -63,6 +63,7 @@ fn send_reply(ensemble: &mut TestEnsemble, server: ServerId, xid: i32) {
     observe_client(ensemble, server, ClientEvent::Answers(CONN, &frame));
 }
 
+/// Makes `leader` declare session 7 expired.
 fn expire_session(ensemble: &mut TestEnsemble, leader: ServerId) {
     let session = SessionId(7);
     let note = zabsim_server::Note::SessionExpiring { session };
@@ -339,10 +340,12 @@ fn a_sync_may_stay_pending_until_the_ensemble_is_quiet() {
     ensemble.assert_violates("nothing-forgotten", "s2 has not replied to request 1");
 }
 
+/// Each case has the new members, the time of the last disturbance, and whether the refusal is
+/// justified. The ensemble has no server 9.
 #[test]
 fn detects_a_refused_reconfig_whose_voters_are_all_following() {
     let (since, later) = (zabsim_types::Time(5), zabsim_types::Time(6));
-    for (members, disturbed_at, has_reason) in [
+    for (members, disturbed_at, is_justified) in [
         ("server.1=a,server.2=b", since, false),
         ("server.1=a,server.2=b", later, true),
         ("server.1=a,server.9=b", since, true),
@@ -375,7 +378,7 @@ fn detects_a_refused_reconfig_whose_voters_are_all_following() {
             S2,
             ClientEvent::RefusesMembers(CONN, Xid(1), disturbed_at),
         );
-        match has_reason {
+        match is_justified {
             true => ensemble.assert_no_violation(),
             false => ensemble.assert_violates("calm", "s2 rejects a reconfiguration"),
         }

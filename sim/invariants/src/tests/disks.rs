@@ -6,6 +6,7 @@ use super::*;
 fn detects_an_fsynced_transaction_lost_in_a_crash() {
     let mut ensemble = TestEnsemble::serving();
     let mut files = ensemble.files(S2);
+    // Keep only the log file's 24-byte header.
     let short = files[&LOG][..24].into();
     files.insert(LOG, short);
     ensemble.observe(S2, Observed::Crashed);
@@ -252,12 +253,13 @@ fn detects_a_lagging_tree_during_a_purge() {
 /// A crash during truncation to ⟨1,2⟩ may keep or lose ⟨1,3⟩, but must keep ⟨1,2⟩.
 #[test]
 fn a_crash_during_truncation_may_lose_only_the_truncated_suffix() {
-    for (kept, holds) in [(2, true), (3, true), (1, false)] {
+    for (kept, is_allowed) in [(2, true), (3, true), (1, false)] {
         let mut ensemble = TestEnsemble::serving();
         let txn = ensemble.next_txn(S1, z(1, 3));
         ensemble.propose(S1, &txn);
         ensemble.sync(S1);
         let whole = ensemble.files(S1)[&LOG].to_vec();
+        // The length of a log with a 24-byte header and `txns` records.
         let len = |txns: usize| 24 + txns * txn.record.len();
         ensemble.issue_disk_op(S1, |ticket| DiskOp::Truncate {
             file: LOG,
@@ -268,7 +270,7 @@ fn a_crash_during_truncation_may_lose_only_the_truncated_suffix() {
         files.insert(LOG, whole[..len(kept)].into());
         ensemble.observe(S1, Observed::Crashed);
         ensemble.checks.at_crash(zabsim_types::Time(0), S1, &files);
-        if holds {
+        if is_allowed {
             ensemble.assert_no_violation();
         } else {
             ensemble.assert_violates(

@@ -42,7 +42,8 @@ fn replay_is_not_delivery() {
     ensemble.assert_no_violation();
 }
 
-/// A draining server delivers only what it knows to be committed, and replays the rest.
+/// A *draining* server has left its role and is emptying its queues before the next election. It
+/// delivers only what it knows to be committed, and replays the rest.
 #[test]
 fn detects_uncommitted_delivery_while_draining() {
     let mut ensemble = TestEnsemble::serving();

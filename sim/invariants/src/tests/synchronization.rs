@@ -94,7 +94,7 @@ fn a_truncated_stale_tail_is_not_a_violation() {
     ensemble.assert_no_violation();
 }
 
-/// A leader broadcasts first and logs as soon as its log is ready for it.
+/// A leader may broadcast a transaction before it appends the transaction to its own log.
 #[test]
 fn a_follower_may_log_before_its_leader() {
     let mut ensemble = TestEnsemble::serving();

@@ -80,6 +80,7 @@ fn musl() {
     }
 }
 
+/// Defines a test for each named program, and the ignored test `record`, which runs them natively.
 macro_rules! programs {
     ($($name:ident)*) => {
         $(#[test]

@@ -130,6 +130,8 @@ fn a_signal_runs_its_handler_or_kills_the_program() {
     }
 }
 
+/// Both programs wait for 10 s, and the wall clock jumps ahead by an hour after 2 s. Only the wait
+/// for an absolute time ends early.
 #[test]
 fn only_absolute_waits_follow_a_clock_jump() {
     for (mut program, seconds) in [
@@ -146,6 +148,8 @@ fn only_absolute_waits_follow_a_clock_jump() {
     }
 }
 
+/// The drift starts halfway through a sleep of 100 s. The remaining 50 s then take 40 s on the fast
+/// clock, and 100 s on the slow one.
 #[test]
 fn drift_changes_the_rest_of_a_sleep() {
     for (ppm, seconds) in [(250_000, 90), (-500_000, 150)] {
@@ -159,6 +163,7 @@ fn drift_changes_the_rest_of_a_sleep() {
     }
 }
 
+/// The script takes 12 s: two writes of 1 s each, and 10 s to sync the second.
 #[test]
 fn writes_can_be_slow_or_synchronous() {
     let directory = tempfile::tempdir().expect("a temporary directory can be created");

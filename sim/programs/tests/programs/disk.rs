@@ -124,6 +124,8 @@ fn fsync_is_reported() {
     assert_eq!(name, "a");
 }
 
+/// The files that the shim generates, such as `/dev/urandom` and `/etc/resolv.conf`, stay readable
+/// and deterministic when file changes are reported.
 #[test]
 fn generated_files_also_work_with_a_disk() {
     let read = || {

@@ -108,6 +108,7 @@ pub struct Run {
     pub outputs: Vec<(usize, u64, Output)>,
     /// How each program ended, or `None` if it is still running.
     pub ends: Vec<Option<End>>,
+    /// The total number of steps of all programs.
     pub steps: usize,
 }
 
@@ -137,6 +138,7 @@ pub fn run(launches: &[Launch], server: &mut dyn Server, end_ns: u64) -> Run {
     // An entry is a time, a sequence number, a program and an input. A wakeup has no input.
     let mut queue = BinaryHeap::new();
     let mut sequence = 0;
+    // Each program's current wakeup time. A queued wakeup with another time is outdated.
     let mut wakes = BTreeMap::new();
     for program in 0..programs.len() {
         queue.push(Reverse((

@@ -21,6 +21,7 @@ pub fn frame(message: &impl Field) -> Vec<u8> {
     bytes
 }
 
+/// Implements [`Field`] for integer types.
 macro_rules! numbers {
     ($($number:ty)*) => {$(
         impl Field for $number {

@@ -57,6 +57,7 @@ impl Task {
                 self.charge(1, if is_cheap { CLOCK_COST } else { CALL_COST });
             }
         }
+        // A panic in the shim ends in `abort`, which raises its signal with `tgkill`.
         if matches!(call, tgkill) && context.interrupted_shim() {
             self.fail("the shim panicked");
         }
@@ -315,6 +316,7 @@ impl Task {
             execve => self.execveat(AT_FDCWD, a[0], a[1], a[2], 0),
             execveat => self.execveat(id, a[1], a[2], a[3], a[4]),
             exit => self.exit_thread(context, id),
+            // Convert the exit code to a wait status.
             exit_group => self.exit_process((id & 0xff) << 8),
             wait4 => self.wait4(id, a[1], a[2], a[3]),
             waitid => self.waitid(a[0], a[1] as i32, a[2], a[3], a[4]),
@@ -340,6 +342,7 @@ impl Task {
                 Ok(0)
             }
             get_robust_list if id == 0 => {
+                // 24 is the size of `struct robust_list_head`.
                 user::write(a[1], self.thread().robust_list).and(user::write(a[2], 24usize))
             }
 

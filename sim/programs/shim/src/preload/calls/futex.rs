@@ -9,6 +9,8 @@ use crate::preload::prelude::*;
 const ANY_WAITER: u32 = FUTEX_BITSET_MATCH_ANY;
 
 impl Task {
+    /// Implements `futex(2)`. The arguments are `uaddr`, `futex_op`, `val`, `timeout`, `uaddr2` and
+    /// `val3`. The requeue operations and `FUTEX_WAKE_OP` use `timeout` as a number of waiters.
     pub fn futex(
         mut self,
         [at, operation, value, timeout, second, third]: [usize; 6],
@@ -217,6 +219,8 @@ impl Task {
 
 /// Applies the operation of `FUTEX_WAKE_OP`, and returns whether the old value meets its condition.
 fn modify_and_compare(at: usize, code: u32) -> SysResult<bool> {
+    // From its highest bit down, `code` holds the operation (4 bits), the comparison (4), the
+    // operand (12) and the value to compare with (12).
     let (mut operand, expected) = ((code << 8) as i32 >> 20, (code << 20) as i32 >> 20);
     if code >> 28 & FUTEX_OP_OPARG_SHIFT != 0 {
         operand = 1 << (operand & 31);

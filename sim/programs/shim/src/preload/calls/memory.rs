@@ -14,6 +14,7 @@ const SHIM_STACK_SIZE: usize = 256 << 10;
 pub enum Backing {
     /// The address space of this process.
     Private(Pid),
+    /// A mapped file.
     File(InodeKey),
     /// A shared anonymous mapping, identified by a serial number.
     Anonymous(u64),

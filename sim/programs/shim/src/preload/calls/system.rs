@@ -3,7 +3,9 @@
 
 use crate::preload::prelude::*;
 
+/// The kernel release that the program sees (`uname -r`).
 pub const KERNEL_RELEASE: &str = "5.15.0-zabsim";
+/// The kernel version that the program sees (`uname -v`).
 pub const KERNEL_VERSION: &str = "#1 SMP";
 /// The maximum number of random bytes that one call returns. Linux has a similar limit.
 pub const MAX_RANDOM_BYTES: usize = 32 << 20;
@@ -35,6 +37,7 @@ impl Task {
         user::write(
             to,
             values.map(|value| {
+                // Each field of `struct utsname` has room for 64 bytes and a terminator.
                 let (mut field, length) = ([0u8; 65], value.len().min(64));
                 field[..length].copy_from_slice(&value.as_bytes()[..length]);
                 field

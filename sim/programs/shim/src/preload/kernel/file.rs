@@ -61,7 +61,9 @@ pub enum Kind {
     Pipe(PipeEnd),
     Terminal(TerminalEnd),
     Socket(Box<Socket>),
+    /// An `eventfd`.
     Event(EventFd),
+    /// A `timerfd`.
     Timer(TimerFd),
     /// A `signalfd` with its set of signals.
     Signals(u64),

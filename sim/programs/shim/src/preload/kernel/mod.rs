@@ -114,6 +114,7 @@ impl Task {
             ipc: Ipc::default(),
             exec: None,
             probe: None,
+            // The numbers are arbitrary. They only distinguish the random streams of one seed.
             entropy: Random::new(setup.seed, 2),
             disk_latency: Random::new(setup.seed, 4),
             last_serial: 0,

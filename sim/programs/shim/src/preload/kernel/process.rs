@@ -119,7 +119,7 @@ pub struct Attributes {
     pub group: Pid,
     /// The POSIX session.
     pub session: Pid,
-    /// The visible path of the working directory.
+    /// The path of the working directory, as the program sees it.
     pub directory: Vec<u8>,
     pub credentials: Credentials,
     /// Soft and hard limits, indexed by resource.
@@ -127,6 +127,7 @@ pub struct Attributes {
     pub nice: i32,
     /// The scheduling policy and priority. Like `nice` and `affinity`, they have no effect.
     pub policy: (usize, i32),
+    /// The CPU affinity mask, one bit per CPU.
     pub affinity: u64,
 }
 
@@ -152,7 +153,9 @@ pub struct Process {
     pub vfork_parent: Option<Pid>,
     /// The signal that terminates the process as soon as one of its threads is scheduled.
     pub killed_by: Option<i32>,
+    /// Whether a stop signal has suspended the process.
     pub stopped: bool,
+    /// Whether the process has exited and its parent has not waited for it yet.
     pub zombie: bool,
     /// A wait status that the parent has not collected yet.
     pub status: Option<i32>,

@@ -32,6 +32,7 @@ impl Random {
 
     /// Generates bytes. The stream advances by one number regardless of `length`.
     pub fn bytes(&mut self, length: usize) -> Vec<u8> {
+        // Take the bytes from a derived stream. Its `purpose`, 3, is arbitrary.
         let mut source = Self::new(self.next(), 3);
         let mut bytes = Vec::with_capacity(length.next_multiple_of(8));
         while bytes.len() < length {

@@ -34,6 +34,7 @@ const PRIORITY: u64 = 2;
 /// at that time use `PREEMPTION + 1` and so on.
 const PREEMPTION: u64 = 3;
 
+/// The scheduler's state, apart from what it stores in each thread.
 #[derive(Default)]
 pub struct Scheduler {
     /// The virtual time at which to fire timers and reschedule.
@@ -84,6 +85,7 @@ impl Parking {
 }
 
 impl Thread {
+    /// Ends the wait of this thread, which becomes runnable.
     pub fn wake(&mut self, reason: Woken) {
         (self.wait, self.deadline, self.woken) = (Wait::Runnable, None, reason);
     }

@@ -129,6 +129,7 @@ unsafe extern "C" {
     /// Zeroes the unused stack and the scratch registers. Startup leaves native IDs and times
     /// there, which a program that writes uninitialized padding would copy to its files.
     pub fn zabsim_scrub();
+    /// Wakes the waiter of the futex at address `word`, and then makes the system call `call`.
     fn zabsim_wake_and_exit(word: usize, call: usize) -> !;
     /// Copies memory. Returns -1 if an address is invalid.
     pub fn zabsim_copy(to: usize, from: usize, length: usize) -> isize;
@@ -208,6 +209,7 @@ pub fn intercepted_syscall(number: usize, first: usize, second: usize, third: us
 /// Converts the raw return value of a system call to a result.
 pub fn decode(result: usize) -> SysResult {
     match result as isize {
+        // Linux returns an error as its negated number, which is at most 4095.
         error @ -4095..0 => Err(Errno(-error as i32)),
         _ => Ok(result),
     }

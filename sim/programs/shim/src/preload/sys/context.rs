@@ -14,6 +14,8 @@ pub struct Stack {
 }
 
 impl Stack {
+    /// Whether the stack pointer `pointer` is on this stack. A stack grows downward, so its upper
+    /// end counts and `base` does not.
     pub fn contains(&self, pointer: usize) -> bool {
         pointer > self.base && pointer - self.base <= self.size
     }
@@ -93,6 +95,7 @@ impl Context {
 
     /// Makes the thread execute its `syscall` instruction again.
     pub fn restart_call(&mut self) {
+        // The instruction is two bytes long.
         self.registers.rip -= 2;
     }
 
@@ -109,6 +112,7 @@ impl Context {
     /// Whether the next instruction is `pushf`, with or without operand-size and REX prefixes.
     pub fn is_at_pushf(&self) -> bool {
         let mut bytes = (self.registers.rip..).map(user::read::<u8>);
+        // 0x66 is the operand-size prefix, 0x40 to 0x4f are REX prefixes, and 0x9c is `pushf`.
         bytes.find(|byte| !matches!(byte, Ok(0x66 | 0x40..=0x4f))) == Some(Ok(0x9c))
     }
 
@@ -121,6 +125,7 @@ impl Context {
 
     /// Returns the contents of the x87 and SSE registers.
     pub fn vector_registers(&self) -> [u64; 48] {
+        // The registers follow 32 bytes of control and status words in the `fxsave` area.
         user::read(self.fpu + 32).unwrap_or([0; 48])
     }
 
@@ -158,8 +163,8 @@ impl Context {
     pub fn emulate_rdtsc(&mut self, ticks: impl FnOnce() -> u64) -> bool {
         let r = &mut self.registers;
         match user::read::<[u8; 3]>(r.rip) {
-            Ok([0x0f, 0x31, _]) => r.rip += 2,
-            Ok([0x0f, 0x01, 0xf9]) => (r.rip, r.rcx) = (r.rip + 3, 0),
+            Ok([0x0f, 0x31, _]) => r.rip += 2,                         // rdtsc
+            Ok([0x0f, 0x01, 0xf9]) => (r.rip, r.rcx) = (r.rip + 3, 0), // rdtscp
             _ => return false,
         }
         let ticks = ticks() as usize;
@@ -183,6 +188,7 @@ impl Context {
     fn fpu_size(&self) -> SysResult {
         /// `FP_XSTATE_MAGIC1`, which marks a state that is longer than the 512 bytes of `fxsave`.
         const XSAVE_MAGIC: u32 = 0x4650_5853;
+        // Linux stores the marker and the full size at offset 464 (`struct _fpx_sw_bytes`).
         let [magic, size] = user::read::<[u32; 2]>(self.fpu + 464)?;
         Ok(if magic == XSAVE_MAGIC {
             size as usize
@@ -210,6 +216,8 @@ impl Context {
             self.registers.rsp.saturating_sub(RED_ZONE)
         };
         let fpu_size = self.fpu_size()?;
+        // The floating-point state must be 64-byte aligned. The frame starts 8 bytes below a
+        // 16-byte boundary, as the stack does after a `call`.
         let fpu = top.saturating_sub(fpu_size) & !63;
         let frame = (fpu.saturating_sub(size_of::<Frame>()) & !15).saturating_sub(8);
         if alternate.contains(top) && !alternate.contains(frame) {

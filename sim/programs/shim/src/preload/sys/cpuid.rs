@@ -8,9 +8,13 @@ use super::{SysResult, native};
 
 /// From `asm/prctl.h`, which `linux-raw-sys` does not cover.
 const ARCH_SET_CPUID: usize = 0x1012;
+/// The feature bit of `rdrand`, in `ecx` of leaf 1.
 const RDRAND: u32 = 1 << 30;
+/// The feature bit of `rdseed`, in `ebx` of leaf 7.
 const RDSEED: u32 = 1 << 18;
+/// The feature bit of `rdpid`, which reads the core number, in `ecx` of leaf 7.
 const RDPID: u32 = 1 << 22;
+/// The bits that identify the core, in `ebx` of leaf 1.
 const APIC_ID: u32 = 0xff << 24;
 
 /// Sets whether `cpuid` raises `SIGSEGV`. The setting survives `clone` but not `execve`. Fails if

@@ -81,6 +81,7 @@ pub fn symbols(start: usize, kind: u32) -> SysResult<(Vec<Symbol>, usize)> {
         .find(|section| section.kind == kind)
         .ok_or(ENOENT)?;
     let names = sections.get(table.link as usize).ok_or(ENOEXEC)?;
+    // Limit the count, so that a corrupt file cannot cause a huge allocation.
     let count = (table.size / size_of::<Symbol>()).min(1 << 21);
     Ok((
         user::read_slice(start + table.offset, count)?,

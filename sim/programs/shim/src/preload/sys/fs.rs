@@ -8,6 +8,7 @@ use crate::abi::*;
 pub struct OwnedFd(pub i32);
 
 impl OwnedFd {
+    /// Takes ownership of the descriptor that a native system call returned.
     pub fn new(result: SysResult) -> SysResult<Self> {
         result.map(|fd| Self(fd as i32))
     }
@@ -51,6 +52,7 @@ impl Stat {
         (self.device, self.inode)
     }
 
+    /// Whether the file has the type `file_type`, such as `S_IFDIR`.
     pub fn is(&self, file_type: u32) -> bool {
         self.mode & S_IFMT == file_type
     }

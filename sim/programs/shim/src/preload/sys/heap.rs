@@ -13,6 +13,7 @@ use std::sync::atomic::AtomicI32;
 /// The address of the heap. The first page holds the words that the simulator's watchdog reads and
 /// writes, the allocator's state, and the `Kernel` struct.
 const START: usize = 0x5000_0000_0000;
+/// The address of the allocator's state, which follows 64 bytes for the watchdog's words.
 const STATE: *mut State = (START + 64) as *mut State;
 /// The address of the `Kernel` struct.
 pub const KERNEL: usize = START + 1024;
@@ -29,7 +30,7 @@ struct State {
     free: [usize; 64],
 }
 
-/// Returns the base-2 logarithm of the block size for `layout`.
+/// Returns the base-2 logarithm of the block size for `layout`. The smallest block has 16 bytes.
 fn size_class(layout: Layout) -> usize {
     (((layout.size() - 1) | (layout.align() - 1) | 15).ilog2() + 1) as usize
 }

@@ -13,6 +13,7 @@ pub mod user;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Errno(pub i32);
 
+/// The result of a system call: its return value or an error number.
 pub type SysResult<T = usize> = Result<T, Errno>;
 
 /// An internal error for a call that a signal interrupted. After the signal is delivered, the call

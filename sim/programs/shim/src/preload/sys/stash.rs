@@ -66,6 +66,8 @@ pub fn put(ticket: u64, fd: i32) -> SysResult<()> {
 pub fn take(ticket: u64) -> SysResult<OwnedFd> {
     // Check that a descriptor is free, because Linux would otherwise discard the received file.
     OwnedFd::new(super::native!(dup, reserved::PLACEHOLDER))?;
+    // Receive the queued files one by one, and requeue each that does not match. If the first
+    // ticket comes back, the whole queue has been searched.
     let mut first = None;
     loop {
         let (found, fd) = transfer(nr::recvmsg, reserved::STASH[1], 0, -1, 0)?;

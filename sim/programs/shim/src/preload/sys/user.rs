@@ -8,6 +8,7 @@ use super::arch::{zabsim_copy, zabsim_strlen};
 use crate::abi::errno::{E2BIG, EFAULT, EINVAL};
 use std::mem::MaybeUninit;
 
+/// Copies `length` bytes from address `from` to address `to`.
 pub fn copy(to: usize, from: usize, length: usize) -> SysResult<()> {
     // SAFETY: the fault handler recovers from invalid addresses, and no other thread is running.
     match unsafe { zabsim_copy(to, from, length) } {
@@ -64,7 +65,8 @@ pub fn write_truncated(at: usize, capacity: usize, bytes: &[u8]) -> SysResult {
     write_slice(at, &bytes[..bytes.len().min(capacity)])
 }
 
-/// Reads a C string, without its terminator.
+/// Reads a C string, without its terminator. Fails with `E2BIG` at 128 KiB, which is Linux's limit
+/// for one argument of `execve`.
 pub fn string(at: usize) -> SysResult<Vec<u8>> {
     // SAFETY: as in `copy`.
     match unsafe { zabsim_strlen(at) } {
@@ -102,6 +104,7 @@ impl Buffers {
 
     /// Reads an array of `count` `struct iovec` at address `at`.
     pub fn vector(at: usize, count: usize) -> SysResult<Self> {
+        // Linux's `IOV_MAX`.
         if count > 1024 {
             return Err(EINVAL);
         }

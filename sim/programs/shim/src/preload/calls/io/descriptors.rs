@@ -10,6 +10,7 @@ use crate::preload::prelude::*;
 use crate::preload::sys::fs::OwnedFd;
 
 impl Kernel {
+    /// Returns the ID of the open file that `fd` refers to in the running process.
     pub fn file_id(&self, fd: i32) -> SysResult<FileId> {
         self.processes[&self.pid]
             .descriptors

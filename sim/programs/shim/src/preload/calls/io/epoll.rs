@@ -49,6 +49,8 @@ impl Epoll {
 }
 
 impl Kernel {
+    /// Returns the interest list of the `epoll` instance `id`, or `EINVAL` for another kind of
+    /// file.
     fn interests(&mut self, id: FileId) -> SysResult<&mut Vec<Interest>> {
         match &mut self.file(id)?.kind {
             Kind::Epoll(epoll) => Ok(&mut epoll.interests),
@@ -83,6 +85,7 @@ impl Task {
         )
     }
 
+    /// Whether `epoll` has any event to report to `thread`.
     pub fn epoll_is_ready(self, epoll: &Epoll, thread: Pid) -> bool {
         epoll
             .interests

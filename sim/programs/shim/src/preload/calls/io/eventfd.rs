@@ -3,8 +3,10 @@
 use crate::preload::kernel::file::{Edges, events_if};
 use crate::preload::prelude::*;
 
+/// The largest value that the counter can hold, as on Linux.
 const MAX_COUNT: u64 = u64::MAX - 1;
 
+/// The state of an `eventfd`.
 pub struct EventFd {
     count: u64,
     /// Whether a read subtracts 1 instead of resetting the counter (`EFD_SEMAPHORE`).
@@ -23,6 +25,8 @@ impl EventFd {
             | events_if(self.count < MAX_COUNT && !self.overflowed, WRITABLE)
     }
 
+    /// Takes the count, or 1 in semaphore mode, and returns it as 8 bytes. Fails with `EAGAIN` if
+    /// the counter is 0.
     pub fn read(&mut self) -> SysResult<Vec<u8>> {
         if self.count == 0 {
             return Err(EAGAIN);
@@ -34,6 +38,8 @@ impl EventFd {
         Ok(value.to_ne_bytes().to_vec())
     }
 
+    /// Adds the integer in the first 8 of `bytes` to the counter, and returns the number of bytes
+    /// consumed.
     pub fn write(&mut self, bytes: &[u8]) -> SysResult {
         let value = u64::from_ne_bytes(*bytes.first_chunk().ok_or(EINVAL)?);
         if value > MAX_COUNT {

@@ -16,6 +16,7 @@ const SELECT_EVENTS: [u32; 3] = [
 struct PollFd {
     fd: i32,
     events: u16,
+    /// The events that occurred (`revents`).
     ready: u16,
 }
 

@@ -32,6 +32,7 @@ impl Default for Settings {
             control: B38400 | CS8 | CREAD,
             local: ISIG | ICANON | ECHO | ECHOE | ECHOK | ECHOCTL | ECHOKE | IEXTEN,
             discipline: 0,
+            // Linux's default control characters, starting with ^C, ^\, DEL, ^U and ^D.
             characters: *b"\x03\x1c\x7f\x15\x04\0\x01\0\x11\x13\x1a\0\x12\x0f\x17\x16\0\0\0",
         }
     }
@@ -102,6 +103,7 @@ impl Terminal {
             .find(|(index, _)| is_control_char(ISIG, *index))
         {
             (self.line, self.input) = Default::default();
+            // Echo the character in caret notation, such as `^C`.
             self.echo(&[b'^', byte ^ 0x40]);
             return Some(signal);
         }
@@ -111,6 +113,7 @@ impl Terminal {
             } else {
                 self.line.len().saturating_sub(1)
             };
+            // Erase each character on the screen with backspace, space, backspace.
             self.echo(&b"\x08 \x08".repeat(self.line.len() - keep));
             self.line.truncate(keep);
         } else if !is_control_char(ICANON, VEOF) {
@@ -230,6 +233,8 @@ impl Task {
         }
     }
 
+    /// Opens `end` and returns a descriptor. Without `O_NOCTTY`, a slave may also become the
+    /// controlling terminal of the caller's session.
     pub fn open_terminal(self, end: TerminalEnd, flags: usize) -> SysResult {
         if !end.is_master {
             *end.terminal.borrow_mut().slaves.get_or_insert(0) += 1;
@@ -255,6 +260,7 @@ impl Task {
         Ok(0)
     }
 
+    /// Closes `end`. Closing the master hangs up the terminal and sends `SIGHUP`.
     pub fn close_terminal(self, end: &TerminalEnd) {
         let mut terminal = end.terminal.borrow_mut();
         terminal.edges.wake_both();

@@ -11,6 +11,7 @@ const MAX_MESSAGE: usize = 8192;
 /// The maximum number of bytes in a queue (`MSGMNB`). It also limits the number of messages.
 const CAPACITY: usize = 16384;
 
+/// A System V message queue.
 #[derive(Default)]
 pub struct Queue {
     /// The queued messages as (type, text), oldest first.
@@ -42,6 +43,7 @@ impl Task {
                     Ok(None)
                 };
             }
+            // The message text follows the 8-byte type.
             queue
                 .messages
                 .push((kind, user::read_slice(at + 8, length)?));
@@ -62,6 +64,8 @@ impl Task {
         self.wait_for_ipc(None, |mut task| {
             let queue = &mut task.ipc.queues.get(id).or(Err(EIDRM))?.value;
             let mut kinds = queue.messages.iter().map(|(kind, _)| *kind).zip(0..);
+            // `wanted` is `msgtyp`. Zero selects the oldest message, a positive value selects by
+            // type, and a negative value selects the lowest type up to its absolute value.
             let found: Option<(i64, usize)> = match wanted {
                 0 => kinds.next(),
                 1.. => kinds.find(|(kind, _)| (*kind == wanted) == (flags & MSG_EXCEPT == 0)),
@@ -87,6 +91,8 @@ impl Task {
     pub fn msgctl(mut self, id: i32, command: usize, at: usize) -> SysResult {
         let object = self.ipc.queues.get(id)?;
         match command {
+            // The fields of `struct msqid_ds`: three times, the queued bytes and messages, the
+            // capacity, and the last sender's and receiver's IDs.
             IPC_STAT => object.stat(
                 at,
                 &[

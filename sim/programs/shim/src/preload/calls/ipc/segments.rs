@@ -11,6 +11,7 @@ const SHM_HUGETLB: usize = 0o4000;
 const SHM_RDONLY: usize = 0o10000;
 const SHM_RND: usize = 0o20000;
 
+/// A System V shared memory segment.
 #[derive(Clone, Copy, Default)]
 pub struct Segment {
     /// Identifies the backing file in the [`stash`].
@@ -94,6 +95,8 @@ impl Task {
     /// Destroys the removed segments that are no longer attached.
     pub fn destroy_unused_segments(mut self) {
         let mut objects = std::mem::take(&mut self.ipc.segments.objects);
+        // Taking the backing file out of the stash closes it. If that fails, the segment stays
+        // until the next call.
         objects.retain(|id, object| {
             !object.value.removed
                 || self.attachments(*id) > 0
@@ -106,6 +109,8 @@ impl Task {
         let attachments = self.attachments(id);
         let object = self.ipc.segments.get(id)?;
         match command {
+            // The fields of `struct shmid_ds`: the size, three times, the creator and the number of
+            // attachments.
             IPC_STAT => object.stat(
                 at,
                 &[

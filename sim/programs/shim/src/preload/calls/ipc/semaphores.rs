@@ -11,12 +11,14 @@ const GETVAL: usize = 12;
 const GETALL: usize = 13;
 const SETVAL: usize = 16;
 const SETALL: usize = 17;
+/// The maximum value of a semaphore (`SEMVMX`).
 const MAX_VALUE: i32 = 32767;
 /// The maximum number of semaphores in a set (`SEMMSL`).
 const MAX_SET_SIZE: usize = 32000;
 /// The maximum number of operations in one `semop` call (`SEMOPM`).
 const MAX_OPERATIONS: usize = 500;
 
+/// One semaphore of a set.
 #[derive(Clone, Default)]
 pub struct Semaphore {
     value: i32,
@@ -124,6 +126,8 @@ impl Task {
         let set = &mut object.value;
         match command {
             IPC_STAT => {
+                // The fields of `struct semid_ds`: the time of the last `semop`, three words that
+                // stay 0, and the number of semaphores.
                 return object.stat(argument, &[object.used, 0, 0, 0, object.value.len() as u64]);
             }
             IPC_SET => return object.set(argument),

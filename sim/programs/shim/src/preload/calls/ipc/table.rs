@@ -20,7 +20,9 @@ const MAX_OBJECTS: usize = 4096;
 #[derive(Clone, Copy)]
 pub struct Permissions {
     pub key: i32,
+    /// The owner's user and group ID.
     owner: [u32; 2],
+    /// The creator's user and group ID.
     creator: [u32; 2],
     mode: u32,
     unused: [u32; 6],

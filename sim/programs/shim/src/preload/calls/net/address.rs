@@ -45,10 +45,13 @@ impl Address {
 
     /// Reads the address argument of a call on a socket of `domain`.
     pub fn read(domain: usize, at: usize, length: usize) -> SysResult<Self> {
+        // 128 is the size of `struct sockaddr_storage`.
         let length @ ..=128 = length as u32 else {
             return Err(EINVAL);
         };
         let bytes: Vec<u8> = user::read_slice(at, length as usize)?;
+        // A `sockaddr` has the family at offset 0 and the port at 2. An IPv4 address is at offset
+        // 4, and an IPv6 address at 8.
         let inet = |ip: IpAddr| {
             Ok(Self::Inet(
                 (ip.to_canonical(), u16::from_be_bytes(field(&bytes, 2)?)).into(),

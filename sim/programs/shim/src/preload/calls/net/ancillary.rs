@@ -126,6 +126,7 @@ impl Task {
             writer.push(SOL_SOCKET, SCM_CREDENTIALS, &packet.sender)?;
         }
         if let Some(to) = packet.to.inet() {
+            // The interface index: 1 for `lo`, 2 for `eth0`.
             let interface = if to.ip().is_loopback() { 1u32 } else { 2 }.to_ne_bytes();
             match to.ip() {
                 IpAddr::V4(ip) if socket.integer_option(IPPROTO_IP, IP_PKTINFO) != 0 => writer
@@ -153,6 +154,7 @@ impl Task {
                 }
             }
         }
+        // Discard the files whose 4-byte descriptors do not fit in the control buffer.
         let count = packet.files.len();
         self.discard_files(
             packet

@@ -209,6 +209,7 @@ impl Task {
                     return Err(EADDRINUSE);
                 }
             }
+            // Generate an abstract name of five hex digits, as Linux does ("autobind").
             Address::Unnamed if domain == AF_UNIX => {
                 address = Address::Unix(format!("\0{id:05x}").into())
             }

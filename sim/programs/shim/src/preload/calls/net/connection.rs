@@ -8,6 +8,7 @@ use crate::preload::prelude::*;
 use std::mem::take;
 use std::net::SocketAddr;
 
+/// The upper limit of the `listen` backlog (Linux's default `somaxconn`).
 const MAX_BACKLOG: u32 = 4096;
 
 impl Task {

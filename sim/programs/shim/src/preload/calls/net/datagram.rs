@@ -8,6 +8,7 @@ use crate::preload::sys::user::Buffers;
 use crate::protocol::WINDOW;
 use std::net::{Ipv4Addr, SocketAddr};
 
+/// The largest UDP payload in bytes: 65,535 minus the IPv4 and UDP headers.
 const MAX_UDP_PAYLOAD: usize = 65507;
 
 impl Task {
@@ -77,6 +78,8 @@ impl Task {
         Ok(buffers.length)
     }
 
+    /// Sends a UDP datagram from socket `id` to another host, the built-in DNS server or a socket
+    /// of this host.
     fn send_udp(self, id: FileId, to: SocketAddr, bytes: Vec<u8>) -> SysResult<()> {
         if to.ip() == Ipv4Addr::BROADCAST
             && self

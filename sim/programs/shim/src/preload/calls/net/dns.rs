@@ -29,6 +29,8 @@ impl Task {
         let host = hosts.find(|(host, _)| host.as_bytes().eq_ignore_ascii_case(&name));
         let flags = RESPONSE_FLAGS | if host.is_none() { NO_SUCH_NAME } else { 0 };
         let record = host.filter(|_| kind == TYPE_A_CLASS_IN);
+        // The header after the query's ID: the flags, then the numbers of questions, answers,
+        // authority records and additional records.
         let header = [flags, 1, record.is_some().into(), 0, 0].map(u16::to_be_bytes);
         let question = &query[HEADER_BYTES..query.len() - rest.len()];
         let mut response = [&query[..2], header.as_flattened(), question].concat();

@@ -14,6 +14,7 @@ const REQUEST_SIZE: usize = 40;
 /// The size of the name in `struct ifreq` (`IFNAMSIZ`).
 const NAME_SIZE: usize = 16;
 
+/// A network interface of the simulated host.
 struct Interface {
     index: u32,
     name: &'static [u8],
@@ -135,6 +136,7 @@ impl Task {
                 flags: UP | IFF_BROADCAST | IFF_MULTICAST,
                 mtu: 1500,
                 hardware_type: ARPHRD_ETHER,
+                // A locally administered address that is derived from the IP address.
                 mac: [2, 0, a, b, c, d],
             },
         ]
@@ -143,6 +145,8 @@ impl Task {
     /// Queues the response to a request on netlink socket `id`. Supports listing links, addresses
     /// and routes. Returns the length of the request.
     pub(super) fn netlink_request(mut self, id: FileId, request: &[u8]) -> SysResult {
+        // `struct nlmsghdr` has the type at offset 4 and the sequence number at 8. The address
+        // family is the first byte after the header.
         let family = usize::from(*request.get(NETLINK_HEADER).ok_or(EINVAL)?);
         let kind = usize::from(u16::from_ne_bytes([request[4], request[5]]));
         if !matches!(kind, RTM_GETLINK | RTM_GETADDR | RTM_GETROUTE) {

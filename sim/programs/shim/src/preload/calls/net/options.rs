@@ -69,6 +69,7 @@ impl Socket {
         let tcp = |name| u64::from(self.integer_option(IPPROTO_TCP, name));
         let keepalive = |name| tcp(name) * u64::from(self.integer_option(SOL_SOCKET, SO_KEEPALIVE));
         let user_ns = tcp(TCP_USER_TIMEOUT) * MILLISECOND;
+        // The wait after each SYN starts at one second and doubles up to the limit.
         let retries =
             (0..=tcp(TCP_SYNCNT)).map(|retry| MAX_RETRANSMISSION_SECONDS.min(1 << retry.min(7)));
         let connect_ns = retries.sum::<u64>() * SECOND;
@@ -120,6 +121,7 @@ impl Socket {
             }
             (IPPROTO_TCP, TCP_INFO) => {
                 // Only the first field, the state, has a meaningful value.
+                // 104 is the size of the original `struct tcp_info`.
                 let mut info = vec![0; 104];
                 info[0] = self.tcp_state();
                 return Ok(info);
@@ -133,16 +135,17 @@ impl Socket {
     /// Returns the state as numbered in Linux's `tcp_states.h`.
     fn tcp_state(&self) -> u8 {
         match self.state {
-            State::Connected if self.read_closed => 8,
-            State::Connected => 1,
-            State::Connecting => 2,
-            State::Idle | State::Failed => 7,
-            State::Listening => 10,
+            State::Connected if self.read_closed => 8, // TCP_CLOSE_WAIT
+            State::Connected => 1,                     // TCP_ESTABLISHED
+            State::Connecting => 2,                    // TCP_SYN_SENT
+            State::Idle | State::Failed => 7,          // TCP_CLOSE
+            State::Listening => 10,                    // TCP_LISTEN
         }
     }
 }
 
 impl Task {
+    /// Implements `getsockopt`. `key` is the protocol level and the option name.
     pub fn getsockopt(
         mut self,
         id: FileId,
@@ -157,6 +160,7 @@ impl Task {
         )
     }
 
+    /// Implements `setsockopt`. `key` is the protocol level and the option name.
     pub fn setsockopt(
         mut self,
         id: FileId,

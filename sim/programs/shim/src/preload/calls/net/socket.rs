@@ -16,6 +16,7 @@ const MESSAGE_OVERHEAD: usize = 256;
 /// The connection state of a socket.
 #[derive(Clone, Copy, Default, PartialEq)]
 pub enum State {
+    /// Neither listening nor connected.
     #[default]
     Idle,
     Listening,
@@ -56,6 +57,7 @@ pub struct Packet {
     pub consumed: usize,
     pub from: Address,
     pub to: Address,
+    /// The credentials of the sender on a Unix socket (`SCM_CREDENTIALS`).
     pub sender: Identity,
     pub files: Vec<PassedFile>,
 }
@@ -63,6 +65,7 @@ pub struct Packet {
 /// An emulated TCP, UDP, Unix or netlink socket.
 #[derive(Default)]
 pub struct Socket {
+    /// The address family, such as `AF_INET`.
     pub domain: usize,
     /// `SOCK_STREAM`, `SOCK_DGRAM` or `SOCK_SEQPACKET`.
     pub kind: usize,
@@ -89,7 +92,10 @@ pub struct Socket {
     pub in_flight: usize,
     /// The number of bytes read from a remote peer that have not been reported to the simulator.
     pub unreported: usize,
+    /// Whether the receiving direction is closed, so that a read returns end of file once the queue
+    /// is empty.
     pub read_closed: bool,
+    /// Whether the sending direction is closed, so that a write fails with `EPIPE`.
     pub write_closed: bool,
     /// The pending error, which the next call returns and clears.
     pub error: Option<Errno>,
@@ -195,6 +201,8 @@ impl Kernel {
             State::Connecting => 0,
             State::Idle if socket.kind != SOCK_DGRAM => WRITABLE | EPOLLHUP,
             _ => {
+                // As on Linux, a socket is writable while at least a third of its send window is
+                // free.
                 let (used, total) = self.send_window(socket);
                 events_if(!socket.queue.is_empty(), READABLE)
                     | events_if(socket.read_closed, READABLE | EPOLLRDHUP)

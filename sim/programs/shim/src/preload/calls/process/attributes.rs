@@ -88,6 +88,7 @@ impl Task {
             _ => return Err(EINVAL),
         };
         let Some(nice) = new else {
+            // The system call returns 20 minus the nice value, so that its result is positive.
             return Ok((20 - process.attributes.nice) as usize);
         };
         process.attributes.nice = nice.clamp(-20, 19);

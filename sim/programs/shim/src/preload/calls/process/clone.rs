@@ -136,6 +136,7 @@ impl Task {
             self.set_running(child);
             record.child.1.unpark();
         }
+        // Add a second reference, so that the parent and the child each own one.
         std::mem::forget(Rc::clone(&record));
         let native_flags = flags & !EMULATED_FLAGS | if is_thread { 0 } else { CLONE_PARENT };
         context.start_clone(native_flags, stack, tls, Rc::into_raw(record) as usize);
@@ -203,6 +204,7 @@ impl Task {
         CloneState::release(address);
         context.finish_clone(record.registers);
         let Ok(native_id) = result else {
+            // The child does not exist, so release its reference too.
             CloneState::release(address);
             self.set_running(record.parent.0);
             self.thread().wake(Woken::Event);

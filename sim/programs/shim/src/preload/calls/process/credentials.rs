@@ -8,6 +8,7 @@ use crate::preload::prelude::*;
 
 /// The ID -1, which leaves a value unchanged.
 pub const UNCHANGED: u32 = u32::MAX;
+/// The set of all 41 of Linux's capabilities, one bit each.
 const ALL_CAPABILITIES: u64 = (1 << 41) - 1;
 
 /// Selects the user IDs or the group IDs of a process.
@@ -17,6 +18,7 @@ pub enum Id {
     Group,
 }
 
+/// The user IDs, group IDs and capabilities of a process.
 #[derive(Clone, Default)]
 pub struct Credentials {
     /// The real, effective and saved ID, indexed by [`Id`].
@@ -32,6 +34,7 @@ pub struct Credentials {
 }
 
 impl Credentials {
+    /// Returns the credentials of a process that starts with the user and group ID in `owner`.
     pub fn new(owner: [u32; 2]) -> Self {
         let mut credentials = Self {
             ids: owner.map(|id| [id; 3]),
@@ -157,6 +160,7 @@ impl Credentials {
     pub fn capget(&self, header: usize, to: usize) -> SysResult {
         let words = capability_words(header);
         if to != 0 {
+            // Each entry holds 32 bits of the effective, permitted and inheritable set.
             let sets = [0, 32].map(|shift| {
                 [
                     (self.effective >> shift) as u32,

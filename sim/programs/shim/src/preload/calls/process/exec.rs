@@ -13,9 +13,12 @@ use crate::protocol::LINKER;
 /// Disables restartable sequences, with which Linux would write the real CPU number into the
 /// program's memory.
 const TUNABLES: &[u8] = b"GLIBC_TUNABLES=glibc.pthread.rseq=0";
+/// The maximum number of `#!` lines that one `execve` follows.
 const MAX_NESTED_SCRIPTS: usize = 5;
+/// The maximum size of the arguments, and separately of the environment, including pointers.
 const MAX_ARGUMENT_BYTES: usize = 2 << 20;
 
+/// A list of arguments or environment entries, without their terminators.
 type Strings = Vec<Vec<u8>>;
 
 /// An `execve` in progress. A successful call does not return, so the shim's shared kernel state
@@ -276,6 +279,7 @@ impl Task {
         self.record_native_ids();
         self.set_thread_name(pid, &exec.name);
         self.resume_vfork_parent();
+        // Delete the POSIX timers. Built-in timers, which have negative IDs, survive `execve`.
         self.timers
             .retain(|(owner, id), _| *owner != pid || *id < 0);
         let process = self.process();

@@ -7,7 +7,9 @@ use crate::preload::prelude::*;
 use crate::preload::sys::context::{Context, Stack};
 use std::mem::take;
 
-/// Splits a wait status into `si_code` and `si_status`.
+/// Splits a wait status into `si_code` and `si_status`. The status's low 7 bits are 0 after an
+/// exit, 0x7f after a stop, and otherwise the fatal signal. Its second byte is the exit code or the
+/// stop signal.
 fn decode_status(status: i32) -> (i32, i32) {
     match status & 0x7f {
         _ if status == CONTINUED => (CLD_CONTINUED, SIGCONT),
@@ -18,6 +20,7 @@ fn decode_status(status: i32) -> (i32, i32) {
 }
 
 impl Task {
+    /// Implements `exit`, which ends the running thread. The last thread also ends its process.
     pub fn exit_thread(mut self, context: &Context, code: i32) -> ! {
         let tid = self.tid;
         if self.threads_of(self.pid).count() == 1 {
@@ -50,6 +53,8 @@ impl Task {
         self.threads_of(self.pid).map(|(tid, _)| tid).collect()
     }
 
+    /// Removes thread `tid` from the thread table, and releases the files that its current call
+    /// holds.
     pub(super) fn remove_thread(mut self, tid: Pid) {
         let Some(thread) = self.threads.remove(&tid) else {
             return;

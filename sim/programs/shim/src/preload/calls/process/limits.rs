@@ -42,6 +42,7 @@ impl Task {
         self.process().attributes.limits =
             std::array::from_fn(|resource| self.initial_limit(resource));
         set_native(0, RLIMIT_CORE, 0);
+        // Each letter is the `ulimit` option for its resource.
         for (resource, flag) in NATIVE_LIMITS.into_iter().zip(['d', 'f', 's', 'v']) {
             if !set_native(0, resource, self.initial_limit(resource)[0]) {
                 let message =

@@ -50,6 +50,7 @@ impl SignalInfo {
         }
     }
 
+    /// Returns a copy with the given `source` and `value` fields.
     pub fn with(self, source: [u32; 2], value: u64) -> Self {
         Self {
             source,
@@ -78,6 +79,7 @@ enum Disposition {
     Handle,
 }
 
+/// Returns the effect of `signal`, given the process's current signal actions.
 fn disposition(process: &Process, signal: i32) -> Disposition {
     match process.actions[signal as usize].handler {
         IGNORE => Disposition::Ignore,
@@ -102,6 +104,7 @@ fn accepted_signals(thread: &Thread) -> u64 {
 }
 
 impl Task {
+    /// Iterates over the threads of process `pid` with their IDs, lowest ID first.
     pub fn threads_of(&self, pid: Pid) -> impl Iterator<Item = (Pid, &Thread)> {
         self.threads
             .iter()
@@ -209,6 +212,8 @@ impl Task {
             && process.killed_by.is_none()
         {
             process.stopped = signal.is_some();
+            // The wait status of a stopped process has the signal in its second byte and 0x7f in
+            // its first.
             self.notify_parent(pid, signal.map_or(CONTINUED, |signal| signal << 8 | 0x7f));
         }
     }

@@ -177,6 +177,9 @@ impl Task {
         while bytes.len() + SIZE <= capacity
             && let Some(info) = self.dequeue_signal(set)
         {
+            // The 32-bit words in use are `ssi_signo` (0), `ssi_code` (2), `ssi_pid` (3), `ssi_uid`
+            // (4), `ssi_tid` (6), `ssi_overrun` (8), `ssi_status` (10), `ssi_int` (11) and
+            // `ssi_ptr` (12 and 13).
             let mut record = [0u32; SIZE / 4];
             (record[0], record[2]) = (info.signal as u32, info.code as u32);
             match info.code {

@@ -167,6 +167,7 @@ impl Task {
         self.fire_timers();
     }
 
+    /// Returns a copy of the running process's POSIX timer `id`, or `EINVAL` if there is none.
     fn posix_timer(self, id: i32) -> SysResult<SignalTimer> {
         self.timers
             .get(&(self.pid, id))
@@ -326,6 +327,7 @@ impl Task {
         Ok(fd)
     }
 
+    /// Returns a copy of the state of file `id`, or `EINVAL` if the file is not a `timerfd`.
     fn timerfd(mut self, id: FileId) -> SysResult<TimerFd> {
         match self.file(id)?.kind {
             Kind::Timer(timer) => Ok(timer),
@@ -374,6 +376,8 @@ impl Task {
         self.has_passed(timer.schedule.next) || timer.epoch.is_some_and(|epoch| epoch != self.epoch)
     }
 
+    /// Consumes the expirations of a `timerfd`, and returns their number as 8 bytes. Fails with
+    /// `ECANCELED` if a jump of the wall clock has canceled the timer.
     pub fn read_timerfd(self, id: FileId) -> SysResult<Vec<u8>> {
         let mut timer = self.timerfd(id)?;
         let count = self.expire(&mut timer.schedule);
