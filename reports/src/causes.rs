@@ -37,6 +37,7 @@ fn held_lock(event: &TimelineEvent) -> Option<(&str, HoldEnd)> {
     }
 }
 
+/// Whether a leader expires the current session of `client` in `event`.
 fn expires_session_of(event: &TimelineEvent, client: &str) -> bool {
     matches!(event, TimelineEvent::LeaderExpiredSession { owner: Some(owner), superseded: false, .. } if owner == client)
 }
@@ -148,6 +149,7 @@ mod tests {
         entry(ms, "s3", Topic::Session, event)
     }
 
+    /// Returns the likely cause of a violation of `check` that concerns `/l` and occurs at 50 ms.
     fn cause(verdict: Verdict, check: &str, timeline: &[TimelineEntry]) -> Option<String> {
         let report = RunReport {
             verdict,

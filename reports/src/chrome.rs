@@ -51,6 +51,7 @@ enum Event {
         pid: u32,
         tid: u32,
         ts: u64,
+        /// The scope. `g` (global) draws the event across all processes.
         s: &'static str,
     },
     /// The start of a flow arrow, in the enclosing slice.
@@ -98,7 +99,8 @@ pub fn chrome_trace(recording: &Recording) -> Result<String, String> {
     serde_json::to_string(&file).map_err(|error| format!("cannot serialize the trace: {error}"))
 }
 
-/// Returns a lane's process ID. Perfetto reserves 0.
+/// Returns the trace process ID of a lane (the simulator, a server, a client or a program). IDs
+/// start at 1, because Perfetto reserves 0.
 fn pid(lane: Lane) -> u32 {
     match lane {
         Lane::World => 1,

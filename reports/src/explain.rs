@@ -347,6 +347,8 @@ fn cut_links(recording: &Recording, at: Time) -> Option<String> {
     (!text.is_empty()).then(|| format!("Links cut: {}.", text.join(", ")))
 }
 
+/// Lists the last [`FAULTS_MAX`] faults that started by `at`, and marks those that are still
+/// active.
 fn list_recent_faults(recording: &Recording, at: Time, out: &mut String) {
     let before: Vec<_> = recording
         .faults

@@ -62,8 +62,10 @@ impl Scene {
 /// The message types in the diagram of a write. Lowercase names are a client's messages.
 const WRITE_MESSAGES: &[&str] = &["request", "REQUEST", "PROPOSAL", "ACK", "COMMIT", "reply"];
 
+/// The message types with which a new leader and its followers agree on the next epoch.
 const DISCOVERY_MESSAGES: &[&str] = &["FOLLOWERINFO", "LEADERINFO", "ACKEPOCH"];
 
+/// The message types with which a leader brings a follower up to date.
 const SYNC_MESSAGES: &[&str] = &[
     "DIFF",
     "TRUNC",
@@ -357,6 +359,7 @@ impl<'a> Diagram<'a> {
             return html! { line.client x1=(coordinate(LEFT_MARGIN)) x2=(coordinate(end)) y1=(coordinate(y)) y2=(coordinate(y)) {} };
         };
         let mut cursor = StateCursor::new(self.recording);
+        // The server's successive states, each as (state name, epoch, x coordinate of its start).
         let mut parts: Vec<(String, u32, f64)> = Vec::new();
         for (at, x) in positions {
             cursor.advance_to(*at);
@@ -441,6 +444,7 @@ impl<'a> Diagram<'a> {
             let lanes = lanes.filter(|lane| (self.lane_y(**lane) - (y - 4.0)).abs() < 16.0);
             others.count() * 3 + lanes.count() * 2
         };
+        // The candidate positions are fractions of the arrow's length, from its middle outward.
         let candidates = [0.5, 0.38, 0.62, 0.26, 0.74, 0.16, 0.84].map(at);
         let label = candidates
             .into_iter()

@@ -83,6 +83,8 @@ pub(crate) fn handshake() -> Recording {
     }
 }
 
+/// Returns a write by client 1. The times are in microseconds, and `until` is `None` if the write
+/// never completes.
 fn operation(id: u64, since: u64, until: Option<u64>) -> Operation {
     Operation {
         id: CallId(id),

@@ -134,6 +134,7 @@ pub(crate) fn wrapped_list(mark: &str, items: impl Iterator<Item = String>, out:
     let width = mark.len().max(6);
     let mut push_line = |line: &str| line!(out, "  {:<width$}  {line}", std::mem::take(&mut mark));
     for item in items {
+        // Reserve 12 columns for the indentation, a short label and the separators.
         if !line.is_empty() && line.len() + item.len() + 12 > WIDTH {
             push_line(&format!("{line},"));
             line.clear();
@@ -148,6 +149,8 @@ pub(crate) fn wrapped_list(mark: &str, items: impl Iterator<Item = String>, out:
     }
 }
 
+/// Appends the closing lines: what was checked, the skipped faults and the reproduction command.
+/// The full report adds the ensemble's statistics, the trace hash and the speed.
 fn write_summary(report: &RunReport, detail: Detail<'_>, hints: bool, out: &mut String) {
     line!(out, "Checked    {}", check_summary(report, hints));
     for refused in skipped_faults(report) {
@@ -361,6 +364,7 @@ fn unmet(report: &RunReport) -> impl Iterator<Item = &String> {
     report.unmet.iter().skip(usize::from(is_unexpected))
 }
 
+/// Returns the text of the `Verdict` line, including whether the scenario expects that verdict.
 fn describe_verdict(report: &RunReport) -> String {
     let liveness = report.checks.iter().find(|check| check.name == "liveness");
     let unchecked = liveness.filter(|check| report.verdict == Verdict::Pass && check.examined == 0);

@@ -1,7 +1,9 @@
 //! Summarizes a run's timeline on about one screen, for the terminal and the HTML report.
 //!
 //! Similar events that happen close together share a line. If the timeline is still too long, the
-//! least important topics are replaced by counts. Every decision uses typed events, never text.
+//! least important topics are replaced by counts. An entry's importance is called its *rank*, and
+//! rank 0 is the most important. Entries are ranked and merged by their typed events, not by their
+//! text.
 
 mod merged_line;
 #[cfg(test)]
@@ -420,6 +422,7 @@ impl Builder {
     }
 }
 
+/// Formats each line as three aligned columns: time, subject and event.
 fn align_columns(lines: &[BriefLine]) -> Vec<String> {
     let width = lines.iter().map(|line| line.who.chars().count());
     let width = width.max().unwrap_or(0).min(SUBJECT_MAX);

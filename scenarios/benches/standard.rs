@@ -66,6 +66,7 @@ fn run_passing(scenario: &Scenario, seed: u64) -> RunReport {
     report
 }
 
+/// Registers one Criterion benchmark for each of the run lengths in [`LENGTHS`].
 fn time_runs(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("standard");
     for seconds in LENGTHS {
@@ -87,10 +88,13 @@ fn time_runs(criterion: &mut Criterion) {
 struct Totals {
     runs: f64,
     wall_ms: f64,
+    /// The part of `wall_ms` that was spent in checks.
     checks_ms: f64,
+    /// The part of `wall_ms` that was spent in the checks of the client history.
     history_ms: f64,
     virtual_ms: f64,
     events: f64,
+    /// The number of successful client operations.
     operations: f64,
 }
 

@@ -121,6 +121,8 @@ fn explain(calls: &Calls, part: Refuted, lock: Option<CountingLock>) -> Countere
         core_indexes.dedup();
         core_indexes
     };
+    // Look for a core cheaply first. Spend the full effort only if that core is not minimal and the
+    // explanation does not supply its own calls (`instead`).
     let first = Effort(
         (effort.0 / FIRST_ATTEMPT_DIVISOR)
             .max(FIRST_ATTEMPT_EFFORT_PER_CALL * places.len() as u64)
@@ -143,6 +145,8 @@ fn explain(calls: &Calls, part: Refuted, lock: Option<CountingLock>) -> Countere
         is_plain: false,
         ..generic_reason(&core, precedes, describe).into()
     });
+    // If the explanation is about other calls than the core, make those calls the counterexample.
+    // `told_by` keeps the current core if they do not conflict by themselves.
     if !explanation.instead.is_empty() {
         let others = LookupSet::from_iter(indexes_of(calls, &explanation.instead));
         let is_known = |at: &u32| contradiction.call(*at).known;

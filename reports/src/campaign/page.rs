@@ -1,6 +1,7 @@
 //! The HTML report of a campaign. It is a single file without scripts or network requests.
 //!
-//! The CSS class `theirs` isolates untrusted text, so that it cannot disturb the layout.
+//! The CSS class `theirs` marks untrusted text, such as names and messages from a scenario. Its
+//! style keeps that text from disturbing the layout.
 
 use super::charts::{Scale, Unit, histogram, trend};
 use super::{format_duration_ms, grouped};

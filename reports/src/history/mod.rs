@@ -136,7 +136,9 @@ fn conflict_list(bars: &[Bar]) -> Markup {
     }
 }
 
+/// The height of one client's row, in pixels.
 const LANE_HEIGHT: usize = 46;
+/// The space above the first row, in pixels.
 const TOP_MARGIN: usize = 30;
 /// The approximate width of a character, in pixels.
 const CHAR_WIDTH: usize = 8;
@@ -241,6 +243,8 @@ impl Scale {
         let mut positions: Vec<usize> = Vec::with_capacity(endpoints.len());
         let label_width =
             |bar: &Bar| (label(bar, 1).chars().count() * CHAR_WIDTH + 8).min(label_width_max);
+        // The smallest x coordinate for `end` that leaves room for the label of every bar that ends
+        // there.
         let room = |positions: &[usize], end: Option<u64>| {
             let ending = bars.iter().filter(|bar| bar.end == end);
             let right =

@@ -115,7 +115,9 @@ pub(super) fn encode_recording(recording: &Recording) -> Value {
 #[derive(Default)]
 struct Encoder {
     numbering: ZxidNumbering,
+    /// The number of servers in the run.
     servers: u32,
+    /// The number of clients in the run.
     clients: u32,
     /// The string table: each distinct string, in order of first use.
     strings: Vec<String>,

@@ -68,6 +68,7 @@ fn normalized(message: &str) -> String {
     STORED_PHRASES.iter().fold(message.to_string(), replace)
 }
 
+/// The phrase for the end of the fault period, from which a stuck run's deadline is measured.
 const FAULTS_ENDED: &str = "all faults ended";
 
 /// The phrase for a client that is queued for a lock after another of its own znodes, and so waits
@@ -134,6 +135,7 @@ fn without_duration(what: &str) -> String {
     shortened.unwrap_or_else(|| what.to_string())
 }
 
+/// The phrase that starts the message if the ensemble has no leader.
 const NO_LEADER: &str = "no leader is established";
 
 /// The phrase for a client that is still waiting.
@@ -259,6 +261,7 @@ mod tests {
         assert!(output[1].2.starts_with("has asked for "), "{output:?}");
     }
 
+    /// An earlier release's message for a client that waits for a lock whose holder has crashed.
     const LOCK_MESSAGE: &str = "c5 has not come to its end since the world healed at 20.000s: it has waited to hold /l since 8.547s; \
                         c1 has had it since 7.295s and is dead, and nobody else gives it up; it is connected to s3 and has had 176 answers since; \
                         the servers: s1 waits for nothing: it serves (apply queue 0)";

@@ -60,6 +60,8 @@ impl Line {
         }
     }
 
+    /// Adds the subject and the event of `new` to this line. The caller must first check
+    /// `can_absorb`.
     pub(super) fn merge(&mut self, mut new: Line) {
         if !self.who.contains(&new.who[0]) {
             self.who.append(&mut new.who);
@@ -158,6 +160,7 @@ fn format_subjects(who: &[String], report: &RunReport) -> (String, Option<String
 /// A process name split into prefix and number, such as `c` and 12.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Name<'a> {
+    /// The prefix, or the whole name if `number` is `None`.
     kind: &'a str,
     /// The trailing number, or `None` if there is none or it starts with a zero.
     number: Option<u32>,

@@ -29,6 +29,7 @@ fn entry(ms: u64, who: &str, topic: Topic, what: &str) -> TimelineEntry {
     }
 }
 
+/// Returns a timeline with an election, 40 lock acquisitions and a crash of the leader.
 fn sample_timeline() -> Vec<TimelineEntry> {
     let mut entries = vec![
         entry(0, "s1", Topic::Recovery, "has read its disk"),

@@ -234,6 +234,7 @@ enum ParseError {
     UnsupportedSchema(String),
 }
 
+/// Parses one line, and validates a header's schema or a run's verdict.
 fn parse(text: &[u8]) -> Result<Line, ParseError> {
     let invalid_line = |error| {
         let what = json_error_message(&error);

@@ -1,9 +1,10 @@
 //! Campaigns: unattended runs of many seeds in worker processes.
 //!
-//! A [`CampaignSpec`] defines a campaign: its scenarios, seeds, shard and build. Each finished run
-//! is immediately appended to the journal, and both the remaining work and the summary are derived
-//! from the journal. A campaign that is killed at any point can therefore resume without losing or
-//! double-counting a run, and produces the same summary.
+//! A [`CampaignSpec`] defines a campaign: its scenarios, seeds, shard (its share of the seeds) and
+//! build. Each finished run is immediately appended to the *journal*, the file `campaign.jsonl`.
+//! Both the remaining work and the summary are derived from the journal. A campaign that is killed
+//! at any point can therefore resume without losing or double-counting a run, and produces the same
+//! summary.
 //!
 //! Runs execute in separate processes because a run may spin, overflow its stack or exhaust memory.
 //! Apart from wall-clock times, the summary does not depend on workers, run order or sharding.
@@ -97,7 +98,9 @@ pub struct CampaignOptions {
     pub shard: Option<Shard>,
     /// The number of runs per 1,000 that are executed twice. Defaults to 0.
     pub recheck_per_mille: Option<u32>,
-    /// The corpus directory for fully generated scenarios. The campaign adds its discoveries to it.
+    /// The directory of the corpus: stored scenarios that reached rare coverage, which fully
+    /// generated scenarios such as `swarm` mutate. The campaign adds the scenarios that reach new
+    /// coverage.
     pub corpus: Option<PathBuf>,
     /// The time limit, including time before a resume. Defaults to no limit, or to 60 seconds if
     /// the range of seeds is unbounded.

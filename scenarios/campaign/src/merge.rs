@@ -270,6 +270,8 @@ fn worse_result(one: RunLine, other: RunLine) -> RunLine {
         true => (0, canonical_bytes(run)),
         false => (severity(run), canonical_bytes(run)),
     };
+    // If the hashes differ, keep the result with the lower hash, so that the choice does not depend
+    // on the order of the arguments. Otherwise keep the more severe result.
     let (mut kept, discarded) = match (
         hashes_differ,
         one.hash < other.hash,
@@ -326,6 +328,7 @@ struct Merger<'a> {
     saved: SavedRuns,
     /// The seeds merged so far, by [`CampaignSpec::identity`].
     seen: BTreeMap<u64, Intervals>,
+    /// The total duration of the sections merged so far.
     wall_ms: u64,
     /// The merged journal. `None` until its first run is written.
     output: Option<Journal>,
@@ -381,6 +384,7 @@ impl<'a> Merger<'a> {
         Ok(merger)
     }
 
+    /// Handles one journal line. A header ends the current `section` and starts the next one.
     fn add_line(&mut self, line: Line, section: &mut Option<Section>) -> Result<(), String> {
         match line {
             Line::Charter(spec) => {

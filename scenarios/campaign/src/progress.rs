@@ -33,6 +33,8 @@ pub(super) struct Progress<'a> {
 }
 
 impl<'a> Progress<'a> {
+    /// Creates a reporter. `before` is the number of runs and the milliseconds that the campaign
+    /// had completed before it was resumed.
     pub(super) fn new(goal: Goal, before: (u64, u64), log: &'a mut dyn Write) -> Progress<'a> {
         let bar = std::io::stderr().is_terminal().then(|| {
             let style = ProgressStyle::with_template("{bar:20} {percent:>3} %  {wide_msg}");
@@ -93,6 +95,7 @@ impl<'a> Progress<'a> {
 const PROGRESS_MAX: u64 = 1_000;
 
 /// Returns the progress out of [`PROGRESS_MAX`] and the estimated remaining milliseconds.
+/// `rate_milli` is in runs per 1,000 seconds.
 fn estimate(goal: Goal, runs: u64, elapsed_ms: u64, rate_milli: u64) -> (u64, u64) {
     let left_runs = goal.runs.saturating_sub(runs);
     let by_runs_ms = left_runs.saturating_mul(1_000_000) / rate_milli.max(1);

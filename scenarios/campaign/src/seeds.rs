@@ -184,6 +184,7 @@ mod tests {
     use super::*;
     use std::collections::BTreeSet;
 
+    /// Returns the runs of shard `index` out of `of` shards, for the seeds `first..=last`.
     fn items(first: u64, last: u64, index: u32, of: u32, scenarios: usize) -> Items {
         Items::new(Seeds { first, last }, Shard { index, of }, scenarios)
     }

@@ -1,5 +1,6 @@
-//! Executes the shrinker's runs in worker processes. A candidate may hang or abort its process, and
-//! such a failure can be shrunk like any other.
+//! Executes the shrinker's runs in worker processes. The shrinker tries *candidates*, which are
+//! smaller variants of a failing scenario. A candidate may hang or abort its process, and such a
+//! failure can be shrunk like any other.
 
 use super::stop::Stop;
 use super::worker::{Request, Response};
@@ -160,9 +161,10 @@ impl Runner for ShrinkRuns<'_> {
     }
 }
 
-/// Converts a hang or abort to an attempt. Such a run reports neither a history nor a failure time.
-/// The attempt gets an empty history, and uses the end of the fault period as the time of the
-/// violation.
+/// Converts a hang or abort to an attempt. `target` is the fingerprint that the shrinker looks for,
+/// and `None` accepts any failure. A run that hung or aborted reports neither a history nor a
+/// failure time. The attempt therefore gets an empty history, and uses the end of the fault period
+/// as the time of the violation.
 fn to_attempt(
     candidate: &Scenario,
     (identity, message): Unreported,

@@ -15,6 +15,7 @@ pub struct TestFailure {
     pub(super) seed: u64,
 }
 
+/// The ways in which an injected failure breaks a run or its worker.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Kind {
     /// A client program that sleeps for zero time forever, so virtual time never advances.
@@ -35,6 +36,7 @@ enum Kind {
     Diverge,
 }
 
+/// The name of each kind in `KIND@SEED`.
 const KINDS: &[(&str, Kind)] = &[
     ("zero-delay", Kind::ZeroDelay),
     ("panic", Kind::Panic),

@@ -73,7 +73,9 @@ struct ScenarioTotals {
 /// The aggregate of the runs that failed with one fingerprint.
 #[derive(Clone, Debug)]
 struct FailureTotals {
+    /// The failure of the first run that was added.
     line: FailureLine,
+    /// The verdict of the first run that was added.
     verdict: String,
     runs: u64,
     /// The example runs, each with its message and verdict. The first one represents the failure.
@@ -421,6 +423,8 @@ fn saved_run_dir(fingerprint: &str, run: &FailedRun) -> String {
 }
 
 impl FailureTotals {
+    /// Builds the summary's entry for this failure. It refers to the saved run and the shrunk
+    /// scenario only if they exist in `campaign_dir`.
     fn summarize(&self, campaign_dir: &Path) -> Failure {
         let first = self.seeds.first_key_value();
         let (message, verdict) = match first {
@@ -470,6 +474,7 @@ mod tests {
         }
     }
 
+    /// Returns 20 passing runs, ten runs with the fingerprint `a` and one with the fingerprint `b`.
     fn runs() -> Vec<RunLine> {
         let mut runs: Vec<RunLine> = (1..=20).map(passed).collect();
         runs.extend((21..=30).map(|seed| failed_run(seed, 1_000 - seed, "a")));

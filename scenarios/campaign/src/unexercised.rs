@@ -21,6 +21,7 @@ use zabsim_types::run::Verdict;
 /// Maximum number of failures reported for one scenario.
 const FAILURES_MAX: usize = 20;
 
+/// Returns the subjects of `scenario`, or none if it does not parse.
 fn subjects(scenario: &CampaignScenario) -> Vec<Subject> {
     let scenario = scenario.scenario();
     scenario.map_or(Vec::new(), |scenario| Subject::all(&scenario))

@@ -101,7 +101,9 @@ pub(super) struct Worker {
     requests: Option<ChildStdin>,
     /// The lines of the worker's stdout.
     responses: Receiver<String>,
+    /// The last [`STDERR_TAIL_BYTES`] bytes of the worker's stderr.
     stderr_tail: Arc<Mutex<Vec<u8>>>,
+    /// The thread that fills `stderr_tail`. `None` once it has been joined.
     stderr_reader: Option<thread::JoinHandle<()>>,
 }
 

@@ -21,6 +21,7 @@ pub(super) struct Replay {
     /// of its recorded duration.
     resumes_session: bool,
     comparison: Comparison,
+    /// The connections opened so far, by their names in the recording.
     conns: BTreeMap<String, Conn>,
 }
 
@@ -265,6 +266,7 @@ fn describe(state: SessionState) -> &'static str {
     }
 }
 
+/// Returns the zxid and result of a reply, or a mismatch if the request got no reply.
 fn expect_reply(outcome: Outcome) -> Result<(Zxid, OpResult), Mismatch> {
     match outcome {
         Outcome::Replied { zxid, result, .. } => Ok((zxid, result)),

@@ -33,6 +33,7 @@ pub(super) struct Replay<P: Transport> {
     ensemble: P,
     attempt: Attempt,
     comparison: Comparison,
+    /// The connections opened so far, by their names in the recording.
     conns: BTreeMap<String, Conn<P::Connection>>,
     /// The granted sessions, by their names in the recording, such as `S:A`.
     granted: BTreeMap<String, ConnectReply>,
@@ -178,6 +179,7 @@ const AUTH: i32 = -4;
 const SET_WATCHES: i32 = -8;
 
 impl<P: Transport> Replay<P> {
+    /// Starts a replay that compares zxids by their relative order.
     pub(super) fn new(ensemble: P, attempt: Attempt) -> Replay<P> {
         Replay::with_comparison(ensemble, attempt, Comparison::by_rank())
     }

@@ -9,9 +9,10 @@
 //! is attached. `client_replay` uses the client library. `frame_replay` handles the cases that a
 //! client library cannot reproduce, and all cases over TCP.
 //!
-//! These two drivers and the reference model's (`zabsim_model::conformance`) share the case format
-//! and every comparison. Each executes the steps itself, because each tests a different layer: the
-//! client's own session handling, the servers' frames, or a model that has no connections.
+//! A third driver, `zabsim_model::conformance`, replays cases against the reference model. All
+//! three share the case format and every comparison. Each executes the steps itself, because each
+//! tests a different layer: the client's own session handling, the servers' frames, or a model that
+//! has no connections.
 
 mod client_replay;
 mod frame_replay;

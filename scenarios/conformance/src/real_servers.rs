@@ -153,6 +153,8 @@ impl RealServers {
         )
     }
 
+    /// Connects to the server with this 0-based index, which wraps around if there are fewer
+    /// servers.
     fn connect(&self, index: usize) -> Socket<'_, RealServers> {
         let index = index % self.addresses.len();
         let socket = TcpStream::connect(&self.addresses[index]);

@@ -31,6 +31,8 @@ pub(super) fn needs_frames(case: &Case) -> bool {
         || resumes_while_connected(case)
 }
 
+/// Whether the step does something that a client library never does, such as staying silent or
+/// resuming a session with a wrong password.
 fn step_needs_frames(step: &Step) -> bool {
     match &step.action {
         Action::Restart => true,

@@ -213,6 +213,7 @@ impl<H: Host> Connection for Socket<'_, H> {
         let encoded = end.wire.send(&ClientFrame::Request { xid, op });
         encoded.expect("the request can be encoded");
         let bytes = end.wire.take_output();
+        // Keep only the xid and the opcode, which follow the four-byte length.
         let header = &bytes[4..12];
         let frame: Vec<u8> = [&(header.len() as i32).to_be_bytes(), header].concat();
         end.write(&frame);

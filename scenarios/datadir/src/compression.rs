@@ -3,6 +3,7 @@
 use crate::{Damage, FILE_BYTES_MAX};
 use std::io::Read;
 
+/// The magic number at the start of a gzip stream.
 pub(crate) const GZIP: &[u8] = b"\x1f\x8b";
 
 /// The start of a snappy-java stream. Two four-byte version numbers follow, and then blocks of raw
@@ -38,6 +39,7 @@ fn gunzip(bytes: &[u8]) -> Result<Vec<u8>, Damage> {
     }
 }
 
+/// Decompresses a snappy-java stream. See [`SNAPPY`] for its layout.
 fn unsnap(bytes: &[u8]) -> Result<Vec<u8>, Damage> {
     /// No Snappy element expands by more than this factor.
     const EXPANSION_MAX: usize = 22;

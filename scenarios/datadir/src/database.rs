@@ -1,7 +1,8 @@
 //! Applies transactions to a snapshot as a real server does at startup.
 //!
-//! A snapshot is fuzzy: it may already contain some of the transactions that are replayed over it.
-//! Like ZooKeeper, this module ignores the resulting conflicts, such as creating an existing node.
+//! A snapshot is *fuzzy*: the server keeps applying transactions while it writes the snapshot. The
+//! snapshot may therefore already contain some of the transactions that are replayed over it. Like
+//! ZooKeeper, this module ignores the resulting conflicts, such as creating an existing node.
 
 use crate::snapshot::StoredNode;
 use crate::{Change, Txn};
@@ -10,7 +11,7 @@ use zabsim_collections::Lookup;
 use zabsim_model::{InitialNode, InitialTree, InvalidTree};
 use zabsim_types::{Acl, CONFIG_NODE, SessionId, Stat, ZPath, Zxid, parent_of};
 
-/// One incarnation of a node.
+/// One incarnation of a node. A path that is deleted and created again gets a new entry.
 struct Entry {
     stored: StoredNode,
     /// The index of the parent in `entries`. Parents precede their children. The root points to
@@ -24,9 +25,11 @@ struct Entry {
 pub(crate) struct Database {
     /// Each open session's timeout, in milliseconds.
     pub sessions: BTreeMap<SessionId, u32>,
+    /// Every node that has been added, including the deleted ones.
     entries: Vec<Entry>,
     /// The index in `entries` of each existing path.
     paths: Lookup<ZPath, usize>,
+    /// The paths of each session's ephemeral nodes.
     ephemerals: BTreeMap<SessionId, BTreeSet<ZPath>>,
 }
 
@@ -59,6 +62,7 @@ impl Database {
         Ok(())
     }
 
+    /// The index in `entries` of the parent of `path`, or `None` if there is no such node.
     fn parent(&self, path: &str) -> Option<usize> {
         self.paths.get(parent_of(path)?).copied()
     }
@@ -68,6 +72,7 @@ impl Database {
         Some(&mut self.entries[index].stored)
     }
 
+    /// Adds a node under the entry with index `parent`, replacing any node with the same path.
     fn insert(&mut self, stored: StoredNode, parent: usize) {
         let InitialNode { path, owner, .. } = &stored.node;
         if let Some(replaced) = self.paths.insert(path.clone(), self.entries.len()) {
@@ -93,6 +98,7 @@ impl Database {
         }
     }
 
+    /// Replays one transaction. A change to a missing node is ignored.
     pub fn apply(&mut self, txn: &Txn) {
         for change in txn.parts() {
             match change {
@@ -125,6 +131,8 @@ impl Database {
         }
     }
 
+    /// Replays `change`, which must be a `Change::Create` of `txn`. If the node already exists,
+    /// only fills in an ACL that the snapshot lacked.
     fn create(&mut self, txn: &Txn, change: &Change) {
         let Change::Create {
             path,
@@ -204,6 +212,7 @@ impl Database {
         if let Some(index) = self.paths.remove(CONFIG_NODE) {
             self.mark_deleted(index);
         }
+        // Delete the descendants of deleted nodes. One pass is enough, because parents come first.
         for index in 0..self.entries.len() {
             let parent = self.entries[index].parent;
             self.entries[index].is_deleted |= self.entries[parent].is_deleted;
@@ -223,7 +232,7 @@ impl Database {
         if limited.is_empty() {
             return;
         }
-        // The number of nodes and of data bytes in each entry's subtree.
+        // For each entry, the number of nodes and the number of data bytes in its subtree.
         let mut usage = vec![(0, 0); self.entries.len()];
         for (index, entry) in self.entries.iter().enumerate().rev() {
             if !entry.is_deleted && index > 0 {

@@ -26,7 +26,8 @@ pub struct Directory {
     pub(crate) snapshots: Vec<DataFile>,
     /// The logs, oldest first.
     pub(crate) logs: Vec<DataFile>,
-    /// The directory that holds the epoch files, or `None` for a single file.
+    /// The directory that holds `currentEpoch` and `acceptedEpoch`. `None` if the user gave a
+    /// single file instead of a directory.
     pub(crate) home: Option<PathBuf>,
 }
 
@@ -62,6 +63,8 @@ impl Directory {
         self.snapshots.is_empty() && self.logs.is_empty()
     }
 
+    /// Adds the logs and snapshots that are directly in `directory`, if it exists. Fails if a log
+    /// is compressed, or if another directory has already supplied files of the same kind.
     fn add_directory(&mut self, directory: &Path) -> Result<(), Error> {
         if !directory.is_dir() {
             return Ok(());
@@ -126,6 +129,7 @@ pub fn is_server_data(path: &Path) -> bool {
     }
 }
 
+/// Whether `head`, the first bytes of a file, starts a plain or compressed snapshot.
 fn is_snapshot(head: &[u8]) -> bool {
     let mut magic = [0; 4];
     head.starts_with(&snapshot::MAGIC)
@@ -160,6 +164,7 @@ fn named(path: &Path, prefix: &str) -> Option<DataFile> {
     Some(DataFile { zxid, path })
 }
 
+/// Returns the paths of the entries of `directory`, sorted.
 fn children(directory: &Path) -> Result<Vec<PathBuf>, Error> {
     let entries = fs::read_dir(directory).map_err(io_error(directory))?;
     let paths = entries.map(|entry| entry.map(|entry| entry.path()));

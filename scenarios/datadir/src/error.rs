@@ -78,7 +78,8 @@ pub enum Error {
         /// What is wrong, and where.
         damage: Damage,
     },
-    /// A log that a server would replay is damaged.
+    /// A log that a server would replay is damaged. If the damage is in the log's 16-byte header,
+    /// the hint suggests removing the file instead of truncating it.
     #[error(
         "{}: {damage}\nhint: to load the transactions before it, use a copy of the directory with \
          this file {}",
@@ -91,7 +92,8 @@ pub enum Error {
         /// What is wrong, and where.
         damage: Damage,
     },
-    /// There is no snapshot, and the logs do not start with the first transaction.
+    /// There is no snapshot, and the logs do not start with the first transaction. The fields are
+    /// the directory and the first logged zxid.
     #[error(
         "{}: the logs start at zxid {:#x}, and there is no snapshot\nhint: if dataLogDir differs \
          from dataDir, pass a directory that contains both",

@@ -1,4 +1,5 @@
-//! Adapts the wire codec's Jute reader to files, whose errors are [`Damage`] at a file offset.
+//! Adapts the wire codec's reader for Jute, ZooKeeper's serialization format, to files. An error in
+//! a file is reported as [`Damage`] with its offset.
 
 use crate::Damage;
 use std::sync::Arc;
@@ -52,6 +53,7 @@ impl FileFields for Reader<'_> {
             return Err(Damage::new(0, format!("missing {kind} header")));
         }
         match self.int(FIELD)? {
+            // Version 2 is the only known version. A database ID follows, which is not needed.
             2 => Ok(self.long(FIELD).map(drop)?),
             other => Err(Damage::new(4, format!("unknown {kind} version {other}"))),
         }

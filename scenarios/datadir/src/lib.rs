@@ -1,7 +1,7 @@
 //! Reads the snapshots and transaction logs that ZooKeeper 3.4 to 3.9 write.
 //!
-//! Files are only read, never modified. Any bytes yield a result or an error with an offset, and
-//! memory use is proportional to the uncompressed size of one file plus the tree.
+//! Files are only read, never modified. Invalid input causes an error with an offset, never a
+//! panic. Memory use is proportional to the uncompressed size of one file plus the tree.
 //!
 //! - [`Directory`] finds one server's files.
 //! - [`recover`] rebuilds the tree that the server would have after a restart.

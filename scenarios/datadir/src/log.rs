@@ -6,11 +6,13 @@
 use crate::jute::{self, FileFields};
 use crate::{Damage, Txn};
 
+/// The first bytes of a transaction log.
 pub(crate) const MAGIC: [u8; 4] = *b"ZKLG";
 
 /// The size of a record's checksum and length, in bytes.
 pub(crate) const PREFIX_BYTES: usize = 12;
 
+/// The byte that ends every record.
 const RECORD_END: u8 = b'B';
 
 /// An iterator over the transactions in a log, each with the offset of its record.
@@ -41,6 +43,7 @@ impl<'a> Records<'a> {
             bytes,
             at: 0,
             end: last.map_or(0, |last| last + 1),
+            // Searches may checksum up to four times the size of the file.
             budget: bytes.len().saturating_mul(4),
         }
     }

@@ -63,12 +63,15 @@ pub fn recover(directory: &Directory) -> Result<Recovered, Error> {
 }
 
 /// The first zxid that must exist between two consecutive entries of a log, or `None` if `after`
-/// can directly follow `before`. The end of an earlier epoch is unknown, so it is never missing.
+/// can directly follow `before`. If `after` is in a later epoch, only that epoch's zxids count,
+/// because the last zxid of an earlier epoch is unknown.
 pub(crate) fn first_missing(before: Zxid, after: Zxid) -> Option<Zxid> {
     let next = Zxid(before.0.saturating_add(1)).max(Zxid::new(after.epoch(), 1));
     (next < after).then_some(next)
 }
 
+/// Loads the newest snapshot, and also returns its zxid. Without a snapshot, returns the database
+/// of a server that has never run.
 fn load_snapshot(directory: &Directory) -> Result<(Database, Zxid), Error> {
     let Some(newest) = directory.snapshots.last() else {
         return Ok((Database::empty(), Zxid::ZERO));
@@ -91,6 +94,7 @@ fn load_snapshot(directory: &Directory) -> Result<(Database, Zxid), Error> {
     Ok((db, newest.zxid))
 }
 
+/// Converts the database to a tree at the zxid `last`. Fails if a node's ACL is still unknown.
 fn into_tree(directory: &Directory, db: Database, last: Zxid) -> Result<InitialTree, Error> {
     let (sessions, nodes) = db.finish(last);
     if let Some(stored) = nodes.iter().find(|stored| !stored.has_acl) {

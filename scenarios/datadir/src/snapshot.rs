@@ -12,9 +12,10 @@ use zabsim_model::{InitialNode, Life};
 use zabsim_types::{Acl, SessionId, Stat, ZPath};
 use zabsim_wire::jute::Reader;
 
+/// The first bytes of an uncompressed snapshot.
 pub(crate) const MAGIC: [u8; 4] = *b"ZKSN";
 
-/// The reference to the open ACL, which is not in the table.
+/// The ACL number that stands for the open ACL. The snapshot's ACL table has no entry for it.
 const OPEN_ACL: i64 = -1;
 
 /// The size of the optional tree digest, without its seal.
@@ -52,6 +53,7 @@ pub fn parse(
     }
 }
 
+/// Like [`parse`], for uncompressed bytes.
 fn parse_plain(
     bytes: &[u8],
     visit: &mut dyn FnMut(StoredNode) -> Result<(), String>,
@@ -59,6 +61,7 @@ fn parse_plain(
     let mut reader = jute::reader(bytes, 0);
     reader.header(MAGIC, "snapshot")?;
     let mut sessions = BTreeMap::new();
+    // An entry of either table has at least 12 bytes: an 8-byte key and a 4-byte timeout or length.
     for _ in 0..reader.length("session table", 12)?.unwrap_or(0) {
         let session = SessionId(reader.long("session ID")?);
         sessions.insert(session, reader.int("session timeout")?.max(0) as u32);
@@ -70,6 +73,8 @@ fn parse_plain(
     acls.insert(OPEN_ACL, Acl::OPEN);
     loop {
         let (at, path) = (reader.at, reader.stored_text("node path")?);
+        // A snapshot stores the root's path as an empty string, and ends its nodes with the path
+        // `/`.
         let path = match &*path {
             "/" => break,
             "" => "/".into(),
@@ -96,6 +101,7 @@ fn parse_plain(
     }
 }
 
+/// Reads the part of a node that follows its path. `acls` and `sessions` are the snapshot's tables.
 fn read_node(
     reader: &mut Reader<'_>,
     path: ZPath,
@@ -118,7 +124,9 @@ fn read_node(
     Ok(StoredNode { node, has_acl })
 }
 
-/// Decodes `ephemeralOwner`, which also marks containers and TTL nodes (`EphemeralType`).
+/// Decodes `ephemeralOwner`, which also marks containers and TTL nodes (`EphemeralType`). For a TTL
+/// node, the top byte is 0xff and the low 40 bits hold the TTL in milliseconds. A session ID can
+/// have the same form, so a value that is in `sessions` counts as a session.
 fn decode_owner(owner: i64, sessions: &BTreeMap<SessionId, u32>) -> (SessionId, Life) {
     const TTL_BITS: u32 = 40;
     let is_ttl = owner as u64 >> TTL_BITS == 0xff_0000;
@@ -140,6 +148,7 @@ struct Seals {
 }
 
 impl Seals {
+    /// Reads the seal at the reader's position, and verifies it against all preceding `bytes`.
     fn verify(&mut self, reader: &mut Reader<'_>, bytes: &[u8]) -> Result<(), Damage> {
         let at = reader.at;
         self.checksum.write_slice(&bytes[self.covered..at]);

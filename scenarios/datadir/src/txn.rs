@@ -1,5 +1,5 @@
-//! Decodes logged transactions, with every field that recovery needs. The wire codec's
-//! own `Txn` is a released type that lacks several of them.
+//! Decodes logged transactions, with every field that recovery needs. The wire codec's `Txn` lacks
+//! several of those fields, and cannot gain them because it is part of the released API.
 //!
 //! Source: `SerializeUtils.deserializeTxn` and `zookeeper.jute` in ZooKeeper 3.9.
 
@@ -109,6 +109,8 @@ impl Txn {
     }
 }
 
+/// Reads the parts of a multi. Each part has at least 8 bytes: its opcode and the length of its
+/// body.
 fn read_multi(reader: &mut Reader<'_>) -> Result<Change, Damage> {
     let mut parts = Vec::new();
     for _ in 0..reader.length("multi", 8)?.unwrap_or(0) {
@@ -119,6 +121,7 @@ fn read_multi(reader: &mut Reader<'_>) -> Result<Change, Damage> {
     Ok(Change::Multi(parts))
 }
 
+/// Reads the body of a transaction, or of one part of a multi, whose opcode is `kind`.
 fn read_change(reader: &mut Reader<'_>, kind: i32) -> Result<Change, Damage> {
     Ok(match kind {
         CREATE_SESSION => Change::CreateSession(reader.int("timeout")?.max(0) as u32),
@@ -225,6 +228,7 @@ impl fmt::Display for Change {
     }
 }
 
+/// Writes at most [`SHOWN_MAX`] items separated by commas, followed by the number of omitted ones.
 fn write_list(
     f: &mut fmt::Formatter<'_>,
     items: impl ExactSizeIterator<Item = impl fmt::Display>,

@@ -43,6 +43,7 @@ pub struct Corpus {
 /// One file of a corpus.
 #[derive(Clone, Debug)]
 struct Entry {
+    /// The file name, which is the hash of `text` followed by `.toml`.
     name: String,
     text: String,
     scenario: Scenario,
@@ -158,6 +159,8 @@ impl Corpus {
 }
 
 impl Entry {
+    /// Reads an entry. Fails if its text does not match the hash in its name, or if it has random
+    /// parts.
     fn read(file: &Path) -> Result<Entry, String> {
         let name = file
             .file_name()

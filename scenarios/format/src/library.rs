@@ -32,6 +32,7 @@ impl Entry {
         Scenario::parse(&self.file(), self.text)
     }
 
+    /// The file name that errors show for this entry.
     fn file(&self) -> String {
         format!("scenarios/library/{}.toml", self.name)
     }

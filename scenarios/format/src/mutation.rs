@@ -104,6 +104,7 @@ fn mutate_once(out: &mut Scenario, all: &[&Scenario], number: u64, stream: &mut 
 
 /// Mutates a fault's time, event count, delay, duration or crash point.
 fn mutate_fault(fault: &mut Fault, tick_us: u64, stream: &mut Stream) {
+    // Multiplies a duration by a random factor from 1/4 to 4.
     let scale = |us: u64, stream: &mut Stream| us * *stream.pick(&[1, 2, 3, 6, 8, 16]) / 4;
     match (&mut fault.trigger, stream.below(3)) {
         (Trigger::At(at), 0 | 1) => {

@@ -93,6 +93,7 @@ fn sample_weighted(stream: &mut Stream, of: &[(u64, u32)]) -> u32 {
     unreachable!("a number below the sum of the weights")
 }
 
+/// Samples the ensemble's size, timeouts, limits, optional features and quorum rules.
 fn sample_ensemble(stream: &mut Stream) -> Ensemble {
     let voters = [(1, 1), (2, 2), (8, 3), (2, 4), (5, 5), (1, 6), (1, 7)];
     let voters = sample_weighted(stream, &voters) as u8;
@@ -137,7 +138,9 @@ fn sample_ensemble(stream: &mut Stream) -> Ensemble {
 /// super user.
 struct OpGenerator {
     stream: Stream,
+    /// The number of clients.
     clients: u32,
+    /// The length of the fault period, in which all operations are scheduled.
     safety_us: u64,
     ops: Vec<ScriptedOp>,
 }
@@ -204,6 +207,7 @@ impl OpGenerator {
         }
     }
 
+    /// Generates a request that adds a server, removes one, does both, or replaces all members.
     fn random_reconfiguration(&mut self, ensemble: &Ensemble) -> Op {
         let all = ensemble.servers();
         let line = |server: u32, stream: &mut Stream| {
@@ -317,6 +321,7 @@ fn sample_weights(stream: &mut Stream, servers: &[ServerId]) -> BTreeMap<ServerI
     weights
 }
 
+/// Samples the link and disk latencies, the restart delay and the clock errors.
 fn sample_environment(stream: &mut Stream, ensemble: &Ensemble) -> Environment {
     // A round trip must take far less than a tick, because leaders and learners time out after a
     // few ticks.

@@ -33,6 +33,7 @@ pub fn all() -> &'static [Scenario] {
     &ALL
 }
 
+/// The parsed situations.
 static ALL: LazyLock<Vec<Scenario>> = LazyLock::new(|| {
     let read = |(name, text): &(&str, &str)| Scenario::parse(name, text);
     let all = SITUATIONS.iter().map(read);

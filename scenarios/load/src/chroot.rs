@@ -16,7 +16,8 @@ pub struct Chroot {
     pub tree: InitialTree,
 }
 
-/// Creates a chroot if the servers have ever had nodes. Returns `None` for unused servers.
+/// Creates a chroot if the servers have ever had nodes. Returns `None` for unused servers. Stops
+/// waiting for a server once `is_over` returns true.
 pub fn chroot_if_used(
     servers: &[SocketAddr],
     is_over: &dyn Fn() -> bool,
@@ -27,6 +28,7 @@ pub fn chroot_if_used(
     chroot
 }
 
+/// Implements [`chroot_if_used`] on an open session.
 fn create(session: &mut Session) -> Result<Option<Chroot>, String> {
     let mut call = |op: Op| {
         let result = session.call(&[op])?.remove(0);
@@ -45,6 +47,7 @@ fn create(session: &mut Session) -> Result<Option<Chroot>, String> {
         with_stat: false,
         acl: Acl::OPEN,
     };
+    // On unused servers, the root's children have never changed, and `zookeeper` is its only child.
     let root = call(exists("/".into()))?;
     if root
         .stat()
@@ -108,6 +111,7 @@ pub(crate) fn strip_root(root: &str, frame: &mut ServerFrame) {
     }
 }
 
+/// Calls `visit` with each path in `op`.
 fn visit_request(op: &mut Op, visit: &dyn Fn(&mut ZPath)) {
     match op {
         Op::Create { path, .. }
@@ -133,6 +137,7 @@ fn visit_request(op: &mut Op, visit: &dyn Fn(&mut ZPath)) {
     }
 }
 
+/// Calls `visit` with each path in `reply`.
 fn visit_reply(reply: &mut Reply, visit: &dyn Fn(&mut ZPath)) {
     match reply {
         Reply::Created { path, .. } | Reply::Synced { path } => visit(path),

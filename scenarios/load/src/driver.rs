@@ -28,6 +28,8 @@ const ITERATIONS_MAX: u32 = 1_000;
 /// Connects one client program to its session state machine, sockets and timers.
 pub(super) struct Driver {
     pub(super) process: ProcessId,
+    /// The channel between the program and this driver. It carries the program's commands and their
+    /// results.
     pub(super) port: Port,
     session: Session,
     /// The session ID before the current step, for events that follow the end of the session.

@@ -28,6 +28,7 @@ pub fn read_tree(
     tree.map(|tree| Some(tree).filter(is_used))
 }
 
+/// Walks the tree until a walk is consistent. Fails after [`ATTEMPTS_MAX`] walks.
 fn read_stable(session: &mut Session, is_over: &dyn Fn() -> bool) -> Result<InitialTree, String> {
     let mut previous = None;
     for _ in 0..ATTEMPTS_MAX {
@@ -102,6 +103,7 @@ fn walk(
     Ok(Some(nodes))
 }
 
+/// Returns the requests that read a node's data, ACL and children, in that order.
 fn read_requests(path: &ZPath) -> [Op; 3] {
     let (watch, with_stat) = (false, false);
     let [one, two, three] = [(); 3].map(|()| path.clone());
@@ -116,6 +118,7 @@ fn read_requests(path: &ZPath) -> [Op; 3] {
     ]
 }
 
+/// Returns the error for a node whose ACL prevents reading it.
 fn unreadable(path: &str) -> String {
     format!(
         "the ACL of {path:?} does not allow reading the node and its ACL\n\

@@ -61,9 +61,11 @@ struct Shared<'a> {
     servers: &'a [SocketAddr],
     registry: Registry,
     began: Instant,
+    /// The poll token of the most recently opened connection.
     next_token: usize,
     /// The node that the clients see as the root, or `None` for the servers' own root.
     root: Option<zabsim_types::ZPath>,
+    /// The writer of the history, or `None` if no history is recorded.
     history: Option<History>,
     /// The first error from writing the history, if any.
     write_error: Option<io::Error>,

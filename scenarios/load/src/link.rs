@@ -30,12 +30,14 @@ pub(super) struct Link {
 
 /// An event on a connection.
 pub(super) enum LinkEvent {
+    /// The TCP connection has been established.
     Up,
     Frame(ServerFrame),
     Closed,
 }
 
 impl Link {
+    /// Starts connecting to `address`. A failure is reported later, as [`LinkEvent::Closed`].
     pub(super) fn open(
         registry: &Registry,
         token: Token,
@@ -73,6 +75,7 @@ impl Link {
         self.write();
     }
 
+    /// Writes as much of `unsent` as the socket accepts without blocking.
     fn write(&mut self) {
         if let Some(socket) = self.socket.as_mut().filter(|_| self.is_up) {
             match nonblocking::write(socket, &self.unsent) {

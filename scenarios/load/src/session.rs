@@ -33,7 +33,8 @@ pub(crate) struct Session {
 }
 
 impl Session {
-    /// Opens a session on the first server that grants one.
+    /// Opens a session on the first server that grants one. Stops retrying once `is_over` returns
+    /// true.
     pub fn open(addresses: &[SocketAddr], is_over: &dyn Fn() -> bool) -> Result<Session, String> {
         Session::open_with(addresses, &|_, socket| Ok(Stream::plain(socket)), is_over)
     }

@@ -94,9 +94,11 @@ enum Waiting {
     Request {
         call: CallId,
         xid: Xid,
+        /// Whether the request is a `closeSession`.
         closes_session: bool,
     },
     SetWatches {
+        /// The last zxid that the client had seen, from which the server restores its watches.
         relative: Zxid,
     },
 }
@@ -226,6 +228,8 @@ impl<W: Write> Recorder<W> {
         }
     }
 
+    /// Writes an event of `session` to the history. Does nothing if the session is unknown or has
+    /// ended.
     fn record(&mut self, session: SessionId, kind: HistoryKind) {
         let Some(client) = self.clients.get(&session) else {
             return;
@@ -515,6 +519,8 @@ impl<W: Write> Recorder<W> {
         }
     }
 
+    /// Forgets a closed or expired session, so that later requests on its connection are not
+    /// recorded.
     fn end_session(&mut self, session: SessionId) {
         if let Some(id) = self
             .clients

@@ -63,6 +63,7 @@ impl<'a> Violation<'a> {
         &self,
         observers: impl Iterator<Item = CallInput<'a>>,
     ) -> Option<Explanation<'a>> {
+        // `own` is the first transaction that contradicts its own earlier steps, with the reason.
         let (mut reads, mut own) = (Vec::new(), None);
         for call in observers {
             let seen = external_reads(call);
@@ -339,6 +340,8 @@ impl<'a> Violation<'a> {
             .iter()
             .filter(|(_, value)| *value == one.value)
             .count();
+        // The value identifies one version only if at most one transaction wrote it. Nil is the
+        // usual initial value, so any write of nil makes it ambiguous.
         let is_unique_version = writers <= usize::from(!one.value.is_null());
         (changes(&one.by) && changes(&two.by) && is_unique_version).then(|| {
             let reason = format!(

@@ -28,6 +28,7 @@ fn campaign(temp_dir: &Path, name: &str, shard: Shard, seeds: &[u64]) -> PathBuf
     journal_of(temp_dir, name, shard, &runs)
 }
 
+/// Clears the fields that depend on wall-clock time, so that summaries can be compared.
 fn without_times(mut summary: Summary) -> Summary {
     summary.wall_ms = 0;
     summary.slowest.clear();
@@ -38,6 +39,7 @@ fn merge(named: &[PathBuf], out: Option<&Path>) -> Result<Summary, String> {
     super::merge(named, out).map(|merged| merged.summary)
 }
 
+/// Turns `run` into a failed run with this verdict.
 fn with_verdict(verdict: &str, run: RunLine) -> RunLine {
     let failure = FailureLine {
         fingerprint: format!("of {verdict}"),

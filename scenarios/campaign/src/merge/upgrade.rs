@@ -1,7 +1,8 @@
 //! Recomputes the fingerprints of failures in journals older than schema 3.
 //!
-//! The message of a failure is usually enough. For a failed program, the saved run is needed too.
-//! A failure that cannot be recomputed keeps its old fingerprint and is reported as coarse.
+//! The message of a failure is usually enough. For a failed program, the saved run is needed too. A
+//! failure that cannot be recomputed keeps its old fingerprint. Reports call such a fingerprint
+//! *coarse*, because it may group unrelated failures.
 
 use crate::files::is_saved;
 use crate::journal::FailureLine;

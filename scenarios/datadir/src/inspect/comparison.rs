@@ -9,7 +9,8 @@ use zabsim_model::InitialTree;
 /// The maximum number of paths that a finding lists.
 const PATHS_MAX: usize = 5;
 
-/// Reports each server's transactions that differ from those of the first server with their zxid.
+/// Reports the servers that logged different transactions under the same zxid. Each transaction is
+/// compared with that of the first server in `servers` that logged its zxid.
 pub(super) fn compare_transactions(servers: &[Server<'_>], findings: &mut Findings) {
     for (index, server) in servers.iter().enumerate() {
         let rival = |entry: &Entry| {

@@ -1,12 +1,14 @@
 //! Finds transactions that a server's log skips.
 //!
-//! Zxids are consecutive within an epoch, so one log shows its own gaps there. Only another
-//! server's log shows that the end of an epoch is missing. That server's transaction counts as
-//! committed if its log continues into a later epoch, because a new leader commits everything that
-//! its followers keep. Otherwise it is a proposal that the new leader dropped.
+//! Zxids are consecutive within an epoch, so a log shows by itself whether it has a gap inside an
+//! epoch. If the end of an epoch is missing, only another server's log can show that. The other
+//! server's extra transactions count as committed if its log continues into a later epoch, because
+//! a new leader commits everything that its followers keep. Otherwise they are proposals that the
+//! new leader dropped.
 //!
-//! A follower that receives a snapshot from its leader does not log the transactions in it. A gap
-//! is therefore harmless if the server has a snapshot from the gap's end.
+//! A follower that receives a snapshot from its leader does not log the transactions in that
+//! snapshot. A gap is therefore harmless if the server has a snapshot that reaches the end of the
+//! gap. Such a gap is called *covered*.
 
 use super::scan::{Entry, Server};
 use super::{FindingKind, Findings, Hex};
@@ -17,6 +19,7 @@ use zabsim_types::Zxid;
 /// The maximum number of transactions that one finding describes.
 const DESCRIBED_MAX: usize = 5;
 
+/// Reports the gaps in each server's log, and the logged proposals that a later epoch dropped.
 pub(super) fn find(servers: &[Server<'_>], findings: &mut Findings) {
     let mut dropped = BTreeSet::new();
     for server in servers {
@@ -29,12 +32,12 @@ pub(super) fn find(servers: &[Server<'_>], findings: &mut Findings) {
         let pairs = server.entries.windows(2);
         for (before, after) in head.into_iter().chain(pairs.map(|it| (it[0].zxid, &it[1]))) {
             if before.0 + 1 < after.zxid.0 {
-                let step = Step {
+                let jump = Jump {
                     servers,
                     server,
                     after,
                 };
-                step.examine(before, findings, &mut dropped);
+                jump.examine(before, findings, &mut dropped);
             }
         }
     }
@@ -44,10 +47,14 @@ pub(super) fn find(servers: &[Server<'_>], findings: &mut Findings) {
     }
 }
 
-/// A place where a server's log jumps to `after`.
-struct Step<'s, 'a> {
+/// A place where a server's log jumps to a zxid that is not consecutive. A jump to a new epoch is
+/// not necessarily a gap.
+struct Jump<'s, 'a> {
+    /// All servers that are being compared.
     servers: &'s [Server<'a>],
+    /// The server whose log jumps.
     server: &'s Server<'a>,
+    /// The first entry after the jump.
     after: &'s Entry,
 }
 
@@ -56,20 +63,25 @@ struct Step<'s, 'a> {
 struct Missing {
     /// The first and last zxid, or `None` if nothing is missing.
     range: Option<(Zxid, Zxid)>,
-    /// The first few that another server has, each with that server's index.
+    /// The first few missing transactions that another server logged, each with that server's
+    /// index.
     examples: BTreeMap<Zxid, (usize, Entry)>,
-    /// The entries that a later epoch dropped: a server's index, and a range of its entries.
+    /// The entries that a later epoch dropped, as (server index, start, end). `start..end` is a
+    /// range of that server's `entries`.
     dropped: Vec<(usize, usize, usize)>,
 }
 
 impl Missing {
+    /// Extends `range` to cover the zxids from `first` to `last`.
     fn include(&mut self, first: Zxid, last: Zxid) {
         let (low, high) = self.range.unwrap_or((first, last));
         self.range = Some((low.min(first), high.max(last)));
     }
 }
 
-impl Step<'_, '_> {
+impl Jump<'_, '_> {
+    /// Reports the jump from `before` if it is a gap or a covered gap. Adds the proposals that a
+    /// later epoch dropped to `dropped`, in the form of `Missing::dropped`.
     fn examine(
         &self,
         before: Zxid,
@@ -89,6 +101,8 @@ impl Step<'_, '_> {
         }
     }
 
+    /// Finds the committed transactions strictly between `before` and `self.after`, using the zxids
+    /// themselves and the logs of all servers.
     fn missing_after(&self, before: Zxid) -> Missing {
         let (after, mut missing) = (self.after.zxid, Missing::default());
         if let Some(first) = first_missing(before, after) {
@@ -117,7 +131,8 @@ impl Step<'_, '_> {
         missing
     }
 
-    /// `start` is the last zxid before the gap or, for a covered gap, that of the snapshot.
+    /// Adds a finding for `missing`, unless nothing is missing. `start` is the last zxid before the
+    /// gap or, for a covered gap, the snapshot's zxid.
     fn report(&self, kind: FindingKind, start: Zxid, missing: &Missing, findings: &mut Findings) {
         let Some((first, last)) = missing.range else {
             return;
@@ -144,8 +159,9 @@ impl Step<'_, '_> {
     }
 }
 
-/// Whether the server logged an entry at index `next`, without receiving a snapshot since the entry
-/// before it. A snapshot would have replaced the earlier entries without removing them.
+/// Whether the server's log continues from the entry at `next - 1` to an entry at `next`, with no
+/// snapshot between them. A snapshot from the leader would replace the server's state but leave the
+/// earlier entries in its log, so those entries might never have been committed.
 fn continues_after(server: &Server<'_>, next: usize) -> bool {
     let last = server.entries[next - 1].zxid;
     server.entries.get(next).is_some_and(|next| {
@@ -154,6 +170,7 @@ fn continues_after(server: &Server<'_>, next: usize) -> bool {
     })
 }
 
+/// Reports `entries`, which `server` logged but a later epoch dropped.
 fn report_uncommitted(
     server: &Server<'_>,
     entries: &[Entry],
@@ -175,6 +192,7 @@ fn report_uncommitted(
     });
 }
 
+/// Formats an inclusive range of zxids, as in `zxid 0x5` or `zxids 0x5 to 0x9`.
 pub(super) fn span(first: Zxid, last: Zxid) -> String {
     match first == last {
         true => format!("zxid {}", Hex::from(first)),

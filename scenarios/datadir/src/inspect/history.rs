@@ -16,12 +16,14 @@ pub enum Subject {
     Session(SessionId),
 }
 
+/// Collects the subject's transactions while the servers' files are scanned.
 pub(super) struct History<'a> {
     subject: &'a Subject,
-    /// The sessions that own the znode, if it is ephemeral. Before 3.6, a closeSession does not
-    /// list the nodes that it deletes.
+    /// The sessions that own the znode, if it is ephemeral. They are tracked because before
+    /// ZooKeeper 3.6, a closeSession transaction does not list the nodes that it deletes.
     owners: BTreeSet<SessionId>,
-    /// The transactions by zxid and fingerprint.
+    /// The transactions by zxid and content hash. The hash keeps them apart if servers logged
+    /// different transactions under one zxid.
     found: BTreeMap<(Zxid, u64), Transaction>,
 }
 
@@ -34,6 +36,7 @@ impl<'a> History<'a> {
         }
     }
 
+    /// Remembers the owner of a snapshot's `node`, if that node is the subject and is ephemeral.
     pub fn on_snapshot_node(&mut self, node: &InitialNode) {
         if node.owner != SessionId::NONE
             && matches!(self.subject, Subject::Znode(path) if *path == node.path)
@@ -42,6 +45,8 @@ impl<'a> History<'a> {
         }
     }
 
+    /// Records that `server` logged `txn`, if `txn` affects the subject. `hash` is its content
+    /// hash.
     pub fn on_txn(&mut self, server: &str, txn: &Txn, hash: u64) {
         let change = match self.subject {
             Subject::Session(session) => (txn.session == *session).then(|| txn.change.to_string()),
@@ -91,6 +96,7 @@ impl<'a> History<'a> {
         (!effects.is_empty()).then(|| format!("{prefix}{}", effects.join(", ")))
     }
 
+    /// Returns the transactions in zxid order.
     pub fn finish(self) -> Vec<Transaction> {
         self.found.into_values().collect()
     }

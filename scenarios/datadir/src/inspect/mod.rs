@@ -50,11 +50,13 @@ struct Findings {
     kept: Vec<Finding>,
     /// The number of findings beyond [`FINDINGS_MAX`].
     omitted: u64,
+    /// The number of findings by kind and server name, including the omitted ones.
     counts: std::collections::BTreeMap<(FindingKind, String), usize>,
 }
 
 impl Findings {
-    /// Adds a finding, which `describe` completes unless there are too many of its kind.
+    /// Adds a finding, and calls `describe` to fill in its details. If `server` already has
+    /// [`FINDINGS_MAX`] findings of this kind, only counts the new one.
     fn add(&mut self, kind: FindingKind, server: &str, describe: impl FnOnce(&mut Finding)) {
         let count = self.counts.entry((kind, server.to_owned())).or_default();
         *count += 1;

@@ -12,7 +12,7 @@ use std::io::{Read, Seek, SeekFrom};
 use std::path::Path;
 use zabsim_types::Zxid;
 
-/// The location and fingerprint of a logged transaction.
+/// The location and content hash of a logged transaction.
 #[derive(Clone, Copy)]
 pub(super) struct Entry {
     pub zxid: Zxid,
@@ -28,7 +28,8 @@ pub(super) struct Entry {
 pub(super) struct Server<'a> {
     pub directory: &'a Directory,
     pub summary: ServerSummary,
-    /// The intact transactions, sorted by zxid, with the last one logged for each zxid.
+    /// The intact transactions, sorted by zxid. If the logs repeat a zxid, only its last entry is
+    /// kept.
     pub entries: Vec<Entry>,
     /// The zxids of the intact snapshots, in order.
     pub snapshots: Vec<Zxid>,
@@ -70,6 +71,8 @@ impl Server<'_> {
     }
 }
 
+/// Reads all files in `directory`, and adds their problems to `findings`. If `history` is given,
+/// also passes it every node and transaction.
 pub(super) fn scan<'a>(
     directory: &'a Directory,
     findings: &mut Findings,
@@ -121,6 +124,7 @@ fn report_missing_files(server: &Server<'_>, findings: &mut Findings) {
     });
 }
 
+/// Adds each snapshot to `server`, and reports the damaged ones.
 fn scan_snapshots(
     server: &mut Server<'_>,
     findings: &mut Findings,
@@ -149,6 +153,8 @@ fn scan_snapshots(
     Ok(())
 }
 
+/// Adds each logged transaction to `server`, and reports damaged records and zxids that are out of
+/// order.
 fn scan_logs(
     server: &mut Server<'_>,
     findings: &mut Findings,
@@ -192,13 +198,16 @@ fn scan_logs(
         server.summary.logs.push(summary);
     }
     server.summary.epochs = epochs.into_values().collect();
+    // The sort is stable and `dedup_by_key` keeps the first entry, so reversing keeps the last one
+    // logged for each zxid.
     server.entries.reverse();
     server.entries.sort_by_key(|entry| entry.zxid);
     server.entries.dedup_by_key(|entry| entry.zxid);
     Ok(())
 }
 
-/// Hashes the decoded transaction, because servers differ in whether they log a tree digest.
+/// Hashes the decoded transaction instead of its bytes, because some servers append a tree digest
+/// to each record and others do not.
 fn fingerprint(txn: &Txn) -> u64 {
     let mut hasher = xxhash_rust::xxh3::Xxh3Default::new();
     txn.hash(&mut hasher);

@@ -21,8 +21,8 @@ pub fn without_faults(scenario: &Scenario, indices: Range<usize>) -> Scenario {
     out
 }
 
-/// Removes the fault at index `at`. Also removes the faults and operations that waited for the
-/// removed fault and cannot inherit its trigger.
+/// Removes the fault at index `at`. Also removes the *orphans*: the faults and operations that
+/// waited for the removed fault and cannot inherit its trigger.
 fn remove_fault(scenario: &mut Scenario, at: usize) {
     if at >= scenario.plan.faults.len() {
         return;
@@ -85,7 +85,7 @@ pub fn without_ops(scenario: &Scenario, indices: Range<usize>) -> Scenario {
     out
 }
 
-/// Returns the scenario without the holds at these indices.
+/// Returns the scenario without the holds (`[[hold]]` tables) at these indices.
 pub fn without_holds(scenario: &Scenario, indices: Range<usize>) -> Scenario {
     let mut out = scenario.clone();
     out.retain_holds(|place, _| !indices.contains(&place));
@@ -297,6 +297,7 @@ pub fn with_servers(scenario: &Scenario, (voters, observers): (u8, u8)) -> Scena
     out
 }
 
+/// Redirects each fault target that refers to a removed server to a server that still exists.
 fn retarget_to_remaining_servers(out: &mut Scenario) {
     let servers = out.plan.ensemble.servers() as u8;
     let observers = out.plan.ensemble.observers;

@@ -147,6 +147,7 @@ pub fn each_duration(scenario: &mut Scenario, visit: &mut dyn FnMut(&mut [&mut u
     }
 }
 
+/// Visits `field` in microseconds if it is a duration or a range of durations.
 fn visit_duration(field: Field<'_>, visit: &mut dyn FnMut(&mut [&mut u64])) {
     match field {
         Field::Micros(us) => visit(&mut [us]),

@@ -6,6 +6,7 @@ use super::reader::{FormatError, Value};
 use zabsim_types::text::PERMISSIONS;
 use zabsim_types::{Acl, AclEntry, Id, Perms};
 
+/// Reads the value of an `acl` key. `None`, for a missing key, gives the open ACL.
 pub(super) fn read(value: Option<Value<'_>>) -> Result<Acl, FormatError> {
     let Some(value) = value else {
         return Ok(Acl::OPEN);

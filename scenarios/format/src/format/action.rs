@@ -10,6 +10,8 @@ use zabsim_simulator::plan::{Action, ProgramFault};
 /// The keys that name an action.
 pub const ACTIONS: &[&str] = Action::KEYS;
 
+/// Reads the table of `do`. The value of the key that names the action has one of three forms:
+/// `true` if the action has no fields, the action's first field, or a table of all its fields.
 pub(super) fn read(table: Table<'_>) -> Result<Action, FormatError> {
     let given: Vec<_> = ACTIONS
         .iter()
@@ -66,6 +68,7 @@ fn program_action(key: &str) -> Option<Action> {
     })
 }
 
+/// Sets the fields of `action` from the keys of `table`. Fails if a required key is missing.
 fn read_fields(action: &mut Action, table: &Table<'_>) -> Result<(), FormatError> {
     for keyed in action.fields() {
         let value = match keyed.presence {

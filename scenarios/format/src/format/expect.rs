@@ -117,8 +117,8 @@ fn keyword_of<T: PartialEq>(words: &[(&'static str, T)], value: &T) -> &'static 
     named.map_or("", |(word, _)| *word)
 }
 
-/// The default for `within`, in microseconds. It equals the time that an ensemble has to recover
-/// after its faults end.
+/// The default time, in microseconds, that a resource in `held` may lack a holder (`within`). It
+/// equals the time that an ensemble has to recover after its faults end.
 const DEFAULT_WITHIN_US: u64 = 30_000_000;
 
 /// The expected state of a node at the end of a run.
@@ -190,6 +190,7 @@ fn read_held(value: &Value<'_>) -> Result<RequiredHolder, FormatError> {
     Ok(held)
 }
 
+/// Reads `tree`, which maps each path to true (exists), false (absent) or the node's data.
 fn read_tree(value: Value<'_>) -> Result<BTreeMap<String, ExpectedNode>, FormatError> {
     let mut tree = BTreeMap::new();
     for (path, node) in value.entries()? {

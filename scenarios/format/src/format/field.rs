@@ -68,6 +68,7 @@ pub(super) fn range((low, high): (u64, u64)) -> String {
     format!("[\"{}\", \"{}\"]", duration_text(low), duration_text(high))
 }
 
+/// Reads the groups of a partition. Each group is one target or a list of targets.
 fn read_groups(value: &Value<'_>) -> Result<Vec<Vec<Target>>, FormatError> {
     let groups: Vec<Vec<Target>> = value
         .list()?

@@ -10,6 +10,7 @@ const LEVELS: [(&str, HintLevel); 3] = [
     ("error", HintLevel::Error),
 ];
 
+/// Reads the value of `hints`. A hint that a table does not mention is omitted from the result.
 pub(super) fn read(value: &Value<'_>) -> Result<Vec<(Hint, HintLevel)>, FormatError> {
     if !value.is_table() {
         let level = value.word(&LEVELS)?;

@@ -16,6 +16,7 @@ const POLICIES: [(&str, RestartPolicy); 4] = [
     ("always", RestartPolicy::Always),
 ];
 
+/// The keywords of `kind`.
 const KINDS: [(&str, ProgramKind); 3] = [
     ("service", ProgramKind::Service),
     ("job", ProgramKind::Job),
@@ -98,6 +99,8 @@ fn read_timeout(key: &str, value: &Value<'_>) -> Result<u64, FormatError> {
     }
 }
 
+/// Reads an entry of `files`: the file's text, or a table with the path of a `template` or a
+/// `copy`.
 fn read_file(value: &Value<'_>) -> Result<FileSource, FormatError> {
     if value.is_str() {
         return string(value).map(FileSource::Text);
@@ -112,6 +115,7 @@ fn read_file(value: &Value<'_>) -> Result<FileSource, FormatError> {
     }
 }
 
+/// Reads `ready`, the condition under which a program counts as started.
 fn read_ready(value: &Value<'_>, budget: &mut PatternBudget) -> Result<Readiness, FormatError> {
     let table = value.table("`ready`")?;
     let keys = (table.get("port"), table.get("line"), table.get("sdk"));

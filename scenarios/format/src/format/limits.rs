@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use zabsim_simulator::plan::Action;
 use zabsim_simulator::plan::limits::RANDOM_FAULT_TICKS_MAX;
 
-// The maximum number of workloads per client. Their cost is quadratic, because a client polls all
-// of its tasks whenever one of them wakes.
+/// The maximum number of workloads per client. Their cost is quadratic, because a client polls all
+/// of its tasks whenever one of them wakes.
 const WORKLOADS_PER_CLIENT_MAX: usize = 100;
 /// The maximum number of holds per client, and also of operations with claim keys. Each runs as a
 /// task of that client.
@@ -89,6 +89,8 @@ fn check_slowdown_limit(
     }
 }
 
+/// Fails if a scenario with random faults lasts longer than [`RANDOM_FAULT_TICKS_MAX`] ticks. The
+/// profile `calm` generates no faults, so it has no limit.
 fn check_random_fault_duration(
     scenario: &Scenario,
     locations: &SourceLocations<'_>,

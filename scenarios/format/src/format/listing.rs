@@ -10,6 +10,8 @@ use zabsim_simulator::plan::{Action, Plan, ProgramFault};
 /// The column at which trailing comments start.
 const COLUMN: usize = 35;
 
+/// Returns one line per setting, with its default. A setting that has an example gets that example
+/// instead, commented out.
 fn document_settings(settings: &[Setting]) -> String {
     let mut defaults = Plan::of(3, 3);
     let line = |setting: &Setting| {

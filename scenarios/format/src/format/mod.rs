@@ -79,7 +79,8 @@ pub struct Scenario {
     pub workloads: Vec<Workload>,
     /// The scripted locks, elections and claims (`[[hold]]`).
     pub holds: Vec<Hold>,
-    /// The claim keys of explicit operations, by index in `plan.ops`.
+    /// The `claims`, `releases` and `as_holder_of` keys of the explicit operations (`[[op]]`), by
+    /// index in `plan.ops`. They state which resources a client assumes that it holds.
     pub beliefs: BTreeMap<usize, ClaimKeys>,
     /// The unmodified programs that run in the simulator (`[[program]]`).
     pub programs: Vec<ProgramSpec>,
@@ -221,6 +222,8 @@ const GENERATED_KEYS: &[&str] = &[
     "op",
 ];
 
+/// Reads the top-level table, except for `tree`. Does not check the constraints that span several
+/// tables.
 fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
     let name = top.require("name")?;
     let mut expect = Expect::default();
@@ -273,6 +276,7 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
             .map(|v| read_workload(v.table("[[workload]]")?))
             .collect::<Result<_, _>>()?,
     };
+    // The profile `none` is stored under its former name, `calm`.
     let (random, whole) = match top.get("random") {
         None => (None, false),
         Some(value) => {
@@ -318,6 +322,7 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
     Ok(scenario)
 }
 
+/// Whether the scenario has programs, and nothing that needs a built-in client.
 fn has_only_programs(top: &Table<'_>) -> bool {
     top.has("program") && !["workload", "hold", "op"].iter().any(|key| top.has(key))
 }

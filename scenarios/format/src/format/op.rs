@@ -126,11 +126,13 @@ pub(super) fn read(table: Table<'_>) -> Result<Op, FormatError> {
     Ok(op)
 }
 
+/// Reads the operations of a `multi` or `multi_read`. `what` names one of them in errors.
 fn read_multi_ops(value: &Value<'_>, what: &'static str) -> Result<Vec<Op>, FormatError> {
     let parts = value.list()?;
     parts.iter().map(|part| read(part.table(what)?)).collect()
 }
 
+/// Reads `mode`, together with the `ttl` that the TTL modes require.
 fn read_create_mode(table: &Table<'_>) -> Result<CreateMode, FormatError> {
     let value = table.get("mode");
     let mode = value

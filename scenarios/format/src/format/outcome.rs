@@ -151,6 +151,7 @@ impl fmt::Display for Allowed {
 /// The actual outcome of an operation.
 #[derive(Clone, Copy, PartialEq, Debug)]
 enum Actual<'a> {
+    /// The operation's trigger did not fire, or its client had stopped.
     NotInvoked,
     Ok(&'a Reply),
     Error(ErrorCode),
@@ -267,6 +268,7 @@ fn last_events(history: &[HistoryEvent]) -> BTreeMap<CallId, &HistoryKind> {
     last
 }
 
+/// Derives an operation's outcome from its last history event, which is `None` if it has no events.
 fn actual_outcome(last_event: Option<&HistoryKind>) -> Actual<'_> {
     match last_event {
         None => Actual::NotInvoked,

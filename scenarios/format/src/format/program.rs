@@ -15,6 +15,8 @@ use zabsim_simulator::{
 /// thousands of times.
 const RESTART_US_MIN: u64 = 100_000;
 
+/// Reads and validates all `[[program]]` tables. Also declares the programs' names, so that faults
+/// can use them as targets.
 pub(super) fn read(top: &Table<'_>) -> Result<Vec<ProgramSpec>, FormatError> {
     let (mut programs, mut names) = (Vec::new(), BTreeSet::new());
     let mut budget = PatternBudget::default();
@@ -139,6 +141,7 @@ fn read_name(value: &Value<'_>) -> Result<String, FormatError> {
     Ok(name.to_string())
 }
 
+/// Reads the variables in the table's `environment` key, as pairs of name and value.
 pub(super) fn read_environment(table: &Table<'_>) -> Result<Vec<(String, String)>, FormatError> {
     let Some(variables) = table.get("environment") else {
         return Ok(Vec::new());
@@ -161,6 +164,7 @@ fn read_restart(value: &Value<'_>) -> Result<u64, FormatError> {
     }
 }
 
+/// Reads `run`: the executable, followed by its arguments.
 pub(super) fn read_run(value: &Value<'_>) -> Result<Vec<String>, FormatError> {
     if value.is_str() {
         return Err(value.error(
@@ -196,6 +200,9 @@ fn read_claims(
     }
 }
 
+/// Reads one claim. A claim is a rule that derives from the program's output when the program
+/// assumes that it holds a resource. `from` matches the line that starts the claim, and `until` the
+/// line that ends it.
 fn read_claim(
     value: &Value<'_>,
     budget: &mut PatternBudget,

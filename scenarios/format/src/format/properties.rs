@@ -114,6 +114,7 @@ pub(super) fn read_claim_options(claim: &Table<'_>) -> Result<ClaimOptions, Form
     Ok(options)
 }
 
+/// Reads `poll`: the command (`run`) or URL (`http`) to query, and the interval (`every`).
 fn read_poll(value: &Value<'_>) -> Result<Poll, FormatError> {
     let table = value.table("`poll`")?;
     let (run, http, every_us) = (
@@ -143,6 +144,7 @@ fn read_poll(value: &Value<'_>) -> Result<Poll, FormatError> {
 struct Pairs(Vec<String>);
 
 impl Pairs {
+    /// Appends `value` without quotes.
     fn raw(mut self, key: &str, value: Option<impl std::fmt::Display>) -> Pairs {
         self.0.extend(value.map(|value| format!("{key} = {value}")));
         self
@@ -160,6 +162,7 @@ impl Pairs {
         self.text(key, &us.map(duration_text))
     }
 
+    /// Formats the pairs as an inline table.
     fn table(self) -> String {
         format!("{{ {} }}", self.0.join(", "))
     }

@@ -6,6 +6,8 @@ use super::reader::{FormatError, Table, Value};
 use std::collections::BTreeMap;
 use zabsim_simulator::plan::{RealServerSettings, ServerProgram};
 
+/// Reads `[server]`. Returns `None` if the scenario has no such table and so uses the built-in
+/// servers.
 pub(super) fn read(top: &Table<'_>) -> Result<Option<RealServerSettings>, FormatError> {
     let Some(value) = top.get("server") else {
         return Ok(None);

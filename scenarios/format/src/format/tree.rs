@@ -70,6 +70,7 @@ impl Scenario {
     }
 }
 
+/// Reads the tree from a history file (`.jsonl`), or else from a server's data directory.
 fn load(path: &Path) -> Result<LoadedTree, String> {
     let (tree, warnings) = if crate::text_file::has_extension(path, "jsonl") {
         (read_history(path)?, Vec::new())
@@ -82,6 +83,7 @@ fn load(path: &Path) -> Result<LoadedTree, String> {
     Ok(LoadedTree { start, warnings })
 }
 
+/// Reads the initial tree of a history file.
 fn read_history(path: &Path) -> Result<InitialTree, String> {
     let invalid = |reason: &dyn std::fmt::Display| format!("{}: {reason}", path.display());
     let file = File::open(path).map_err(|error| invalid(&error))?;
@@ -97,11 +99,13 @@ fn read_history(path: &Path) -> Result<InitialTree, String> {
     InitialTree::new(zxid, sessions, nodes.cloned().collect()).map_err(|error| invalid(&error))
 }
 
-/// Removes a leading `{here}/`, because a relative path already starts at that directory.
+/// Removes a leading `{here}/`, the placeholder for zabsim's working directory. The placeholder
+/// is redundant, because a relative path already starts at that directory.
 pub(super) fn without_here(path: &str) -> &str {
     path.strip_prefix("{here}/").unwrap_or(path)
 }
 
+/// Reads the `tree` key, if present, and stores its path in `scenario`.
 pub(super) fn read(top: &Table<'_>, scenario: &mut Scenario) -> Result<(), FormatError> {
     if let Some(value) = top.get("tree") {
         match value.str()? {

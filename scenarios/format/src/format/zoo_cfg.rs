@@ -12,6 +12,7 @@ use std::path::Path;
 use zabsim_simulator::plan::Ensemble;
 use zabsim_types::ServerId;
 
+/// The maximum size of a configuration file.
 const BYTES_MAX: u64 = 1 << 20;
 
 /// Each key's line number and value.
@@ -122,6 +123,8 @@ fn members(settings: &Properties) -> Result<Ensemble, String> {
     Ok(ensemble)
 }
 
+/// Copies the timeouts, limits and feature flags from `settings` to `ensemble`. Fails if a value is
+/// out of range, or if the file does not look like a `zoo.cfg`.
 fn apply_settings(settings: &Properties, ensemble: &mut Ensemble) -> Result<(), String> {
     if !settings.contains_key("tickTime") && !settings.contains_key("dataDir") {
         return Err("neither tickTime nor dataDir is set\nhint: specify a zoo.cfg".to_owned());

@@ -9,6 +9,7 @@ use zabsim_wire::{ClientConnection, Event, Limits, ServerConnection};
 /// A client and a server with a recorder between them.
 struct Fixture<'a> {
     recorder: Recorder<&'a mut Vec<u8>>,
+    /// The recorder's ID of the current connection.
     id: u64,
     client: ClientConnection,
     server: ServerConnection,
@@ -34,7 +35,7 @@ impl Fixture<'_> {
         }
     }
 
-    /// Opens a new connection and attaches `session` to it.
+    /// Opens a connection that requests `session`. The server grants the session 0x100.
     fn connects(&mut self, session: SessionId) {
         self.connects_and_receives(session, SessionId(0x100));
     }

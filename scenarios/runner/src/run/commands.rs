@@ -1,4 +1,5 @@
-//! `commands.json`: which executables a saved run started, and the environment that selected them.
+//! Saves and reads `commands.json`, which records the executables that a run started and the
+//! environment that selected them. A replay uses the file to start the same executables.
 
 use serde::{Deserialize, Serialize};
 use std::path::Path;
@@ -12,6 +13,7 @@ pub const FILE: &str = "commands.json";
 /// The version of the file's format.
 const SCHEMA: u32 = 1;
 
+/// The maximum size of a `commands.json` that is read.
 const BYTES_MAX: u64 = 16 << 20;
 
 /// The fixed `PATH` that runs used in the versions of zabsim that did not write `commands.json`.

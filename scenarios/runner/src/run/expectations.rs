@@ -41,6 +41,7 @@ struct Findings {
 
 /// A run and the scenario that it is evaluated against.
 struct Run<'a> {
+    /// The scenario as the user wrote it.
     scenario: &'a Scenario,
     /// The scenario with this seed's random choices.
     generated: &'a Scenario,
