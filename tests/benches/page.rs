@@ -17,6 +17,7 @@ fn main() {
             .to_owned()
     };
     let mut scenario = library::find("standard").expect("a library scenario");
+    // Lengthen the run to 110 s of virtual time, which gives over 200,000 events.
     scenario.plan.safety_us = 110_000_000;
     std::fs::write(path("long.toml"), scenario.to_toml()).expect("a writable directory");
     zabsim(["run", &path("long.toml"), "--out", &path("run")]);

@@ -54,6 +54,7 @@ impl Browser {
         Some(Browser::launch(&program))
     }
 
+    /// Starts the browser executable `program`, and attaches to a new blank page.
     fn launch(program: &Path) -> Browser {
         let profile = tempfile::tempdir().expect("a directory for the browser's profile");
         // Chromium reads commands from file descriptor 3 and responds on 4. A shell sets up these

@@ -14,7 +14,8 @@ pub use zabsim_scenarios::spread::spread;
 /// The result of a command.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Ran {
-    /// The exit code.
+    /// The exit code: 0 for success, 1 for a violation, 2 for invalid input, 3 for a stuck run, 4
+    /// for a replay that diverged, 5 for a crash, and 6 for an undecided result.
     pub code: u8,
     /// The text written to stdout.
     pub out: String,

@@ -21,7 +21,8 @@ use zabsim_types::run::RunReport;
 /// A parser's name and entry point.
 pub type Reader = (&'static str, fn(&[u8]) -> bool);
 
-/// All parsers. Each returns whether it accepted the input.
+/// The entry points of this module and of the module `wire`. Each returns whether it accepted the
+/// input.
 pub const ALL: [Reader; 14] = [
     ("scenario", scenario),
     ("saved_run", saved_run),

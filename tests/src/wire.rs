@@ -144,7 +144,8 @@ pub fn good_requests() -> Vec<u8> {
     client.take_output()
 }
 
-/// Returns valid server bytes that respond to [`good_requests`].
+/// Returns valid server bytes for the connection of [`good_requests`]: a connect response, a watch
+/// event in place of the ping's reply, and the reply to the `getData`.
 pub fn good_replies() -> Vec<u8> {
     let mut server = ServerConnection::new(Limits::default());
     server.receive(&good_requests());

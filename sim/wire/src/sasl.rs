@@ -1,4 +1,5 @@
-//! SASL on the client port: verifying a login, or relaying and observing a real server's.
+//! SASL on the client port: verifies a client's login, or relays the login to a real server and
+//! observes the result. A *token* is one message of a SASL exchange.
 //!
 //! A relayed token is an `addAuth` request with the scheme [`SASL_TOKEN`] and one character per
 //! byte. Its reply is a [`Reply::Data`] that holds the server's token.

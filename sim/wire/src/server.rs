@@ -136,6 +136,7 @@ pub struct ServerConnection {
     written: usize,
     /// The reason for a close that `poll_event` has yet to report.
     closed: Option<Closed>,
+    /// How the driver must close the socket, or `None` while the connection is open.
     ending: Option<Ending>,
     login: Login,
     /// The request that reports the client's certificate, until it is passed to the server.
@@ -154,6 +155,8 @@ enum Phase {
     /// Waiting for the server's connect response. Later requests are held, because the Java
     /// client's Netty transport sends them without waiting.
     AwaitingSession {
+        /// Whether the request had the optional `readOnly` byte, so that the response needs one
+        /// too.
         has_read_only: bool,
     },
     /// The session is established, and requests are passed to the server.
@@ -199,6 +202,7 @@ enum Expected {
         error: ErrorCode,
         is_sasl: bool,
     },
+    /// The rejection of a request that the codec does not pass to the server.
     Refused(Refusal),
 }
 
@@ -414,12 +418,14 @@ impl ServerConnection {
     }
 
     /// Stops reading requests, and prepares to reply with `error` and close the connection.
+    /// `is_sasl` is whether the denied request is a SASL request.
     fn deny(&mut self, error: ErrorCode, is_sasl: bool) -> (Expected, ClientFrame) {
         self.phase = Phase::Rejecting;
         self.input.clear();
         (Expected::Denied { error, is_sasl }, ClientFrame::Ping)
     }
 
+    /// Whether the unanswered requests and unsent frames have reached a limit that pauses reading.
     fn is_throttled(&self) -> bool {
         let frames = self.pending.len() + self.unsent.len();
         frames >= self.limits.requests || self.bytes >= self.limits.bytes

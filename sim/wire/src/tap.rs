@@ -19,7 +19,7 @@ pub enum ObservedFrame {
     /// watch event.
     Answered(Option<u64>, ServerFrame),
     /// An undecodable frame or a stream of another protocol. The text describes the problem, and
-    /// shows the first bytes of a frame.
+    /// includes the first bytes of an undecodable frame.
     Unreadable(String),
 }
 
@@ -204,6 +204,7 @@ fn unreadable_event(error: &DecodeError, frame: &[u8]) -> ObservedFrame {
     ObservedFrame::Unreadable(format!("{error}: {}", hex_prefix(frame)))
 }
 
+/// Formats the first `HEX_BYTES_MAX` bytes of `frame` in hexadecimal.
 fn hex_prefix(frame: &[u8]) -> String {
     let shown = frame
         .iter()

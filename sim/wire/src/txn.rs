@@ -91,6 +91,7 @@ pub enum NodeLife {
 
 type DecodeResult<T> = Result<T, DecodeError>;
 
+/// The record name that decoding errors report.
 const RECORD: &str = "transaction";
 
 impl Txn {
@@ -112,6 +113,7 @@ impl Txn {
     }
 }
 
+/// Decodes the body of a transaction whose opcode is `kind`.
 fn read_change(reader: &mut Reader<'_>, kind: i32) -> DecodeResult<Change> {
     Ok(match kind {
         CREATE_SESSION => Change::CreateSession {
@@ -136,6 +138,7 @@ fn read_change(reader: &mut Reader<'_>, kind: i32) -> DecodeResult<Change> {
             path: reader.text("path")?,
         },
         ERROR => Change::Error(reader.int("err")?),
+        // Each operation takes at least 8 bytes: its opcode and the length of its body.
         MULTI => Change::Multi(reader.vector("txns", 8, |reader| {
             let kind = reader.int("type")?;
             // ZooKeeper never nests multis, and unbounded nesting would overflow the stack.
@@ -149,6 +152,7 @@ fn read_change(reader: &mut Reader<'_>, kind: i32) -> DecodeResult<Change> {
             return Err(DecodeError {
                 record: RECORD,
                 field: "type",
+                // The byte offset of `type` in the transaction's header.
                 at: 28,
                 cause: Cause::Unknown {
                     found,

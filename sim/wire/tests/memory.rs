@@ -8,8 +8,10 @@ use zabsim_wire::{Event, Limits, ServerConnection};
 #[global_allocator]
 static ALLOCATED: PeakAlloc = PeakAlloc;
 
+/// Returns a connection that has completed its handshake.
 fn open_connection() -> ServerConnection {
     let mut server = ServerConnection::new(Limits::default());
+    // A 44-byte connect request that is all zeros, except for the password length of 16.
     let mut connect = vec![0; 4 + 44];
     connect[3] = 44;
     connect[4 + 27] = 16;
@@ -59,6 +61,8 @@ fn memory_use_is_bounded() {
 }
 
 fn decoding_allocates_less_than_ten_times_the_frame_size() {
+    // The opcodes are 1 (`create`), 5 (`setData`), 13 (`check`), 14 (`multi`) and 101
+    // (`setWatches`). Each item count is chosen so that the items fill about 1 MB.
     let int = |items: i32| items.to_be_bytes();
     let check = [&int(13)[..], &[0], &int(-1), &int(0), &int(0)].concat();
     let set_watches = |items| [&[0; 8][..], &int(items)].concat();

@@ -3,6 +3,9 @@
 //!
 //! The oracle, which implements ZAB's safety invariants, checks every step. After the faults end,
 //! the ensemble must recover and agree.
+//!
+//! `ZAB_CASES` sets the number of seeds, and `ZAB_SEED` runs a single seed. If `ZAB_ALOUD` is set,
+//! each run prints its transcript.
 
 #![expect(
     clippy::disallowed_methods,
@@ -45,6 +48,7 @@ fn random_ensemble(seed: u64) -> Bus {
         config
     });
     let mut bus = Bus::new(seed, configs);
+    // A rate of n means "one in n", and 0 disables the fault.
     bus.faults = Faults {
         jitter: true,
         crash: [0, 400, 1_500][rng.below(3) as usize],
@@ -61,8 +65,9 @@ fn uses_reconfiguration(seed: u64) -> bool {
     seed % 4 == 1
 }
 
-/// Generates a random configuration of voters and observers, or returns `None` if 20 attempts have
-/// too few voters. If a disk may be wiped, the other voters must still form a quorum.
+/// Generates a random configuration of voters and observers, or returns `None` if 20 attempts all
+/// yield too few voters. If the seed allows a disk wipe, the configuration has at least three
+/// voters, so that a quorum survives the wipe.
 fn random_configuration(bus: &mut Bus, seed: u64) -> Option<QuorumConfig> {
     let min_voters = if seed.is_multiple_of(5) { 3 } else { 1 };
     for _ in 0..20 {

@@ -339,6 +339,7 @@ fn elected_leader() -> (Solo, [zab::LinkId; 2]) {
     (solo, links)
 }
 
+/// Returns a FOLLOWERINFO with this acceptedEpoch. `blank` is whether the sender's disk is blank.
 fn follower_info(accepted: u32, blank: bool) -> Message {
     Message::LearnerInfo {
         accepted: Epoch(accepted),
@@ -348,6 +349,7 @@ fn follower_info(accepted: u32, blank: bool) -> Message {
     }
 }
 
+/// Returns an ACKEPOCH. `current` is `None` if the sender had already accepted the epoch.
 fn ack_epoch(current: Option<u32>, last: Zxid) -> Message {
     Message::AckEpoch {
         last,

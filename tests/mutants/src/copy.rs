@@ -49,7 +49,7 @@ pub fn mutant(number: u32) -> bool {
 }
 "#;
 
-/// Copies the files that git tracks.
+/// Copies the files that git tracks in `from` to `to`, except for test data and pictures.
 pub fn copy(from: &Path, to: &Path) -> Result<(), String> {
     let listed = Command::new("git")
         .args([
@@ -143,7 +143,8 @@ pub fn sample(root: &Path, seed: u64, count: usize) -> Result<Vec<Mutant>, Strin
     Ok(sampled)
 }
 
-/// Writes the mutants into the copied sources in `to`.
+/// Reads the original files in `from`, and writes them to `to` with the mutants inserted. Also adds
+/// the `mutant` function to the copy.
 pub fn apply(from: &Path, to: &Path, mutants: &[Mutant]) -> Result<(), String> {
     let files: BTreeSet<&PathBuf> = mutants.iter().map(|mutant| &mutant.file).collect();
     for file in files {

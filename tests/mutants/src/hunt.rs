@@ -1,5 +1,6 @@
 //! Runs a campaign (many seeds) of the scenario `swarm` against each mutant, and classifies the
-//! result. The *baseline* is the same campaign with no mutant active.
+//! result. The *baseline* is the same campaign with no mutant active. A *mutant* is a small
+//! deliberate change to the server code, and a run's *trace hash* is a hash of all its events.
 
 use crate::copy::Mutant;
 use serde_json::Value;

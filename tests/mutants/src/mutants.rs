@@ -40,6 +40,7 @@ fn main() -> ExitCode {
     }
 }
 
+/// Samples and builds the mutants, tests each of them, and prints the results and the score.
 fn run(arguments: &Arguments) -> Result<(), String> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let root = root.canonicalize().map_err(|error| error.to_string())?;
@@ -53,6 +54,7 @@ fn run(arguments: &Arguments) -> Result<(), String> {
     // Sample extra mutants, because some will not compile.
     let sample_size = arguments.changes + arguments.changes / 4;
     let mut mutants = copy::sample(&root, arguments.seed, sample_size)?;
+    // Remove the mutants that do not compile, until the copy compiles.
     loop {
         copy::copy(&root, &sources)?;
         copy::apply(&root, &sources, &mutants)?;

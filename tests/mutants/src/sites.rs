@@ -1,8 +1,8 @@
 //! Finds the mutation sites in a source file. A mutation changes a comparison operator, swaps `&&`
 //! and `||`, swaps `+ 1` and `- 1`, or deletes a statement.
 //!
-//! Tests, formatting code and injected bugs are skipped. Statements that emit a note or a coverage
-//! mark are skipped too, because they only inform the simulator and do not affect the servers.
+//! Tests, formatting code and injected bugs are skipped. So are statements that only report an
+//! event to the simulator (a *note* or a *coverage mark*), because they do not affect the servers.
 
 use proc_macro2::Span;
 use std::ops::Range;
@@ -139,6 +139,7 @@ impl<'ast> Visit<'ast> for Finder<'_> {
         }
     }
 
+    // A mutant is selected at run time, so constants, statics and types cannot be mutated.
     fn visit_item_const(&mut self, _: &'ast syn::ItemConst) {}
 
     fn visit_item_static(&mut self, _: &'ast syn::ItemStatic) {}
@@ -209,6 +210,7 @@ fn is_for_tests(attribute: &syn::Attribute) -> bool {
     path.is_ident("test") || path.is_ident("cfg") && is_cfg_test()
 }
 
+/// Whether `expr` is a `let` condition, or a chain of conditions that contains one.
 fn has_let(expr: &Expr) -> bool {
     match expr {
         Expr::Let(_) => true,

@@ -11,6 +11,7 @@ use zabsim_scenarios::library::LIBRARY;
 use zabsim_tests::{Ran, zabsim};
 use zabsim_types::run::RUN_SCHEMA;
 
+/// The first two lines of most test scenarios. The text that a test adds starts on line 3.
 const SCENARIO_HEADER: &str = "name = \"bad\"\nabout = \"Bad.\"\n";
 
 fn temp_dir() -> TempDir {
@@ -404,10 +405,11 @@ fn an_output_directory_under_a_file_is_rejected() {
     );
 }
 
-/// If any of a run's four files cannot be written or renamed, the save leaves no file behind.
+/// If one of a run's files cannot be written to its temporary `.part` name or renamed, the save
+/// leaves no file behind.
 #[test]
 fn a_partly_failed_save_leaves_no_files() {
-    for overwrite_error in [
+    for blocked_name in [
         ".run.json.part",
         ".scenario.toml.part",
         ".trace.txt.part",
@@ -417,10 +419,9 @@ fn a_partly_failed_save_leaves_no_files() {
     ] {
         let dir = temp_dir();
         // A non-empty directory cannot be replaced by a file.
-        fs::create_dir_all(dir.path().join(overwrite_error).join("x"))
-            .expect("the path is created");
+        fs::create_dir_all(dir.path().join(blocked_name).join("x")).expect("the path is created");
         assert_out_rejected(dir.path(), &["cannot write", "nothing was left behind"]);
-        assert_eq!(entries(dir.path()), [overwrite_error]);
+        assert_eq!(entries(dir.path()), [blocked_name]);
     }
 }
 
@@ -643,7 +644,8 @@ fn mangled_scenarios_are_read_or_refused_but_never_panic() {
     );
 }
 
-/// A corrupt journal line is skipped and reported, and the other runs are still read.
+/// A campaign's journal (`campaign.jsonl`) has one line per run. A corrupt line is skipped and
+/// reported, and the other runs are still read.
 #[test]
 fn a_corrupt_journal_line_is_skipped() {
     let released = concat!(
@@ -698,6 +700,7 @@ fn a_journal_without_a_valid_run_reports_each_line() {
     let journal = dir.path().join("campaign.jsonl");
     let out = dir.path().join("made");
     let (journal, out) = (path_str(&journal), path_str(&out));
+    // `code` is 0 if each command must succeed, and 1 if each must fail.
     let assert_commands = |lines: &[String], code: i32| {
         fs::write(journal, lines.join("\n") + "\n").expect("the file is writable");
         for command in [

@@ -100,6 +100,7 @@ fn a_saved_run_records_and_replays_its_injected_bugs() {
         serde_json::from_str(&text).expect("a report")
     };
     let report = read();
+    // `planted` lists the injected bugs by catalog ID, and `consulted` those that were reached.
     assert_eq!(report.planted, ["fear#22", "fear#37"]);
     assert_eq!(report.consulted, ["fear#22"]);
     assert_eq!(zabsim(["replay", saved]).code, 0);
@@ -182,9 +183,9 @@ fn reworded(report: &RunReport) -> RunReport {
     serde_json::from_value(json).expect("a report")
 }
 
-/// Stored journals and `--after` identify failures by these fingerprints, so rewording a message
-/// must not change this snapshot. Failures that had distinct fingerprints at commit 4983420 must
-/// also stay distinct.
+/// A fingerprint identifies a failure independently of its seed. Stored campaign journals and
+/// `--after` rely on fingerprints, so rewording a message must not change this snapshot. Failures
+/// that had distinct fingerprints at commit 4983420 must also stay distinct.
 #[test]
 fn the_failures_of_the_scripts_keep_their_fingerprints() {
     let released = include_str!("../../data/released-4983420/bug-fingerprints.txt");

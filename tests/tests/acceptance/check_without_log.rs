@@ -21,12 +21,14 @@ fn save_history(scenario: &str, seed: u64) -> (TempDir, PathBuf) {
     (dir, history)
 }
 
+/// Runs a scenario and returns its parsed history.
 fn record_history(scenario: &str, seed: u64) -> Recording {
     let (_dir, history) = save_history(scenario, seed);
     let file = fs::File::open(history).expect("the run was saved");
     read(file, &mut |_| {}).expect("a history")
 }
 
+/// Checks `recording`, ignoring the transaction log that was saved with it.
 fn check_without_log(recording: &Recording) -> CheckedHistory {
     let settings = Settings {
         without_log: true,
@@ -63,6 +65,7 @@ fn corrupted_histories_are_refused_without_their_log() {
     let counts = spread(&runs, 2, |(scenario, seed)| {
         let recording = record_history(scenario, *seed);
         let mutator = Mutator::new(&recording.events).expect("a history");
+        // Index 0 counts the rejected histories, and index 1 the undecided ones.
         let mut counts = [0; 3];
         for kind in Corruption::ALL {
             let Some(corrupted) = mutator.corrupt(kind, *seed) else {

@@ -1,5 +1,8 @@
 //! Tests `zabsim check` on znode histories from real servers and from simulated runs, both intact
 //! and corrupted.
+//!
+//! `zabsim check` exits with 0 for a legal history, 1 for an illegal one, 2 for invalid input, and
+//! 6 if its search reaches the effort limit.
 
 use super::runs::first_runs;
 use serde_json::Value;
@@ -95,6 +98,7 @@ fn histories_of_simulated_runs_are_legal() {
     assert!(legal > 36, "{legal}");
 }
 
+/// Whether `line` of a saved history is an entry of the transaction log.
 fn is_txn(line: &str) -> bool {
     line.contains("\"type\":\"txn\"")
 }
@@ -429,6 +433,7 @@ fn the_documented_example_is_a_history() {
 /// The manual documents every operation and line type that a recording may contain.
 #[test]
 fn the_format_reference_is_complete() {
+    // Checks an invalid `line`, and returns the valid names that the error lists after `what`.
     let known = |line: &str, what: &str| {
         let ran = check_lines(&[r#"{"type":"meta","time_ns":1}"#, line]);
         assert_eq!(ran.code, 2, "{ran:?}");

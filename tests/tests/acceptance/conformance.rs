@@ -9,7 +9,9 @@ use zabsim_model::conformance::{Case, parse};
 use zabsim_scenarios::conform::{OnEnsemble, Placement, run_on_ensemble, run_over_tcp};
 use zabsim_tests::{Ran, spread, zabsim};
 
+/// The path of the main file of recorded cases.
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/data/conformance/cases.jsonl");
+/// The content of `FILE`.
 const CASES: &str = include_str!("../../data/conformance/cases.jsonl");
 /// Randomly generated cases, and small cases for behavior that the other files do not cover.
 const EXTRA_CASES: [&str; 2] = [

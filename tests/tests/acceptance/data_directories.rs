@@ -14,12 +14,15 @@ use zabsim_model::{InitialNode, InitialTree};
 use zabsim_tests::{Ran, zabsim};
 use zabsim_types::parent_of;
 
+/// The intact sample directories. Each is named after the ZooKeeper version that wrote it and the
+/// compression of its snapshots.
 const WRITTEN_BY: [&str; 4] = ["3.4.14-plain", "3.8.0-plain", "3.9.5-gz", "3.9.5-snappy"];
 
 const ZOO_CFG: &str = "# A production ensemble\ntickTime=500\ninitLimit = 7\nsyncLimit: 3\n\
     dataDir=/var/lib/zookeeper\nsnapCount=1234\nserver.11=a:2888:3888\nserver.12=b:2888:3888\n\
     server.13=c:2888:3888;2181\nserver.14=d:2888:3888:observer\n";
 
+/// Returns the path of the sample directory `name`.
 fn data(name: &str) -> PathBuf {
     let all = Path::new(env!("CARGO_MANIFEST_DIR")).join("data/datadirs");
     all.join(name)
@@ -29,6 +32,7 @@ fn text(path: &Path) -> &str {
     path.to_str().expect("a UTF-8 path")
 }
 
+/// Recovers the tree that a server would load from `directory`.
 fn load(directory: &Path) -> Result<InitialTree, Error> {
     Ok(recover(&Directory::open(directory)?)?.tree)
 }
@@ -243,6 +247,7 @@ fn a_run_from_a_tree_passes_under_faults_and_replays_without_the_directory() {
     }
 }
 
+/// Parses a scenario that refers to a `zoo.cfg` with this content. `keys` is additional TOML.
 fn scenario_with(zoo_cfg: &[u8], keys: &str) -> Result<Scenario, String> {
     let work = tempfile::tempdir().expect("a temporary directory");
     let file = work.path().join("zoo.cfg");

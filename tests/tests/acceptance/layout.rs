@@ -147,8 +147,8 @@ fn source_dir(directory: &str) -> PathBuf {
     root.join(directory).join("src")
 }
 
-/// Reads the file of `module` and, recursively, of its submodules. The crate root is the module
-/// `""`.
+/// Reads the file of `module` and, recursively, of its submodules. Adds each file to `files`.
+/// `directory` is the crate's `src`.
 fn read(directory: &Path, module: &str, files: &mut BTreeMap<String, File>) {
     let places = match module {
         "" => [directory.join("lib.rs"), PathBuf::new()],
@@ -197,6 +197,8 @@ type Uses<'a> = BTreeMap<&'a str, BTreeSet<&'a str>>;
 fn cycles(used: &Uses<'_>) -> Vec<String> {
     let mut found = BTreeSet::new();
     for &start in used.keys() {
+        // Search breadth-first. `before` maps each node to its predecessor on the path from
+        // `start`.
         let mut before = BTreeMap::new();
         let mut next = VecDeque::from([start]);
         while let Some(module) = next.pop_front() {
@@ -304,6 +306,7 @@ impl Imports {
             return Some((child, true));
         }
         let here = Some((module.as_str(), false));
+        // The depth limit ends the search if re-exports form a cycle.
         if file.items.contains(name) || depth > 8 {
             return here;
         }

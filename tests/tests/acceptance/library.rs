@@ -62,8 +62,9 @@ fn every_scenario_ends_as_its_file_expects() {
     assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
-/// Within a few seeds, each scenario in `scenarios/situations` fires all of its faults and reaches
-/// all of the coverage marks that it expects.
+/// A situation is a scenario in `scenarios/situations` that provides a starting state for random
+/// runs. Within a few seeds, each must fire all of its faults and reach all of the coverage marks
+/// (labeled code paths) that it expects.
 #[test]
 fn every_situation_reaches_its_marks() {
     let problems = spread(situations::all(), THREADS, |situation| {

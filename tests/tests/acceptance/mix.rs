@@ -1,5 +1,5 @@
-//! Tests that the benchmark's workload issues every kind of request and gets both successes and
-//! errors.
+//! Tests that the workload of `standard`, the scenario used as a benchmark, issues every kind of
+//! request and gets both successes and errors.
 
 use std::collections::BTreeMap;
 use zabsim_scenarios::library;

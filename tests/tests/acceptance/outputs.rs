@@ -50,6 +50,7 @@ fn mask_check_count(line: &str) -> String {
     }
 }
 
+/// The introduction that `zabsim` prints when it has no arguments.
 #[test]
 fn the_tour() {
     insta::assert_snapshot!(Session::new().run_command("zabsim").transcript);
@@ -102,6 +103,7 @@ fn a_lock_from_an_article() {
     });
 }
 
+/// The panic message of a failing Rust test, followed by the explanation of its saved run.
 #[test]
 fn a_failed_cargo_test() {
     let reported = std::thread::Builder::new()

@@ -51,11 +51,13 @@ fn valid_inputs() -> Vec<Vec<u8>> {
     ]
 }
 
+/// An assertion record in the format of the Antithesis SDK.
 const ASSERTION: &str = concat!(
     r#"{"antithesis_assert": {"assert_type": "always", "message": "m", "hit": true, "#,
     r#""must_hit": true, "condition": false, "location": {"file": "f", "begin_line": 1}}}"#
 );
 
+/// A register history in Jepsen's EDN format.
 const EDN: &str = "\
 {:process 0, :type :invoke, :f :write, :value 1}
 {:process 1, :type :invoke, :f :read, :value nil}

@@ -1,6 +1,6 @@
 //! Tests that the recipe scenarios detect the broken locks from published articles, and bugs that
-//! affect two recipes. `scenarios/src/bug_catalog/home_scenarios.rs` tests each bug in its own
-//! scenario.
+//! affect two recipes. A *recipe* is a client-side algorithm, such as a lock or a cache.
+//! `scenarios/src/bug_catalog/home_scenarios.rs` tests each bug in its own scenario.
 
 use zab::{Bug, InjectedBugs};
 use zabsim_scenarios::library::find;

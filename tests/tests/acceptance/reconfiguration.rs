@@ -21,6 +21,7 @@ struct ReconfigRequest {
     joining: Option<String>,
     leaving: Option<String>,
     new_members: Option<String>,
+    /// The version that the current configuration must have, or −1 for any version.
     from_config: i64,
 }
 

@@ -516,6 +516,8 @@ fn only_visible_faults_get_a_row() {
     }
     std::fs::write(&scenario, text).expect("the file is writable");
     let page = page_of(scenario.to_str().expect("a UTF-8 path"), None);
+    // Opens the report at the URL fragment `place`. Returns the vertical offset in pixels of the
+    // first server's row, which grows with the number of fault rows.
     let mut first_lane = |place: &str| {
         browser.open_at(&page.file, place, READY);
         browser.wait_for("document.querySelector('.of-server').offsetTop > 0");

@@ -42,6 +42,7 @@ fn first_run(entry: &Entry) -> FirstRun {
     }
 }
 
+/// Runs a library scenario with `seed`, without saving the run.
 pub(crate) fn run(entry: &Entry, seed: u64) -> RunReport {
     let scenario = entry.scenario().expect("library scenarios are valid");
     run_scenario(&scenario, entry.name, seed, false).report

@@ -79,7 +79,7 @@ impl TestDir {
     }
 }
 
-/// Shrinks seed 1 of `scenario`, using at most `budget` runs.
+/// Shrinks seed 1 of `scenario` on `threads` threads, using at most `budget` runs.
 fn shrink_scenario(scenario: &Scenario, budget: u64, threads: usize) -> Shrunk {
     let request = Request {
         scenario,
@@ -101,6 +101,8 @@ fn loss() -> Scenario {
     Scenario::parse("loss.toml", LOSS).unwrap_or_else(|error| panic!("{error}"))
 }
 
+/// Runs `scenario`, and returns the fingerprint that identifies its failure, or `None` if it
+/// passes.
 fn fingerprint(scenario: &Scenario, seed: u64) -> Option<Fingerprint> {
     Fingerprint::of(&run_scenario(scenario, "shrunk", seed, false).report)
 }

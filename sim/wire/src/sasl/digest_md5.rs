@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 /// ZooKeeper uses this fixed name as the realm and in place of the server's hostname.
 const REALM: &str = "zk-sasl-md5";
 
+/// The `digest-uri` that a client must send: the service name and the hostname.
 const DIGEST_URI: &str = "zookeeper/zk-sasl-md5";
 
 /// The maximum size of a client's response in bytes, as set by RFC 2831.
@@ -88,6 +89,7 @@ impl Response {
         let Some(password) = accounts.get(&user) else {
             return Err(SaslProblem::UnknownUser(user));
         };
+        // `a1` and `a2` are the hashes of A1 and A2 in RFC 2831, section 2.1.2.1.
         let secret = md5(&[&to_bytes(&user), REALM.as_bytes(), &to_bytes(password)]);
         let mut a1: Vec<&[u8]> = vec![&secret, nonce.as_bytes(), client_nonce];
         a1.extend(self.get("authzid"));
@@ -104,7 +106,8 @@ impl Response {
     }
 }
 
-/// Splits a quoted or plain value from the start of `text`.
+/// Splits a quoted or plain value from the start of `text`. Returns the value and the remaining
+/// text, or `None` if the closing quote is missing.
 fn split_value(text: &[u8]) -> Option<(Vec<u8>, &[u8])> {
     let Some(quoted) = text.strip_prefix(b"\"") else {
         let end = text.iter().position(|byte| *byte == b',');

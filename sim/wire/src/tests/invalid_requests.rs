@@ -1,4 +1,8 @@
 //! Tests of requests that the codec rejects, and of unusual ones that it must accept.
+//!
+//! Requests and replies are written as hex dumps, with a space between fields. `opcode.rs` names
+//! the numeric opcodes. A reply consists of its length, xid, zxid and error code, followed by any
+//! body.
 
 use super::{drain_events, drain_output, from_hex, open_connection};
 use crate::{Closed, Ending, Event, Limits, Refusal};

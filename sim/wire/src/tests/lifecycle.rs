@@ -7,6 +7,7 @@ use zabsim_types::{
     WatchKind, Xid, ZPath, Zxid,
 };
 
+/// A ping request: the length, the xid −2 and the opcode 11.
 const PING: &str = "00000008 fffffffe 0000000b";
 
 #[test]
@@ -84,6 +85,7 @@ fn the_connection_closes_after_the_response_to_a_four_letter_word() {
 
 #[test]
 fn an_invalid_first_frame_closes_without_a_response() {
+    // The cases are the unknown word "nope", a negative length and a truncated connect request.
     let short = "0000001b 00000000 0000000000000000 00000fa0 0000000000000000 000000";
     for (first, opened) in [("6e6f7065", false), ("ffffffff", false), (short, true)] {
         let mut server = ServerConnection::new(Limits::default());
@@ -98,6 +100,7 @@ fn an_invalid_first_frame_closes_without_a_response() {
 /// A four-letter word is recognized only at the start. Later it is an invalid length.
 #[test]
 fn an_oversized_length_prefix_closes_the_connection() {
+    // The first length is "ruok" in ASCII.
     for length in [0x7275_6f6b, 101] {
         let frame_bytes = 100;
         let mut server = open_connection(Limits {
@@ -203,6 +206,7 @@ fn a_client_that_does_not_read_events_is_disconnected() {
 fn close_flushes_queued_frames_and_reset_discards_them() {
     for resets in [false, true] {
         let mut server = open_connection(Limits::default());
+        // A `closeSession` request with xid 10. Its reply has 20 bytes.
         server.receive(&from_hex("00000008 0000000a fffffff5"));
         let (xid, op) = (Xid(10), Op::CloseSession);
         let requested = ClientFrame::Request { xid, op };

@@ -29,6 +29,7 @@ fn reply_frame(xid: i32, zxid: u64, reply: Reply) -> ServerFrame {
     }
 }
 
+/// Returns the recorded exchanges of one session, in order.
 fn exchanges() -> Vec<Exchange> {
     let time = 0x01a2_9272_345f;
     let created = Stat {

@@ -203,6 +203,7 @@ fn client_frame() -> impl Strategy<Value = ClientFrame> {
     ]
 }
 
+/// Generates any error code except `Ok`.
 fn error() -> impl Strategy<Value = ErrorCode> {
     select(&ErrorCode::ALL[1..])
 }

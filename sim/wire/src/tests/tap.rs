@@ -1,4 +1,5 @@
-//! Tests that a tap decodes both directions and matches replies to their requests.
+//! Tests that a tap (a passive decoder of a connection's traffic) decodes both directions and
+//! matches replies to their requests.
 
 use super::{CONNECT, connect_reply, drain_output, from_hex};
 use crate::{ClientConnection, Event, Limits, ObservedFrame, ServerConnection, Tap};

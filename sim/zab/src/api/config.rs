@@ -26,8 +26,8 @@ pub struct Config {
     /// The initial and the maximum interval for resending election notifications, in microseconds.
     /// The defaults are 200 ms and 60 s.
     pub notify_us: (u64, u64),
-    /// The number of committed transactions kept in memory (`commitLogCount`). A leader sends a
-    /// lagging learner the transactions that it lacks, called a DIFF, from there. The default is
+    /// The number of committed transactions kept in memory (`commitLogCount`). From these, a leader
+    /// sends a lagging learner the transactions that the learner lacks (a DIFF). The default is
     /// 500.
     pub commit_log_count: usize,
     /// The maximum size of a DIFF read from the on-disk log, in bytes. Zero disables such DIFFs.

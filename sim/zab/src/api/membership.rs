@@ -253,7 +253,7 @@ impl Membership {
         is_newer
     }
 
-    /// Returns the membership to store in a snapshot taken at `zxid`. It omits a pending
+    /// Returns the membership to store in a snapshot taken at `zxid`. The result omits a pending
     /// configuration that is later than `zxid`.
     pub(crate) fn up_to(&self, zxid: Zxid) -> Membership {
         let mut known = self.clone();
@@ -316,6 +316,7 @@ mod tests {
     use super::*;
     use crate::Epoch;
 
+    /// Returns the majority configuration of `voters` that transaction ⟨1,`counter`⟩ creates.
     fn majority(counter: u32, voters: &[u8]) -> Arc<Configuration> {
         let quorum = QuorumConfig::majority(voters.iter().map(|id| PeerId(*id)));
         Arc::new(Configuration::new(Zxid::new(Epoch(1), counter), quorum))

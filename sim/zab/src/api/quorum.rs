@@ -248,6 +248,8 @@ mod tests {
         ids.iter().map(|id| PeerId(*id)).collect()
     }
 
+    /// Returns a configuration with these groups of server IDs. `weights` pairs an ID with its
+    /// weight.
     fn hierarchical(groups: &[&[u8]], weights: &[(u8, u32)]) -> QuorumConfig {
         let groups: Vec<BTreeSet<PeerId>> = groups
             .iter()

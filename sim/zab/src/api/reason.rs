@@ -1,6 +1,7 @@
 //! Reasons why a peer steps down, rejects a message or stops.
 //!
-//! Code should match on the variants, because the message texts are meant for people.
+//! Code should match on the variants, because the message texts are meant for people. Upper-case
+//! words such as DIFF are the packet types of [`Message`](crate::Message).
 
 use std::fmt;
 use std::ops::Deref;

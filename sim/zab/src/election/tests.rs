@@ -25,7 +25,8 @@ fn config(id: u8, quorum: &QuorumConfig) -> Config {
     }
 }
 
-/// Returns a vote for server `id`. `zxid` is an epoch and a counter.
+/// Returns a vote for server `id`. `epoch` is the server's currentEpoch, and `zxid` is the epoch
+/// and counter of its last transaction.
 fn vote(id: u8, epoch: u32, zxid: (u32, u32)) -> Vote {
     Vote {
         leader: PeerId(id),
@@ -131,6 +132,8 @@ impl Bus {
         loop {
             let message = self.queue.keys().next().copied();
             let timer = self.timers.iter().map(|(id, at)| (*at, *id)).min();
+            // The time of the next event, and the peer whose timer fires (`None` for a
+            // notification).
             let next = match (message, timer) {
                 (Some((at, _)), Some((due, id))) if due < at => (due, Some(id)),
                 (Some((at, _)), _) => (at, None),
@@ -301,6 +304,7 @@ fn crashed_leader_is_not_joined() {
     for id in 1..=5 {
         bus.start(vote(id, 0, (0, 0)));
     }
+    // Run until just after the election, which takes a few 10 ms hops and the 200 ms finalize wait.
     bus.run(231);
     assert!(bus.states().contains("s5 Leading s5"), "{}", bus.states());
     bus.crash(5);
@@ -439,6 +443,8 @@ fn elections_finish_despite_message_loss() {
     for salt in 0..200u64 {
         let mut bus = Bus::new(&five_voters());
         bus.seq = salt << 32;
+        // Lose two thirds of the notifications, selected by a hash of the time, sender and
+        // receiver. Each `salt` gives a different start time, and therefore different losses.
         bus.is_lost = |now, from, to| {
             let mut h =
                 now.0.wrapping_mul(0x9E37_79B9_7F4A_7C15) ^ u64::from(from) << 8 ^ u64::from(to);

@@ -155,8 +155,8 @@ pub(super) fn chunk_header(snapshot: (u32, Zxid), chunk: &[u8]) -> Payload {
     bytes.as_slice().into()
 }
 
-/// Encodes a snapshot's trailer. `snapshot` is the generation and zxid, and `pieces` is the number
-/// of application chunks.
+/// Encodes a snapshot's trailer. `snapshot` is the generation and zxid, `pieces` is the number of
+/// application chunks, and `has_log` sets the flag `HAS_LOG`.
 pub(super) fn snapshot_trailer(snapshot: (u32, Zxid), pieces: u32, has_log: bool) -> Payload {
     let mut bytes = Vec::with_capacity(TRAILER_LEN);
     bytes.extend_from_slice(&TRAILER_MAGIC.to_le_bytes());

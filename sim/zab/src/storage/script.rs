@@ -10,6 +10,7 @@ use std::collections::VecDeque;
 pub(super) enum Action {
     Append(FileName, Payload),
     Sync(FileName),
+    /// Renames the first file to the second.
     Rename(FileName, FileName),
     Delete(FileName),
     /// Truncates the file to this length in bytes.

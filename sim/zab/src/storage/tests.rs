@@ -209,6 +209,7 @@ fn lose_sectors(content: &mut File, mut seed: u64) {
     let mut at = content.durable;
     while at < content.bytes.len() {
         let end = (at / 16 * 16 + 16).min(content.bytes.len());
+        // Advance a linear congruential generator. Its top bit decides whether the sector is lost.
         seed = seed
             .wrapping_mul(6_364_136_223_846_793_005)
             .wrapping_add(1_442_695_040_888_963_407);

@@ -55,6 +55,7 @@ impl Bus {
             .filter(|(_, event)| matches!(event, Event::AtLink(id, _, _) if *id == link))
             .map(|(key, _)| *key)
             .collect();
+        // `kept` is the number of events that still arrive. `cut` records which ends have lost one.
         let mut kept = self.rng.below(in_flight.len() as u64 + 1);
         let mut cut = [false; 2];
         for key in in_flight {

@@ -116,6 +116,7 @@ impl Node {
 /// A scheduled event. The first `PeerId` is the server that handles it, a `u64` is that server's
 /// incarnation, and a `usize` is the receiving end of a link.
 enum Event {
+    /// Something arrives at one end of a link.
     AtLink(LinkId, usize, Arrival),
     /// An election notification arrives from the second server.
     Datagram(PeerId, PeerId, Notification),
@@ -125,9 +126,11 @@ enum Event {
     Apply(PeerId, u64),
     /// The application serializes the next chunk of a snapshot.
     Chunk(PeerId, u64, SnapshotId),
+    /// A timer reaches this deadline. The event is ignored if the timer has been set again.
     Timer(PeerId, u64, Timer, Time),
     /// A connection attempt reaches the second server.
     Connect(PeerId, u64, PeerId),
+    /// A crashed server restarts.
     Start(PeerId),
     /// A pause ends.
     Resume(PeerId, u64),
@@ -244,7 +247,7 @@ impl Bus {
         Bus::new(seed, (1..=voters + joiners).map(|id| config(id, &quorum)))
     }
 
-    /// Returns a majority ensemble of `voters` servers.
+    /// Returns a majority ensemble of `voters` servers. `adjust` changes each server's settings.
     pub fn majority(seed: u64, voters: u8, adjust: impl Fn(&mut Config)) -> Bus {
         let quorum = QuorumConfig::majority((1..=voters).map(PeerId));
         Bus::new(
@@ -311,6 +314,7 @@ impl Bus {
         self.oracle.check_disks(&self.nodes);
     }
 
+    /// Replaces the disk of a stopped server with a blank one.
     pub fn wipe(&mut self, id: PeerId) {
         let node = self.nodes.get_mut(&id).expect("the server exists");
         assert!(node.peer.is_none(), "the server must be stopped first");
@@ -609,7 +613,8 @@ impl Bus {
         Ok(zxid)
     }
 
-    /// Requests a sync barrier at a server. The oracle records what must be visible after it.
+    /// Requests a sync barrier at a server. `quorum` requires the leader to confirm its leadership
+    /// first. The oracle records what must be visible after the barrier.
     pub fn sync_at(&mut self, id: PeerId, quorum: bool) {
         self.next_sync += 1;
         let sync = SyncId(self.next_sync);

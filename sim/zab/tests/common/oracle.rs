@@ -1,4 +1,7 @@
 //! The safety invariants that the tests check at every step.
+//!
+//! A `sync` request has a *quorum proof* if the leader must confirm its leadership with a quorum
+//! before it responds. Only such requests are guaranteed to reflect every earlier commit.
 
 use super::{Node, decode};
 use std::collections::{BTreeMap, BTreeSet};

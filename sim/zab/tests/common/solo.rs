@@ -25,6 +25,7 @@ pub struct Solo {
 }
 
 impl Solo {
+    /// Boots s1 on a formatted disk. `adjust` changes the peer's settings.
     pub fn new(adjust: impl Fn(&mut Config)) -> Solo {
         Solo::with_disk(MemoryDisk::formatted(), adjust)
     }
@@ -47,6 +48,7 @@ impl Solo {
     }
 
     /// Passes an input to the peer, followed by the resulting disk and application responses.
+    /// Returns the effects of all those steps.
     pub fn input(&mut self, input: Input) -> Vec<Effect> {
         let mut all = Vec::new();
         let mut inputs = VecDeque::from([input]);
@@ -133,6 +135,7 @@ impl Solo {
         link
     }
 
+    /// Passes the peer a message from the other end of `link`, and returns the resulting effects.
     pub fn receive(&mut self, link: LinkId, message: Message) -> Vec<Effect> {
         let from = self.links[link.0 as usize];
         self.lines

@@ -1,4 +1,5 @@
-//! Formats messages and effects as transcript lines.
+//! Formats messages and effects as the lines of a transcript, the readable record of a test run
+//! that the snapshot tests compare.
 
 use std::sync::Arc;
 use zab::{Delivery, Effect, LinkId, Message, Note, PeerId, Txn};
@@ -45,8 +46,9 @@ pub fn describe(message: &Message) -> String {
     }
 }
 
-/// Formats an effect. Returns `None` for pings, election notifications, disk operations and other
-/// effects that transcripts omit.
+/// Formats an effect of server `id`. `peer_of` returns the server at the other end of a link.
+/// Returns `None` for pings, election notifications, disk operations and other effects that
+/// transcripts omit.
 pub fn describe_effect(
     id: PeerId,
     effect: &Effect,

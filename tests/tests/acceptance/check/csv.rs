@@ -1,4 +1,6 @@
 //! CSV histories: null markers, leading zeros, quoting and cells that span lines.
+//!
+//! `zabsim check` exits with 0 for a legal history, 1 for an illegal one and 2 for invalid input.
 
 use super::{assert_output, assert_rejected, check};
 
@@ -114,6 +116,7 @@ fn a_cell_may_span_lines_with_any_line_ending_and_separator() {
         {
             for (header, colon) in [("process,type,f,value$", ""), ("", ":")] {
                 for (last, code) in [("y", 0), ("z", 1)] {
+                    // In this template, `$` ends a row and `~` is a line break inside a cell.
                     let text = format!(
                         "{header}0,{colon}invoke,write,\"x~~1,:ok,\"\"y\"$0,{colon}ok,write,\"x~~1,:ok,\"\"y\"$\
                          1,{colon}invoke,read,$1,{colon}ok,read,\"x~~1,:ok,\"\"{last}\""

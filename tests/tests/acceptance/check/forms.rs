@@ -1,4 +1,6 @@
 //! Tests real-world history formats and the encodings that editors produce.
+//!
+//! `zabsim check` exits with 0 for a legal history, 1 for an illegal one and 2 for invalid input.
 
 use super::{assert_output, check, history};
 use serde_json::Value;

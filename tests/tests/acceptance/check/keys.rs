@@ -1,4 +1,6 @@
 //! Tests histories of several objects that are distinguished by key.
+//!
+//! `zabsim check` exits with 0 for a legal history, 1 for an illegal one and 2 for invalid input.
 
 use crate::check::{assert_output, assert_rejected, check, json_lines};
 
@@ -42,7 +44,8 @@ fn every_object_is_split_by_key() {
     /// A call: its process, operation name, key and value.
     type Keyed = (i64, &'static str, u8, &'static str);
     // Each case has a model, calls on two keys, and a legal and an illegal result for the last
-    // call. The illegal result "X" marks the case of a lock without fencing tokens.
+    // call. An empty value in a call stands for that result. The illegal result "X" marks the case
+    // of a lock without fencing tokens.
     let cases: [(&str, &[Keyed], [&str; 2]); 6] = [
         (
             "counter",

@@ -1,5 +1,9 @@
 //! Tests `zabsim check` with legal, illegal and malformed histories, in every format and for every
 //! model.
+//!
+//! `zabsim check` exits with 0 for a legal history, 1 for an illegal one, 2 for invalid input, and
+//! 6 if its search reaches the effort limit. A *model* is the kind of object that a history is
+//! checked as, such as a register or a queue.
 
 mod csv;
 mod forms;
@@ -203,6 +207,8 @@ INFO  jepsen.util - 1\t:ok\t:read\t1
 
 #[test]
 fn every_model_accepts_a_legal_and_rejects_an_illegal_history() {
+    // Each case has a model, a history whose last call is still in flight, and a legal and an
+    // illegal result for that call. Empty results mark the lock without fencing tokens.
     let cases: [(&str, &[Line], &str, &str); 7] = [
         (
             "register",

@@ -1,5 +1,7 @@
 //! Tests that failed operations have no effect, for every model and every way of recording a
 //! failure.
+//!
+//! `zabsim check` exits with 0 for a legal history, 1 for an illegal one and 2 for invalid input.
 
 use super::{assert_output, assert_rejected, check};
 

@@ -1,4 +1,7 @@
 //! Tests queues and sets: long histories, additions of unknown outcome, and drains.
+//!
+//! A *drain* is one operation that dequeues many elements. `zabsim check` exits with 0 for a legal
+//! history, 1 for an illegal one and 2 for invalid input.
 
 use crate::check::{Line, assert_output, check, json_lines};
 use serde_json::Value;

@@ -1,5 +1,5 @@
-//! Tests histories with extra material: a title, an enclosing object, an archive, or keywords that
-//! kept their colons.
+//! Tests histories with extra material: a title, an enclosing object, an archive, or EDN keywords
+//! that kept their colons when converted to JSON.
 
 use super::{assert_output, assert_rejected, check, stale_edn, stale_json};
 
@@ -83,7 +83,8 @@ fn a_title_may_precede_a_history() {
     );
 }
 
-/// Recordings, journals and cases may have Markdown fences or comments around them.
+/// Recorded histories, campaign journals and conformance cases may have Markdown fences or comments
+/// around them.
 #[test]
 fn json_lines_may_have_fences_and_comments() {
     let page = include_str!("../../../../docs/reference/history-format.md");

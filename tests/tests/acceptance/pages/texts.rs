@@ -25,6 +25,7 @@ pub(super) struct Text {
     pub(super) content: String,
 }
 
+/// One line of a [`Text`], with its Markdown context.
 pub(super) struct Line<'a> {
     /// The 1-based line number.
     pub(super) number: usize,
@@ -83,6 +84,7 @@ impl Text {
             })
     }
 
+    /// Returns the lines outside generated regions.
     pub(super) fn handwritten_lines(&self) -> impl Iterator<Item = Line<'_>> {
         self.lines().filter(|line| !line.is_generated)
     }

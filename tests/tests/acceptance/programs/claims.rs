@@ -35,6 +35,8 @@ fn run_takeover(seconds: u32, claim_options: &str) -> Ran {
 
 #[test]
 fn a_claim_ends_with_its_lease_or_its_session_and_no_sooner() {
+    // The first program's session expires after 6 s. The exit code is 0 if its claim has ended in
+    // time, 1 if the two claims overlap, and 2 if the options are invalid.
     for (seconds, claim_options, code) in [
         (9, "with_session = false", 1),
         (9, "with_session = true", 0),

@@ -130,6 +130,7 @@ fn partitions_separate_any_mix_of_programs_and_servers() {
 for _ in range(2):
     time.sleep(2); print(probe('web', 80), probe('s1', 2181), probe('s2', 2181))",
         );
+    // `reached` lists the hosts that `caller` can reach during the fault, with `-` for a failure.
     for (action, reached) in [
         ("partition = [['caller'], ['web']]", "- s1 s2"),
         ("partition = [['caller'], ['servers']]", "web - -"),
@@ -254,6 +255,8 @@ for _ in range(2):
     except OSError as error: print(error.errno)
 print(time.gmtime().tm_hour)",
     );
+    // The program prints each write's duration or errno (28 is ENOSPC, 5 is EIO), and then the
+    // hour. `ends_s` is the virtual time in seconds at which the program ends.
     for (action, duration, printed, ends_s) in [
         ("slow_disk = 'store', extra = '1s'", "4s", "1.1|0.0|0", 7),
         ("disk_full = 'store'", "4s", "28|0.0|0", 6),
@@ -318,6 +321,7 @@ fn a_port_that_always_refuses_causes_a_warning() {
 #[test]
 fn a_clamped_session_timeout_causes_a_warning() {
     for (timeout_ms, is_clamped) in [(60_000, true), (10_000, false)] {
+        // The script sends a raw connect request with this session timeout.
         let script = format!(
             "import struct; c = create_connection(('s1', 2181))
 c.send(struct.pack('>iiqiqi17x', 45, 0, 0, {timeout_ms}, 0, 16)); c.recv(99)"

@@ -48,6 +48,7 @@ fn zabsim_with(dir: &Path, variables: &[(&str, &str)], arguments: &str) -> (i32,
     (code, String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
+/// Acts as the `zabsim` command in a child process, with the arguments in `ARGUMENTS`.
 #[test]
 #[ignore = "the command line, for tests that need their own environment"]
 fn command_line() {

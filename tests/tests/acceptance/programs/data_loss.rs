@@ -36,6 +36,7 @@ fn a_program_finds_an_empty_ensemble_after_all_disks_are_wiped() {
     }
 }
 
+/// Creates `/a` twice, 7 s apart. The second create succeeds only if the first node was lost.
 #[test]
 #[ignore = "a program that another test starts"]
 fn creates_twice() {

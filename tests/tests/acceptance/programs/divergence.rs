@@ -1,4 +1,5 @@
-//! Tests how `zabsim replay` explains a run with programs that does not reproduce.
+//! Tests how `zabsim replay` explains a *divergence*: a saved run with programs that does not
+//! reproduce. The exit code is 4 in that case.
 
 use super::{run, text};
 use std::fs::{self, File};

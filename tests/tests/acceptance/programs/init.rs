@@ -1,4 +1,4 @@
-//! Tests `zabsim init`.
+//! Tests `zabsim init`, which writes a starter scenario for a given command.
 
 use super::text;
 use std::fs;

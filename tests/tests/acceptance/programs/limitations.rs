@@ -1,9 +1,13 @@
 //! Tests that a limitation of zabsim is not reported as the failure of a program.
+//!
+//! Such a run is *undecided*, with exit code 6. The *shim* is the library that zabsim loads into a
+//! program to intercept its system calls.
 
 use super::cluster::{Outcome, python, shell};
 
 #[test]
 fn a_failure_of_the_shim_leaves_the_run_undecided() {
+    // The `fcntl` command 1031 is `F_SETPIPE_SZ`, which sets the capacity of a pipe.
     let fill_pipes = "import fcntl
 while True:
     _, pipe = os.pipe(); fcntl.fcntl(pipe, 1031, 1 << 20); os.write(pipe, bytes(1 << 20))";

@@ -1,5 +1,8 @@
 //! Tests unmodified programs in the simulator through the `zabsim` command. See `examples/` for
 //! programs in other languages.
+//!
+//! `zabsim run` exits with 0 for a pass, 1 for a violation, 2 for invalid input, 3 for a stuck run,
+//! 5 if a program failed, and 6 if the result is undecided.
 
 mod claims;
 mod client;
@@ -262,6 +265,8 @@ fn many_runs() {
     // One program leaves a child process behind, and the other ignores SIGTERM.
     let programs = "[[program]]\nname = \"leaver\"\nrun = [\"sh\", \"-c\", \"sleep 99 & sleep 1; echo done\"]\n\
         [[program]]\nname = \"stayer\"\nrun = [\"sh\", \"-c\", \"trap : TERM; while :; do sleep 9; done\"]\n";
+    // Runs these seeds. Returns the number of open file descriptors, the IDs of the child
+    // processes, and the resident memory in kB.
     let run_and_measure = |first: u32, last: u32| {
         let ran = run(
             temp.path(),
@@ -369,6 +374,7 @@ fn faults_affect_programs() {
     };
     // The program counts its starts in its directory and prints its clock every second.
     let worker = "[[program]]\nname = \"worker\"\nrun = [\"sh\", \"-c\", \"echo >> starts; wc -l < starts; for i in 1 2 3 4 5 6 7; do sleep 1; date +%T; done\"]\n";
+    // Runs the program under `faults`, and returns its output lines joined by spaces.
     let times = |faults: &str| {
         let dir = temp.path().join("saved");
         let ran = run(

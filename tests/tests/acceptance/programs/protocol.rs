@@ -78,6 +78,7 @@ fn a_raised_frame_limit_applies_to_programs() {
     );
 }
 
+/// Creates a node with as many bytes as the argument specifies, and reads it back.
 #[test]
 #[ignore = "a program that other tests start"]
 fn big_node() {
@@ -112,6 +113,7 @@ fn programs_get_responses_to_srvr_and_isro() {
     assert_passes(&(program("protocol::four_letter_words", 1, "") + faults));
 }
 
+/// Sends four-letter words to healthy servers, to a paused server and to one without a quorum.
 #[test]
 #[ignore = "a program that another test starts"]
 fn four_letter_words() {
@@ -155,6 +157,7 @@ fn who_am_i_and_ip_acls_see_each_programs_address() {
     assert_passes(&program("protocol::addresses", 2, "{name}"));
 }
 
+/// Asserts that each server identifies this copy of the program by its own IP address.
 #[test]
 #[ignore = "a program that another test starts"]
 fn addresses() {

@@ -1,4 +1,7 @@
 //! Tests the provisioning, start order and supervision of programs.
+//!
+//! `zabsim run` exits with 0 for a pass, 1 for a violation, 2 for invalid input, 3 for a stuck run,
+//! 5 if a program failed, and 6 if the result is undecided.
 
 use super::cluster::{Outcome, fault, python, shell};
 use super::run;

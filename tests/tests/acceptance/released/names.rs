@@ -3,6 +3,7 @@
 use zabsim::recipes;
 use zabsim_scenarios::shrink::{Hands, Runner};
 
+/// Fails to compile unless both sides of each `old => new` name the same type.
 macro_rules! assert_same_types {
     ($($old:ty => $new:ty;)+) => { $(const _: fn($old) -> $new = |it| it;)+ };
 }
@@ -38,6 +39,7 @@ assert_same_types! {
     zabsim_scenarios::runner::Finished => zabsim_scenarios::run::Finished;
 }
 
+// `Hands` is the released name of the trait `Runner`.
 const _: fn(&dyn Hands) -> &dyn Runner = |it| it;
 
 /// Calls the recipes' methods by their released names.

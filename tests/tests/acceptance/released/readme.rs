@@ -1,4 +1,5 @@
-//! Tests the commands, the scenario and the Rust tests in the released README.
+//! Tests the commands, the scenario and the Rust tests in the README of the released commit
+//! 2759423.
 
 use std::path::{Path, PathBuf};
 use zabsim_scenarios::command::parse;

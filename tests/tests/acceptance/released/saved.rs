@@ -18,7 +18,7 @@ const RUNS: &[(&str, bool)] = &[
     (FAILURE, true),
 ];
 
-/// The run that the campaign saved.
+/// The failing run that the stored campaign `campaign` saved.
 const FAILURE: &str = "campaign/failures/ec0a13a85ddc5905-0x000000000000002a-f60c9afb";
 
 /// A temporary copy of the released data.

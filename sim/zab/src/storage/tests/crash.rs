@@ -18,6 +18,7 @@ fn encode(history: &[Payload]) -> Payload {
     bytes.into()
 }
 
+/// Decodes the history in the chunks of a test snapshot.
 fn decode(chunks: &[Payload]) -> History {
     let bytes = chunks.concat();
     let mut history = History::new();
@@ -37,11 +38,13 @@ fn full_history(chunks: &[Payload], txns: &[Arc<Txn>]) -> History {
     history
 }
 
+/// Returns the zxid in the header of an encoded log record.
 fn zxid_of(record: &[u8]) -> Zxid {
     Zxid(log::u64_at(record, 8))
 }
 
-/// A legal state after a crash: a prefix of `history` with at least `reported` transactions.
+/// A legal state after a crash: a prefix of `history` that includes its first `reported`
+/// transactions, which the storage has reported as durable.
 #[derive(Clone, Debug)]
 struct Allowed {
     history: History,
@@ -124,6 +127,7 @@ struct CrashTest {
 impl CrashTest {
     fn new() -> CrashTest {
         let mut machine = Machine::new();
+        // Accept an epoch above any that the test reaches, so that recovery accepts every record.
         machine.accept_epoch(40);
         let nothing = Allowed {
             history: History::new(),
@@ -212,6 +216,7 @@ impl CrashTest {
 
     /// Checks recovery from a crash at this point, with each model of losing unsynced data.
     fn check_all_crashes(&mut self) {
+        // Try every seventh length of the last append, starting at a different length each time.
         let torn = (self.crashes % 7..100).step_by(7).map(Loss::TornAt);
         let sectors = (0..6).map(|seed: u64| Loss::Sectors((self.crashes as u64) << 8 | seed));
         for loss in [Loss::All, Loss::Nothing]
@@ -259,6 +264,7 @@ impl CrashTest {
         self.drain_queue();
     }
 
+    /// Appends one transaction whose payload has `payload` filler bytes.
     fn append(&mut self, payload: u8) {
         let prev = self.machine.storage.last();
         let same = prev.epoch() == Epoch(self.epoch);
@@ -382,6 +388,7 @@ impl CrashTest {
 fn run_actions(actions: &[TestAction]) -> CrashTest {
     let mut test = CrashTest::new();
     for action in actions {
+        // Stay below the accepted epoch of 40. One action can advance the epoch by two.
         if test.epoch < 36 {
             test.perform(action);
         }

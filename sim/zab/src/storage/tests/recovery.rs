@@ -49,6 +49,8 @@ fn short_read_is_not_a_torn_tail() {
                 zxid(2, 1),
                 "{file} is short by {short}"
             );
+            // The newest snapshot makes the segment at ⟨1,4⟩ unnecessary, so recovery may never
+            // read it.
             let needed = file != segment(0, 1, 4) || machine.disk.misread.is_none();
             assert_eq!(
                 machine.marks,

@@ -381,6 +381,7 @@ fn the_log_is_read_back_for_a_diff() {
         machine.drain()[..],
         [Event::LogRead { txns: None, .. }]
     ));
+    // This limit allows one record but not two.
     machine.storage.disk_diff_bytes_max = 40;
     machine.call(|storage, out| storage.read_log_from(zxid(1, 5), 8, out));
     assert!(

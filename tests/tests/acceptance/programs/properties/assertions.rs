@@ -1,5 +1,8 @@
 //! Tests the assertions that programs make with an Antithesis SDK. Shell scripts write the records
 //! that an SDK would write.
+//!
+//! An expected `Ok(count)` means that the check passes after examining `count` items. `Err(code)`
+//! means that it fails with this violation code.
 
 use super::support::{assert_check, fault, run_without_servers, shell};
 
@@ -22,6 +25,7 @@ fn assertion(kind: &str, message: &str, [must_hit, hit, condition]: [bool; 3]) -
 #[test]
 fn only_a_false_always_or_a_reached_unreachable_fails() {
     let failed = Err("assertion-failed");
+    // This assertion describes how a Go program was built, so zabsim ignores it.
     let go_build_check = "Go application under test compiled with CGO enabled";
     for (script, expected) in [
         (

@@ -1,5 +1,8 @@
 //! Tests counted, shared, reentrant, fenced and polled claims. A program makes a claim by printing
 //! a line that shows that it holds a resource.
+//!
+//! An expected `Ok(count)` means that the check passes after examining `count` items. `Err(code)`
+//! means that it fails with this violation code.
 
 use super::support::{assert_check, fault, run_without_servers, shell};
 

@@ -1,4 +1,7 @@
 //! Tests `[[program.expect]]`, `logs` and check commands.
+//!
+//! An expected `Ok(count)` means that the check passes after examining `count` items. `Err(code)`
+//! means that it fails with this violation code.
 
 use super::support::{Outcome, assert_check, fault, run_without_servers, shell};
 

@@ -1,4 +1,7 @@
 //! Tests the histories that client programs write.
+//!
+//! An expected `Ok(count)` means that the check passes after examining `count` items. `Err(code)`
+//! means that it fails with this violation code.
 
 use super::support::{assert_check, fault, run, run_without_servers, shell, text};
 use std::fs;
