@@ -10,6 +10,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use std::path::Path;
 
+/// The hint for any error in a certificate directory.
 pub(crate) const HINT: &str = "the directory needs ca.pem, and server.pem with an unencrypted \
     PKCS #8 key and its certificate; `zabsim certs DIR` generates them";
 
@@ -42,6 +43,8 @@ pub fn generate(clients: &[String], hosts: &[String]) -> Result<Vec<(String, Str
     })
 }
 
+/// Generates the CA, and a key and certificate for the server and each client. Every certificate
+/// except the CA's is valid for `hosts`. Returns each file's name and text.
 fn issue_all(
     clients: &[String],
     hosts: Vec<String>,
@@ -59,7 +62,8 @@ fn issue_all(
     let authority = CertifiedIssuer::self_signed(authority, KeyPair::generate()?)?;
     let mut files = vec![("ca.pem".to_string(), authority.pem())];
     for name in clients.iter().map(String::as_str).chain(["server"]) {
-        // Real servers also verify a client's hostname.
+        // A client's certificate lists the hosts too, because real servers verify a client's
+        // hostname.
         let key = KeyPair::generate()?;
         let certificate = parameters(name, hosts.clone())?.signed_by(&key, &*authority)?;
         files.push((

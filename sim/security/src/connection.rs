@@ -45,21 +45,30 @@ fn sasl_hint(problem: &SaslProblem) -> String {
 pub struct Connection {
     /// The codec for the plaintext.
     pub codec: ServerConnection,
+    /// The TLS settings, or `None` if the port has no certificates. The first received byte
+    /// consumes them.
     config: Option<Arc<ServerConfig>>,
     requires_tls: bool,
     /// Whether a client certificate has yet to be passed to the codec.
     reports_certificate: bool,
+    /// Whether the first byte has arrived. That byte selects TLS or plaintext.
     has_received: bool,
+    /// The TLS session, or `None` unless the client has started one.
     tls: Option<Box<rustls::ServerConnection>>,
-    /// Whether the TLS session failed, and whether that is still to be reported as an event.
+    /// Whether the TLS session failed, or the client used plaintext although TLS is required.
     has_failed: bool,
+    /// Whether `poll_event` has yet to report that failure as a closed connection.
     owes_event: bool,
-    /// TLS records that the driver has not written yet.
+    /// TLS records that the caller has not written to the socket yet.
     records: Vec<u8>,
+    /// The problem that `take_problem` has not returned yet, if any.
     problem: Option<Problem>,
 }
 
 impl Connection {
+    /// Creates the state of an accepted socket. If `requires_tls` is set, a plaintext client is
+    /// rejected. If `reports_certificate` is set, the codec receives the subject of the client's
+    /// certificate.
     pub(crate) fn new(
         codec: ServerConnection,
         config: Option<Arc<ServerConfig>>,
@@ -102,6 +111,7 @@ impl Connection {
         }
     }
 
+    /// Passes `bytes` to the codec, and decrypts them first if the connection uses TLS.
     fn decrypt(&mut self, mut bytes: &[u8]) -> Result<(), Box<dyn std::error::Error>> {
         let Some(tls) = &mut self.tls else {
             self.codec.receive(bytes);
@@ -124,6 +134,7 @@ impl Connection {
         Ok(())
     }
 
+    /// Closes the connection because of `problem`.
     fn fail(&mut self, problem: Problem) {
         self.owes_event = self.codec.ending().is_none();
         self.has_failed = true;

@@ -22,6 +22,7 @@ use rustls::time_provider::TimeProvider;
 use rustls::{Error, NamedGroup, PeerMisbehaved, SignatureAlgorithm, SignatureScheme};
 use std::sync::Arc;
 
+/// The value of every "random" byte. The choice is arbitrary.
 const BYTE: u8 = 0x5a;
 const RANDOM: FixedByteRandom = FixedByteRandom { byte: BYTE };
 
@@ -29,6 +30,7 @@ static X25519: Group = Group(NamedGroup::X25519, &agreement::X25519);
 static P256: Group = Group(NamedGroup::secp256r1, &agreement::ECDH_P256);
 static P384: Group = Group(NamedGroup::secp384r1, &agreement::ECDH_P384);
 
+/// Returns ring's provider, with each use of randomness replaced by a constant.
 pub(crate) fn provider() -> CryptoProvider {
     CryptoProvider {
         kx_groups: vec![&X25519, &P256, &P384],
@@ -48,6 +50,7 @@ impl TimeProvider for FixedTime {
     }
 }
 
+/// The source of constant "random" bytes. It also loads keys so that they sign deterministically.
 #[derive(Debug)]
 struct Constant;
 
@@ -68,6 +71,7 @@ impl KeyProvider for Constant {
     }
 }
 
+/// A key exchange group whose ephemeral key is always the same, as (TLS name, ring algorithm).
 #[derive(Debug)]
 struct Group(NamedGroup, &'static agreement::Algorithm);
 
@@ -84,6 +88,7 @@ impl SupportedKxGroup for Group {
     }
 }
 
+/// A key exchange in progress, as (group, the server's private key, the server's public key).
 struct Exchange(
     NamedGroup,
     agreement::EphemeralPrivateKey,
@@ -127,7 +132,8 @@ impl SigningKey for Key {
     }
 }
 
-/// Replaces the randomized signature schemes of a signer, given its PKCS #8 key.
+/// A signer that always produces the same signature for a message, as (rustls's signer, its key in
+/// PKCS #8 encoding). It implements the randomized schemes itself, with constant random bytes.
 #[derive(Debug)]
 struct FixedSigner(Box<dyn Signer>, Arc<[u8]>);
 

@@ -1,4 +1,5 @@
-//! Reads the DIGEST-MD5 accounts from the `Server` section of a JAAS file.
+//! Reads the DIGEST-MD5 accounts from the `Server` section of a JAAS file, which is Java's login
+//! configuration.
 
 use crate::Error;
 use zabsim_wire::sasl::Accounts;
@@ -9,10 +10,12 @@ pub(crate) const HINT: &str = "a JAAS file for DIGEST-MD5 looks like: Server { \
 pub(crate) const KERBEROS_HINT: &str =
     "use DigestLoginModule (DIGEST-MD5) in tests; `sasl` ACLs work the same way";
 
+/// A token of a JAAS file.
 #[derive(PartialEq)]
 enum Token {
     /// A word or a quoted string.
     Text(String),
+    /// One of `{`, `}`, `;` and `=`.
     Symbol(char),
 }
 
@@ -49,6 +52,8 @@ pub fn accounts(text: &str) -> Result<Accounts, Error> {
     }
 }
 
+/// Splits a JAAS file into tokens, without its comments. Fails if a string or comment is not
+/// closed.
 fn tokens(text: &str) -> Result<Vec<Token>, Error> {
     let (mut tokens, mut rest) = (Vec::new(), text.trim_start());
     while let Some(first) = rest.chars().next() {
@@ -84,7 +89,8 @@ fn tokens(text: &str) -> Result<Vec<Token>, Error> {
     Ok(tokens)
 }
 
-/// Splits `text` after the closing `quote`, which must be on the same line.
+/// Returns the unescaped string before the closing `quote`, and the text after that quote. Returns
+/// `None` if the string is not closed on the same line.
 fn split_string(text: &str, quote: char) -> Option<(String, &str)> {
     let (mut value, mut letters) = (String::new(), text.chars());
     loop {

@@ -136,7 +136,8 @@ impl Security {
 
     /// Returns the state for a connection that handles SASL as `sasl` specifies.
     pub fn accept_with(&self, limits: Limits, sasl: Sasl) -> Connection {
-        // A real server behind a relay cannot be told of a certificate.
+        // With `Sasl::Relay`, the frames go to a real server. The protocol has no request that
+        // could report a client's certificate to that server.
         let reports_certificate = !matches!(sasl, Sasl::Relay);
         let codec = ServerConnection::new(limits).with_sasl(sasl);
         Connection::new(

@@ -37,6 +37,7 @@ pub fn of(certificate: &[u8]) -> Option<String> {
     Some(names.join(","))
 }
 
+/// Reads one attribute of a subject, and formats it as `NAME=value`.
 fn read_attribute(reader: BERReader<'_, '_>) -> ASN1Result<String> {
     reader.read_sequence(|fields| {
         let oid = fields.next().read_oid()?.to_string();
@@ -54,6 +55,7 @@ fn read_attribute(reader: BERReader<'_, '_>) -> ASN1Result<String> {
     })
 }
 
+/// Returns the text of an ASN.1 string, or `None` for a value of any other type.
 fn decode_text(value: &TaggedDerValue) -> Option<String> {
     let is_text = [
         TAG_UTF8STRING,
@@ -64,6 +66,8 @@ fn decode_text(value: &TaggedDerValue) -> Option<String> {
     (is_text.contains(&value.tag())).then(|| String::from_utf8_lossy(value.value()).into_owned())
 }
 
+/// Puts a backslash before each of RFC 2253's special characters, and before leading and trailing
+/// spaces.
 fn escape(text: &str) -> String {
     let start = text.len() - text.trim_start_matches(' ').len();
     let inner = start..text.trim_end_matches(' ').len();

@@ -31,8 +31,8 @@ static DEFAULT_ADDRESS_ID: LazyLock<Id> = LazyLock::new(|| Id::new("ip", CLIENT_
 /// The identities of one connection. Clones share the list.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Identities {
-    /// The address, if the driver specified one, and the identities added with `addAuth`. `None` if
-    /// there are none, which is the common case.
+    /// The address, if the simulator specified one, and the identities added with `addAuth`. `None`
+    /// if there are none, which is the common case.
     authenticated: Option<Arc<[Id]>>,
 }
 

@@ -153,7 +153,8 @@ fn file_times_and_owners_survive_a_restart() {
 fn shared_files_belong_to_the_simulated_user() {
     let outside = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))
         .expect("a temporary directory can be created");
-    // Only root can give a directory away. For other users, `/usr/share` has a different owner.
+    // Only root can change the owner of a directory. If the test runs as another user, `/usr/share`
+    // serves as the shared directory that someone else owns.
     let _ = std::os::unix::fs::chown(outside.path(), Some(4321), None);
     let mut host = Host::new();
     host.options.shared_directories = vec![outside.path().into(), "/usr/share".into()];
@@ -179,6 +180,7 @@ fn the_use_of_outside_files_is_reported_and_caches_are_not_written() {
     );
     let mut host = Host::new();
     host.options.scratch_directory = None;
+    // The write is reported only in the first pass, before the directory is declared as shared.
     for is_reported in [true, false] {
         host.run(&script);
         assert!(host.events.contains(&Event::Read {
@@ -216,6 +218,8 @@ fn read_only_directories_can_be_removed() {
     assert!(!host.root.path().exists());
 }
 
+/// Acts as the simulator inside a container whose seccomp filter keeps it from disabling ASLR.
+/// Programs must still run, and the simulator must warn.
 #[test]
 #[ignore = "runs as a child process of the next test"]
 fn under_seccomp() {

@@ -142,6 +142,8 @@ fn endless_output_ends_the_program() {
 
 #[test]
 fn a_crash_reports_its_signal() {
+    // The signals are SIGSEGV (11), SIGABRT (6), SIGTRAP (5) and SIGXFSZ (25). The mode `long`
+    // writes past the file size limit.
     for (mode, signal) in [
         ("crash", 11),
         ("overflow", 11),
@@ -207,6 +209,8 @@ fn count_live_processes(group: i32) -> usize {
         .count()
 }
 
+/// In the mode `stubborn`, three processes ignore all signals that can be ignored, and two of them
+/// try to leave the process group.
 #[test]
 fn dropping_a_program_kills_its_daemons() {
     let (step, program) = run("stubborn");
@@ -277,11 +281,14 @@ fn files_persist_across_restarts() {
 #[test]
 fn logging_changes_neither_timing_nor_scheduling() {
     let program = compiled("races");
-    let times = |more: &str, switches: u32| {
+    // Returns the timed output of `races.c` without its log lines, which start with `more`.
+    // `logging` selects what the program logs, and `switches` is the number of preemptions per
+    // 1,000 system calls.
+    let times = |logging: &str, switches: u32| {
         let launch = Launch {
             seed: 5,
             switches,
-            ..Launch::new([program.as_str(), more], "/")
+            ..Launch::new([program.as_str(), logging], "/")
         };
         let step = Program::start(&launch)
             .expect("the program starts")

@@ -90,6 +90,7 @@ fn data_can_arrive_before_accept() {
             .iter()
             .any(|(_, output)| *output == Output::Listen { port: 9100 })
     );
+    // The numbers of incoming connections start at 2^31.
     let (connection, from) = (1 << 31, SocketAddrV4::new(Ipv4Addr::new(10, 0, 0, 7), 5555));
     let inputs = [
         Input::Incoming {

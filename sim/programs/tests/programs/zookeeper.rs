@@ -25,6 +25,7 @@ struct Node {
 pub struct ZooKeeper {
     nodes: BTreeMap<String, Node>,
     last_zxid: i64,
+    /// The session ID of each client that has completed its handshake.
     sessions: BTreeMap<Client, i64>,
     /// The bytes received so far of each client's incomplete request.
     partial_requests: BTreeMap<Client, Vec<u8>>,
@@ -139,6 +140,8 @@ impl ZooKeeper {
     fn notify(&mut self, kind: i32, path: &str, children: bool, responses: &mut Responses) {
         for watch in std::mem::take(&mut self.watches) {
             if watch.0 == path && watch.1 == children {
+                // The fields are the xid of a watch event (-1), no zxid, no error, the event type,
+                // the state `SyncConnected` (3) and the path.
                 let event = Writer::default()
                     .int(-1)
                     .long(-1)
@@ -153,6 +156,7 @@ impl ZooKeeper {
         }
     }
 
+    /// Deletes the node at `path`, and adds the resulting watch events to `responses`.
     fn remove(&mut self, path: &str, responses: &mut Responses) {
         self.last_zxid += 1;
         self.nodes.remove(path);
@@ -166,6 +170,8 @@ impl ZooKeeper {
         let Some(&session) = self.sessions.get(&client) else {
             let session = self.sessions.len() as i64 + 1;
             self.sessions.insert(client, session);
+            // The fields are the protocol version, the timeout in milliseconds, the session ID, the
+            // password and the read-only flag.
             let mut handshake = Writer::default()
                 .int(0)
                 .int(6000)
@@ -215,6 +221,8 @@ impl ZooKeeper {
         responses
     }
 
+    /// Handles `create` (1), `create2` (15) and `createContainer` (19). Returns the body of the
+    /// reply, or an error code.
     fn create(
         &mut self,
         session: i64,
@@ -226,7 +234,7 @@ impl ZooKeeper {
         const SEQUENTIAL: i32 = 2;
         let (mut path, data) = (path(message), bytes(message));
         for _ in 0..int(message) {
-            let _access = (int(message), bytes(message), bytes(message));
+            let _acl_entry = (int(message), bytes(message), bytes(message));
         }
         let flags = int(message);
         let parent_path = parent(&path).to_owned();

@@ -42,8 +42,8 @@ pub(crate) struct SnapshotWriter {
     last_path: Option<ZPath>,
     /// The number of nodes written so far.
     nodes: u32,
-    /// The ACLs in use when the header was written. `None` unless the injected bug
-    /// `AclTableBeforeNodes` is active.
+    /// The ACLs in use when the header was written. A node with any other ACL is written with the
+    /// open ACL. `None` unless the injected bug `AclTableBeforeNodes` is active.
     acl_table: Option<Vec<Acl>>,
 }
 
@@ -196,6 +196,7 @@ fn restore_bytes(bytes: &[u8]) -> Result<Database, DecodeError> {
         return Err(r.error(format!("version {version}; {VERSION} is understood")));
     }
     let start_zxid = r.zxid()?;
+    // Each entry takes 12 bytes: a session ID and a timeout.
     let sessions = r.list(12, |r| Ok((r.session()?, r.u32()?)))?;
     let (mut tree, mut acls) = (
         Tree::with_capacity((bytes.len() / NODE_BYTES).min(PREALLOCATED_NODES_MAX)),

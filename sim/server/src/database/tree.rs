@@ -77,8 +77,8 @@ pub(crate) fn split(path: &str) -> Option<(&str, &str)> {
     Some((&path[..slash], &path[slash + 1..]))
 }
 
-/// Recognizes the special ACL that resets a node, and returns the sequence counter to reset it to.
-/// `None` for an ordinary ACL.
+/// Recognizes the special ACL that *rewinds* (resets) a node, and returns the new value of its
+/// sequence counter. Returns `None` for an ordinary ACL.
 ///
 /// Differs from ZooKeeper, which has no such operation. A `setACL` with the single entry
 /// `zabsim-rewind:N` opens the node to everyone, resets its versions, and sets its sequence counter
@@ -285,6 +285,8 @@ impl Tree {
         Ok(node.stat())
     }
 
+    /// Replaces a node's ACL, and sets its ACL version to `version`. The special ACL that
+    /// [`rewinds_to`] recognizes resets the node instead.
     pub(crate) fn set_acl(
         &mut self,
         path: &str,

@@ -100,6 +100,7 @@ impl<'a> Reader<'a> {
         if !self.flag()? {
             return Ok(Acl::OPEN);
         }
+        // An entry takes at least 12 bytes: the permissions and two string lengths.
         let entries = self.list(12, |r| {
             let (perms, id) = (Perms(r.i32()?), r.id()?);
             Ok(AclEntry { perms, id })

@@ -26,7 +26,9 @@ fn exact_string_len(text: &str) -> usize {
     4 + text.len() + 2 * pairs
 }
 
-/// The size in bytes of a request without its header. `string_len` measures each string.
+/// The size in bytes of a request without its header. `string_len` measures each string. The added
+/// constants are the fixed-size fields: 1 byte for a watch flag, 4 for a version or type, and 8 for
+/// a TTL or configuration version.
 fn body_len(op: &Op, string_len: &impl Fn(&str) -> usize) -> usize {
     match op {
         Op::Create {

@@ -1,5 +1,6 @@
-//! Messages between servers about clients: forwarded writes, session touches and session
-//! revalidation. They correspond to ZooKeeper's REQUEST, PING and REVALIDATE packets.
+//! Messages between servers about clients: forwarded writes, *touches* (reports that a session is
+//! active) and *revalidations* (checks that a session may reattach). They correspond to ZooKeeper's
+//! REQUEST, PING and REVALIDATE packets.
 
 use crate::ConnId;
 use crate::auth::Identities;
@@ -30,6 +31,7 @@ pub(crate) struct Request {
     pub(crate) kind: RequestKind,
 }
 
+/// What a [`Request`] asks the leader to do.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum RequestKind {
     CreateSession {
@@ -276,6 +278,7 @@ fn decode_mode(r: &mut Reader<'_>) -> Result<CreateMode, DecodeError> {
     })
 }
 
+// The tags of the variants of `App`.
 const TOUCH_TAG: u8 = 1;
 const REVALIDATE_TAG: u8 = 2;
 const REVALIDATED_TAG: u8 = 3;

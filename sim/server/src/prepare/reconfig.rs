@@ -45,6 +45,7 @@ use zabsim_types::{ErrorCode, Zxid};
 /// The ensemble that a configuration's lines describe.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 struct Members {
+    /// The members, by server ID.
     servers: BTreeMap<u8, Server>,
     /// The members of each group, by group number. Empty for majority quorums.
     groups: BTreeMap<i64, BTreeSet<u8>>,
@@ -65,8 +66,8 @@ pub struct Change<'a> {
 }
 
 impl Change<'_> {
-    /// Applies the change to the configuration text `node`. Returns the new text, stamped with
-    /// `version`, and its quorum configuration.
+    /// Applies the change to `node`, which is the current text of `/zookeeper/config`. Returns the
+    /// new text, stamped with `version`, and its quorum configuration.
     ///
     /// `acl_check` is the result of the client's ACL check. If this server rejects input that
     /// ZooKeeper accepts, a failed ACL check is reported instead of `BadArguments`.
@@ -304,6 +305,8 @@ impl<'a> Lines<'a> {
             }
             let after_dot = key.find('.').map_or(0, |dot| dot + 1);
             let number = parse_long(&key[after_dot..])?;
+            // The key starts with `group`, `weight` or `server`. A duplicate entry or an empty
+            // group is unsupported.
             let is_unsupported = match key.as_bytes()[0] {
                 b'g' => {
                     let mut group = BTreeSet::new();

@@ -32,6 +32,7 @@ struct Fixture {
     now: Time,
     /// All prepared transactions. The one at index `i` has the zxid `i + 1`.
     prepared: Vec<Txn>,
+    /// Whether a reconfig finds another one in progress.
     reconfiguring: bool,
     /// Whether a reconfig finds a quorum of the new members synchronized with the leader.
     quorum_is_synced: bool,

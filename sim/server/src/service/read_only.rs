@@ -70,7 +70,8 @@ impl Service {
         }
     }
 
-    /// Saves a copy of the committed state before the first uncommitted transaction is applied.
+    /// Prepares for applying the transaction `zxid`. If it is `committed`, records it as the last
+    /// known commit. Before the first uncommitted transaction, saves a copy of the committed state.
     pub(crate) fn before_apply(&mut self, zxid: Zxid, committed: bool) {
         if committed {
             self.read_only.begin_serving(zxid);
@@ -81,7 +82,8 @@ impl Service {
         }
     }
 
-    /// Saves the committed state before a snapshot replaces it.
+    /// Saves the committed state before a snapshot replaces it. This may leave an empty placeholder
+    /// in `self.db`, so the caller must assign `self.db` afterward.
     pub(crate) fn save_committed_state(&mut self) {
         let read_only = &mut self.read_only;
         if self.config.read_only_mode

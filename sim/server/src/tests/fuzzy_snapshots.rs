@@ -132,7 +132,9 @@ enum Step {
     Op(i64, Op),
     /// The leader removes empty containers and expired TTL nodes.
     Sweep,
+    /// Closes the session.
     Close(i64),
+    /// Reopens the session if it is closed.
     Open(i64),
     /// Writes a snapshot chunk of up to this many nodes.
     Chunk(usize),

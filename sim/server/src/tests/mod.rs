@@ -27,6 +27,7 @@ const TICK_MS: u64 = 500;
 /// The session timeout that test clients request.
 const TIMEOUT_MS: u32 = 4_000;
 
+/// Returns the configuration of the server `id` in an ensemble of three voters.
 fn config(id: u8) -> Config {
     Config {
         zab: zab::Config {
@@ -71,6 +72,7 @@ struct Ensemble {
     /// The connections that a server closed.
     closed: BTreeSet<ConnId>,
     server_of_conn: BTreeMap<ConnId, usize>,
+    /// The notes (event reports) of all servers, in order.
     notes: Vec<Note>,
     last_xid: i32,
     /// Whether syncs stay pending until the test completes them.
@@ -294,7 +296,8 @@ impl Ensemble {
         conn
     }
 
-    /// Opens a new session on `server`.
+    /// Opens a new session on the server with the index `server`, over a connection with the ID
+    /// `conn`.
     fn connect(&mut self, conn: u64, server: usize) -> Client {
         let conn = self.open(conn, server, new_session_request());
         self.settle();
@@ -374,6 +377,7 @@ impl Ensemble {
     }
 }
 
+/// An established session and its current connection.
 struct Client {
     conn: ConnId,
     session: SessionId,

@@ -1,4 +1,5 @@
-//! Tests three complete servers under crashes, broken links and moving clients.
+//! Tests ensembles of three or five complete servers under crashes, broken links and moving
+//! clients.
 //!
 //! The assertions need no reference model. Equal zxids must have equal digests on all servers,
 //! across restarts and when rebuilt from disk. Replies must be in order. After the faults end, all
@@ -74,7 +75,9 @@ struct Client {
     conn: Option<ConnId>,
     session: SessionId,
     password: [u8; 16],
+    /// Whether the handshake on `conn` has completed.
     connected: bool,
+    /// The highest zxid in any reply so far.
     last_zxid: Zxid,
     next_xid: i32,
     in_flight: VecDeque<Xid>,
@@ -86,18 +89,21 @@ struct Client {
 enum Event {
     /// An election notification arrives from the second server.
     Datagram(PeerId, PeerId, Notification),
+    /// The first server opens a link to the second.
     Connect(PeerId, u64, PeerId),
     LinkOpened(LinkId, usize),
     LinkMessage(LinkId, usize, Message),
     LinkBroken(LinkId, usize),
     /// The server's oldest pending disk operation completes.
     Disk(PeerId, u64),
+    /// A timer reaches the given deadline. The event is ignored if the timer has been reset since.
     Timer(PeerId, u64, Timer, zab::Time),
     Run(PeerId, u64, Stage),
     ToServer(ConnId, ClientFrame),
     ToClient(ConnId, ServerFrame),
     /// The client notices that its connection has ended.
     ClientLost(ConnId),
+    /// The client performs its next action.
     StepClient(usize),
     Start(PeerId),
 }
@@ -408,7 +414,8 @@ impl Cluster {
     }
 
     /// Passes `input` to a server and performs its effects. The server may crash after any effect.
-    /// Each server's clock has its own offset.
+    /// Each server's clock is ahead of virtual time by 77 ms times its ID, so that no two clocks
+    /// agree.
     fn step(&mut self, id: PeerId, input: Input) {
         let now = zab::Time(self.now + u64::from(id.0) * 77_000);
         let node = self.nodes.get_mut(&id).unwrap();
@@ -434,6 +441,7 @@ impl Cluster {
             Effect::Zab(effect) => self.perform_peer_effect(id, incarnation, effect),
             Effect::SetTimer { timer, at } => {
                 self.nodes.get_mut(&id).unwrap().timers.insert(timer, at);
+                // Remove the clock offset that `step` adds.
                 let virtual_time = at.0.saturating_sub(u64::from(id.0) * 77_000);
                 self.schedule_at(virtual_time, Event::Timer(id, incarnation, timer, at));
             }

@@ -136,8 +136,8 @@ impl Sim {
             .await;
     }
 
-    /// Injects any fault that a [`plan`](crate::plan) can contain. Returns a description of its
-    /// effect, or `None` if it had no target.
+    /// Injects any fault that a [`plan`](crate::plan) can contain. `lasts` is its duration, if it
+    /// has one. Returns a description of its effect, or `None` if it had no target.
     pub async fn fault(&self, action: Action, lasts: Option<Duration>) -> Option<String> {
         let lasts_us = lasts.map(Time::micros);
         match self

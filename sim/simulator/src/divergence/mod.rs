@@ -21,7 +21,9 @@ const SCHEMA: u32 = 1;
 #[derive(Serialize, Deserialize)]
 struct Record {
     schema: u32,
+    /// The versions of the files that the hosts read.
     files: files::Versions,
+    /// The digests of the directories that the hosts listed.
     listings: files::Listings,
     actions: Vec<HostAction>,
 }

@@ -18,7 +18,8 @@ pub(crate) enum DeferredEvent {
     Timer { generation: u32 },
     /// The end of a program's sleep. `sleeper` identifies the sleep.
     Wake { sleeper: u32 },
-    /// A scripted operation, deferred because a paused client sends no requests.
+    /// A scripted operation, by its index in the plan. It is deferred because a paused client sends
+    /// no requests.
     Op { op: usize },
 }
 

@@ -35,21 +35,21 @@ pub(crate) enum Event {
     /// A host (the machine of a program or real server) has a packet, an effect, a timer or a step
     /// due.
     Host { host: u32 },
-    /// The simulator has frames or fault orders to pass to the hosts of programs.
+    /// The simulator has frames, or instructions to apply faults, to pass to the hosts of programs.
     Exchange,
     /// The supervisor, which restarts stopped processes, starts a server.
     Start { server: u8, incarnation: u32 },
     /// A client's session timer expires.
     ClientTimer { client: u32, generation: u32 },
-    /// A program's sleep ends.
+    /// A program's sleep ends. `sleeper` identifies the sleep.
     Wake {
         client: u32,
         incarnation: u32,
         sleeper: u32,
     },
-    /// A fault fires.
+    /// The fault with this index fires.
     Inject { fault: u32 },
-    /// An active fault ends.
+    /// An active fault ends. `injection` identifies one firing of a fault.
     Undo { injection: u32 },
     /// The next step of a multi-step fault (rolling restart, flapping) is due.
     Continue { injection: u32, step: u32 },

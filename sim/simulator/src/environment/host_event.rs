@@ -79,8 +79,9 @@ pub enum HostEvent {
     },
     /// A fault changed the clock of a host that writes a history.
     ClockFault,
-    /// A counted, shared, polled or fenced claim started, was renewed or ended. A claim is a
-    /// program's statement that it holds a lock, lease or leadership.
+    /// A claim started, was renewed or ended. A claim is a program's statement that it holds a
+    /// lock, lease or leadership. This event is recorded only for a claim that has a fencing token,
+    /// or whose resource may have several holders.
     Claim(ClaimChange),
     /// ZooKeeper's last committed zxid. The scenario's expectations use it to find the state of the
     /// tree at the time of this event. It is recorded only for the first host, and only after the
@@ -161,6 +162,7 @@ pub(crate) enum HostOrder {
     FillDisk {
         injection: u32,
     },
+    /// Makes the next fsync fail.
     FailNextSync,
     /// Ends a drift, a slow disk or a full disk.
     Restore {

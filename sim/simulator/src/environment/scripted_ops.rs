@@ -13,6 +13,7 @@ use zabsim_collections::{Lookup, LookupSet};
 #[derive(Clone, Default, Debug)]
 pub(crate) struct ScriptedOps(Arc<Mutex<Inner>>);
 
+/// The state that all clones of a `ScriptedOps` share. Operations are keyed by their index.
 #[derive(Default, Debug)]
 struct Inner {
     submitted: LookupSet<usize>,

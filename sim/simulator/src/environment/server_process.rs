@@ -209,6 +209,7 @@ pub(crate) struct ServerProcess {
     pub(crate) inbox: VecDeque<DeferredEvent>,
     /// The crash that a fault has scheduled between two of the server's effects, if any.
     pub(crate) crash: Option<PendingCrash>,
+    /// The role that the server last reported, or `NO_ROLE` while it is down.
     pub(crate) role: zab::Role,
     /// The epoch that this server has established as leader, if any.
     pub(crate) established: Option<zab::Epoch>,

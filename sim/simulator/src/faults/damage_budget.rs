@@ -142,7 +142,7 @@ fn check_intact_quorum(
 /// A vote as (currentEpoch, last zxid). The server ID is omitted, so a tie can go either way.
 type Vote = (u32, Zxid);
 
-/// Checks that no voter can be elected with a log that ends before `owed`.
+/// Checks condition 2: no voter can be elected with a log that ends before `owed`.
 fn check_no_lossy_leader(
     voters: &BTreeMap<ServerId, VoterState>,
     owed: Zxid,
@@ -285,6 +285,7 @@ impl DamageBudget {
                 // disk.
                 self.mark_resynchronized(server);
             }
+            // The server has durably marked its blank disk as fit to vote.
             zab::Note::Mark("blank-ready") => {
                 self.unmarked.remove(&server);
             }
@@ -411,6 +412,8 @@ impl DamageBudget {
         after: &BTreeMap<ServerId, VoterState>,
         owed: Zxid,
     ) -> Result<(), Refusal> {
+        // `needed` is true if an election may need a quorum of `config`. Only then does condition 1
+        // apply.
         for (config, needed) in self.memberships.all() {
             let voters = after.iter().filter(|(id, _)| votes_in(config, **id));
             let voters = voters

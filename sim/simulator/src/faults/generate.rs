@@ -131,6 +131,9 @@ pub fn generate_host_faults(
     let exposed: Vec<String> = exposed.flat_map(ProgramSpec::names).collect();
     let mut faults = generate_program_faults(seed, profile, plan, &exposed);
     faults.retain(|fault| plan.ensemble.servers() > 0 || !fault.action.needs_servers());
+    // Each entry has the eligible hosts, the number of them that the faults need, and the fault
+    // templates. `exposed` hosts are not protected from machine faults, and `supervised` ones also
+    // restart after a failure.
     for (names, min_hosts, kinds) in [
         (ProgramSpec::all_names(programs), 2, hosts::NETWORK),
         (exposed, 1, hosts::MACHINE),
@@ -160,7 +163,8 @@ pub fn generate_program_faults(
     }
 }
 
-/// Generates faults from the templates in `kinds`, sorted by time.
+/// Generates faults from the templates in `kinds`, sorted by time. `programs` names the programs
+/// that the templates may target.
 fn generate(
     seed: u64,
     profile: &str,
@@ -387,7 +391,8 @@ impl Generator<'_> {
 }
 
 /// Returns a crash of `target` that happens after the server has performed `after_effects` more
-/// effects, such as sends and disk writes.
+/// effects, such as sends and disk writes. `unsynced` selects which unsynced writes survive. With
+/// `Unsynced::Drawn`, the outcome is random.
 fn crash_action(target: Target, after_effects: u32, unsynced: Unsynced) -> Action {
     Action::Crash {
         target,

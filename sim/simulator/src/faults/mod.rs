@@ -154,7 +154,8 @@ impl Nemesis {
         self.origin
     }
 
-    /// Disarms all triggers until [`release`](Self::release). Call it before the first event.
+    /// Disarms all triggers until [`release`](Self::release), so that no fault fires before the
+    /// programs are ready. Call it before the first event.
     pub(crate) fn hold(&mut self) {
         self.origin = None;
         self.armed.clear();
@@ -306,7 +307,8 @@ impl Nemesis {
             .collect()
     }
 
-    /// Resolves one of a fault's targets to servers. The result is empty if none matches.
+    /// Resolves one of a fault's targets to servers. `ends` has the sender and receiver of the
+    /// event that triggered the fault. The result is empty if no server matches.
     pub(crate) fn resolve(
         &mut self,
         index: FaultIndex,

@@ -123,6 +123,7 @@ impl Resolver {
                 all_servers(view).into_iter().filter(free).collect(),
                 view,
             ),
+            // A `Several` can encode a `HostTarget`. Of those, only `Servers` selects any server.
             Target::Several(_) if target.as_hosts() == Some(HostTarget::Servers) => {
                 all_servers(view)
             }

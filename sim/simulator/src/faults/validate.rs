@@ -17,6 +17,7 @@ pub const SERVERS_MAX: u32 = 21;
 /// Maximum tick length in milliseconds. It is bounded because timeouts span many ticks.
 const TICK_MS_MAX: u32 = 3_600_000;
 
+/// The result of one validation step. The error is the message for the user.
 type CheckResult = Result<(), String>;
 
 /// A validation error and its location in the plan.
@@ -268,6 +269,8 @@ impl Scope<'_> {
     fn check_fault(&self, fault: &Fault) -> Result<(), (Part, String)> {
         self.check_trigger(&fault.trigger)
             .map_err(in_part(Part::Trigger))?;
+        // Every event has a sender, which may be just the server where it occurred. Only messages
+        // and notes (server events) can have a receiver.
         let (sender, receiver) = match &fault.trigger {
             Trigger::On { event, .. } => (
                 true,

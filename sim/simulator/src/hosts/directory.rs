@@ -82,8 +82,10 @@ impl RunDirectory {
                 Err(fs::TryLockError::Error(error)) => return Err(error),
                 Ok(()) => {}
             }
-            let still_exists = fs::metadata(&path).map(|found| found.ino());
-            if still_exists.ok() != Some(lock.metadata()?.ino()) {
+            // The previous owner may have removed the directory before this run got the lock. If
+            // so, `path` no longer refers to the locked inode.
+            let current_inode = fs::metadata(&path).map(|found| found.ino());
+            if current_inode.ok() != Some(lock.metadata()?.ino()) {
                 continue;
             }
             empty(&path)?;

@@ -36,7 +36,7 @@ impl Limitations {
 /// if a limitation of zabsim may have ended the process.
 ///
 /// These messages are part of the fingerprints that identify failures. If you reword one, also
-/// update `FINGERPRINT_TEXTS`.
+/// update `FINGERPRINT_TEXTS` in `simulator/programs.rs`.
 pub(super) fn program_end(
     end: End,
     at_ns: u64,

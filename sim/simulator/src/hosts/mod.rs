@@ -40,7 +40,7 @@ pub(crate) struct Hosts {
     /// Timeout options that a process set on a socket before connecting, by (host, socket number).
     /// They are applied when the socket connects.
     pub(crate) early_timeouts: Lookup<(HostId, u32), Timeouts>,
-    /// The sockets whose next close sends a reset instead of a FIN.
+    /// The sockets whose next close sends a reset instead of a FIN, as (host, socket number).
     pub(crate) aborting: LookupSet<(HostId, u32)>,
     pub(crate) programs: programs::Programs,
     /// The observed state of the real servers. It is empty in a run with built-in servers.
@@ -51,7 +51,8 @@ pub(crate) struct Hosts {
 }
 
 impl Hosts {
-    /// Creates a network with the addresses of the plan's servers.
+    /// Creates the state with an address for each of the plan's servers, but no machines yet. Fails
+    /// if no working directory is available.
     pub(crate) fn new(plan: &Plan, seed: u64) -> Result<Hosts, String> {
         let mut hosts = Hosts {
             machines: Vec::new(),

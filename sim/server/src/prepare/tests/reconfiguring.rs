@@ -16,6 +16,8 @@ fn fixture() -> Fixture {
     fixture
 }
 
+/// Returns a reconfig that accepts any version. `all` is a full configuration, which replaces the
+/// current one.
 fn reconfig(joining: Option<&str>, leaving: Option<&str>, all: Option<&str>) -> Op {
     Op::Reconfig {
         joining: joining.map(Into::into),

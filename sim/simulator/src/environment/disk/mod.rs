@@ -371,6 +371,7 @@ impl Disk {
     }
 
     /// Applies a crash of the process and its machine, as described in the module documentation.
+    /// `unsynced` selects which writes survive. With `Unsynced::Drawn`, the outcome is random.
     pub(crate) fn crash(&mut self, unsynced: Unsynced) -> CrashReport {
         let in_flight = self.queue.len();
         let applied = self.applied_before_crash(unsynced);
@@ -499,9 +500,9 @@ impl Disk {
         }
     }
 
-    /// Arms or disarms a bad read: one random read during the next startup returns short or wrong
-    /// data, and a retry succeeds. The fault expires at the process's first write, even if it has
-    /// not fired.
+    /// Arms a bad read if `bad` is set, and otherwise disarms it. One random read during the next
+    /// startup returns short or wrong data, and a retry succeeds. The fault expires at the
+    /// process's first write, even if it has not fired.
     pub(crate) fn set_bad_read(&mut self, bad: bool) {
         self.bad_read_in = bad.then(|| self.crash_stream.below(4));
     }

@@ -166,8 +166,8 @@ impl Madsim {
         let has_work = || host.has_work() || run_queue.len() > 0;
         let steps = async {
             loop {
-                // Round up, so that the virtual time that a task reads is never earlier than
-                // madsim's clock.
+                // Round up by 2 µs, so that the virtual time that a task reads is never earlier
+                // than madsim's clock.
                 let next = Time(Time::micros(clock.elapsed()) + STEP_US + 2);
                 if next >= limit {
                     return None;

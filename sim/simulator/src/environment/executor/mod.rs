@@ -230,7 +230,8 @@ mod tests {
     use std::future::poll_fn;
     use std::task::Waker;
 
-    /// Returns a program that waits for `gate` and then appends `name` to `log`.
+    /// Returns a program that waits for `gate` to open and then appends `name` to `log`. A gate is
+    /// a pair of (whether it is open, the waker of the waiting program).
     fn gated_program(
         gate: Arc<Mutex<(bool, Option<Waker>)>>,
         log: Arc<Mutex<Vec<u32>>>,

@@ -134,6 +134,7 @@ impl Connections {
         }
     }
 
+    /// Registers a new process, which has no connections yet.
     pub(super) fn add_process(&mut self) {
         self.live.push(Vec::new());
     }
@@ -545,6 +546,7 @@ fn wire_bytes(item: &Item) -> u64 {
             | zab::Message::Request(bytes)
             | zab::Message::App(bytes),
         ) => bytes.len(),
+        // Client frames are not encoded in the simulation, so assume a typical size.
         Item::ToServer(_) | Item::ToClient(_) => 60,
         _ => 0,
     };

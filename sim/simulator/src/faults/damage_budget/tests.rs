@@ -40,6 +40,7 @@ fn budget_verdict(voters: &[VoterState], owed: Zxid, weights: Weights<'_>) -> Re
 /// Whether some combination of silently truncated logs, quorum and leader loses an owed
 /// transaction.
 fn something_can_be_lost(voters: &[VoterState], owed: Zxid, weights: Weights<'_>) -> bool {
+    // For each voter, the zxids at which its log may end. A voter that cannot vote has none.
     let lengths: Vec<Vec<Zxid>> = voters
         .iter()
         .map(|voter_state| match voter_state.health {
@@ -82,6 +83,7 @@ fn some_truncation_loses_owed(
     })
 }
 
+/// Whether condition 1 of the `damage_budget` module documentation holds.
 fn intact_voters_are_quorum(voters: &[VoterState], weights: Weights<'_>) -> bool {
     let damaged = voters.iter().any(|s| s.health != Health::Intact);
     let undamaged = (1..)
@@ -272,7 +274,8 @@ fn observe_committed(budget: &mut DamageBudget, counter: u32) {
     budget.observe(ServerId(1), &Note::Committed { zxid });
 }
 
-/// Requests damage to `server` as fault 7, while no disk has a flipped bit.
+/// Requests damage to `server` as fault 7, while no disk has a flipped bit. `up` is whether the
+/// server is running.
 fn decide(budget: &mut DamageBudget, server: u8, damage: Damage, up: bool) -> Decision {
     budget.decide(7, ServerId(server), damage, up, &|_| false)
 }
@@ -304,6 +307,8 @@ fn a_second_wipe_waits_until_the_first_server_is_resynchronized() {
     assert!(!budget.is_damaged(ServerId(2)));
 }
 
+/// Returns the note of a server that has recovered its log up to ⟨1,5⟩. `blank` is whether its disk
+/// is still not marked as fit to vote.
 fn recovered_note(blank: bool) -> Note {
     Note::Recovered {
         last: zab::Zxid::new(Epoch(1), 5),
@@ -434,6 +439,7 @@ fn the_budget_exempts_observers_and_expected_data_loss() {
     }
 }
 
+/// Returns a majority configuration of `voters` whose version is the zxid ⟨1,`counter`⟩.
 fn config(counter: u32, voters: &[u8]) -> std::sync::Arc<zab::Configuration> {
     let quorum = QuorumConfig::majority(voters.iter().map(|id| PeerId(*id)));
     let version = zab::Zxid::new(Epoch(1), counter);

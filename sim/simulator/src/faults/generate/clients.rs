@@ -1,4 +1,5 @@
-//! Generators for the random faults of simulated clients.
+//! Generators for the random faults of simulated clients. `Generator::duration` takes its bounds in
+//! thousandths of a tick. For a move or a cut, an empty list of clients selects all of them.
 
 use super::{Generator, random_client};
 use crate::plan::{Action, Target};

@@ -1,5 +1,9 @@
-//! Faults triggered by protocol events, between the steps of an election, synchronization or
-//! commit. A random time rarely falls in those windows, yet most real ZooKeeper bugs occur there.
+//! Generators for faults that protocol events trigger, between the steps of an election,
+//! synchronization or commit. A random time rarely falls in those windows, yet most real ZooKeeper
+//! bugs occur there.
+//!
+//! For an event that is not a message, `Target::Sender` is the server where the event occurred.
+//! `Generator::duration` takes its bounds in thousandths of a tick.
 
 use super::{Generator, crash_action};
 use crate::plan::{Action, EventPattern, Target, Trigger, Unsynced};

@@ -167,6 +167,7 @@ fn power_loss(g: &mut Generator<'_>, target: Target) {
     inject_lasting(g, crash_action(target, 0, unsynced));
 }
 
+/// Restarts one random program, or sometimes all of them, one at a time.
 fn restart(g: &mut Generator<'_>) {
     let target = if g.stream.per_mille(300) {
         program_targets(g.programs)

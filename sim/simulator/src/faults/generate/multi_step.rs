@@ -1,6 +1,9 @@
 //! Generators for multi-step faults. Each step is harmless alone, but together they create a rare
 //! state. Examples are a deposed leader that still receives requests, and a client that moves to
 //! another server as it receives a watch notification.
+//!
+//! `Generator::duration` takes its bounds in thousandths of a tick. The label suffixes of the
+//! steps, such as `later`, key random streams and must not change.
 
 use super::{Generator, crash_action, random_client};
 use crate::plan::{Action, EventPattern, Target, Trigger, Unsynced};
@@ -96,7 +99,7 @@ pub(super) fn deposed_leader(g: &mut Generator<'_>) {
     let delay_us = cut_after_us + g.duration(20, 200);
     let limit = u64::from(g.plan.ensemble.sync_limit) * 1_000;
     let target = followers(1, learners);
-    let (restart, lasts) = match g.stream.per_mille(700) {
+    let (force_election, lasts) = match g.stream.per_mille(700) {
         true => {
             let by_us = g.duration(limit, limit + 1_000);
             (Action::ClockJump { target, by_us }, None)
@@ -107,7 +110,7 @@ pub(super) fn deposed_leader(g: &mut Generator<'_>) {
         }
     };
     let trigger = after(g, delay_us);
-    g.add_step(at + delay_us, "anew", trigger, restart, lasts);
+    g.add_step(at + delay_us, "anew", trigger, force_election, lasts);
 
     let established = Trigger::On {
         event: EventPattern::Note {
@@ -192,6 +195,7 @@ pub(super) fn pause_election_winner(g: &mut Generator<'_>) {
     };
     let crash = || crash_action(followers(1, voters - 2), 0, Unsynced::Drawn);
     let at = g.inject(reset(), None);
+    // Adds a step that fires `delay_us` after the first one.
     let then = |g: &mut Generator<'_>, suffix: &str, delay_us: u64, action, lasts| {
         let trigger = after(g, delay_us);
         g.add_step(at + delay_us, suffix, trigger, action, lasts);

@@ -1,6 +1,11 @@
 //! Generators for faults that widen a race window and then trigger the competing event. For
 //! example, a client moves to another server while its request is in flight, or a session sends a
 //! heartbeat while it is being expired.
+//!
+//! `Generator::duration` takes its bounds in thousandths of a tick. For an event that is not a
+//! message, `Target::Sender` is the server where the event occurred. A client move with an empty
+//! list of clients moves all of them. The label suffixes of the steps, such as `amid`, key random
+//! streams and must not change.
 
 use super::{Generator, crash_action};
 use crate::plan::{Action, EventPattern, Target, Trigger, Unsynced};
@@ -137,7 +142,7 @@ pub(super) fn move_to_deposed_leader(g: &mut Generator<'_>) {
 }
 
 /// Resets a learner's link after the learner has loaded the leader's snapshot but before the
-/// snapshot is durable. Once a learner is up to date, it crashes and restarts.
+/// snapshot is durable. Then crashes and restarts the next learner that becomes up to date.
 pub(super) fn cut_after_snapshot(g: &mut Generator<'_>) {
     if g.servers() < 2 {
         return;

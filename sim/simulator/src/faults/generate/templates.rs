@@ -49,8 +49,9 @@ const fn on_event(
     }
 }
 
-/// All templates. Faults that cause elections are frequent. Faults that stop the whole ensemble or
-/// damage a disk are rare.
+/// All templates for servers and simulated clients. The numbers are the probabilities, per 1,000,
+/// that a seed enables the kind and that it fires in a burst. Faults that cause elections are
+/// frequent. Faults that stop the whole ensemble or damage a disk are rare.
 pub(super) const KINDS: &[Template] = &[
     timed("crash", 900, 550, |g| crash(g, Unsynced::Drawn)),
     timed("crash-lost-tail", 450, 180, |g| crash(g, Unsynced::Lost)),
@@ -261,6 +262,7 @@ fn flap(g: &mut Generator<'_>) {
     g.inject(action, Some(lasts));
 }
 
+/// Resets the connections between servers. If `half_open` is set, only one end is notified.
 fn reset(g: &mut Generator<'_>, half_open: bool) {
     let Some((between, and)) = link_ends(g) else {
         return;
@@ -288,6 +290,7 @@ fn delay(g: &mut Generator<'_>) {
     g.inject(action, Some(lasts));
 }
 
+/// Holds the traffic between servers without breaking their connections.
 fn stall(g: &mut Generator<'_>) {
     let Some((between, and)) = link_ends(g) else {
         return;

@@ -1,4 +1,5 @@
-//! Validates a plan's ensemble, settings and environment.
+//! Validates a plan's ensemble, settings and environment. In a plan, `climate` is the environment
+//! (latencies and clocks), and `ensemble.foreign` has the settings of real servers, if any.
 
 use super::{CheckResult, SERVERS_MAX, TICK_MS_MAX, check_range, require};
 use crate::plan::fields::Field;
@@ -107,6 +108,8 @@ pub(super) fn check_settings(plan: &Plan) -> CheckResult {
         climate: plan.climate.clone(),
         ..defaults.clone()
     };
+    // `setting.of` borrows the setting's field from a plan. Zero is invalid for a duration whose
+    // default is positive, and for a number whose lower bound is positive.
     for setting in SETTINGS.iter().chain(ENVIRONMENT) {
         let key = setting.key;
         let is_zero = match ((setting.of)(&mut given), (setting.of)(&mut defaults)) {

@@ -33,7 +33,8 @@ pub(crate) fn min_latency_us(plan: &Plan) -> u64 {
 }
 
 /// Creates the host `name`, with an empty directory below `root` and no command yet. `crash_stream`
-/// decides which unsynced changes survive a crash.
+/// decides which unsynced changes survive a crash. If `directory_sync` is set, a change to a
+/// directory is durable only after that directory is synced.
 pub(super) fn new_host(
     plan: &Plan,
     root: &Path,
@@ -41,6 +42,8 @@ pub(super) fn new_host(
     crash_stream: Stream,
     directory_sync: bool,
 ) -> io::Result<Host> {
+    // `kept` preserves removed and replaced files, so that a crash can restore them. `scratch`
+    // holds the temporary files of the host.
     let (directory, kept) = (root.join(name), root.join(format!("{name}.kept")));
     let scratch = root.join(format!("{name}.tmp"));
     super::directory::create_for_host(&directory)?;

@@ -69,6 +69,7 @@ pub(crate) fn resolve(
 
 /// Returns the interpreter in a script's `#!` line. For `/usr/bin/env NAME`, it returns `NAME`.
 fn interpreter(script: &Path) -> Option<String> {
+    // Linux reads at most 256 bytes of a `#!` line.
     let mut start = Vec::new();
     File::open(script)
         .ok()?

@@ -90,9 +90,11 @@ struct Interface {
 /// The state of a host, which determines how it responds to packets.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum State {
+    /// The machine is up and has a process.
     Running,
     /// The machine is up, but has no process.
     Idle,
+    /// The machine has crashed and has not restarted.
     PoweredOff,
 }
 

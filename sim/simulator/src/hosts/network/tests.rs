@@ -142,6 +142,7 @@ fn connecting_and_sending_time_out_as_on_linux() {
     pair.network
         .connect(pair.now, 0, 2, 40_001, address(1, PORT));
     pair.send(b"x");
+    // The connection attempt times out after 127 s, and the unacknowledged data after 924.6 s.
     for (seconds, expected) in [(126, ""), (2, "0:TimedOut"), (796, ""), (1, "0:TimedOut")] {
         assert_eq!(pair.run(seconds * SECOND), expected);
     }
@@ -214,6 +215,9 @@ proptest! {
     fn tcp_delivers_a_prefix_in_order(seed: u64, steps in prop::collection::vec((0..40u8, 0..1_500u64), 0..60)) {
         let (mut pair, mut sent, mut is_broken) = (HostPair::connected(seed), Vec::new(), false);
         pair.enable_keepalive();
+        // `step` selects the action, and steps 0 to 2 break the connection. `us` is the time to run
+        // afterward. Its low bits also select the host, and whether a reset is half open or a stop
+        // loses power.
         for (step, us) in steps {
             let (now, host, flag) = (pair.now, (us % 2) as usize, us % 4 < 2);
             is_broken |= step < 3;

@@ -12,6 +12,7 @@ const RETRANSMIT_US: u64 = 924_600_000;
 /// A socket's timeout options, in microseconds. Zero means Linux's default.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Timeouts {
+    /// The time after which a connection attempt fails.
     pub(crate) connect_us: u64,
     /// The time for which sent data may stay unacknowledged (`TCP_USER_TIMEOUT`).
     pub(crate) user_us: u64,

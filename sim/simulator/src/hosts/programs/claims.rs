@@ -44,9 +44,9 @@ struct Rule {
 }
 
 impl ClaimReader {
-    /// Compiles a program's claim rules. `overlapping` lists the resources that may have several
-    /// holders: those of all programs' counted, shared and polled claims. A `None` entry stands for
-    /// a resource whose name a pattern captures, and so matches any resource.
+    /// Compiles a program's claim rules. `overlapping` lists the resources that any program's rules
+    /// allow to have several holders at a time. A `None` entry represents a resource whose name a
+    /// pattern captures, and so matches any resource.
     pub(crate) fn new(
         specs: &[ClaimSpec],
         host: &HostOptions,
@@ -221,7 +221,8 @@ impl Rule {
 mod tests {
     use super::*;
 
-    /// Returns the resources that `lines` claim (`+`) and release (`-`).
+    /// Returns the resources that `lines` claim (`+`) and release (`-`) under one rule. `what` is
+    /// the rule's resource, and `from` and `until` are its patterns.
     fn read(what: Option<&str>, from: &str, until: Option<&str>, lines: &[&str]) -> String {
         let specs = [ClaimSpec {
             what: what.map(String::from),

@@ -96,7 +96,9 @@ pub(crate) struct Unit {
     pub(crate) phase: Phase,
     /// Whether the copy's files are in place and its setup command has succeeded.
     pub(crate) is_set_up: bool,
+    /// Whether the copy is ready now.
     pub(crate) is_ready: bool,
+    /// Whether the copy has been ready at any time in the run.
     pub(crate) has_been_ready: bool,
     /// Whether the copy is a job that other programs wait for. Such a job is ready once it
     /// succeeds.
@@ -236,6 +238,7 @@ impl Unit {
         use RestartPolicy::{Always, Failure, Success};
         let restarts = match (end, self.options.restart_on) {
             (ProgramEnd::Failed(_) | ProgramEnd::Hung(_), _) => false,
+            // A `restart` fault stopped the copy, so it restarts immediately.
             _ if matches!(self.phase, Phase::Stopping(_)) => return Some(0),
             (ProgramEnd::Exited(0), policy) => matches!(policy, Always | Success),
             (ProgramEnd::Exited(_), policy) => matches!(policy, Always | Failure),

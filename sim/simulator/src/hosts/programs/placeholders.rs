@@ -9,7 +9,8 @@ use std::net::Ipv4Addr;
 use std::sync::LazyLock;
 
 /// Matches `{hosts:PROGRAM}`, `{hosts:PROGRAM:PORT}` and `{hosts:PROGRAM:FORMAT}`, which list the
-/// hostnames of a program's copies. A match that starts with `$` is shell syntax and is left alone.
+/// hostnames of a program's copies. In a format, `%n` is a copy's hostname and `%i` its one-based
+/// index. A match that starts with `$` is shell syntax and is left alone.
 static HOST_LIST: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r"\$?\{hosts:([a-z0-9][a-z0-9-]*)(?::([^{}]+))?\}").expect("the pattern is valid")
 });
@@ -46,7 +47,8 @@ impl<'a> Placeholders<'a> {
         Placeholders { values, programs }
     }
 
-    /// Returns the placeholders for checks before a run, when the host does not exist yet.
+    /// Returns the placeholders for checks before a run, when the host does not exist yet. `copy`
+    /// is the name and one-based index of the copy.
     pub(crate) fn before_run(programs: &'a [ProgramSpec], copy: (&str, u32)) -> Self {
         Placeholders::new(programs, 0, copy, Ipv4Addr::UNSPECIFIED)
     }

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 use zabsim_types::Time;
 
+/// The traffic summary of one host.
 #[derive(Default)]
 pub(crate) struct Traffic {
     /// The number of bytes sent since the last summary.

@@ -82,7 +82,8 @@ impl EnsembleConnection {
         (granted != 0 && granted != requested).then_some((requested, granted))
     }
 
-    /// Handles a frame, close or reset from the simulator.
+    /// Handles a frame, close or reset from the simulator. `is_server_up` is whether the server's
+    /// process is running, which distinguishes a rejection from a crash.
     pub(crate) fn receive(&mut self, output: ExternalOutput, is_server_up: bool) {
         match output {
             ExternalOutput::Frame(_, frame) => return self.wire.codec.send(frame),

@@ -20,13 +20,13 @@ use std::{env, fs, io};
 /// a training run if the JVM's class archive must be built.
 pub(crate) fn server_hosts(
     plan: &Plan,
-    foreign: &RealServerSettings,
+    settings: &RealServerSettings,
     seed: u64,
     root: &Path,
     run: RunOnce,
 ) -> Result<Vec<Host>, String> {
     let here = env::current_dir().unwrap_or_default();
-    let argv = command_of(plan, foreign, &here, root.parent().unwrap_or(root), run)?;
+    let argv = command_of(plan, settings, &here, root.parent().unwrap_or(root), run)?;
     let create = |server: usize| -> io::Result<Host> {
         let crash_stream = Stream::new(seed, streams::REAL_SERVER_DISK, server as u64);
         let mut host = new_host(
@@ -34,7 +34,7 @@ pub(crate) fn server_hosts(
             root,
             &format!("s{}", server + 1),
             crash_stream,
-            foreign.directory_sync,
+            settings.directory_sync,
         )?;
         let directory = &host.launch.folder;
         fs::create_dir(directory.join("data"))?;
@@ -46,13 +46,13 @@ pub(crate) fn server_hosts(
         }
         fs::write(
             directory.join("zoo.cfg"),
-            to_properties(&zoo_cfg_entries(plan, foreign, server)),
+            to_properties(&zoo_cfg_entries(plan, settings, server)),
         )?;
         let values = placeholders(directory, server);
         host.launch.seed = Stream::new(seed, streams::REAL_SERVER, server as u64).next_u64();
         host.launch.limits.output_bytes = u64::MAX;
         host.launch.command = command(&argv, &values, &here);
-        set_environment(&mut host.launch, &foreign.environment, &values);
+        set_environment(&mut host.launch, &settings.environment, &values);
         Ok(host)
     };
     let hosts: io::Result<_> = (0..plan.ensemble.servers() as usize).map(create).collect();
@@ -77,10 +77,10 @@ const LOGBACK: &str = r#"<configuration>
 </configuration>
 "#;
 
-/// Returns the entries of a server's `zoo.cfg`.
+/// Returns the `zoo.cfg` entries of the server with the zero-based index `server`.
 fn zoo_cfg_entries(
     plan: &Plan,
-    foreign: &RealServerSettings,
+    settings: &RealServerSettings,
     server: usize,
 ) -> BTreeMap<String, String> {
     let ensemble = &plan.ensemble;
@@ -138,7 +138,7 @@ fn zoo_cfg_entries(
             set("peerType", "observer".to_string());
         }
     }
-    lines.extend(foreign.configuration.clone());
+    lines.extend(settings.configuration.clone());
     lines
 }
 
@@ -155,17 +155,17 @@ fn to_properties(lines: &BTreeMap<String, String>) -> String {
 /// directory. `home` is the parent of the runs' directories, where the class archive is cached.
 fn command_of(
     plan: &Plan,
-    foreign: &RealServerSettings,
+    settings: &RealServerSettings,
     here: &Path,
     home: &Path,
     run: RunOnce,
 ) -> Result<Vec<String>, String> {
-    match &foreign.program {
+    match &settings.program {
         ServerProgram::ZooKeeper(release) => {
             let class_path = resolve_class_path(release, here)?;
             let mut argv = java_command(plan, &class_path);
             // The class archive must be made by the same Java that the servers use.
-            if let Some(java) = executable(foreign).map_err(|error| error.to_string())? {
+            if let Some(java) = executable(settings).map_err(|error| error.to_string())? {
                 argv[0] = java.display().to_string();
             }
             if let Some(archive) = class_archive::archive(&argv, &class_path, home, run) {
@@ -248,11 +248,11 @@ mod tests {
     fn explicit_entries_override_the_derived_configuration() {
         let mut plan = Plan::of(3, 1);
         plan.ensemble.observers = 1;
-        let foreign = RealServerSettings {
+        let settings = RealServerSettings {
             configuration: BTreeMap::from([("syncLimit".to_string(), "9".to_string())]),
             ..RealServerSettings::new(ServerProgram::ZooKeeper("zookeeper".to_string()))
         };
-        let text = to_properties(&zoo_cfg_entries(&plan, &foreign, 3));
+        let text = to_properties(&zoo_cfg_entries(&plan, &settings, 3));
         for line in [
             "tickTime=500",
             "syncLimit=9",
@@ -262,8 +262,8 @@ mod tests {
         ] {
             assert!(text.lines().any(|found| found == line), "{line}: {text}");
         }
-        assert!(!to_properties(&zoo_cfg_entries(&plan, &foreign, 0)).contains("peerType"));
-        let standalone = to_properties(&zoo_cfg_entries(&Plan::of(1, 1), &foreign, 0));
+        assert!(!to_properties(&zoo_cfg_entries(&plan, &settings, 0)).contains("peerType"));
+        let standalone = to_properties(&zoo_cfg_entries(&Plan::of(1, 1), &settings, 0));
         assert!(!standalone.contains("server.1"), "{standalone}");
     }
 }

@@ -123,7 +123,8 @@ mod tests {
     use super::*;
     use crate::hosts::directory::RunDirectory;
 
-    /// Encodes a log record that closes a session.
+    /// Encodes a log record that closes a session. The transaction consists of the session ID,
+    /// cxid, zxid, time and type (-11). The checksum is zero, because the reader ignores it.
     fn encoded_record(zxid: u64) -> Vec<u8> {
         let head = [
             7u64.to_be_bytes().as_slice(),
