@@ -1,7 +1,8 @@
 //! The `zabsim` command: argument parsing and output for each subcommand.
 //!
 //! The work is done by the crates in the directories next to `src`. This crate re-exports them
-//! under their released paths. Each module in this table uses only those in later rows:
+//! under their released paths. This crate has two modules of its own, and the first depends on the
+//! second:
 //!
 //! | directory | contents |
 //! | --- | --- |

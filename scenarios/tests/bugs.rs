@@ -33,6 +33,7 @@ fn assert_rejected(dir: &Path, arguments: &str, reason: &str) {
     assert!(printed_text.contains(reason), "{arguments}: {printed_text}");
 }
 
+/// Returns a guard that deletes a new temporary directory when dropped, and the directory's path.
 fn temp_dir() -> (tempfile::TempDir, PathBuf) {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().to_path_buf();

@@ -7,12 +7,13 @@ use std::process::Command;
 use zabsim_datadir::{Directory, recover};
 use zabsim_format::format::parse_zoo_cfg;
 
+/// Returns the path of the sample data directory `name`.
 fn sample(name: &str) -> PathBuf {
     let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/data/datadirs");
     samples.join(name)
 }
 
-/// Returns the exit code, and stdout followed by stderr.
+/// Runs the `zabsim` binary. Returns the exit code, and stdout followed by stderr.
 fn zabsim(arguments: &[&dyn AsRef<std::ffi::OsStr>]) -> (i32, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_zabsim"));
     let ran = command.args(arguments).output().expect("zabsim starts");
@@ -110,6 +111,7 @@ fn a_corrupt_record_is_reported_with_its_offset() {
     let data = copy_of("3.8.0-plain");
     let log = data.path().join("log.1");
     let mut bytes = fs::read(&log).unwrap();
+    // Flip a bit in the first record, which follows the log's 16-byte header.
     bytes[40] ^= 1;
     fs::write(&log, bytes).unwrap();
     for arguments in [&["inspect"][..], &["serve", "--port", "0", "--tree"]] {

@@ -19,6 +19,7 @@ struct Shell {
 }
 
 impl Shell {
+    /// Creates the directory, and writes `scenario` to `s.toml` after a `name` key.
     fn with(scenario: &str) -> Shell {
         let dir = tempfile::tempdir().expect("a temporary directory");
         fs::write(dir.path().join("s.toml"), format!("name = 'x'\n{scenario}")).expect("a file");
@@ -205,6 +206,7 @@ fn a_partial_report_is_labeled_and_includes_the_violation() {
     }
 }
 
+/// A *window* is the part of a long run that is recorded in detail.
 #[test]
 fn a_window_is_a_slice_of_the_full_recording() {
     let text = "name = 'x'\nduration = '8s'\nworkload = [{ kind = 'lock' }]\n\

@@ -118,6 +118,7 @@ fn reworded(message: &str) -> String {
     clauses.collect::<Vec<_>>().join(CLAUSE_SEPARATOR)
 }
 
+/// The placeholder that replaces each clause of a message.
 const REWORDED: &str = "REWORDED";
 
 /// Runs a scenario that fails with the cause `code`, rewords its messages, and asserts that its

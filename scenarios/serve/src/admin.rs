@@ -18,8 +18,11 @@ const IN_FLIGHT_MAX: usize = 100;
 
 /// A session that executes a list of requests in order.
 pub(crate) struct Admin {
+    /// The simulated connection that carries this session.
     pub(crate) id: ConnectionId,
+    /// The requests that have not been sent yet.
     queued: VecDeque<Op>,
+    /// The requests that await a response, oldest first.
     in_flight: VecDeque<Op>,
     next_xid: i32,
     /// The first error, if any request failed.

@@ -52,7 +52,9 @@ pub(crate) enum Command {
 /// The resource and the holder of a claim.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct ClaimKey {
+    /// The name of the resource.
     pub(crate) what: Arc<str>,
+    /// The name of the holder.
     pub(crate) who: Arc<str>,
 }
 
@@ -84,14 +86,18 @@ pub(crate) enum ClaimExpiry {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Client {
     Session(SessionId),
+    /// The client whose session owns the ephemeral node at this path.
     Owner(ZPath),
 }
 
 /// A condition that `wait` accepts.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Condition {
+    /// The ensemble has a leader.
     Leader,
+    /// No fault is active, and all servers have recovered.
     FaultFree,
+    /// This session has ended.
     SessionGone(SessionId),
 }
 
@@ -154,6 +160,8 @@ pub(crate) fn parse(text: &str) -> Result<Command, String> {
     })
 }
 
+/// Builds the command that injects `fault` into the clients in `names`. Each name is a session ID
+/// or the path of an ephemeral node.
 fn parse_client_fault(
     names: &[String],
     fault: ProgramFault,

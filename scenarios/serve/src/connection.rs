@@ -14,8 +14,10 @@ use zabsim_wire::Ending;
 
 /// The state of one external client's TCP connection.
 pub(super) struct Client {
+    /// The server whose port the client connected to.
     pub(super) server: ServerId,
     pub(super) socket: TcpStream,
+    /// The protocol state, which converts between the socket's bytes and ZooKeeper frames.
     pub(super) wire: Connection,
     pub(super) statistics: ConnectionStatistics,
     /// The simulated connection. `None` before the handshake and after either side closes.

@@ -27,6 +27,7 @@ pub(crate) struct Response {
 }
 
 impl Response {
+    /// The response to a command that succeeded. `what` describes its effect.
     fn done(what: impl Into<String>) -> Response {
         let what: String = what.into();
         Response {
@@ -35,6 +36,7 @@ impl Response {
         }
     }
 
+    /// The response to a command that is invalid or cannot be executed.
     fn refused(reason: impl Into<String>) -> Response {
         let reason: String = reason.into();
         Response {
@@ -56,14 +58,17 @@ impl Response {
 pub(crate) enum Task {
     /// A command that waits for a condition.
     Wait(Condition, Time),
-    /// The first stage of a reset: waiting for the expired sessions to end. The list is empty until
-    /// the faults have ended and the sessions have been expired.
+    /// The first stage of a reset: waiting for the expired sessions to end. The list holds those
+    /// sessions. It is empty at first, because the reset expires the sessions only after the faults
+    /// have ended.
     Sessions(Vec<SessionId>, Time),
     /// The second stage of a reset: restoring the tree through the internal client.
     Nodes(Admin),
 }
 
-/// The state that persists between commands: the current test and the open claims.
+/// The state that persists between commands: the current test and the open claims. A *test* is the
+/// period between the commands `begin` and `end`, and gets its own verdict. A *claim* records that
+/// a holder assumes it holds a resource.
 #[derive(Default)]
 pub(crate) struct Control {
     /// The name and start time of the current test. `None` between tests.

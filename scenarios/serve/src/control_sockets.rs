@@ -36,6 +36,7 @@ struct Client {
     state: State,
 }
 
+/// The progress of a control connection's single request.
 enum State {
     /// The bytes of the request received so far.
     Receiving(Vec<u8>),
@@ -94,6 +95,7 @@ impl ControlSockets {
         }
     }
 
+    /// Accepts all pending connections, and closes those that exceed [`CLIENTS_MAX`].
     fn accept(&mut self, registry: &Registry) {
         while let Ok((mut socket, _)) = self.listener.accept() {
             let token = self.next_token;

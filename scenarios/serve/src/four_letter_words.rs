@@ -10,6 +10,7 @@ use zabsim_simulator::{ConnId, Live, ServerStatus, ServerView};
 use zabsim_types::{ServerId, SessionId, ZPath};
 use zabsim_wire::Word;
 
+/// The ZooKeeper version that the servers report.
 const VERSION: &str = ServerStatus::VERSION;
 
 /// The statistics and settings of one server that the socket layer tracks.
@@ -22,7 +23,9 @@ pub(crate) struct Traffic<'a> {
     pub(crate) totals: Counters,
     /// The number of open sessions in the whole ensemble.
     pub(crate) global_sessions: usize,
+    /// The server's client port.
     pub(crate) port: u16,
+    /// ZooKeeper's `tickTime`, in milliseconds.
     pub(crate) tick_ms: u32,
     /// The minimum and maximum session timeout, in milliseconds.
     pub(crate) session_timeout_ms: (u32, u32),
@@ -54,6 +57,7 @@ pub(crate) fn respond(
     match word {
         _ if !status.is_up => String::new(),
         Word::Ruok => "imok".to_string(),
+        // `gtmk` returns the trace mask, and 306 is ZooKeeper's default mask.
         Word::Gtmk => "306".to_string(),
         Word::Envi => format_envi(),
         Word::Isro => status.isro().to_string(),
@@ -111,6 +115,8 @@ fn format_listing(word: Word, view: &ServerView, traffic: &Traffic<'_>) -> Strin
     }
 }
 
+/// Returns the session of the connection `conn`, or `SessionId::NONE` if the server has no such
+/// connection.
 fn session_of(view: &ServerView, conn: ConnId) -> SessionId {
     let connections = view.connections.iter();
     let mut matching = connections.filter(|(other, ..)| *other == conn);
@@ -119,12 +125,14 @@ fn session_of(view: &ServerView, conn: ConnId) -> SessionId {
         .map_or(SessionId::NONE, |(_, _, session)| *session)
 }
 
+/// Appends one tab-indented line for each path.
 fn add_paths(text: &mut String, paths: &[ZPath]) {
     for path in paths {
         let _ = writeln!(text, "\t{path}");
     }
 }
 
+/// Returns the sessions that watch each path.
 fn watchers_by_path(view: &ServerView) -> BTreeMap<&ZPath, Vec<SessionId>> {
     let mut sessions = BTreeMap::<_, Vec<SessionId>>::new();
     for (conn, paths) in &view.monitor.watches {
@@ -138,6 +146,7 @@ fn watchers_by_path(view: &ServerView) -> BTreeMap<&ZPath, Vec<SessionId>> {
     sessions
 }
 
+/// The response to `conf`: the server's settings and the ensemble's membership.
 fn format_conf(
     server: ServerId,
     live: &Live<'_>,
@@ -167,6 +176,7 @@ fn format_conf(
     text
 }
 
+/// The response to `envi`: the version, and fixed values for the host and Java environment.
 fn format_envi() -> String {
     let mut text = format!("Environment:\nzookeeper.version={VERSION}\n");
     for (key, value) in [
@@ -180,6 +190,7 @@ fn format_envi() -> String {
     text
 }
 
+/// The response to `mntr`: one line for each monitoring metric.
 fn format_mntr(
     server: ServerId,
     live: &Live<'_>,
@@ -252,6 +263,7 @@ fn format_mntr(
     text
 }
 
+/// The response to `dump`: the server's sessions, ephemeral nodes and connections.
 fn format_dump(view: &ServerView, traffic: &Traffic<'_>) -> String {
     let (sessions, owners) = (&view.connections, &view.monitor.ephemerals);
     let mut text = format!(

@@ -20,6 +20,7 @@ pub(crate) const HEADER: &str = "Zabsim-Control";
 /// The size limit for the head and for the body of a request. A command is only a few lines.
 const BYTES_MAX: usize = 64 * 1024;
 
+/// The maximum number of headers in a request.
 const HEADERS_MAX: usize = 64;
 
 /// A rejected request: the HTTP status and the reason.
@@ -62,6 +63,8 @@ fn too_long() -> Rejection {
     )
 }
 
+/// Rejects a request that is not a `POST`, or that a web page could have sent. The module
+/// documentation lists the required headers.
 fn check_headers(head: &Head<'_, '_>) -> Result<(), Rejection> {
     let refused = |reason: &str| Err(Rejection(403, reason.to_string()));
     if head.method != Some("POST") {

@@ -35,7 +35,8 @@ use zabsim_types::ServerId;
 pub const RECORD_BYTES_MAX: u64 = 1 << 30;
 
 /// The virtual time allowed for the first election, in microseconds. The election runs at full
-/// speed. If it takes longer, the scenario is presumably delaying it on purpose.
+/// speed. If it exceeds this limit, serving starts without a leader, because the scenario is
+/// presumably delaying the election on purpose.
 const ELECTION_US: u64 = 60_000_000;
 
 /// The state of the ensemble when it starts accepting clients.
@@ -57,7 +58,7 @@ pub enum ServeEvent {
 }
 
 /// Drives a served run: completes the first election, creates `nodes`, and then serves clients.
-/// Serving ends when `is_over`, which is given the elapsed wall-clock time, returns true.
+/// `is_over` receives the elapsed wall-clock time, and returns true to end serving.
 ///
 /// The result of startup is sent to `sender`, with its duration measured from `began`.
 pub fn drive(

@@ -12,6 +12,7 @@ const STEPPED_POLL_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// The clock that a served run follows.
 pub(crate) struct Pace {
+    /// The wall-clock time at which serving began.
     began: Instant,
     /// The virtual time at `began`.
     from: Time,

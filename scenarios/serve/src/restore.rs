@@ -58,6 +58,7 @@ pub(crate) fn requests(live: &Live<'_>, server: ServerId, wanted: &Nodes) -> Vec
     if let Some(tree) = live.initial_tree() {
         return requests_for_tree(live, server, tree);
     }
+    // A version of -1 matches any version.
     let version = -1;
     let (mut deleted, mut kept) = (BTreeSet::<ZPath>::new(), BTreeMap::new());
     for node in live.nodes(server) {
@@ -123,6 +124,8 @@ pub(crate) fn requests(live: &Live<'_>, server: ServerId, wanted: &Nodes) -> Vec
                 version,
             });
         }
+        // Setting `rewind_acl` resets the node's versions and ACL, and sets its sequence counter to
+        // the initial number of children.
         if !is_unchanged {
             acls.push(Op::SetAcl {
                 path,
@@ -167,6 +170,7 @@ fn requests_for_tree(live: &Live<'_>, server: ServerId, tree: &InitialTree) -> V
         }
     }
     ops.reverse();
+    // An owner of 0 means that the node is not ephemeral.
     let missing = (tree.nodes().iter()).filter(|it| it.owner.0 == 0 && !kept.contains(&it.path));
     ops.extend(missing.map(|node| Op::Create {
         path: node.path.clone(),
@@ -183,6 +187,7 @@ fn requests_for_tree(live: &Live<'_>, server: ServerId, tree: &InitialTree) -> V
     ops
 }
 
+/// Returns the parent of `path`, or `/` for the root.
 fn parent(path: &str) -> &str {
     parent_of(path)
         .filter(|parent| !parent.is_empty())

@@ -74,6 +74,8 @@ pub fn read(name: Option<&OsStr>, overrides: Overrides) -> Result<Setup, String>
         ));
     }
     let mut table: Table = text.parse().map_err(|error| format!("{file}: {error}"))?;
+    // `climate` is an alias of `environment`. Rename the table so that the defaults are added to
+    // it.
     if let Some(former) = table.remove("climate") {
         table.insert("environment".into(), former);
     }
@@ -92,6 +94,8 @@ pub fn read(name: Option<&OsStr>, overrides: Overrides) -> Result<Setup, String>
     Ok(Setup { scenario, link_us })
 }
 
+/// Adds the defaults for unset keys and the `overrides` to `table`, which is the scenario's TOML.
+/// `original` is the parsed scenario without those changes.
 fn apply_defaults(table: &mut Table, original: &Scenario, overrides: Overrides) {
     for (section, key, value) in DEFAULTS {
         let value = match *value {

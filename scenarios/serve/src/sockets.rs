@@ -70,6 +70,7 @@ pub struct Sockets {
     pending: Vec<(usize, Word)>,
     /// The control API.
     pub(crate) control_sockets: ControlSockets,
+    /// The poll token for the next client connection. A listener's token is the ID of its server.
     next_token: usize,
     /// The read buffer, which all connections share.
     buffer: Vec<u8>,
@@ -399,6 +400,7 @@ impl Sockets {
         responded
     }
 
+    /// Closes the client's socket and its simulated connection.
     fn drop_client(&mut self, token: usize, live: &mut Live<'_>, pace: &Pace) {
         if let Some(mut client) = self.clients.remove(&token) {
             close_simulated_connection(&mut client, &mut self.token_by_connection, live, pace);

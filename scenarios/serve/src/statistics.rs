@@ -46,12 +46,17 @@ pub(crate) struct ConnectionStatistics {
     pub(crate) session: SessionId,
     /// When the connection was accepted, in milliseconds since 1970.
     established_ms: u64,
+    /// The negotiated session timeout, or 0 before the handshake.
     timeout_ms: u32,
     /// The name and arrival time of each in-flight request.
     in_flight: VecDeque<(&'static str, Time)>,
+    /// ZooKeeper's short name for the last completed request, or `NA` if there is none.
     last_operation: &'static str,
+    /// The last non-negative xid in a reply, or -1 if there is none.
     last_xid: i64,
+    /// The last zxid in a reply, or `u64::MAX` if there is none.
     last_zxid: u64,
+    /// The virtual time of the last response.
     last_response: Time,
     last_latency_ms: u64,
 }

@@ -19,6 +19,7 @@ struct State {
     passed: Duration,
     /// The number of calls to [`Steps::pass`] so far.
     requested_steps: u64,
+    /// The number of those calls that the socket loop has caught up with.
     completed_steps: u64,
     is_over: bool,
 }
@@ -36,6 +37,7 @@ impl Steps {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Returns the virtual time since serving began.
     pub(crate) fn passed(&self) -> Duration {
         self.state().passed
     }

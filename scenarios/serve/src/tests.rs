@@ -19,6 +19,7 @@ use zabsim_types::{
 };
 use zabsim_wire::ClientConnection;
 
+/// The virtual time by which a test advances the clock while it waits for a response.
 const STEP: Duration = Duration::from_millis(1);
 
 /// A test client connected to the first server.
@@ -27,6 +28,7 @@ struct TestClient<'a> {
     socket: TcpStream,
     wire: ClientConnection,
     session: SessionId,
+    /// The xid (sequence number) of the last request.
     xid: i32,
 }
 
@@ -54,6 +56,7 @@ impl<'a> TestClient<'a> {
         test_client
     }
 
+    /// Connects, and waits until a new session is established.
     fn new(served: &'a Served) -> TestClient<'a> {
         let mut test_client = TestClient::begin(served, SessionId::NONE);
         let ServerFrame::Connected(reply) = test_client.receive() else {
@@ -83,6 +86,7 @@ impl<'a> TestClient<'a> {
         }
     }
 
+    /// Advances time until the next frame arrives. Panics after 10 s of virtual time.
     fn receive(&mut self) -> ServerFrame {
         for _ in 0..10_000 {
             if let Some(frame) = self.try_receive() {
@@ -173,7 +177,7 @@ fn run_test(served: &Served, name: &str, test: impl FnOnce()) -> (String, String
     )
 }
 
-/// Builds the expected result of [`run_test`].
+/// Builds the expected result of [`run_test`]. `holders` is whether claims were checked.
 fn expected(verdict: &str, check: &str, holders: bool) -> (String, String, bool) {
     (verdict.into(), check.into(), holders)
 }

@@ -5,7 +5,8 @@ use zab::Bug;
 use zabsim_format::format::{FormatError, Scenario};
 use zabsim_format::library::{GENERATOR, find};
 
-/// Returns the name of a bug's home scenario, which defaults to the fully generated `swarm`.
+/// Returns the name of a bug's home scenario. The default is `swarm`, the scenario that is
+/// generated entirely from its seed.
 pub(crate) fn name(bug: Bug) -> &'static str {
     bug.home().unwrap_or(GENERATOR)
 }
@@ -25,6 +26,7 @@ mod tests {
     use zabsim_runner::run::run_scenario;
     use zabsim_support::parallel::spread;
 
+    /// The number of threads that the test uses.
     const JOBS: usize = 2;
 
     /// The number of seeds to try per bug. The bug that is hardest to detect needs 28.

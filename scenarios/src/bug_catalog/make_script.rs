@@ -152,9 +152,9 @@ fn last_robust(steps: &[Scenario], robust: &RobustRunner<'_>) -> Option<(usize, 
     found.map(|(at, scenario)| (at, scenario.clone()))
 }
 
-/// Returns the first robust variant of the last scenario in `steps`, among those that
-/// [`remove_seed_dependence`] generates. If none is robust, tries the variants of the scenario in
-/// the middle of `steps`.
+/// Returns the first robust draft of the last scenario in `steps`. A *draft* is a copy whose random
+/// choices [`remove_seed_dependence`] has fixed. If no draft is robust, tries the drafts of the
+/// scenario in the middle of `steps`.
 fn first_robust_draft(
     steps: &[Scenario],
     target: &Fingerprint,
@@ -221,10 +221,12 @@ impl Runner for RequiresBug<'_> {
 /// A runner that counts a failure only if most seeds fail the same check.
 struct RobustRunner<'a> {
     runner: &'a dyn Runner,
+    /// The name of the check that must fail.
     check: &'a str,
 }
 
 impl RobustRunner<'_> {
+    /// Whether the run with `seed` fails the check, using the worker with this index.
     fn fails(&self, worker: usize, scenario: &Scenario, seed: u64) -> bool {
         let attempt = self.runner.attempt(worker, scenario, seed, None);
         matches!(attempt, Attempt::Shows(failure) if failure.violation.check == self.check)

@@ -6,16 +6,17 @@
 //! [`scripts`] has a small scenario that exposes the bug.
 //!
 //! - A **hunt** (`campaign/src/hunt.rs`) measures a bug. It injects the bug and runs many seeds of
-//!   `swarm`, or of the scenario for the bug's recipe or application. A violated check, a stuck run
-//!   and a crash count as detections. A run that the watchdog killed does not.
+//!   `swarm` (the scenario that is generated entirely from its seed), or of the scenario for the
+//!   bug's recipe or application. A violated check, a stuck run and a crash count as detections. A
+//!   run that the watchdog killed does not.
 //! - A **script** is a run that detected the bug, shrunk to a small scenario. Random choices that
 //!   the failure depends on are made explicit ([`remove_seed_dependence`]). Of the seeds 1 to 20,
-//!   all must pass without the bug. With the bug, 15 must reach its injection point and fail the
-//!   recorded check.
-//! - **Gaps in the log.** Unlike ZooKeeper's transactions, zabsim's name their predecessor, so a
-//!   server normally detects a gap in its log and stops. If a bug that leaves gaps is injected
-//!   (`LEAVING_GAPS` in `sim/zab/src/bugs.rs`), servers ignore gaps as real servers do. The hunt
-//!   then measures how soon the checks detect the damage.
+//!   all must pass without the bug. With the bug, at least 15 must reach the code that the bug
+//!   changes and fail the recorded check.
+//! - **Gaps in the log.** In zabsim, unlike in ZooKeeper, each transaction names its predecessor. A
+//!   server therefore normally detects a gap in its log and stops. If a bug that leaves gaps is
+//!   injected (`LEAVING_GAPS` in `sim/zab/src/bugs.rs`), servers ignore gaps as real servers do.
+//!   The hunt then measures how soon the checks detect the damage.
 
 pub(crate) mod home_scenarios;
 pub(crate) mod make_script;

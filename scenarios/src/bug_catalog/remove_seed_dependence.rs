@@ -26,6 +26,7 @@ pub(super) fn drafts(scenario: &Scenario) -> Vec<Scenario> {
         .collect()
 }
 
+/// Returns one draft of the scenario. `number` is the seed of its random choices.
 fn draft(scenario: &Scenario, number: u64) -> Scenario {
     let mut out = scenario.clone();
     let mut stream = Stream::new(number, streams::DRAFTS_OF_SCRIPTS, 0);

@@ -34,8 +34,8 @@ pub(crate) struct Measurement {
     pub(crate) alias: String,
     /// A one-line description of the bug.
     pub(crate) title: String,
-    /// The bug's origin: `documented`, `feared` (invented for zabsim) or `slip` (a mistake in a
-    /// recipe or application).
+    /// The bug's origin: `documented` (known from a real system), `feared` (invented for zabsim) or
+    /// `slip` (a common programming error in a recipe or application).
     pub(crate) kind: String,
     /// Whether at least five of the nine seed ranges detected the bug.
     pub(crate) caught: bool,
@@ -108,6 +108,8 @@ impl Measurement {
     /// `catches` has up to five detections, in ascending order of the seeds that they took.
     pub(crate) fn measured(&self, seeds: u64, catches: Vec<Catch>) -> Measurement {
         let caught = catches.len() >= MAJORITY;
+        // With five detections, the last one is the fifth fastest of the nine ranges, which is the
+        // median.
         let median = catches.last().map(|catch| catch.after);
         let scripted = self.check.clone().filter(|_| self.scenario.is_some());
         let check = scripted.or_else(|| most_frequent(catches.iter().map(|catch| &*catch.check)));
@@ -228,6 +230,7 @@ impl Results {
 mod tests {
     use super::*;
 
+    /// Returns a detection by `check` with `seed`, which is at position `after` in its range.
     fn catch(seed: u64, after: u64, check: &str) -> Catch {
         Catch {
             seed,

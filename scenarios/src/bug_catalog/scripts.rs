@@ -73,7 +73,8 @@ pub(crate) struct Verification {
     pub(crate) false_alarms: Vec<String>,
 }
 
-/// Runs a script with its bug for the seeds in `with`, and without it for the seeds in `without`.
+/// Runs a script with its bug for the seeds in `with`, and without the bug for the seeds in
+/// `without`. `check` is the check that the bug must violate, and `jobs` is the number of threads.
 pub(crate) fn verify(
     bug: Bug,
     script: &Scenario,
@@ -160,10 +161,11 @@ impl fmt::Display for Verification {
     }
 }
 
-/// The maximum number of runs that search for a bug's injection point.
+/// The maximum number of seeds that [`is_reached`] tries.
 const REACH_RUNS_MAX: u64 = 2_000;
 
-/// Whether any run of the scenario in which the bug is hunted reaches the bug's injection point.
+/// Whether any run reaches the code that `bug` changes. The runs use the scenario that
+/// [`home_scenarios`] names for the bug.
 pub(crate) fn is_reached(bug: Bug) -> Result<bool, String> {
     let home = home_scenarios::load(bug).map_err(|error| error.to_string())?;
     let home = with_bugs(&home, InjectedBugs::of(&[bug]));

@@ -24,6 +24,7 @@ const QUICK_SEEDS: u64 = 1_000;
 
 /// A section of the table.
 struct Group {
+    /// The origin of the section's bugs.
     kind: Kind,
     /// The component that the section is limited to, or `None` for all.
     room: Option<Room>,

@@ -137,8 +137,8 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     Ok(0)
 }
 
-/// Runs the scenario again. Uses a worker process if possible, because the run may abort its
-/// process.
+/// Runs the scenario with `seed` to confirm that it fails. Uses a worker process if possible,
+/// because the run may abort its process.
 fn attempt(scenario: &Scenario, seed: u64, output: &Output<'_>) -> Result<Attempt, String> {
     if !output.is_binary {
         return Ok(Threads(1).attempt(0, scenario, seed, None));

@@ -123,6 +123,8 @@ pub(super) fn campaign(arguments: &Arguments, output: &mut Output<'_>) -> Result
     }
 }
 
+/// Prints the campaign's summary, as JSON if `json` is set. `notes` lists the new failures that
+/// resemble a failure of an earlier campaign, and goes to stderr if the summary is JSON.
 fn print_summary(
     outcome: &Ended,
     json: bool,
@@ -160,6 +162,7 @@ pub(super) fn exit_code(summary: &Summary, allow_known: bool) -> u8 {
     let failures: Vec<&Failure> = summary.failures.iter().filter(is_counted).collect();
     let by_severity = [
         ("fail", 1),
+        // A run that passed every check is a failure if it missed an expectation.
         ("pass", 1),
         ("crashed", 5),
         ("diverged", 4),

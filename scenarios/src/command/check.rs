@@ -61,6 +61,7 @@ const HISTORY_FILE_NAMES: [&str; 4] = [
     "history.txt",
 ];
 
+/// Returns the values that `--model` accepts.
 fn model_names() -> Vec<&'static str> {
     let others = Object::ALL.map(Object::name);
     let locks = CountingLock::all(1).map(CountingLock::name);
@@ -70,6 +71,7 @@ fn model_names() -> Vec<&'static str> {
         .collect()
 }
 
+/// Returns the text that `--help` prints after the options.
 fn after_help() -> String {
     let mut text = "\
 Input formats (plain or gzip):

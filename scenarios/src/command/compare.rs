@@ -136,6 +136,7 @@ struct Occurrences {
 }
 
 impl Observations {
+    /// Counts the events in the history of the run with `seed`.
     fn add(&mut self, seed: u64, history: &[HistoryEvent]) {
         let mut requests = BTreeMap::new();
         for event in history {
@@ -171,6 +172,7 @@ impl Observations {
     }
 }
 
+/// Names a reply for the comparison: `ok`, or the error that caused a multi to fail.
 fn describe_reply(reply: &Reply) -> String {
     let Reply::MultiFailed { errors } = reply else {
         return "ok".to_string();

@@ -59,8 +59,11 @@ const SEED: u64 = 1;
 /// Totals of the cases replayed so far.
 #[derive(Default)]
 struct Totals {
+    /// The number of steps in all replayed cases.
     steps: usize,
+    /// The number of cases whose responses all match the recorded ones.
     agree: usize,
+    /// The number of cases with at least one differing response.
     differ: usize,
     /// The number of cases skipped because they need a standalone server.
     standalone_only: usize,
@@ -215,6 +218,7 @@ impl Totals {
         text
     }
 
+    /// Formats the totals. `cases` is the number of valid cases, including skipped ones.
     fn summary(&self, cases: usize, on: Target) -> String {
         let Totals {
             steps,

@@ -23,7 +23,7 @@ pub(super) struct Arguments {
 /// The number of common events shown before the first difference.
 const CONTEXT_EVENTS: usize = 3;
 
-/// The number of events captured per run in each pass.
+/// The number of trace events that are kept each time a run is executed again.
 const TRACE_WINDOW_EVENTS: u64 = 2 * TRACE_CHECKPOINT_EVENTS;
 
 /// The maximum number of differing timeline lines shown per run.
@@ -131,7 +131,7 @@ fn render_first_difference(
 /// A client, its request and the rendered response.
 type Response<'a> = (ProcessId, &'a Op, String);
 
-/// Returns the responses of a history in order of arrival.
+/// Returns the responses of a history in order of arrival, each with its time and call ID.
 fn responses(history: &[HistoryEvent]) -> Vec<(Time, CallId, Response<'_>)> {
     let mut sent = BTreeMap::new();
     let mut responses = Vec::new();

@@ -3,6 +3,7 @@
 
 use zabsim_simulator::plan::limits::{HISTORY_LIMIT_VARIABLE, set_history_limit_mib};
 
+/// Applies the limit if the variable is set. Fails unless its value is a positive number of MiB.
 pub(super) fn set_from_environment() -> Result<(), String> {
     let Some(value) = std::env::var_os(HISTORY_LIMIT_VARIABLE) else {
         return Ok(());

@@ -39,7 +39,8 @@ fn parse_variable(text: &str) -> Result<(String, String), &'static str> {
     Ok((name.into(), value.into()))
 }
 
-/// Returns the exit code of the trial run. The scenario is written even if that run fails.
+/// Runs the command once as a trial, writes the scenario and returns the trial run's exit code. The
+/// scenario is written even if that run fails.
 pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
     if arguments.command[0].is_empty() {
         return Err(

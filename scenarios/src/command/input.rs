@@ -11,7 +11,9 @@ pub(super) const STDIN: &str = "-";
 /// An open input whose first bytes are buffered.
 pub(super) struct Input {
     file: PathBuf,
+    /// The first bytes, which have already been read.
     head: Vec<u8>,
+    /// The input that follows `head`.
     rest: Box<dyn Read>,
 }
 

@@ -128,6 +128,8 @@ fn render_server(server: &ServerSummary) -> String {
     out + "\n"
 }
 
+/// Formats the line for the transactions of one log file or one epoch. `prefix` precedes the
+/// range's name.
 fn render_range(prefix: &str, range: &LogSummary) -> String {
     let name = format!("{prefix}{}", range.name);
     let mut out = format!("  {name:<26} {} transactions", range.transactions);
@@ -143,7 +145,9 @@ fn render_transaction(txn: &Transaction) -> String {
     format!("  {zxid} {time} session {session}: {change}, on {servers}\n")
 }
 
-/// Formats milliseconds since the Unix epoch as in RFC 3339 (Hinnant's `civil_from_days`).
+/// Formats milliseconds since the Unix epoch as an RFC 3339 timestamp in UTC. The date comes from
+/// Howard Hinnant's algorithm `civil_from_days`. It counts days from March 1 of the year 0, which
+/// is 719,468 days before 1970, in eras of 400 years (146,097 days).
 fn utc(time_ms: i64) -> String {
     let (days, ms) = (
         time_ms.div_euclid(86_400_000),

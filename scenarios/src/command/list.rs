@@ -32,6 +32,7 @@ fn entry(name: impl Into<String>, about: impl Into<String>) -> Entry {
     }
 }
 
+/// Converts pairs of a name and a description to entries.
 fn entries<'a>(pairs: impl IntoIterator<Item = &'a (&'static str, &'static str)>) -> Vec<Entry> {
     let pairs = pairs.into_iter();
     pairs.map(|(name, about)| entry(*name, *about)).collect()

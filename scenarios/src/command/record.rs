@@ -169,7 +169,8 @@ fn record_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> 
     Ok(0)
 }
 
-/// Reads the nodes that exist before the recording. Returns `None` for unused servers.
+/// Reads the nodes that exist before the recording. Returns `None` if the servers' root node never
+/// had a child.
 fn existing_tree(
     arguments: &Arguments,
     servers: &[SocketAddr],
@@ -234,6 +235,7 @@ fn listen(address: SocketAddr, flag: &str) -> Result<TcpListener, String> {
     })
 }
 
+/// Prints the proxy's client addresses and its control address, as JSON if `is_json` is set.
 fn print_addresses(
     addresses: &[SocketAddr],
     control: SocketAddr,
@@ -268,6 +270,7 @@ fn serve_commands<W: Write + Send>(listener: &TcpListener, proxy: &Proxy<W>) {
     }
 }
 
+/// Reads one command from `socket`, applies it to the proxy and sends the response.
 fn serve_command<W: Write + Send>(mut socket: TcpStream, proxy: &Proxy<W>) -> std::io::Result<()> {
     socket.set_read_timeout(Some(CONTROL_TIMEOUT))?;
     let (mut received, mut buffer) = (Vec::new(), [0; 4_096]);

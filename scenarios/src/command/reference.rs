@@ -14,8 +14,11 @@ use zabsim_format::format::spelling::EVERY_KEY;
 use zabsim_simulator::plan::action_table::{Presence, Row};
 use zabsim_simulator::plan::{Action, ProgramFault};
 
+/// The root of the repository.
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+/// The marker line before a page's generated region.
 const BEGIN: &str = "<!-- BEGIN GENERATED: edit the code, not this text -->";
+/// The marker line after a page's generated region.
 const END: &str = "<!-- END GENERATED -->";
 
 /// Fails if `regenerate` changes the page, or rewrites the page under `INSTA_UPDATE=always`.
@@ -85,6 +88,7 @@ fn list_section(title: &str, name: &str) -> String {
     format!("## {title}\n\n{table}")
 }
 
+/// Returns the two table cells of a command-line argument: its syntax and its help text.
 fn argument_row(argument: &Arg) -> [String; 2] {
     let mut name = argument.to_string();
     if let Some(short) = argument.get_short() {
@@ -141,7 +145,8 @@ fn command_sections(command: &Command, path: &str) -> String {
     text
 }
 
-/// Renders one row of a fault table. `action` is an instance of that row.
+/// Renders the section about one kind of fault. `row` is that kind's entry in the simulator's table
+/// of faults, and `action` is a fault of that kind.
 fn fault_section<T>(row: &Row<T>, mut action: Action, heading_suffix: &str) -> String {
     let mut text = format!(
         "### `{}`{heading_suffix}\n\n{}",

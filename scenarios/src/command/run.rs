@@ -178,8 +178,9 @@ pub(super) fn json(finished: &Finished) -> Result<String, String> {
 }
 
 /// Runs a range of seeds, and prints the unexpected results and a summary. Returns the exit code of
-/// the first unexpected result. If there is none, returns 1 if there were several runs and some
-/// part of the scenario was exercised by none of them, and otherwise 0.
+/// the first unexpected result. If every result is as expected, returns 0, with one exception: the
+/// code is 1 if there were several runs and all of them failed to exercise the same part of the
+/// scenario.
 fn run_several(
     arguments: &Arguments,
     scenario: &Scenario,

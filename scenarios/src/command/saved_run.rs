@@ -85,6 +85,7 @@ impl SavedRun {
         self.inputs.is_some() && self.scenario.programs.is_empty()
     }
 
+    /// Loads the run at `path`, which is a `run.json` file or its directory.
     pub(super) fn read(path: &Path) -> Result<SavedRun, String> {
         let file = match path.is_dir() {
             true => path.join("run.json"),
@@ -377,7 +378,8 @@ fn describe_builds(report: &RunReport) -> String {
     )
 }
 
-/// Returns the counters of a run. Runs with different counters are different.
+/// Returns the counters of a run, such as its numbers of events and elections. If the counters of
+/// two runs differ, one run does not reproduce the other.
 pub(super) fn counts(report: &RunReport) -> impl PartialEq + use<> {
     let faults: Vec<u64> = report.faults.iter().map(|fault| fault.at_ms).collect();
     (

@@ -103,9 +103,9 @@ fn ignored_settings_warning(scenario: &Scenario) -> Option<String> {
     })
 }
 
-/// Warns that `for` has no effect on the crash of a built-in client. zabsim cannot restart such a
-/// client after that time, because scenarios saved by 0.1.0 contain this combination and their runs
-/// must not change.
+/// Warns that `for` has no effect on the crash of a built-in client. zabsim cannot restart the
+/// client when the `for` duration ends, because scenarios saved by zabsim 0.1.0 contain such
+/// crashes and their runs must not change.
 fn client_crash_duration_warning(scenario: &Scenario) -> Option<String> {
     let expects_restart = |fault: &&Fault| {
         let is_scripted = !fault.label.starts_with(RANDOM_PREFIX);
@@ -121,6 +121,8 @@ fn client_crash_duration_warning(scenario: &Scenario) -> Option<String> {
     ))
 }
 
+/// Warns that an even number of voters tolerates no more failures than one voter fewer would. This
+/// applies only to majority quorums, so groups and weights suppress the warning.
 fn even_voters_warning(scenario: &Scenario) -> Option<String> {
     let ensemble = &scenario.plan.ensemble;
     (ensemble.voters > 0

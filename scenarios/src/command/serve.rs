@@ -106,11 +106,13 @@ pub(super) struct Arguments {
     force: bool,
 }
 
+/// Parses one value of `--require`.
 fn requirement(name: &str) -> Result<Requirement, &'static str> {
     let found = Requirement::NAMES.iter().find(|(known, _)| *known == name);
     found.map(|(_, one)| *one).ok_or("use sasl, tls or x509")
 }
 
+/// Loads the SASL accounts and TLS certificates that `--jaas` and `--tls` name.
 fn load_security(arguments: &Arguments) -> Result<Security, String> {
     let mut settings = Settings::default();
     settings.jaas.clone_from(&arguments.jaas);
@@ -129,6 +131,7 @@ struct ServedRun<'a> {
 }
 
 impl ServedRun<'_> {
+    /// Saves the run, with `replay` as the command that reproduces it.
     fn save(&self, finished: &mut Finished) -> Result<(), String> {
         let dir = shell_word(self.dir);
         finished.report.reproduce = format!("cargo run --release -- replay {dir}");
@@ -350,6 +353,7 @@ fn mark_undecided(report: &mut RunReport, end: Time) {
     }
 }
 
+/// Prints the client addresses, the leader and the control address, as JSON if `is_json` is set.
 fn print_addresses(
     ready: &Ready,
     addresses: &[SocketAddr],

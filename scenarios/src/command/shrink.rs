@@ -54,6 +54,7 @@ struct Failure {
     /// The scenario's name or path, for messages.
     named: String,
     seed: u64,
+    /// The output file to use without `--out`.
     file: PathBuf,
 }
 
@@ -115,6 +116,7 @@ fn shrink_with(
     Ok(0)
 }
 
+/// Formats the result. `is_saved` is false if `file` was kept because it has a smaller scenario.
 fn format_summary(shrunk: &Shrunk, file: &Path, is_saved: bool) -> String {
     let violation = &shrunk.violation;
     let minimal = match shrunk.state {

@@ -2,6 +2,7 @@
 
 use super::*;
 
+/// Splits `line` at spaces, and prepends the program name.
 fn arguments(line: &str) -> impl Iterator<Item = OsString> {
     ["zabsim"]
         .into_iter()
@@ -9,7 +10,7 @@ fn arguments(line: &str) -> impl Iterator<Item = OsString> {
         .map(Into::into)
 }
 
-/// Returns the exit code, stdout and stderr.
+/// Runs the command `line` in this process. Returns the exit code, stdout and stderr.
 fn zabsim(line: &str) -> (u8, String, String) {
     let (mut out, mut err) = (Vec::new(), Vec::new());
     let code = run_with(arguments(line), &mut Output::new(&mut out, &mut err));

@@ -21,11 +21,12 @@ pub const SWARM_SITUATION: &str = "swarm situation";
 pub const SWARM_READERS: &str = "swarm readers";
 /// Explicit operations of a `swarm` scenario.
 pub const SWARM_OPERATIONS: &str = "swarm operations";
-/// Choice of a corpus entry, and its mutations.
+/// Choice of a corpus entry (a saved scenario that reached new coverage), and its mutations.
 pub const CORPUS: &str = "corpus";
 /// Which runs of a campaign are executed twice.
 pub const CAMPAIGN_RECHECK: &str = "campaign recheck";
-/// Variants of a bug script, generated while searching for one that works with every seed.
+/// Variants of a scenario that exposes an injected bug. They are generated while searching for a
+/// variant that exposes the bug with most seeds.
 pub const DRAFTS_OF_SCRIPTS: &str = "drafts of scripts";
 
 /// One workload of a client. The stream index is the workload's index in the scenario.

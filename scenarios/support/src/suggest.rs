@@ -44,7 +44,8 @@ fn rank(found: &str, name: &str) -> Option<usize> {
     if distance <= allowed && distance < length {
         return Some(distance);
     }
-    // Rank substring matches by the difference in length, and prefer prefixes.
+    // Rank substring matches by the difference in length. The offsets 10 and 100 put prefixes after
+    // the typos above, and other substrings after prefixes.
     let is_long_enough = |part: &str| part.chars().count() >= SUBSTRING_CHARS_MIN;
     let extra = found.chars().count().abs_diff(name.chars().count());
     let is_in = |part: &str, whole: &str, of: fn(&str, &str) -> bool| {

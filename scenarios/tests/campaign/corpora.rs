@@ -133,7 +133,7 @@ fn resuming_does_not_change_what_is_added_to_the_corpus() {
     );
 }
 
-/// The corpus was written by commit 2759423.
+/// A campaign accepts a corpus that an earlier release (commit 2759423) wrote.
 #[test]
 fn a_released_corpus_is_usable() {
     let test_dir = TestDir::new();

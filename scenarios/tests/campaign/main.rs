@@ -106,6 +106,7 @@ impl TestDir {
         assert!(printed_text.contains(reason), "{arguments}: {printed_text}");
     }
 
+    /// Reads the `summary.json` of the campaign directory `dir`.
     fn summary(&self, dir: &str) -> Summary {
         let text = fs::read_to_string(self.path(dir).join("summary.json")).expect("a summary");
         serde_json::from_str(&text).expect("a valid summary")
@@ -149,7 +150,7 @@ fn wait_until(mut done: impl FnMut() -> bool) {
     panic!("timed out waiting for the condition");
 }
 
-/// Returns the child processes of `of`.
+/// Returns the IDs of the processes that the process `of` has started.
 #[cfg(target_os = "linux")]
 fn children(of: &Child) -> Vec<rustix::process::Pid> {
     let threads = fs::read_dir(format!("/proc/{}/task", of.id()));

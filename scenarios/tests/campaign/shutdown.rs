@@ -51,8 +51,8 @@ fn a_killed_and_resumed_campaign_equals_an_uninterrupted_one() {
     assert_eq!(without_times(killed), without_times(whole));
 }
 
-/// This test keeps the default watchdog limit, because a slow machine needs a while to process the
-/// million events at one instant that show the run to be stuck.
+/// A run is reported as stuck after a million events at the same virtual time. A slow machine needs
+/// a while to process them, so this test does not shorten the watchdog limit.
 #[test]
 fn a_run_whose_virtual_time_never_advances_is_stuck() {
     let test_dir = TestDir::new();
@@ -73,6 +73,8 @@ fn a_run_whose_virtual_time_never_advances_is_stuck() {
 #[cfg_attr(not(target_os = "linux"), ignore = "--memory requires Linux")]
 fn hangs_panics_and_aborts_are_reported_and_the_campaign_continues() {
     let test_dir = TestDir::new();
+    // Each entry has a kind of failure for `--plant`, and the verdict and check that it must cause.
+    // `spin` is a busy loop, `chatter` prints endlessly, and `eat` exhausts the memory.
     let injected = [
         ("spin", "hung", "watchdog"),
         ("chatter", "hung", "watchdog"),

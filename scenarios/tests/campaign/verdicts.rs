@@ -19,9 +19,11 @@ struct ExpectationKind {
     expected_text: &'static str,
 }
 
+/// The command of each scenario's program. It prints `leads` after 3 s and then keeps running.
 const LONG_RUNNING_PROGRAM: &str = "['sh', '-c', 'sleep 3; echo leads; sleep 99']";
 /// A text replacement that crashes client 2, which does the work, instead of the idle client 3.
 const CRASH_ACTIVE_CLIENT: (&str, &str) = ("client_crash = [3]", "client_crash = [2]");
+/// A text replacement that keeps the program from printing the line that starts its claim.
 const PROGRAM_NEVER_CLAIMS: (&str, &str) = ("echo leads", "echo follows");
 
 const KINDS: &[ExpectationKind] = &[
@@ -220,6 +222,7 @@ impl ExpectationKind {
         );
     }
 
+    /// Calls [`ExpectationKind::assert`] for both `zabsim run` and `zabsim campaign`.
     fn assert_run_and_campaign(&self, scenario: &str, passes: bool, expected_text: &str) {
         for command in ["run --json", "campaign --no-shrink --jobs 1"] {
             self.assert(command, scenario, passes, expected_text);
@@ -227,10 +230,12 @@ impl ExpectationKind {
     }
 }
 
+/// Returns stdout followed by stderr.
 fn printed(output: &Output) -> String {
     String::from_utf8_lossy(&[&output.stdout[..], &output.stderr].concat()).into_owned()
 }
 
+/// Replaces `from` with `to` in `text`. Panics if `from` does not occur.
 fn replaced(text: &str, (from, to): (&str, &str)) -> String {
     assert!(text.contains(from), "{from} is not in {text}");
     text.replace(from, to)

@@ -16,6 +16,8 @@ pub(super) trait Cache: Send {
     fn refresh(&mut self) -> impl Future<Output = Result<(), ClientError>> + Send;
 }
 
+/// Implements [`Cache`] for each listed type. A row names the type, its method that waits for a
+/// change, and its method that refreshes it.
 macro_rules! follow {
     ($($cache:ident: $changed:ident, $refresh:ident;)+) => {
         $(impl Cache for $cache {

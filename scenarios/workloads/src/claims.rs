@@ -79,6 +79,7 @@ impl Until {
 #[derive(Clone, Default)]
 pub struct ScriptedClaims(Arc<Mutex<Inner>>);
 
+/// The state that all clones of a [`ScriptedClaims`] share.
 #[derive(Default)]
 struct Inner {
     /// The open claims by client and resource, each with the index of the operation that began it.
@@ -141,7 +142,9 @@ impl ScriptedClaims {
 pub(super) struct ClaimingOp {
     /// The index of the operation in the plan.
     pub(super) op: usize,
+    /// The operation's claim keys.
     pub(super) belief: ClaimKeys,
+    /// Reports when the operation is issued, and its outcome.
     pub(super) watch: ScriptedOpWatch,
 }
 
@@ -319,11 +322,12 @@ impl QueuedClaim<'_> {
 
 /// Returns the sequence number in a node's name, or `None` if the node is not sequential.
 fn sequence_number(name: &str) -> Option<u32> {
+    // ZooKeeper appends the sequence number as ten digits.
     let digits = name.get(name.len().checked_sub(10)?..)?;
     digits.parse().ok()
 }
 
-/// Whether `op` creates a sequential node, as `in_turn` requires.
+/// Whether `op` creates a sequential node, as [`Claimed::in_turn`] requires.
 pub fn creates_sequential_node(op: &Op) -> bool {
     matches!(op, Op::Create { mode, .. } if mode.is_sequential())
 }

@@ -202,6 +202,8 @@ pub(super) async fn numbers(actor: &mut Actor) -> Result<(), SessionOver> {
 pub(super) async fn commitment(actor: &mut Actor) -> Result<(), SessionOver> {
     const VOTERS: [&str; 3] = ["one", "two", "three"];
     while !actor.stopping.is_set() {
+        // This workload uses `writes` as the number of the current transaction, because that
+        // counter outlives sessions.
         let number = actor.writes;
         let path = format!("/transactions/t{number}");
         let transaction = Transaction::new(&actor.client, path, VOTERS);

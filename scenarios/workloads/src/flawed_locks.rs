@@ -9,12 +9,12 @@ use std::time::Duration;
 use zabsim_client::{Client, ClientError, select};
 use zabsim_types::{CreateMode, ErrorCode, RecipeEvent, RecipeStep, ZPath, Zxid};
 
-/// A broken lock design.
+/// A broken lock design from a published article.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Article {
     /// Creating the node acquires the lock, and deleting it releases the lock. The node does not
-    /// identify its owner, so a client that lost the response to its create mistakes another
-    /// client's node for its own.
+    /// identify its owner. If the response to a client's create was lost, that client can therefore
+    /// mistake another client's node for its own.
     SharedNode,
     /// Changing the node's version from 0 to 1 acquires the lock, and recreating the node releases
     /// it. A retry after a lost response can release another client's lock. The version also stays

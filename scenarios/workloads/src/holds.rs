@@ -1,6 +1,7 @@
 //! Scripted holds (`[[hold]]`). At a given time, a client requests a lock or enters an election.
-//! The client keeps the lock or leadership for a set duration, and makes a fenced write at the
-//! start and at the end. The shrinker converts the `lock` and `election` workloads to holds.
+//! The client keeps the lock or leadership for a set duration, and writes to an external resource
+//! with its fencing token at the start and at the end. The shrinker, which minimizes failing
+//! scenarios, converts the `lock` and `election` workloads to holds.
 //!
 //! A hold can also be a plain *claim*, which sends no request. The client only records that it
 //! holds the resource, regardless of its session. Together with explicit operations, this lets a
@@ -89,11 +90,13 @@ impl HoldRecord {
         self.lock().clone()
     }
 
+    /// Opens a period in which the client is the holder. `term` is its fencing token.
     fn begin_period(&self, now: Time, term: Zxid) {
         self.lock().held.push((now, None, term));
     }
 
-    /// Closes the open period, if any, because the hold was lost or its duration ended.
+    /// Closes the open period, if any. `is_complete` is true if the client was still the holder
+    /// when the hold's duration ended.
     fn end_period(&self, now: Time, is_complete: bool) {
         let mut spans = self.lock();
         if let Some((_, until @ None, _)) = spans.held.last_mut() {
@@ -183,7 +186,7 @@ async fn run_election_hold(
 /// at the end. Fails if the session ends first.
 ///
 /// `term` is the fencing token. `is_certain` reports whether the client is still sure that it is
-/// the holder, and `lost` completes when it no longer is.
+/// the holder, and `lost` completes when the client stops being sure.
 async fn hold_for_duration<W, L: Future>(
     client: &Client,
     held: &mut ScriptedHold,

@@ -92,6 +92,8 @@ impl Workload {
     }
 }
 
+/// Defines [`WorkloadKind`], its lookup methods and `Actor::run_session` from a table with one row
+/// per workload.
 macro_rules! workloads {
     ($($kind:ident $name:literal $(below $root:literal)? => $run:path, $about:literal;)+) => {
         /// The kinds of workload.
@@ -217,7 +219,8 @@ workloads! {
 }
 
 impl WorkloadKind {
-    /// The kinds that `swarm` samples from. Changing this list changes the run of every seed.
+    /// The kinds that `swarm`, the scenario that is generated entirely from its seed, samples from.
+    /// Changing this list changes the run of every seed.
     pub const DRAWN: &[WorkloadKind] = &[
         WorkloadKind::Registers,
         WorkloadKind::Mixed,
@@ -251,7 +254,8 @@ pub fn allowed(workloads: &[Workload], plan: Plan) -> Plan {
     }
 }
 
-/// Configures the super user in the plan if a workload reconfigures the ensemble and none is set.
+/// Configures the super user in the plan if a workload reconfigures the ensemble and the plan has
+/// no super user yet.
 pub fn with_operator(workloads: &[Workload], mut plan: Plan) -> Plan {
     if has_operator(workloads) {
         let operator = || zabsim_model::reference::digest(reconfiguration::OPERATOR).into();
@@ -434,7 +438,8 @@ struct Actor {
     paths: BTreeMap<(&'static str, Option<u32>), ZPath>,
     /// The caches that outlive a session.
     caches: Caches,
-    /// A counter that makes every written value unique within the run.
+    /// A counter that makes each value that this actor writes unique. The `commitment` workload
+    /// uses it to number its transactions instead.
     writes: u64,
     /// When the next step is scheduled to start.
     next_step_at: Time,
@@ -504,7 +509,7 @@ impl Actor {
         self.numbered_path(prefix, key)
     }
 
-    /// Returns a value that is unique within the run.
+    /// Returns a new value, made of the client number and this actor's `writes` counter.
     fn unique_value(&mut self) -> String {
         self.writes += 1;
         format!("{}.{}", self.process, self.writes)
@@ -528,6 +533,7 @@ fn unless_session_over<T>(outcome: Result<T, ClientError>) -> Result<Option<T>, 
     }
 }
 
+/// Boxes a future, so that futures of different types can be joined in one list.
 fn boxed<'a>(
     part: impl Future<Output = ()> + Send + 'a,
 ) -> Pin<Box<dyn Future<Output = ()> + Send + 'a>> {
@@ -535,6 +541,7 @@ fn boxed<'a>(
 }
 
 /// Runs a client's workloads and holds concurrently, opening a new session whenever one ends.
+/// `parts` has each workload with its resources, and `servers` is the number of servers.
 async fn run_client(
     mut context: ProgramContext,
     parts: Vec<(Workload, ExternalResources)>,

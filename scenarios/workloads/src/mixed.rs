@@ -200,6 +200,7 @@ fn plain_op(actor: &mut Actor) -> Op {
     }
 }
 
+/// Returns a create whose ACL allows everything. Half of these ACLs are unique.
 fn create_op(actor: &mut Actor, path: ZPath, mode: CreateMode) -> Op {
     let acl = match actor.stream.per_mille(500) {
         true => unique_acl(actor),
@@ -226,6 +227,7 @@ fn set_data_op(actor: &mut Actor, path: ZPath, version: i32) -> Op {
     }
 }
 
+/// Samples a multi that involves `path`. Some of these multis require the node to have `version`.
 fn random_multi(actor: &mut Actor, path: ZPath, version: i32) -> Op {
     let other = actor.random_path(PLAIN);
     let names = actor.path("/mixed/seq/m-");
@@ -313,6 +315,7 @@ fn random_acl(actor: &mut Actor) -> Acl {
         // `auth` stands for the caller's identities, and is rejected if the caller has none.
         3..=5 => Acl::one(Perms::ALL, "auth", ""),
         6 => Acl::one(Perms::READ.and(Perms::ADMIN), "world", "anyone"),
+        // Servers reject an empty ACL.
         7 => Acl::new(vec![]),
         _ => unique_acl(actor),
     }

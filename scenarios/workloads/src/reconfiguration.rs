@@ -66,7 +66,8 @@ impl Membership {
     }
 }
 
-/// Formats the configuration line of a voter or, unless `is_voter` is set, an observer.
+/// Formats the configuration line of server `id`, as a voter if `is_voter` is set and otherwise as
+/// an observer.
 fn server_line(id: u32, is_voter: bool) -> String {
     let role = if is_voter { "participant" } else { "observer" };
     format!("server.{id}=s{id}:2888:3888:{role};2181")
@@ -103,7 +104,7 @@ fn incremental_reconfig(actor: &mut Actor, current: &Membership) -> Reconfig {
         (_, _, Some(voter), _) if has_spare_voter => change.leave(&voter.to_string()),
         (5, _, _, Some(observer)) => change.leave(&observer.to_string()),
         // Fall back to a change with no effect on the membership: re-add a member, or remove a
-        // non-member.
+        // non-member (server 127).
         _ => match member {
             Some(member) if stream.per_mille(500) && observer != Some(member) => {
                 change.join(&server_line(member, true))

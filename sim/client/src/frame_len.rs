@@ -10,6 +10,7 @@ use zabsim_types::{Acl, Data, OpResult, Reply, Stat};
 
 /// The size of a `ReplyHeader` (xid, zxid, error) in bytes.
 const REPLY_HEADER_BYTES: usize = 16;
+/// The size of a `Stat` in bytes.
 const STAT_BYTES: usize = 68;
 /// The size of a `MultiHeader` (type, done, error) in bytes. A multi's reply has one before each
 /// result, and one more at the end.
@@ -37,6 +38,7 @@ fn body_len(reply: &Reply) -> usize {
                 .map(|id| string_len(&id.scheme) + string_len(&id.id));
             4 + ids.sum::<usize>()
         }
+        // Both replies consist of one four-byte integer.
         Reply::WatchAdded | Reply::ChildrenNumber { .. } => 4,
         Reply::Multi { results } => {
             let parts = results
@@ -45,6 +47,7 @@ fn body_len(reply: &Reply) -> usize {
             parts.sum::<usize>() + MULTI_HEADER_BYTES
         }
         Reply::MultiRead { results } => {
+            // A failed read has a four-byte error code instead of a body.
             let part = |result: &OpResult| MULTI_HEADER_BYTES + result.as_ref().map_or(4, body_len);
             results.iter().map(part).sum::<usize>() + MULTI_HEADER_BYTES
         }

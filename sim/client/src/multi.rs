@@ -162,8 +162,11 @@ impl From<MultiRead> for Op {
 /// ```
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Reconfig {
+    /// The comma-separated configuration lines of the servers to add or update, if any.
     joining: Option<String>,
+    /// The comma-separated IDs of the servers to remove, if any.
     leaving: Option<String>,
+    /// The comma-separated configuration lines that replace the whole membership, if any.
     new_members: Option<String>,
     /// The required configuration version, or −1 for any.
     from_config: i64,

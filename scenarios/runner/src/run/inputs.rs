@@ -25,7 +25,7 @@ pub const FILE: &str = "inputs.jsonl";
 /// The format version that this build writes and reads.
 const SCHEMA: u32 = 1;
 
-/// The maximum file size.
+/// The maximum file size, in bytes.
 const BYTES_MAX: u64 = 4 << 30;
 
 /// One line of the file. Apart from `Settings` and `End`, each variant stores an [`ExternalInput`]
@@ -33,53 +33,51 @@ const BYTES_MAX: u64 = 4 << 30;
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", tag = "type")]
 enum Line {
+    /// The first line, with the format version and the settings for external clients.
     Settings {
         schema: u32,
         #[serde(flatten)]
         settings: ExternalSettings,
     },
-    Open {
-        at_us: u64,
-        server: ServerId,
-    },
+    /// An external client opens a connection.
+    Open { at_us: u64, server: ServerId },
+    /// A client sends a frame on a connection.
     Frame {
         at_us: u64,
         connection: ConnectionId,
         frame: ClientFrame,
     },
+    /// A client closes a connection.
     Close {
         at_us: u64,
         connection: ConnectionId,
     },
     /// A fault in the syntax of the scenario format.
-    Fault {
-        at_us: u64,
-        fault: String,
-    },
-    Expire {
-        at_us: u64,
-        session: SessionId,
-    },
-    Note {
-        at_us: u64,
-        text: String,
-    },
+    Fault { at_us: u64, fault: String },
+    /// A control command expires a session.
+    Expire { at_us: u64, session: SessionId },
+    /// A message for the run's timeline, such as the start of a test.
+    Note { at_us: u64, text: String },
     /// A program opens a connection.
     Connect {
         at_us: u64,
         program: ProgramId,
         server: ServerId,
     },
+    /// An event of a program that is not a [`HostEvent`], such as a line of output.
     Program {
         at_us: u64,
         program: ProgramId,
         event: ProgramEvent,
     },
+    /// An event of the simulated host that a program runs on.
     Host {
         at_us: u64,
         program: ProgramId,
         event: HostEvent,
     },
+    /// The holder `who` starts a claim on the resource `what`, or releases the claim if `end` is
+    /// `None`. `grace_us` is the holder's grace period after a pause, or `None` for the default.
     Claim {
         at_us: u64,
         what: Arc<str>,
@@ -88,12 +86,10 @@ enum Line {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         grace_us: Option<u64>,
     },
-    Heal {
-        at_us: u64,
-    },
-    End {
-        at_us: u64,
-    },
+    /// All faults end.
+    Heal { at_us: u64 },
+    /// The last line, with the virtual time at which the run ended.
+    End { at_us: u64 },
 }
 
 impl Line {

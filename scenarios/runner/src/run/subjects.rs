@@ -1,9 +1,10 @@
 //! *Subjects* are the parts of a scenario that a run may fail to exercise: scripted faults,
 //! operations, holds, claims and application properties.
 //!
-//! If a single run misses a subject, the report only gets a note, because random faults can
-//! legitimately prevent the subject. If every run of a series of seeds misses a subject, the series
-//! fails, because the scenario does not test what it describes.
+//! A run *misses* a subject if it does not exercise that subject. If a single run misses a subject,
+//! the report only gets a note, because random faults can legitimately prevent the subject. If
+//! every run of a series of seeds misses a subject, the series fails, because the scenario does not
+//! test what it describes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_format::format::{FaultOutcome, Scenario};
@@ -106,7 +107,8 @@ impl Subject {
         &self.complaint
     }
 
-    /// Identifies the subject, independently of the wording of its complaint.
+    /// Returns the code and fields that identify the subject, independently of the message's
+    /// wording.
     pub fn cause(&self) -> Cause {
         match &self.kind {
             Kind::Fault(label) => Cause::new("fault-not-triggered").with("fault", label),

@@ -191,7 +191,8 @@ pub(crate) fn wrong_final_nodes(
     wrong.collect()
 }
 
-/// Names the client that wrote `zxid` and the time of its response. Empty if there is none.
+/// Names the client that wrote `zxid` and the time of its response. Returns an empty string if no
+/// client received a response to that write.
 fn describe_writer(zxid: Zxid, history: &[HistoryEvent]) -> String {
     let mut responses = history.iter().filter_map(|event| match &event.kind {
         HistoryKind::Ok { id, zxid: at, .. } if *at == zxid => Some((event, *id)),

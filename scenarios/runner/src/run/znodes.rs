@@ -14,14 +14,18 @@ pub fn znodes(log: &CommittedLog) -> Vec<Znode> {
     tree.nodes
 }
 
+/// The nodes that the transactions replayed so far have created.
 #[derive(Default)]
 struct Tree {
+    /// Every node in order of creation, including deleted ones. A recreated path has several
+    /// entries.
     nodes: Vec<Znode>,
     /// The index in `nodes` of each node that currently exists.
     alive: BTreeMap<ZPath, usize>,
 }
 
 impl Tree {
+    /// Replays the transaction `what`, which `session` committed at `zxid`.
     fn apply(&mut self, zxid: Zxid, session: SessionId, what: &TxnKind) {
         match what {
             TxnKind::Create {

@@ -19,8 +19,8 @@ pub fn comment(text: &str) -> String {
     format!("# {}\n", visible(&text.replace(['\n', '\r'], " ")))
 }
 
-/// Renders the scenario file. It expects a pass, so that it serves as a regression test once the
-/// bug is fixed.
+/// Renders the scenario file. The scenario expects the verdict `pass`, so that the file serves as a
+/// regression test once the bug is fixed.
 pub fn text(shrunk: &Shrunk) -> String {
     let mut out = String::new();
     let mut remark = |text: String| out.push_str(&comment(&text));
@@ -108,6 +108,7 @@ pub fn name(shrunk: &Shrunk) -> String {
     )
 }
 
+/// Returns the `about` key of the shrunk scenario, which is its one-sentence description.
 fn about_text(shrunk: &Shrunk) -> String {
     format!(
         "A shrunk scenario that violates {}.",

@@ -5,11 +5,12 @@ use crate::run::fingerprint::Fingerprint;
 use std::ops::Range;
 use zabsim_format::format::{Expect, FaultOutcome, Scenario};
 
-/// Drops the expectations that a smaller scenario need not meet.
+/// Returns the scenario `generated` without the expectations that a smaller scenario need not meet.
 ///
 /// Always keeps `held` (the resources that must have a holder), because it configures a check that
 /// may be the one that failed. If the failing check is `expectation`, also keeps what the scenario
-/// expects of the run's results. The search then removes the irrelevant ones.
+/// expects of the run's results. The search later removes those expectations that the failure does
+/// not need.
 pub(super) fn keep_relevant(generated: &Scenario, failure: &Fingerprint) -> Scenario {
     let mut expect = Expect {
         outcomes: vec![Vec::new(); generated.plan.ops.len()],

@@ -3,8 +3,9 @@
 //! The explicit operations send the same requests at the same times. They omit everything else that
 //! a workload does, such as holding a lock, writing to a guarded resource or recording recipe
 //! events. The checks of recipes need those events, so they cannot fail with explicit operations
-//! alone. A second candidate therefore turns the recipe workloads into [`Hold`]s, and a third
-//! candidate keeps those workloads.
+//! alone. The shrinker therefore gets up to three candidate scenarios. The first has only explicit
+//! operations. The second turns the lock and election workloads into [`Hold`]s (scripted uses of a
+//! lock or election). The third keeps the recipe workloads.
 
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_format::format::{self, Scenario};

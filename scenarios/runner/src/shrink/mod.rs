@@ -2,8 +2,9 @@
 //!
 //! The shrinker turns the run's faults into a list and its workloads into explicit operations. It
 //! then removes the time, faults, clients, operations and servers that the failure does not need,
-//! and shortens and simplifies the rest. A candidate fails in the same way if one of 16 seeds
-//! produces the same [`Fingerprint`].
+//! and shortens and simplifies the rest. Each changed scenario that it tries is a *candidate*. A
+//! candidate fails in the same way if one of 16 seeds produces the same [`Fingerprint`], which
+//! identifies a failure independently of the seed.
 //!
 //! If the budget suffices, the result is **1-minimal**: after removing any one fault, client,
 //! server or explicit operation, or halving any duration or gap between events, none of the 16
@@ -174,7 +175,7 @@ fn describe_pass(unmet: Option<&str>) -> String {
 }
 
 /// Shrinks a failing run. Calls `on_improved` with the initial scenario and with each improvement,
-/// and stops early if it returns false.
+/// and stops early if that callback returns false.
 pub fn shrink(
     request: &Request<'_>,
     on_improved: &mut dyn FnMut(&Shrunk) -> bool,
@@ -219,7 +220,7 @@ pub fn shrink(
     Ok(work.best)
 }
 
-/// Returns the scenario without permission to lose data.
+/// Returns the scenario without permission to lose data. The result is never `None`.
 fn without_data_loss(scenario: &Scenario) -> Option<Scenario> {
     let mut out = scenario.clone();
     out.plan.data_loss_allowed = false;
@@ -392,7 +393,9 @@ impl Shrinker<'_> {
         });
     }
 
-    /// Tries to remove halves of a list, then quarters, and so on down to single elements.
+    /// Tries to remove a whole list, then its halves, and so on down to single elements. `length`
+    /// returns the list's length, and `without` returns the scenario without a range of the list.
+    /// `seeds` maps a number of candidates to the number of seeds for each.
     fn remove_chunks(
         &mut self,
         seeds: fn(usize) -> u64,
@@ -414,9 +417,9 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Tries `candidate(best, 0)`, `candidate(best, 1)` and so on. `None` ends the sequence, and
-    /// `Some(None)` skips an index. After a success, continues at the same index with the new best
-    /// scenario. Returns whether any candidate succeeded.
+    /// Tries `candidate(best, 0)`, `candidate(best, 1)` and so on, each with up to `seeds` seeds.
+    /// `None` ends the sequence, and `Some(None)` skips an index. After a success, continues at the
+    /// same index with the new best scenario. Returns whether any candidate succeeded.
     fn try_candidates(
         &mut self,
         seeds: u64,

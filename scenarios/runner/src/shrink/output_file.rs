@@ -1,5 +1,5 @@
-//! Writes the shrinker's best scenario to a file. It never replaces an existing file that
-//! reproduces the same failure with a larger scenario.
+//! Writes the shrinker's best scenario to a file. If the file already has a smaller scenario that
+//! reproduces the same failure, the file is left unchanged.
 
 use super::comments::{MINIMAL, UNFINISHED};
 use super::{Attempt, Runner, Shrunk, State, header_fingerprint, remarks, text};
@@ -64,7 +64,8 @@ fn size(scenario: &Scenario) -> Size {
     (scenario.workloads.len(), parts, plan.safety_us)
 }
 
-/// Returns the size of the scenario in `file`, or `None` unless it fails like `shrunk`.
+/// Returns the size of the scenario in `file` if that scenario fails with the same fingerprint as
+/// `shrunk`. Otherwise returns `None`.
 fn existing_size(file: &Path, shrunk: &Shrunk, runner: &dyn Runner) -> Option<Size> {
     let existing = read_bounded(file, BYTES_MAX, "scenario").ok()?;
     if header_fingerprint(&existing) != Some(&shrunk.fingerprint.id())

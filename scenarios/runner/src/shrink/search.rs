@@ -10,7 +10,8 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use zabsim_format::format::Scenario;
 
-/// The number of seeds that a candidate must pass before it counts as not failing.
+/// The maximum number of seeds to try for one candidate. The search rejects a candidate if none of
+/// these seeds reproduces the failure.
 pub const SEEDS: u64 = 16;
 
 /// A search for one fingerprint within a budget of runs.
@@ -38,6 +39,7 @@ pub(super) struct Found {
 }
 
 impl<'a> Search<'a> {
+    /// Creates a search for the fingerprint `wanted`, with a budget of `runs` runs.
     pub(super) fn new(
         runner: &'a dyn Runner,
         wanted: Fingerprint,
@@ -138,7 +140,8 @@ impl<'a> Search<'a> {
     }
 }
 
-/// Returns the index of the earliest job that has reproduced the failure so far.
+/// Returns the index of the earliest job (one candidate with one seed) that has reproduced the
+/// failure so far.
 fn winner(earliest_failure: &Mutex<Option<(usize, FailingRun)>>) -> Option<usize> {
     let earliest_failure = earliest_failure.lock().expect("the lock is not poisoned");
     earliest_failure.as_ref().map(|(job, _)| *job)

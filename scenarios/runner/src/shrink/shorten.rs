@@ -99,7 +99,8 @@ pub(super) fn roundings(scenario: &Scenario) -> usize {
     (times + durations(scenario)) * ROUND_US.len()
 }
 
-/// Rounds one time or duration down. `selected` determines both the value and the unit.
+/// Rounds one time or duration down. `selected` is an index below the count that [`roundings`]
+/// returns, and determines both the value to round and the unit in `ROUND_US`.
 pub(super) fn rounded(scenario: &Scenario, selected: usize) -> Option<Scenario> {
     let (selected, unit) = (
         selected / ROUND_US.len(),

@@ -98,8 +98,9 @@ fn simplify_settings(all: &mut Changes) {
     }
 }
 
-/// The complexity of a target. It grows if the target depends on the current roles, is random or
-/// selects several servers.
+/// Ranks a fault's target (the servers or programs that the fault affects). A target may be
+/// replaced only by one with a lower rank, so only the order of the numbers matters. The rank grows
+/// if the target depends on the current roles, is random or selects several servers.
 fn complexity(target: &Target) -> usize {
     match target {
         Target::Server(_) | Target::Leader => 0,
@@ -163,12 +164,13 @@ fn simpler_targets(scenario: &Scenario, fault: usize) -> Vec<(usize, Target)> {
     all
 }
 
-/// Applies one replacement from [`simpler_targets`] to the fault at index `fault`.
-fn replace_target(scenario: &mut Scenario, fault: usize, (which, replacements): &(usize, Target)) {
+/// Applies one replacement from [`simpler_targets`] to the fault at index `fault`. `which` is the
+/// index of the target among that fault's targets.
+fn replace_target(scenario: &mut Scenario, fault: usize, (which, replacement): &(usize, Target)) {
     let mut index = 0;
     each_target(&mut scenario.plan.faults[fault], &mut |target| {
         if index == *which {
-            *target = replacements.clone();
+            *target = replacement.clone();
         }
         index += 1;
     });
@@ -324,6 +326,7 @@ fn simpler_ops(op: &Op) -> Vec<Op> {
     vec![plain]
 }
 
+/// Returns a copy of the operation `create` with the given mode.
 fn with_mode(create: &Op, mode: CreateMode) -> Op {
     let mut out = create.clone();
     if let Op::Create {

@@ -12,6 +12,8 @@ fn parsed(text: &str) -> Scenario {
     Scenario::parse("test", text).unwrap_or_else(|error| panic!("{error}"))
 }
 
+/// Returns the scenario that most tests reduce. Its four faults form a chain: `b` follows `a`, `c`
+/// waits for a message after `b`, and `d` follows `c`.
 fn scenario() -> Scenario {
     parsed(
         r#"

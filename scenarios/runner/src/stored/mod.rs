@@ -17,13 +17,16 @@ use zabsim_types::run::{RunReport, Topic};
 /// on the program's output as well as on the message.
 pub const PROGRAM: &str = "program";
 
-/// A line of `messages.tsv`.
+/// A line of `messages.tsv`, which recognizes one kind of stored violation message.
 struct Pattern {
+    /// The name of the check that reported the message.
     check: &'static str,
+    /// The code that this build gives such a violation.
     code: &'static str,
     /// The regular expression that matches the message. Its named groups give the cause's fields. A
     /// group named `name__value` sets the field `name` to the constant `value`.
     source: &'static str,
+    /// The compiled form of `source`, created on first use.
     compiled: OnceLock<Regex>,
 }
 
@@ -181,8 +184,8 @@ mod tests {
         }
     }
 
-    /// `samples.tsv` has messages in the stored wording, each with the cause that its check
-    /// reports.
+    /// Each line of `samples.tsv` has a check, the cause that the check reports now, and a message
+    /// in the stored wording.
     #[test]
     fn stored_messages_map_to_the_causes_that_checks_report() {
         let is_wrong = |line: &&str| {

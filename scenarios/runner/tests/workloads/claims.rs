@@ -37,7 +37,9 @@ fn op(client: u32, at_s: u32, what: &str, rest: &str) -> String {
     format!("[[op]]\nclient = {client}\nat = \"{at_s}s\"\ndo = {{ {what} }}\n{rest}\n")
 }
 
+/// The action of an `[[op]]` that creates the node for which the clients compete.
 const CREATE_EPHEMERAL: &str = "create = \"/office\", mode = \"ephemeral\"";
+/// A fault that disconnects client 1 from 2 s to 10 s, which is longer than its session timeout.
 const CUT_CLIENT_1: &str = "[[fault]]\nat = \"2s\"\ndo = { client_cut = [1] }\nfor = \"8s\"\n";
 
 #[test]
@@ -77,8 +79,8 @@ fn an_operation_begins_and_ends_a_claim() {
     assert_eq!(check.map(|check| check.examined), Some(2));
 }
 
-/// The leader's clock jumps and expires a session early. The client learns of it half a second
-/// later.
+/// The leader's clock jumps and expires a session early. The client learns of the expiry half a
+/// second later.
 #[test]
 fn a_client_is_not_blamed_for_an_early_session_end() {
     let report = run_toml(
@@ -155,6 +157,7 @@ fn a_late_write_of_a_former_holder_fails_the_run() {
     assert!(report.unmet.is_empty(), "{:?}", report.unmet);
 }
 
+/// A claim that begins when the client's node has the lowest sequence number, and lasts 3 s.
 const CLAIM_WHEN_FIRST: &str = "claims = { what = \"ledger\", in_turn = true, for = \"3s\" }";
 const CREATE_LOCK_NODE: &str = "create = \"/lock/n-\", mode = \"ephemeral_sequential\"";
 

@@ -5,8 +5,8 @@ use zabsim_format::format::Scenario;
 use zabsim_runner::run::run_scenario;
 use zabsim_types::run::Verdict;
 
-/// Client 2 takes over while client 1 is cut off. `claim_duration` is how long client 1 keeps its
-/// claim.
+/// Returns a scenario in which client 2 takes over while client 1 is disconnected. `claim_duration`
+/// is how long client 1 keeps its claim.
 fn takeover_scenario(claim_duration: &str) -> Scenario {
     let text = format!(
         r#"

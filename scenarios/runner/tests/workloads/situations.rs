@@ -9,7 +9,8 @@ use zabsim_runner::run::{Finished, run_scenario};
 use zabsim_types::{CallId, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId};
 
 /// Asserts that at least 20 in 1,000 generated runs start from the situation `name` and satisfy
-/// `predicate`. Executes only that situation's share of the 1,000 runs.
+/// `predicate`. To save time, executes only as many runs as start from that situation per 1,000
+/// generated runs.
 fn assert_reached(name: &str, predicate: impl Fn(&Finished) -> bool) {
     let swarm = library::find(library::GENERATOR).expect("a library scenario");
     let situation = all().iter().find(|one| one.plan.name == name).expect(name);
@@ -23,17 +24,19 @@ fn assert_reached(name: &str, predicate: impl Fn(&Finished) -> bool) {
     assert!(per_mille >= 20, "{name}: {per_mille} runs of 1,000");
 }
 
+/// Whether any request in the run failed with the error `code`.
 fn is_refused(run: &Finished, code: ErrorCode) -> bool {
     let mut kinds = run.history.iter().map(|event| &event.kind);
     kinds.any(|kind| matches!(kind, HistoryKind::Fail { error, .. } if *error == code))
 }
 
+/// Whether a fault of this kind was injected during the run.
 fn has_fired(run: &Finished, kind: &str) -> bool {
     run.report.faults.iter().any(|fault| fault.kind == kind)
 }
 
-/// Returns the peak number of in-flight requests that satisfy `is_of_kind`. Requests are counted
-/// separately for each `group` of clients.
+/// Returns the peak number of in-flight requests that satisfy `is_of_kind`. `group` maps each
+/// client to a group number, and requests are counted separately for each group.
 fn max_concurrent(
     run: &Finished,
     is_of_kind: fn(&Op) -> bool,

@@ -1,8 +1,9 @@
-//! Tests that the responses to four-letter words have the fields of ZooKeeper 3.9.5, in the same
-//! order.
+//! Tests that the responses to four-letter words (admin commands such as `mntr`) have the fields of
+//! ZooKeeper 3.9.5, in the same order.
 
 use super::*;
 
+/// Sends `word` to the server with this 0-based index, and returns the response.
 fn response(served: &Served, server: usize, word: &str) -> String {
     let mut socket = TcpStream::connect(served.servers[server]).expect("the server is listening");
     socket

@@ -24,7 +24,8 @@ fn get(path: &str) -> Op {
     }
 }
 
-/// Everything about the nodes at and below `path` except zxids and timestamps.
+/// Returns one line for each node at or below `path`, with its path, data, ACL and versions. Zxids
+/// and timestamps are omitted, because a reset does not restore them.
 fn describe(client: &mut TestClient<'_>, path: &str) -> Vec<String> {
     let Ok(Reply::Data { data, stat }) = client.call(get(path)) else {
         panic!("{path} cannot be read");
@@ -149,6 +150,8 @@ fn a_raised_frame_limit_applies_to_the_tree_and_to_clients() {
     run.expect("the ensemble starts");
 }
 
+/// Loads a tree in which `/a` has `count` children, adds another child, and asserts that a reset
+/// restores the initial children.
 fn assert_loads_and_survives_reset(count: i32) {
     let lines: String = (0..count)
         .map(|n| format!("'/a/n{n}' = 'd{n}'\n"))

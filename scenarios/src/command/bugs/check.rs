@@ -87,9 +87,9 @@ fn check_unscripted(bug: Bug, unscripted_count: &mut u64) -> Result<Vec<String>,
     ])
 }
 
-/// Returns how many of `count` seeds must fail with the bug. At least five seeds may always pass,
-/// so a script that meets the threshold for seeds 1 to 20 also meets it for any subset of more than
-/// five of them.
+/// Returns how many of `count` seeds must fail with the bug. Five seeds or a quarter of them may
+/// pass, whichever is more, but at least one seed must fail. A script that meets the threshold for
+/// seeds 1 to 20 therefore also meets it for any six or more of those seeds.
 fn must_fail(count: u64) -> u64 {
     let allowed_passes = SEEDS.count() as u64 - MUST_FAIL;
     count.saturating_sub(allowed_passes.max(count / 4)).max(1)

@@ -197,6 +197,7 @@ fn hunt_one(
     })
 }
 
+/// Formats the line that reports one bug's measurement.
 fn result_line(measurement: &Measurement) -> String {
     let Measurement { id, alias, .. } = measurement;
     let check = measurement

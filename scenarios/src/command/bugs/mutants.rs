@@ -4,6 +4,7 @@
 use std::path::Path;
 use std::process::Command;
 
+/// The Cargo manifest of the mutation tester, relative to the repository root.
 const MANIFEST: &str = "tests/mutants/Cargo.toml";
 
 #[derive(clap::Args)]

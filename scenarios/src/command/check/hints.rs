@@ -25,6 +25,7 @@ pub(super) fn alternative(
     counterexample: &Counterexample,
     effort: Effort,
 ) -> Option<String> {
+    // A hint is optional, so each alternative gets only a fraction of the search budget.
     let effort = Effort(effort.0 / 8);
     let suggest = |other: Model, effort: Effort| {
         other.accepts(calls, None, effort).then(|| {
@@ -81,6 +82,8 @@ fn smallest_semaphore(calls: &Calls, effort: Effort) -> Option<Model> {
     if groups.values().flatten().any(has_token) {
         return None;
     }
+    // Reduce the budget again, because each of the two binary searches below checks the history up
+    // to seven times.
     let effort = Effort(effort.0 / 16);
     let counts: Vec<u32> = (1..=PERMITS_MAX).collect();
     let kinds = [CountingLock::Semaphore, CountingLock::OwnerlessSemaphore];

@@ -29,6 +29,8 @@ pub(super) fn render_object_report(
             .map(|at| *at as usize)
             .collect::<BTreeSet<usize>>()
     };
+    // `core` has the displayed operations of the counterexample, and `named` has the other
+    // operations that the explanation mentions. `is_plain` is false if the explanation is generic.
     let (core, named, is_plain) = match verdict {
         Verdict::Illegal(cause) => (indices(&cause.shown), indices(&cause.named), cause.is_plain),
         _ => Default::default(),

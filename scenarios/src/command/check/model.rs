@@ -12,7 +12,9 @@ use zabsim_model::linear::Effort;
 /// The sequential specification that a history is checked against.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Model {
+    /// A register, queue, set, mutex or similar object.
     Object(Object),
+    /// A lock that counts its acquisitions: a reentrant lock or a semaphore.
     Lock(CountingLock),
 }
 
@@ -23,6 +25,7 @@ pub(super) enum Translated {
 }
 
 impl Model {
+    /// Returns every model. Each semaphore has `permits` permits.
     fn all(permits: u32) -> impl Iterator<Item = Model> {
         let objects = Object::ALL.into_iter().map(Model::Object);
         objects.chain(CountingLock::all(permits).map(Model::Lock))

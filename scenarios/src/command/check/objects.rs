@@ -28,9 +28,11 @@ struct History {
     /// The name to use in messages.
     name: String,
     format: Format,
-    /// Whether the format has an end marker.
+    /// Whether the format has an end marker, such as a closing bracket, so that truncation would be
+    /// detected.
     marks_end: bool,
     model: Model,
+    /// The object whose operations and keys `model` uses.
     object: Object,
     /// Why this model was selected.
     model_reason: &'static str,
@@ -307,6 +309,7 @@ pub(super) fn parse_initial(text: &str) -> Result<Value, String> {
     }
 }
 
+/// Returns the error for a history whose operations fit no single model.
 fn no_matching_model_error(calls: &Calls) -> String {
     // Each operation name with the line of its first invocation.
     let mut found: BTreeMap<&str, u64> = BTreeMap::new();

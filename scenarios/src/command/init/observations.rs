@@ -17,6 +17,7 @@ const FACT_CHARS_MAX: usize = 200;
 /// The lowest port that the system assigns dynamically. A scenario cannot rely on such a port.
 const FIRST_DYNAMIC_PORT: u16 = 32_768;
 
+/// The facts about a program from which `zabsim init` derives its starter scenario.
 #[derive(Default)]
 pub(super) struct Observations<'a> {
     pub(super) uses_zookeeper: bool,
@@ -58,6 +59,7 @@ impl<'a> Observations<'a> {
         seen
     }
 
+    /// Records a listening port, a warning, a line of output or a successful exit.
     fn add_event(&mut self, at: Time, event: &'a ProgramEvent) {
         match (event, HostEvent::of(event)) {
             (_, Some(HostEvent::Listening(port))) if port < FIRST_DYNAMIC_PORT => {

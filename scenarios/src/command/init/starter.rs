@@ -8,8 +8,9 @@ use zabsim_types::text::quoted;
 /// The `duration` of the starter scenario and of the trial run.
 pub(super) const DURATION: &str = "60s";
 
-/// The maximum duration of a job that is required to finish, in milliseconds. Programs get 30 s
-/// after the faults end, and a longer job could not start again and finish in that time.
+/// The maximum duration of a job that is required to finish, in milliseconds. A *job* is a program
+/// that exits when its work is done. Programs get 30 s after the faults end, and a longer job could
+/// not restart and finish in that time.
 const JOB_MAX_MS: u64 = 25_000;
 
 /// Word prefixes in a line that announces a lock or leadership.
@@ -23,7 +24,8 @@ const RELEASE_WORDS: [&str; 7] = [
 /// The maximum number of words in a suggested pattern.
 const PATTERN_WORDS_MAX: usize = 8;
 
-/// Returns the scenario's text. `program` is the start of its `[[program]]` table.
+/// Returns the scenario's text. `program` is the start of its `[[program]]` table, and `seen` is
+/// what the program did in the trial run.
 pub(super) fn scenario(name: &str, program: &str, seen: &Observations<'_>) -> String {
     let mut text = format!("# In a trial run without faults, {name}:\n");
     for fact in seen.facts() {

@@ -148,6 +148,7 @@ fn natural_order(one: &Path, other: &Path) -> cmp::Ordering {
             .unwrap_or_default()
             .to_string_lossy()
             .into_owned();
+        // Split the name into pairs of text and the digits that follow the text.
         let mut parts: Vec<(String, String)> = Vec::new();
         for c in name.chars() {
             match parts.last_mut() {
@@ -157,6 +158,7 @@ fn natural_order(one: &Path, other: &Path) -> cmp::Ordering {
                 _ => parts.push((c.to_string(), String::new())),
             }
         }
+        // Without leading zeros, numbers of any size compare by their length and then as text.
         let number = |digits: String| {
             let digits = digits.trim_start_matches('0').to_string();
             (digits.len(), digits)

@@ -8,7 +8,8 @@ use zabsim_reports::{RunPage, partial_run_page, run_page, trim_recording};
 use zabsim_runner::run::Finished;
 use zabsim_simulator::plan::limits::StepWindow;
 
-/// Renders the HTML report. `finished` is the result of [`SavedRun::recorded`].
+/// Renders the HTML report. `finished` and `window` come from [`SavedRun::recorded`]. `window` is
+/// the period that was recorded in detail, or `None` for the whole run.
 pub(super) fn page(
     saved: &SavedRun,
     mut finished: Finished,

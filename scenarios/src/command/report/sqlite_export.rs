@@ -99,6 +99,8 @@ pub(super) fn export_campaign(journal: &Path, file: &Path) -> Result<Vec<String>
     Ok(remarks)
 }
 
+/// Adds the recorded events of `finished` to the exported run `run`. `window` is the recorded
+/// period, or `None` if the whole run was recorded.
 fn add_events(
     tables: &Tables<'_>,
     run: RunId,

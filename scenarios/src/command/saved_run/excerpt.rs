@@ -14,8 +14,8 @@ pub(crate) const TABLE_EVENTS: usize = 1_000_000;
 /// Maximum number of lines in `trace.txt`.
 const TRACE_LINES_MAX: usize = 3_000_000;
 
-/// Returns the capture settings for `trace.txt`. They keep the end of a long trace, because a run
-/// stops when an invariant fails, so the end shows the failure.
+/// Returns the capture settings for `trace.txt`. A run stops when an invariant fails, so the
+/// settings keep the end of a long trace, which shows the failure.
 pub(crate) fn trace_file() -> Capture {
     Capture::default().trace_lines(TRACE_LINES_MAX, u64::MAX)
 }

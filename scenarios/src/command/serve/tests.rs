@@ -91,6 +91,7 @@ fn is_closed(mut socket: TcpStream) -> bool {
 struct Client {
     socket: TcpStream,
     wire: ClientConnection,
+    /// The xid (sequence number) of the last request.
     xid: i32,
 }
 
@@ -153,6 +154,7 @@ impl Client {
     }
 }
 
+/// Returns a request that creates `path` with `bytes` bytes of data.
 fn create(path: &str, bytes: usize) -> Op {
     Op::Create {
         path: path.into(),
@@ -198,7 +200,8 @@ fn idle_and_malformed_connections_do_not_affect_others() {
     });
 }
 
-/// This needs more file descriptors than the default soft limit allows.
+/// This test needs more file descriptors than the default soft limit allows, so it also verifies
+/// that the limit is raised.
 #[test]
 fn a_thousand_clients_are_served_concurrently() {
     with_server(ConnectionLimits::of_this_process(), |address| {

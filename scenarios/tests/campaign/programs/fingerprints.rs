@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::process::Output;
 
-/// The directory of the data that commit 4983420 stored.
+/// The directory of the campaigns that an earlier release (commit 4983420) saved.
 const RELEASED: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
     "/../tests/data/released-4983420"
@@ -15,7 +15,7 @@ const RELEASED: &str = concat!(
 
 impl TestDir {
     /// Runs a campaign into `out`. Its scenario has one program, `app`, which runs `script`. `keys`
-    /// is TOML to append to the program's table.
+    /// is TOML to append to the program's table, and `options` has further command-line options.
     fn campaign_of(&self, script: &str, keys: &str, out: &str, options: &str) -> Output {
         let scenario = format!(
             "name = 'app'\nduration = '2s'\n[[program]]\nname = 'app'\n\

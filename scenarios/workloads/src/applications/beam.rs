@@ -9,9 +9,10 @@
 //!
 //! # Guarantees
 //!
-//! **The results equal those of a sequential run**, however often workers crash: `exactly-once`.
-//! One transaction writes a batch's results and the checkpoint, conditional on the checkpoint that
-//! the worker read. After a lost response, the worker only needs to read the checkpoint again.
+//! **The results equal those of a sequential run**, however often workers crash. The check
+//! `exactly-once` verifies this. One transaction writes a batch's results and the checkpoint,
+//! conditional on the checkpoint that the worker read. After a lost response, the worker only needs
+//! to read the checkpoint again.
 //!
 //! Windows never close, so a late element updates its window's result.
 
@@ -247,7 +248,7 @@ impl Sink {
     }
 }
 
-/// Reads the named elements. Returns `None` unless the server has all of them.
+/// Reads the named children of the node `source`. Returns `None` unless the server has all of them.
 async fn read_elements(
     actor: &Actor,
     source: &str,

@@ -416,8 +416,8 @@ impl Client {
         }
     }
 
-    /// Returns the future for the watch `id`. If `id` is `None`, fails with `WrongReply` for the
-    /// operation `asked`.
+    /// Returns the future for the watch `id`. If `id` is `None`, fails with `WrongReply`. `asked`
+    /// is the type of the request that should have set the watch.
     fn watch_future(&self, id: Option<u64>, asked: OpKind) -> Result<Watch, ClientError> {
         let port = self.port.clone();
         let id = Some(id.ok_or(wrong_reply(asked))?);
@@ -425,6 +425,7 @@ impl Client {
     }
 }
 
+/// Returns the error for a reply that does not match a request of the type `asked`.
 fn wrong_reply(asked: OpKind) -> ClientError {
     ClientError::WrongReply { asked }
 }

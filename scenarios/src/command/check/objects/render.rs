@@ -82,7 +82,8 @@ impl History {
         }
     }
 
-    /// Formats one note for each queue with elements that were never dequeued.
+    /// Formats one note for each entry of `left`, which describes a queue with elements that were
+    /// never dequeued.
     pub(super) fn format_never_dequeued(&self, left: &[Left]) -> String {
         const SHOWN: usize = 8;
         let mut text = String::new();
@@ -168,6 +169,7 @@ impl History {
         text
     }
 
+    /// Returns the history's operation with index `at`.
     fn call(&self, at: u32) -> &RawCall {
         &self.calls.calls[at as usize]
     }

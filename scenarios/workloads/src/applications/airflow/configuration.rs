@@ -25,6 +25,7 @@ pub(super) struct Snapshot {
 }
 
 impl Configuration {
+    /// Returns the newest configuration that the host has seen.
     pub(super) fn known(&self) -> Snapshot {
         *self.lock()
     }

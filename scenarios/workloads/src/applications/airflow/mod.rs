@@ -16,6 +16,8 @@
 //!
 //! # Guarantees
 //!
+//! Each guarantee is followed by the name of the check that verifies it.
+//!
 //! - **No task takes effect twice**, even if it is queued and executed more than once:
 //!   `effective-once`.
 //! - **No task runs before its dependencies**: `dependencies-first`.
@@ -129,6 +131,7 @@ impl Host {
         }
     }
 
+    /// Sleeps for a random time in the given range of microseconds.
     async fn pause(&mut self, (min_us, max_us): (u64, u64)) {
         let micros = self.stream.range((min_us, max_us));
         self.client.sleep(Duration::from_micros(micros)).await;

@@ -34,6 +34,8 @@ async fn attempt(host: &mut Host, claimed: &Claimed) -> Result<bool, SessionOver
     let Some(run) = parent_of(&task) else {
         return Ok(true); // The entry does not name a task, so discard it.
     };
+    // The run's node stores the zxid of the configuration that the run was planned with. The host
+    // must know at least that configuration before it executes the task.
     let Some((config_zxid, _)) = unless_session_over(host.client.get_data(run).await)? else {
         return Ok(false);
     };

@@ -22,6 +22,8 @@ pub(super) async fn run(process: &mut Process) -> Result<(), SessionOver> {
         };
         while is_selected_by_release(process) {
             process.think().await;
+            // Occasionally report a temporary health problem, during which callers must avoid this
+            // instance.
             if process.stream.per_mille(20) {
                 unless_session_over(instance.say("ailing").await)?;
                 process.work().await;

@@ -10,6 +10,8 @@
 //!
 //! # Guarantees
 //!
+//! Each guarantee is followed by the name of the check that verifies it.
+//!
 //! - **Calls to a departed or unready instance stop within a session timeout**: `live-traffic`. A
 //!   process refreshes its view of the instances twice a second, and makes no calls while the view
 //!   is stale. An instance announces its shutdown and waits before it leaves.
@@ -37,8 +39,8 @@ use zabsim_types::{RecipeEvent, RecipeStep, Time, Zxid};
 
 const INSTANCES: &str = "/discovery/instances";
 
-/// The maximum age of a view of the instances. It is shorter than a session timeout, which is at
-/// least a second if the tick is 500 ms.
+/// The maximum age of a process's view (its cached list) of the instances. This age is shorter than
+/// a session timeout, which is at least a second if the tick is 500 ms.
 const VIEW_AGE_MAX: Duration = Duration::from_millis(500);
 
 /// How often a process polls its local state.
@@ -165,6 +167,7 @@ async fn call_instances(process: &mut Process) -> Result<(), SessionOver> {
         let is_callable = |status: &zabsim_types::Data| {
             ignores_readiness || status.as_deref() == Some(READY.as_bytes())
         };
+        // A hedged call is also sent with a second key, which may route to another instance.
         let other = process.state().is_hedged.then_some(key + KEYS);
         for key in [Some(key), other].into_iter().flatten() {
             let instance = instances.route_among(key, is_callable).cloned();

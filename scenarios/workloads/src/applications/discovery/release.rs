@@ -48,7 +48,9 @@ impl Release {
     }
 }
 
+/// The text in the release node that marks a release as hedged.
 const HEDGED_SUFFIX: &str = " with hedged calls";
+/// The text in the release node that marks the final release.
 const LAST_SUFFIX: &str = ", the last";
 
 impl fmt::Display for Release {

@@ -76,6 +76,7 @@ fn rebalanced(before: &Routing, nodes: Vec<u32>, shards: u32) -> Routing {
         let nodes = nodes.filter_map(|node| node.parse().ok());
         nodes.min_by_key(|node| table.load(*node))
     };
+    // Node numbers start at 1, so 0 marks a shard without a node.
     let unassigned = 0;
     table.shards.resize(shards as usize, unassigned);
     for shard in 0..table.shards.len() {
@@ -89,6 +90,8 @@ fn rebalanced(before: &Routing, nodes: Vec<u32>, shards: u32) -> Routing {
         }
     }
     loop {
+        // Move one shard from the most loaded node to the least loaded, until their loads differ by
+        // at most one.
         let loads = table.nodes.iter().map(|node| (table.load(*node), *node));
         let max_load = loads.max().unwrap_or_default();
         let shard = table.shards.iter().position(|node| *node == max_load.1);

@@ -16,6 +16,8 @@
 //!
 //! # Guarantees
 //!
+//! Each guarantee is followed by the names of the checks that verify it.
+//!
 //! - **Each term has one master**: `one-leader-per-term`.
 //! - **Each shard has at most one primary**, and the store rejects its predecessors:
 //!   `mutual-exclusion`, `fencing`. No node stops before it has seen a primary for every shard
@@ -206,8 +208,9 @@ async fn is_drained(node: &Node, members: &mut Members) -> Result<bool, SessionO
     if unless_session_over(members.refresh().await)?.is_none() {
         return Ok(false);
     }
-    // Wait until every member is marked as leaving. A crashed node never is, so this also waits for
-    // its session to expire. Until then, its locks would count as live primaries.
+    // Wait until every member is marked as leaving. A crashed node is never marked, so this also
+    // waits for that node's session to expire. Until then, the crashed node's locks would count as
+    // live primaries.
     let mut status = members.iter().map(|(_, status)| status.as_deref());
     if !status.all(|status| status == Some(LEAVING.as_bytes())) {
         return Ok(false);

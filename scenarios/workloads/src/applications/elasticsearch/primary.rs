@@ -42,7 +42,8 @@ pub(super) async fn serve(node: &mut Node, shard: u32) -> Result<(), SessionOver
     }
 }
 
-/// Applies changes one at a time for as long as this node is the primary.
+/// Applies changes from `queue` one at a time for as long as this node is the primary. `guard`
+/// represents this node's ownership of the shard's `lock`.
 async fn apply_changes(
     node: &Node,
     shard: u32,

@@ -21,7 +21,8 @@ struct Contents {
 
 impl Store {
     /// Applies a change if it is newer than the stored version, or regardless if `ignore_version`
-    /// is set. Fails if `term` is stale.
+    /// is set. `lock` is the path of the shard's lock, and `term` is the primary's fencing token.
+    /// Fails if the store has seen a newer term for that shard.
     pub(super) fn change(
         &self,
         client: &Client,

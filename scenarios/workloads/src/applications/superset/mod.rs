@@ -15,6 +15,8 @@
 //!
 //! # Guarantees
 //!
+//! Each guarantee is followed by the name of the check that verifies it.
+//!
 //! - **The tables converge to the tree, rows never go back in time, and every event is a real
 //!   change**: `convergence`, which checks the actual table contents.
 //! - **Of two concurrent updates to a row one is rejected, so no update is lost**:
@@ -47,7 +49,8 @@ const CREATE_CHART: &str = "INSERT INTO znodes (path, data) VALUES (?1, '0')";
 /// Deletes a chart.
 const DELETE_CHART: &str = "DELETE FROM znodes WHERE path = ?1";
 
-/// A process's database and the view that keeps it synchronized.
+/// A process's database, and the view from which its tables are copied. The view is a cache of the
+/// tree, kept current by watches.
 pub(crate) struct Database {
     client: Client,
     tables: Tables,

@@ -98,8 +98,8 @@ impl Tables {
         Ok(())
     }
 
-    /// Updates the rows to match `nodes` in one transaction. Rows of other nodes are deleted if
-    /// `drops_deleted` is set. Returns the changes since the last call, in order.
+    /// Updates the rows to match `nodes` in one transaction. If `drops_deleted` is set, deletes the
+    /// rows whose nodes are not in `nodes`. Returns the changes since the last call, in order.
     pub(super) fn follow<'a>(
         &mut self,
         nodes: impl Iterator<Item = (&'a ZPath, &'a Node)>,
@@ -160,6 +160,7 @@ mod tests {
     use std::sync::Arc;
     use zabsim_types::Stat;
 
+    /// Returns a node that was last changed by the zxid `changed`.
     fn node(data: &str, version: i32, changed: u64) -> Node {
         let mzxid = Zxid(changed);
         let stat = Stat {
