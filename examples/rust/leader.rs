@@ -41,6 +41,7 @@ async fn run(servers: &str, name: &str) -> Result<(), Error> {
     }
 }
 
+/// Waits until the session is no longer connected.
 async fn is_lost(session: &mut StateWatcher) {
     while session.changed().await == SessionState::SyncConnected {}
 }

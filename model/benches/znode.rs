@@ -63,10 +63,12 @@ fn print_recorded() {
     }
 }
 
+/// Checks `recording`, asserts that it passes, and returns its number of operations.
 fn check_and_count_operations(recording: &Recording) -> u64 {
-    let judged = judge(recording, &Settings::default()).expect("completions match invocations");
-    assert!(judged.is_legal());
-    judged.understood.operations
+    let check_result =
+        judge(recording, &Settings::default()).expect("completions match invocations");
+    assert!(check_result.is_legal());
+    check_result.understood.operations
 }
 
 /// Prints the time and memory per operation to check generated histories of several sizes.
@@ -94,9 +96,9 @@ fn print_generated() {
         let recording = read(&lines[..], &mut |_| {}).expect("the history is valid");
         drop(lines);
         let (time_without_log, bytes_without) = measure_time_and_memory(|| {
-            let judged =
+            let check_result =
                 judge(&recording, &Settings::default()).expect("completions match invocations");
-            assert!(judged.is_legal());
+            assert!(check_result.is_legal());
         });
         let ns_per_operation = |time: Duration| time.as_nanos() as usize / operations;
         println!(
@@ -349,6 +351,7 @@ fn measure_time_and_memory(what: impl FnMut()) -> (Duration, usize) {
     (time, ALLOCATOR.peak_usage() - before)
 }
 
+/// Calls `what` three times. Returns the lowest CPU time and the result of the last call.
 fn fastest_of_three<T>(mut what: impl FnMut() -> T) -> (Duration, T) {
     let mut best = Duration::MAX;
     let mut last = None;

@@ -98,6 +98,7 @@ fn main() {
     }
 }
 
+/// All benchmark cases, each with its time budget if it has one.
 fn rows() -> Vec<Row> {
     let shape = |keys, clients, unknown_ppm| Shape {
         operations: 0,

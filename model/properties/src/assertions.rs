@@ -49,6 +49,7 @@ struct Assertion {
     /// Whether some run should evaluate the assertion. False for `unreachable` and
     /// `always_or_unreachable`.
     must_hit: bool,
+    /// The value of the asserted condition. Meaningful only if `hit` is set.
     condition: bool,
 }
 

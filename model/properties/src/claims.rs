@@ -1,8 +1,12 @@
 //! Checks counted, shared and polled claims, and fencing tokens.
 //!
-//! A *claim* is a program's statement that it holds a resource, such as a lock. The `one-holder`
-//! check covers plain exclusive claims, and this module covers the rest. In both, a holder is not
-//! counted while it cannot know that it has lost its claim, for example during a pause.
+//! A *claim* is a program's statement that it holds a resource, such as a lock. A *counted* claim
+//! allows a set number of holders. A *shared* claim may overlap other shared claims. A *polled*
+//! claim is detected by querying the program periodically.
+//!
+//! The `one-holder` check covers plain exclusive claims, and this module covers the rest. Neither
+//! counts a holder while that holder cannot know that it has lost its claim, for example during a
+//! pause.
 
 use crate::evaluation::{Evaluation, excerpt};
 use crate::spec::ClaimOptions;
@@ -120,6 +124,8 @@ impl<'a> Claims<'a> {
         for (index, period) in self.periods.iter().enumerate() {
             let mut excluded = period.holder.unaware_periods(unaware);
             excluded.push((Time::ZERO, period.from));
+            // The spans in which the claim counts: the time up to its end, minus the excluded
+            // spans.
             let counted = calm(
                 &excluded,
                 period.until.min(period.confirmed.unwrap_or(period.until)),
@@ -131,7 +137,8 @@ impl<'a> Claims<'a> {
                     .flat_map(|(from, until)| [(from, true, index), (until, false, index)]),
             );
         }
-        // Within an instant, ends sort before starts.
+        // Each edge is a time, whether a counted span starts or ends then, and the index of its
+        // period. Within an instant, ends sort before starts.
         edges.sort_unstable();
         let mut active: BTreeMap<&str, BTreeSet<usize>> = BTreeMap::new();
         let failure = edges.into_iter().find_map(|(at, starts, index)| {

@@ -173,7 +173,8 @@ impl Printer<'_> {
             .take_while(move |at| *at <= until)
     }
 
-    /// Returns the start of the period's first gap of `every_us` without a matching line.
+    /// Finds the first gap of `every_us` microseconds without a matching line between `from` and
+    /// `until`. Returns the gap's start, or `None` if there is no gap.
     fn first_gap(&self, (from, until): (Time, Time), every_us: u64) -> Option<Time> {
         let allowed_exit = self.exited_at.filter(|_| self.may_exit);
         let until = allowed_exit.map_or(until, |exit| exit.min(until));

@@ -106,7 +106,7 @@ impl Model {
         programs: &[&str],
         records: &[Record<'_>],
     ) -> Result<Evaluation, Fault> {
-        // A history that writes one entry per operation has two weaknesses. Its times come from the
+        // A history with a single entry per operation has two weaknesses. Its times come from the
         // clients' clocks, and a stopped client leaves no record of its pending operations.
         let is_single_entry = records.iter().any(|record| record.entry.whole.is_some());
         let mut single_entry_clients = (run.instances.iter())

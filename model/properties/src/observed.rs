@@ -61,7 +61,8 @@ pub struct Instance {
     pub running_since: Option<Time>,
     /// When the copy exited, or `None` if it is running or will start.
     pub exited_at: Option<Time>,
-    /// The starts, counted from 1, that ended with a fault or a failure.
+    /// Which of the copy's processes were ended by a fault or a failure. Each is identified by the
+    /// number of its start, counted from 1.
     pub interrupted_starts: BTreeSet<u32>,
     /// Whether the copy writes a history and a fault changed its clock.
     pub has_clock_fault: bool,
@@ -152,6 +153,7 @@ impl Observed<'_> {
             .filter(move |line| self.author(line).program == program)
     }
 
+    /// The copies of `program`, each with its index in `instances`.
     pub(crate) fn copies_of(&self, program: &str) -> impl Iterator<Item = (usize, &Instance)> {
         self.instances
             .iter()

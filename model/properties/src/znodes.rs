@@ -137,8 +137,10 @@ fn expand_path(template: &str, name: &str, number: u32) -> String {
         .replace("{host.index}", &number.to_string())
 }
 
-/// Checks that, from `healed` on, each node is never missing for longer than `within_us`, and that
-/// it exists at the end. A node with the wrong number of `children` counts as missing.
+/// Checks the nodes that the path `template` expands to for the copies of `program`. After
+/// `healed`, the time when the faults ended, no node may be missing for longer than `within_us`.
+/// Each node must also exist at the end of the run. A node with the wrong number of `children`
+/// counts as missing.
 pub(crate) fn check_exists(
     run: &Observed<'_>,
     program: &str,
@@ -192,6 +194,8 @@ pub(crate) fn check_exists(
     Evaluation::new(required_until.len(), format!("nodes at {template}")).failing(failure)
 }
 
+/// Describes a node that is missing or has the wrong number of `children`. `when` is the phrase
+/// that gives the time in the message.
 fn describe_missing(node: &Node<'_>, children: Option<u32>, when: &str) -> Diagnosis {
     let (path, count) = (node.path, node.children.len());
     let (Some(_), Some(wanted)) = (node.data, children) else {
@@ -208,8 +212,9 @@ fn describe_missing(node: &Node<'_>, children: Option<u32>, when: &str) -> Diagn
     )
 }
 
-/// Checks that the last view that each running copy of `program` printed was correct at some time
-/// in the last `within_us` of the run. A view is the node's data or children, as the copy saw them.
+/// Checks the last view that each running copy of `program` printed. A view is the node's data or
+/// children, as the copy saw them. The view must have been correct at some time in the last
+/// `within_us` of the run.
 pub(crate) fn check_views(
     run: &Observed<'_>,
     program: &str,

@@ -7,9 +7,10 @@
 //! visible, and ephemerals end with their session.
 //!
 //! Given a [`CommittedLog`], the checks replay it through the reference model and compare every
-//! response. They thus verify the log's order instead of searching for a valid order. Without a
-//! log, the checks that need one report that they examined nothing. All checks take near-linear
-//! time in the length of the history.
+//! response. They thus verify the log's order instead of searching for a valid order. The code
+//! calls the log the *witness*, because its order is the evidence that the history is legal.
+//! Without a log, the checks that need one report that they examined nothing. All checks take
+//! near-linear time in the length of the history.
 //!
 //! | Module | Contents |
 //! | --- | --- |
@@ -105,6 +106,7 @@ pub struct Check {
     pub name: &'static str,
     /// The property that the check verifies, in one sentence.
     pub about: &'static str,
+    /// The function that performs the check.
     run: fn(&Evidence<'_>) -> Finding,
 }
 
@@ -315,8 +317,9 @@ struct Evidence<'a> {
     /// The replay of the committed log, or `None` if no log is available.
     replay: Option<Replay<'a>>,
     options: &'a Options,
-    /// Violations before this time are ignored. After an ignored violation, the checks continue
-    /// from the clients' observed responses, and the replay continues from the log.
+    /// Violations before this time are ignored. After an ignored violation, the checks accept the
+    /// responses that the clients observed, and the replay applies the offending transaction as
+    /// logged.
     since: Time,
     /// The last transaction of the initial tree, or zero if the servers started empty.
     initial_zxid: Zxid,
@@ -431,6 +434,7 @@ struct Finding {
     detail: String,
     /// The number of violations so far.
     violations: u64,
+    /// The earliest violation so far, if any.
     first: Option<Violated>,
     /// Violations before this time are ignored.
     since: Time,

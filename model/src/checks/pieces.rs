@@ -2,7 +2,7 @@
 //! the clients stay connected.
 //!
 //! The caller passes the start time of the period to check, and earlier violations are ignored.
-//! After an ignored violation, the checks continue from the clients' observed responses, and the
+//! After an ignored violation, the checks accept the responses that the clients observed, and the
 //! replay applies the offending transaction as logged.
 //!
 //! To avoid checking the whole history each time, the caller can split it into *pieces*. A finished

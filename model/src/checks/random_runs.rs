@@ -165,6 +165,7 @@ pub(super) fn script(len: usize) -> impl Strategy<Value = Vec<(u8, u8)>> {
     prop::collection::vec(any::<(u8, u8)>(), len..len * 2)
 }
 
+/// The names of the checks that report a violation in `run`.
 fn failed_checks(run: &Run) -> Vec<&'static str> {
     let reports = run.reports();
     let failing = reports.iter().filter(|report| !report.ok());

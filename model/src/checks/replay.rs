@@ -1,7 +1,8 @@
 //! Replays the committed log through the reference model, and compares each response with the state
 //! at its zxid. Most checks share this replay.
 //!
-//! Transactions are matched to requests as follows:
+//! *Session order* means that a session's requests take effect in the order in which they were
+//! sent. Transactions are matched to requests as follows:
 //!
 //! - A reply to an update identifies its transaction by the zxid in the reply's header.
 //! - Any other client transaction belongs to a request of its session that got no reply. Session
@@ -105,7 +106,8 @@ pub(crate) struct Fired {
     pub guard: Option<Acl>,
 }
 
-/// The triggers at a watched path in log order, as (zxid, kind, index in `Replay::fired`).
+/// The triggers at a watched path, in log order. Each is the zxid of the change, the kind of its
+/// event and its index in `Replay::fired`.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PathTriggers {
     /// The triggers of data watches on the path.
@@ -156,7 +158,8 @@ pub(crate) struct Replay<'a> {
     pub writes: u64,
     /// The number of reads compared with the model.
     pub reads: u64,
-    /// All triggers at or below watched paths, in log order.
+    /// The triggers at watched paths, in log order. Includes the triggers of all paths if any watch
+    /// is recursive.
     pub fired: Vec<Fired>,
     /// The index in `triggers` of each path with a recursive watch. If this map is not empty,
     /// `fired` includes the triggers of all paths.

@@ -110,6 +110,7 @@ fn translate_bank(
         .collect())
 }
 
+/// A call's index in the whole history, the call, and its bank action.
 type IndexedCall<'a> = super::parts::IndexedCall<'a, BankAction>;
 
 /// Returns all initial balances that are consistent with the first read to complete. Starts from

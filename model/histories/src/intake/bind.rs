@@ -130,7 +130,8 @@ fn registers(calls: &Calls, object: Object, initial: &Value) -> Result<Vec<Part<
     Ok(parts.collect())
 }
 
-/// Translates one call. Returns `None` if the call neither changed nor observed the register.
+/// Translates one call. `names` interns the register's values. Returns `None` if the call neither
+/// changed nor observed the register.
 fn register_action(
     call: CallInput<'_>,
     names: &mut Interner,

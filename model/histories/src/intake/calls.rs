@@ -74,7 +74,7 @@ pub struct Calls {
     /// fault injector).
     pub notes: u64,
     /// The line and process of the first entry whose process is neither a client nor Jepsen's
-    /// nemesis.
+    /// nemesis. `None` if there is no such entry.
     pub first_stranger: Option<(u64, String)>,
     /// The number of client processes.
     pub processes: usize,
@@ -271,7 +271,8 @@ impl Calls {
         }
         let callers = self.calls.iter().map(|call| (call.process, call.line));
         rounded_times::check(callers, &single_entry_times)?;
-        // If one call ends exactly when another starts, they count as concurrent.
+        // Each element is a time, whether that time is an end, and the call's index. Starts sort
+        // before ends, so if one call ends exactly when another starts, they count as concurrent.
         let mut ends: Vec<(i128, bool, usize)> = Vec::with_capacity(2 * single_entry_times.len());
         for (at, (call, end)) in single_entry_times.iter().enumerate() {
             ends.push((*call, false, at));

@@ -53,6 +53,7 @@ pub(super) struct Header {
     null_marker: Option<String>,
 }
 
+/// Whether any of the lists in `names` contains `name`.
 fn is_one_of(names: &[&[&str]], name: &str) -> bool {
     names.iter().any(|names| names.contains(&name))
 }
@@ -62,7 +63,8 @@ fn keyword_text(cell: &Cell) -> &str {
     cell.trimmed().trim_start_matches(':')
 }
 
-/// The separator of a line that starts like a row of `history.txt`, as in `0,:invoke,`.
+/// The separator of a line that starts like a row of `history.txt`, as in `0,:invoke,`. `None` for
+/// any other line.
 fn separator_before_keyword(line: &[u8]) -> Option<u8> {
     let at = line.iter().position(|byte| SEPARATORS.contains(byte))?;
     let (process, separator) = (&line[..at], line[at]);
@@ -147,7 +149,8 @@ impl Header {
         self.is_implied
     }
 
-    /// Whether a line is a header whose first column has no name.
+    /// Whether `line` is a header that starts with a separator, so that its first column has no
+    /// name.
     pub fn is_indented(line: &str) -> bool {
         let line = line.as_bytes();
         line.first().is_some_and(|first| SEPARATORS.contains(first)) && Header::of(line).is_some()
@@ -164,8 +167,9 @@ impl Header {
         }
     }
 
-    /// Reads the row that starts with `first`, taking more lines from `rest` if a cell spans them.
-    /// `None` if the row is empty.
+    /// Reads the row whose first line is `first`, taking more lines from `rest` if a cell spans
+    /// them. Returns the entry, the required fields that the row has, and the file format that the
+    /// row indicates. Returns `None` if the row is empty.
     pub fn entry(
         &mut self,
         first: &[u8],

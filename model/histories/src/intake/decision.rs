@@ -43,7 +43,7 @@ pub struct Refuted {
     pub name: String,
     /// For each call of the part, its index in the whole history.
     pub places: Vec<u32>,
-    /// The effort available for finding an explanation.
+    /// The number of search steps available for explaining the violation.
     pub effort: Effort,
     /// The part's calls and specification.
     pub contradiction: Box<dyn Contradiction>,
@@ -51,14 +51,14 @@ pub struct Refuted {
 
 /// A non-linearizable history whose model type has been erased.
 pub trait Contradiction {
-    /// The interval of call `at`, and whether its outcome is known.
+    /// The interval of the call with index `at`, and whether its outcome is known.
     fn call(&self, at: u32) -> Call<()>;
 
     /// Finds a small set of calls that is not linearizable by itself. See [`linear::core`].
     fn core(&mut self, effort: Effort) -> Core;
 
-    /// Builds a counterexample from `calls`. Returns `core` unchanged if `calls` are linearizable.
-    /// See [`linear::told_by`].
+    /// Replaces `core` with a counterexample made from `calls`, a set that the caller expects to
+    /// conflict. Returns `core` unchanged if `calls` are linearizable. See [`linear::told_by`].
     fn told_by(&mut self, core: Core, calls: &[u32], effort: Effort) -> Core;
 }
 
@@ -127,7 +127,8 @@ fn decide_banks(banks: Vec<Vec<Part<Bank>>>, effort: Effort) -> Decision {
     let verdict_effort = Effort(effort.0 - explanation_effort(effort).0);
     for mut candidates in banks {
         // If no candidate is linearizable, report the one with the longest linearizable prefix. An
-        // undecided candidate takes precedence, because it may be linearizable.
+        // undecided candidate takes precedence, because it may be linearizable. A candidate's
+        // `rank` is therefore whether it is undecided, and then how far its search reached.
         let mut best_candidate = None;
         for (at, candidate) in candidates.iter().enumerate() {
             let mut bank = [(candidate.spec.clone(), candidate.history.clone())];

@@ -82,10 +82,11 @@ pub(super) fn expanded_part<S: Spec>(
     })
 }
 
-/// Builds the history of the expanded actions. Positions are renumbered, because the actions of one
-/// call would otherwise share them.
+/// Builds the history of the expanded actions. Positions are renumbered, because each action needs
+/// its own invocation and completion positions.
 fn renumbered_history<A>(all: Vec<ExpandedCall<'_, A>>) -> Result<History<A>, Fault> {
     let ends = |call: &RawCall| [call.call, call.ret];
+    // Each original position, with the number of new positions that replace it.
     let mut widths: Vec<(Position, usize)> = (all.iter())
         .flat_map(|(_, call, actions)| ends(call).map(|end| (end, actions.len())))
         .collect();

@@ -26,7 +26,8 @@ pub struct Reader<'s, 'a> {
     is_cell: bool,
 }
 
-/// Null or a Boolean as SQL, R, Python or a spreadsheet exports it, in any letter case.
+/// Parses null or a Boolean as SQL, R, Python or a spreadsheet exports it, in any letter case.
+/// Returns `None` for any other text.
 pub(super) fn foreign_literal(text: &str) -> Option<Value> {
     const NULLS: [&str; 12] = [
         "null",
@@ -51,6 +52,7 @@ pub(super) fn foreign_literal(text: &str) -> Option<Value> {
     }
 }
 
+/// Whether `byte` is whitespace in EDN, which includes commas.
 fn is_blank(byte: u8) -> bool {
     matches!(byte, b' ' | b'\t' | b'\n' | b'\r' | b',' | 0x0c)
 }
@@ -71,7 +73,8 @@ fn key_to_string(key: Value) -> String {
 const ESCAPE: u8 = 0x1b;
 
 impl<'s, 'a> Reader<'s, 'a> {
-    /// Creates a reader at the current position of `source`.
+    /// Creates a reader at the current position of `source`. It parses JSON if `json` is set, and
+    /// otherwise EDN.
     pub fn new(source: &'s mut Source<'a>, json: bool) -> Reader<'s, 'a> {
         let value_start = source.read();
         Reader {
@@ -162,6 +165,7 @@ impl<'s, 'a> Reader<'s, 'a> {
         }
     }
 
+    /// Parses one value without the fast parser. `depth` is the number of values that enclose it.
     fn parse_value(&mut self, depth: u32) -> Result<Value, Fault> {
         if depth > DEPTH_MAX {
             return self.fault(format!(
@@ -308,6 +312,7 @@ impl<'s, 'a> Reader<'s, 'a> {
         }
     }
 
+    /// Parses a map after its opening brace.
     fn parse_map(&mut self, depth: u32) -> Result<Value, Fault> {
         let items = self.parse_items(b'}', depth)?;
         if items.len() % 2 == 1 {
@@ -373,6 +378,7 @@ impl<'s, 'a> Reader<'s, 'a> {
         }
     }
 
+    /// Parses the four hexadecimal digits of one `\u` escape.
     fn parse_utf16_unit(&mut self) -> Result<u16, Fault> {
         let mut digits = String::new();
         for _ in 0..4 {

@@ -254,8 +254,8 @@ impl<'s, 'a> Entries<'s, 'a> {
         }
     }
 
-    /// Parses a line as a CSV row, or as a line of `history.txt` or a log. `None` if it has no
-    /// entry.
+    /// Parses a line as a CSV row, or as a line of `history.txt` or a log. Returns the entry and
+    /// the file format that the line indicates, or `None` if the line has no entry.
     fn parse_line(&mut self, bytes: &[u8], line: u64) -> Result<Option<(Entry, Format)>, Fault> {
         if self.header.is_none() {
             self.header = Header::implied_by(bytes);

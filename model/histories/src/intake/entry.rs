@@ -64,7 +64,8 @@ pub struct Entry {
     pub index: Option<i64>,
     /// The entry's `time` field, if present.
     pub time: Option<i64>,
-    /// The times and result, if this entry is a complete operation. `value` is then its argument.
+    /// The times and result, if this one entry records a whole operation. `value` is then the
+    /// operation's argument.
     pub whole: Option<Whole>,
 }
 

@@ -21,7 +21,8 @@ impl Fault {
     }
 }
 
-/// Formats a JSON error in a single line of input, omitting the parser's own line number.
+/// Formats an error from parsing one line of a file as JSON. Omits the parser's line number, which
+/// does not refer to the file.
 pub fn json_error_message(error: &serde_json::Error) -> String {
     let text = error.to_string();
     let place = format!(" at line {} column {}", error.line(), error.column());

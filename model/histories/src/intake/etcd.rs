@@ -19,6 +19,7 @@ pub(super) fn store(group: &Group<'_>) -> Result<Part<Etcd>, Fault> {
     Ok(part(String::new(), Etcd::default(), actions))
 }
 
+/// Translates one call. Returns `None` if the call failed and had no effect.
 fn translate_call(call: &RawCall) -> Result<Option<ModelAction<EtcdAction>>, Fault> {
     if call.fate == CallOutcome::Refused {
         return Ok(None);
@@ -36,6 +37,7 @@ fn unknown_type_error<T>(what: &str, value: &Value, known: &str) -> Result<T, St
     Err(format!("invalid {what} `Type` `{found}`; expected {known}"))
 }
 
+/// Converts a JSON key to text. Null becomes the empty string.
 fn to_text(value: &Value) -> Rc<str> {
     match value {
         Value::String(text) => text.as_str().into(),
@@ -118,6 +120,8 @@ fn parse_step(step: &Value) -> Result<Step, String> {
     })
 }
 
+/// Parses `output`, the response to `request`. Omits the results of a partial response and of a
+/// read at a past revision, because the model cannot verify them.
 fn parse_response(request: &Request, output: &Value) -> Answer {
     let revision = number(&output["Revision"]);
     let is_complete = output["PartialResponse"] != true;

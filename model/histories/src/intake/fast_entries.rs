@@ -26,8 +26,9 @@ enum Next {
     End,
 }
 
-/// The fast entry parser. Recorders use the same layout for all entries, so it caches the bytes
-/// between values and tries those first.
+/// The fast entry parser. A test tool writes the fields of all entries in the same order. The
+/// parser therefore caches the bytes between the values of one entry, and tries to match those
+/// bytes first in the next entry.
 #[derive(Default)]
 pub(super) struct FastEntryParser {
     /// For each field of the previous entry, the bytes before its value and the field's meaning.

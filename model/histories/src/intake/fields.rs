@@ -3,9 +3,13 @@
 
 /// The operation name given to all entries of etcd's tests. The request is the argument.
 pub(super) const ETCD: &str = "etcd";
+/// Fields that identify the client process.
 pub(super) const PROCESS: &[&str] = &["process", "client", "clientid", "client_id", "client-id"];
+/// Fields that hold the operation's name.
 pub(super) const OPERATION: &[&str] = &["f", "op", "operation", "function"];
+/// Fields that hold the argument in an invocation, and the result in a completion.
 pub(super) const VALUE: &[&str] = &["value", "val", "values"];
+/// Fields that hold an error.
 pub(super) const ERROR: &[&str] = &["error", "err", "exception"];
 /// Fields that hold the start time of an operation that is recorded as a single entry.
 pub(super) const CALL: &[&str] = &[
@@ -38,7 +42,8 @@ pub(super) const END: &[&str] = &[
 pub(super) const INPUT: &[&str] = &["input", "argument", "arg", "args", "arguments"];
 /// Fields that hold the operation's result.
 pub(super) const OUTPUT: &[&str] = &["output", "result", "response"];
-/// Fields that hold a result, unless the entry has a start time and no other end time.
+/// Fields that usually hold a result. They do not if the entry has a start time and no other field
+/// holds its end time.
 pub(super) const RETURNED: &[&str] = &["ret", "return"];
 /// Fields that hold the entry type or the outcome.
 pub(super) const KIND: &[&str] = &["type", "status", "outcome"];

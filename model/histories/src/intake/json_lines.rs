@@ -4,9 +4,9 @@
 //! number. Objects that shared a line are put on separate lines. A file that is already JSON Lines
 //! passes through unchanged.
 //!
-//! A malformed object does not affect its neighbors, because an object also ends without its
-//! closing brace. An object with content on its first line ends with that line. A pretty-printed
-//! object ends where another object starts at the same or a smaller indentation.
+//! A malformed object does not affect its neighbors, because two rules end an object even if its
+//! closing brace is missing. An object with content on its first line ends with that line. A
+//! pretty-printed object ends where another object starts at the same or a smaller indentation.
 
 use std::borrow::Cow;
 use std::io::{self, BufRead, Read};
@@ -107,6 +107,7 @@ impl<R: BufRead> JsonLines<R> {
         &mut self.input
     }
 
+    /// Ends the current object, and emits the line breaks that were deferred while it was open.
     fn end_object(&mut self) {
         self.depth = 0;
         self.in_string = false;
@@ -116,6 +117,8 @@ impl<R: BufRead> JsonLines<R> {
         self.deferred_newlines = 0;
     }
 
+    /// Starts an object whose opening bracket is `byte`, on an output line that has no other
+    /// object.
     fn begin_object(&mut self, byte: u8) {
         if self.has_object {
             self.lines.push(b'\n');
@@ -127,6 +130,8 @@ impl<R: BufRead> JsonLines<R> {
         self.lines.push(byte);
     }
 
+    /// Handles a line break in the input. Inside an object, emits a space and defers the line
+    /// break.
     fn end_line(&mut self) {
         self.indent = Some(0);
         if self.depth == 0 {

@@ -125,6 +125,7 @@ pub(super) fn is_paired(calls: &Calls, object: Object) -> bool {
     }
 }
 
+/// The elements of a two-element array, or `None` for any other value.
 fn as_pair(value: &Value) -> Option<[&Value; 2]> {
     match value.as_array()?.as_slice() {
         [key, value] => Some([key, value]),
@@ -232,6 +233,7 @@ pub(super) fn fold_by_key<'a, T>(
 ) -> Result<BTreeMap<String, T>, Fault> {
     let paired = is_paired(calls, object);
     let mut folded: HashMap<Option<&Value>, T, FxBuildHasher> = HashMap::default();
+    // Whether some enqueued element, such as `false`, looks like the result of a failed dequeue.
     let enqueues_rejection_values = std::cell::LazyCell::new(|| {
         let enqueues = calls.calls.iter().filter(|call| call.f == "enqueue");
         let mut elements = enqueues.map(|call| match paired {

@@ -39,6 +39,8 @@ pub fn left_behind(calls: &Calls, object: Object) -> Result<Vec<Left>, Fault> {
         .collect())
 }
 
+/// The leftovers of the queue whose key is `part`. `None` if the queue has no leftovers or no
+/// successful drain.
 fn leftovers_of_queue(part: String, group: &Group<'_>) -> Option<Left> {
     let completed =
         (group.iter()).filter(|(_, call)| call.f == "drain" && call.fate == CallOutcome::Ok);

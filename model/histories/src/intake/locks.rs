@@ -73,8 +73,9 @@ impl CountingLock {
         (!matches!(self, CountingLock::OwnerlessSemaphore(_))).then_some(call.process)
     }
 
-    /// The number of acquisitions that a call makes or releases. For a semaphore, the number comes
-    /// from an argument such as `2` or `{:permits 2}`. Otherwise it is 1.
+    /// The number of permits that a call acquires or releases. For a semaphore, the number comes
+    /// from an argument such as `2` or `{:permits 2}`. It is 1 for a mutex, or without such an
+    /// argument.
     pub fn count(self, call: &CallInput<'_>) -> u32 {
         let argument = call.argument.get("permits").unwrap_or(call.argument);
         let count = argument.as_u64().filter(|count| *count > 0);

@@ -1,4 +1,4 @@
-//! Converts EDN maps and JSON objects into entries, accepting the field names of many recorders.
+//! Converts EDN maps and JSON objects into entries, accepting the field names of many test tools.
 //!
 //! An operation is usually two entries: an invocation and a completion. Porcupine and etcd's
 //! robustness tests instead write one entry with a start and an end time.
@@ -36,6 +36,7 @@ impl Fields {
         values.find(|value| !value.is_null())
     }
 
+    /// Whether any field among `names` is present, even with a null value.
     fn has(&self, names: &[&str]) -> bool {
         names.iter().any(|name| self.0.contains_key(*name))
     }
@@ -90,7 +91,8 @@ impl Fields {
     }
 
     /// Whether the argument or result is a list of micro-operations, alone or paired with a key.
-    /// Elle's histories may omit `:f :txn`.
+    /// This identifies a transaction in the histories of Elle (Jepsen's transaction checker), which
+    /// may omit `:f :txn`.
     fn has_transaction(&self) -> bool {
         let names = [VALUE, INPUT, OUTPUT].into_iter().flatten();
         names.filter_map(|name| self.0.get(*name)).any(|value| {
@@ -200,6 +202,8 @@ pub(super) fn entry(value: Value, line: u64) -> Result<(Entry, PresentFields), F
     entry_from_fields(fields, line).map(|entry| (entry, has))
 }
 
+/// Builds the entry on `line`. Fails if the process, or the type or operation name that a client
+/// entry needs, is missing or invalid.
 fn entry_from_fields(mut fields: Fields, line: u64) -> Result<Entry, Fault> {
     let Some(process) = fields.take(PROCESS) else {
         let found = brief(&Value::Object(fields.0));
@@ -354,8 +358,8 @@ fn single_entry_operation(mut fields: Fields, process: Value, line: u64) -> Resu
             .as_ref()
             .map_or(Kind::Ok, status::outcome_of_error),
     };
-    // A read may return stored data that has an `ok` field, so a read's `ok` counts as its outcome
-    // only if there is also a `value` field.
+    // A read may return stored data that has an `ok` field. The `ok` in a read's output therefore
+    // counts as the outcome only if the output also has a `value` field.
     let is_wrapper =
         |output: &Value| !required_fields::returns_value(&entry.f) || output.get("value").is_some();
     if entry.kind == Kind::Ok && entry.f != ETCD && output.as_ref().is_some_and(is_wrapper) {

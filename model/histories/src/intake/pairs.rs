@@ -14,7 +14,8 @@ use serde_json::Value;
 
 /// Splits the `[key value]` pair of each entry before adding the entry to [`Calls`].
 pub struct Pairs {
-    /// For each call, whether its result was also a pair. `None` once speculation has stopped.
+    /// For each call so far, whether its result was a pair like its argument. `None` once the
+    /// splitter has stopped splitting.
     results: Option<Vec<bool>>,
 }
 
@@ -78,8 +79,8 @@ impl Pairs {
     }
 
     /// Moves the key out of the entry's `[key value]` pair. Returns `None` and leaves the entry
-    /// unchanged if speculation has stopped, or if the entry is not a register operation on such a
-    /// pair.
+    /// unchanged if the splitter has stopped splitting, or if the entry is not a register operation
+    /// on such a pair.
     fn split_pair(&mut self, calls: &Calls, process: i64, entry: &mut Entry) -> Option<()> {
         let results = self.results.as_mut().filter(|_| entry.whole.is_none())?;
         if entry.kind != Kind::Invoke && entry.value.is_null() {
@@ -107,7 +108,7 @@ impl Pairs {
         Some(())
     }
 
-    /// Rebuilds every pair that was split, and stops speculating.
+    /// Rebuilds every pair that was split, and stops splitting.
     fn restore_pairs(&mut self, calls: &mut Calls) {
         let results = self.results.take().unwrap_or_default();
         for (call, was_pair) in calls.calls.iter_mut().zip(results) {

@@ -65,6 +65,8 @@ type ExpandedCall<'a> = (u32, CallInput<'a>, Vec<ModelAction<BagAction>>);
 /// Translates the unordered queue of one key, and appends its parts to `parts`.
 fn translate_bag(key: String, group: &Group<'_>, parts: &mut Vec<Part<Bag>>) -> Result<(), Fault> {
     let mut elements = Interner::empty();
+    // For each element, the number of its enqueues (index 0) and of its successful dequeues (index
+    // 1).
     let mut counts: Vec<[usize; 2]> = Vec::new();
     let mut count = |element: u32, which: usize| {
         let at = element as usize;

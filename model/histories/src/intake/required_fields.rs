@@ -102,6 +102,7 @@ impl Requirement {
 /// Tracks the required fields of each operation across a file.
 #[derive(Default)]
 pub(super) struct RequiredFields {
+    /// The state of the end time field, which only operations recorded as a single entry need.
     end: Requirement,
     /// The state of the argument field for each operation in `OPERATIONS_WITH_ARGUMENT`.
     arguments: [Requirement; OPERATIONS_WITH_ARGUMENT.len()],

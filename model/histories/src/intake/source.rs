@@ -213,8 +213,8 @@ impl<'a> Source<'a> {
         text.map(Some).map_err(|_| Fault::new(line, NO_TEXT))
     }
 
-    /// Takes the rest of the line including its ending, which may be LF, CRLF or CR. `None` at the
-    /// end of the input.
+    /// Consumes and returns the rest of the line including its ending, which may be LF, CRLF or CR.
+    /// `None` at the end of the input.
     pub(super) fn take_csv_line(&mut self) -> Result<Option<Vec<u8>>, Fault> {
         let mut bytes = Vec::new();
         loop {
@@ -268,6 +268,7 @@ impl<'a> Source<'a> {
     }
 }
 
+/// Converts an I/O error on `line` to an error message for the user.
 fn read_error(line: u64, error: &std::io::Error) -> Fault {
     let what = match error.kind() {
         std::io::ErrorKind::UnexpectedEof => "the file is truncated".to_owned(),

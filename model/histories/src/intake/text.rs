@@ -17,6 +17,7 @@ pub struct Utf8<R: Read> {
     /// Converted output, of which `taken` bytes have been consumed.
     decoded: Vec<u8>,
     taken: usize,
+    /// Whether the input started with a byte order mark.
     has_bom: bool,
     /// The decoder for UTF-16 input, which holds a character that is split across reads.
     utf16: Option<Decoder>,
@@ -58,6 +59,7 @@ pub fn decode(bytes: &[u8], bytes_max: u64) -> Result<String, Fault> {
     })
 }
 
+/// The text encoding of the input.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Encoding {
     Utf8,
@@ -68,7 +70,8 @@ enum Encoding {
     },
 }
 
-/// Detects the encoding from the first bytes, and returns the length of the byte order mark.
+/// Detects the encoding from the first bytes. Also returns the length of the byte order mark, or 0
+/// if there is none.
 fn encoding_of(start: &[u8]) -> (Encoding, usize) {
     match start {
         [0xef, 0xbb, 0xbf, ..] => (Encoding::Utf8, 3),

@@ -31,7 +31,8 @@ fn parse_steps<'a>(call: &RawCall, value: &'a Value) -> Result<Vec<Step<'a>>, Fa
     }
 }
 
-/// The micro-operations that may have taken effect, including read results if the call completed.
+/// Returns the micro-operations of `call` that may have taken effect. They include the results of
+/// reads if the call succeeded. The list is empty if the call failed.
 pub fn done<'a>(call: &CallInput<'a>) -> Result<Vec<Step<'a>>, Fault> {
     match call.fate {
         CallOutcome::Refused => Ok(Vec::new()),
@@ -128,7 +129,8 @@ fn connected_components<'a>(group: &Group<'a>) -> Result<Vec<(String, Group<'a>)
         .collect())
 }
 
-/// Translates the transactions of one component. `first` holds the registers' initial values.
+/// Translates one group of transactions from `connected_components`. `first` holds the registers'
+/// initial values.
 fn translate_component(
     name: String,
     group: &Group<'_>,
@@ -224,8 +226,8 @@ pub fn inferred_initial_values(calls: &Calls) -> Vec<(String, Value)> {
 }
 
 /// Returns the initial value of each register, keyed by the register's JSON text. The value comes
-/// from `initial` if that lists the register. Otherwise it is the first value that a read returned
-/// before any transaction had started to write that value.
+/// from `initial` if that lists the register. Otherwise it comes from the earliest read that
+/// returned a value which no transaction had started to write yet.
 pub fn first_values(
     group: &Group<'_>,
     initial: &Map<String, Value>,

@@ -8,7 +8,8 @@
 pub struct Effort(pub u64);
 
 impl Default for Effort {
-    /// A few CPU minutes in the worst case. Typical histories need one step per operation.
+    /// Enough steps for a few minutes of CPU time in the worst case. Typical histories need one
+    /// step per operation.
     fn default() -> Effort {
         Effort(200_000_000)
     }

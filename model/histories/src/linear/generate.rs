@@ -82,6 +82,7 @@ fn stale_value(history: &[Generated], at: usize) -> Option<u32> {
     None
 }
 
+/// The value that `action` writes, or `None` if it only reads.
 fn written_value(action: &RegisterAction) -> Option<u32> {
     match *action {
         RegisterAction::Write(value) | RegisterAction::Swap(_, value) => Some(value),
@@ -196,11 +197,16 @@ impl<'a> Generator<'a> {
 
     /// A positive, roughly exponentially distributed duration.
     fn duration(&mut self) -> u64 {
+        // `halvings` is geometrically distributed, and 7/10 approximates ln 2. The first term of
+        // the sum is the minimum duration.
         let halvings = u64::from(self.random.next_u32().leading_zeros());
         let rest = self.below(MEAN_DURATION);
         MEAN_DURATION / 20 + (halvings * MEAN_DURATION + rest) * 7 / 10
     }
 
+    /// Invokes a random operation of `client` at time `now`, and schedules its effect and its
+    /// completion or timeout. On average, five in ten operations are reads, one is a
+    /// compare-and-set and four are writes.
     fn invoke(&mut self, now: u64, client: usize) {
         if self.history.len() == self.shape.operations {
             return;

@@ -103,6 +103,7 @@ impl<A> History<A> {
         }
     }
 
+    /// The events in order. Each is twice the call's index, plus one for a completion.
     pub(crate) fn events(&self) -> &[u32] {
         &self.events
     }

@@ -3,14 +3,14 @@
 //! A history is linearizable if some order of its calls respects real time and produces every
 //! observed result (Herlihy and Wing, "Linearizability: A Correctness Condition for Concurrent
 //! Objects", TOPLAS 1990, section 2). The order contains all calls with known outcome. A call with
-//! unknown outcome may take effect between its invocation and its deadline, or never. These calls
-//! are also called *uncertain*.
+//! unknown outcome may take effect between its invocation and its deadline, or never. A call with
+//! unknown outcome is also called *uncertain*.
 //!
 //! The problem is NP-complete (Gibbons and Korach, "Testing Shared Memories", 1997), but pruning
 //! makes the search nearly linear on typical histories. Given a [`Spec`] and a [`History`],
 //! [`check`] returns one of:
 //!
-//! - [`Outcome::Legal`], with an order that independent code has replayed ([`order`]).
+//! - [`Outcome::Legal`], with an order that a separate replay has verified ([`order`]).
 //! - [`Outcome::Illegal`], proved by a small certificate ([`refute`](mod@refute)) or an exhaustive
 //!   [`search`](mod@search). [`core`](fn@core) then finds a small counterexample.
 //! - [`Outcome::Unknown`], if the search reached its effort or memory limit.
@@ -68,7 +68,8 @@ pub enum Refutation {
     },
 }
 
-/// Checks a history. Looks for a certificate first, and then searches for a linearization.
+/// Checks a history. Looks for a certificate (a short proof of a violation) first, and then
+/// searches for a linearization.
 pub fn check<S: Spec>(spec: &mut S, history: &History<S::Action>, effort: Effort) -> Outcome {
     check_within(spec, history, &mut Budget::new(effort))
 }
@@ -115,6 +116,7 @@ pub fn check_parts<S: Spec>(
     check_parts_within(parts, &mut Budget::new(effort))
 }
 
+/// Like [`check_parts`], with a shared budget.
 fn check_parts_within<S: Spec>(
     parts: &mut [(S, History<S::Action>)],
     budget: &mut Budget,

@@ -34,8 +34,8 @@ pub enum OrderError {
 }
 
 /// Verifies the order given by `turns`, which holds a sequence number for each call, or `None` for
-/// a call that had no effect. Among calls with the same number, updates come first, and ties follow
-/// invocation order.
+/// a call that had no effect. Among calls with the same number, updates precede read-only calls.
+/// Any remaining tie is broken by invocation order.
 pub fn replay<S: Spec>(
     spec: &mut S,
     history: &History<S::Action>,

@@ -68,7 +68,7 @@ pub enum Certificate {
 }
 
 impl Certificate {
-    /// Replaces each call index with the result of `place`.
+    /// Replaces each call index with the result of calling `place` on that index.
     pub fn map(self, place: impl Fn(u32) -> u32) -> Certificate {
         match self {
             Certificate::NeverMade { observer } => Certificate::NeverMade {
@@ -241,8 +241,8 @@ impl Cluster {
         (self.last_invoked_at, self.last_invoked) = (call, at);
     }
 
-    /// Whether the cluster is contiguous in every linearization. That is the case if it has one
-    /// writer and at least one successful call.
+    /// Whether the cluster's calls are contiguous in every linearization. That is the case if the
+    /// cluster has one writer and at least one call with known outcome.
     fn is_contiguous(&self) -> bool {
         self.writers == 1 && self.first_completed != NO_CALL
     }
@@ -370,6 +370,7 @@ fn find_interleaved_clusters(clusters: &[Cluster], start: Value) -> Option<Certi
     None
 }
 
+/// The proof that the clusters `one` and `two` must each precede the other.
 fn interleaving_certificate(one: &Cluster, two: &Cluster) -> Certificate {
     Certificate::Interleaved {
         before_one: one.first_completed,

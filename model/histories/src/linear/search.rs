@@ -1,13 +1,14 @@
 //! The search for a linearization: just-in-time linearization with memoization.
 //!
 //! The algorithm is Lowe's ("Testing for Linearizability", 2017), based on Wing and Gong's. The
-//! search walks the events (invocations and completions) in order. It *places* an operation, which
-//! means appending it to the linearization, only on reaching the operation's completion. Other
-//! in-flight operations may be placed first, which makes that event a *branch*. A *configuration*
-//! consists of the event, the set of placed in-flight operations and the object's state. A
-//! configuration that failed is never entered again.
+//! search walks the events (invocations and completions) in order. To *place* an operation is to
+//! append it to the linearization. The search postpones placing an operation until it reaches the
+//! operation's completion. Other in-flight operations may be placed first, which makes that event a
+//! *branch*. A *configuration* consists of the event, the set of placed in-flight operations and
+//! the object's state. A configuration that failed is never entered again.
 //!
-//! These rules keep the search nearly linear:
+//! An operation *needs* a value if it is legal only while the object holds that value, as a read
+//! does. The value that the object holds is *visible*. These rules keep the search nearly linear:
 //!
 //! 1. A legal read-only operation is placed immediately, without branching. A write of the current
 //!    value does not count as read-only, because that write may be needed later.
@@ -113,7 +114,8 @@ struct Search<'a, S: Spec, M> {
     used: Vec<bool>,
     /// The cache of failed configurations.
     memory: FailureCache<S::State, M>,
-    /// Identifies the sequence of placed operations that never complete, for use in `memory`.
+    /// Identifies the sequence of placed operations that have no completion event. `memory` stores
+    /// this sequence with each failure.
     path: Path,
     /// The number of candidates tried.
     steps: u64,
@@ -359,8 +361,8 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
         if std::mem::replace(&mut frame.has_offered_unknown, true) || !self.plan.has_unknown {
             return false;
         }
-        // This may repeat uncertain operations that `rank` has already offered. Repeating them is
-        // cheap, because their failures are cached.
+        // `rank_unknown` may repeat uncertain operations that `rank` has already offered. Repeating
+        // them is cheap, because their failures are cached.
         self.rank_unknown();
         self.offer_ranked()
     }

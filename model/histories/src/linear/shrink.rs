@@ -68,7 +68,8 @@ pub struct Prefix {
 }
 
 impl Prefix {
-    /// Replaces each call index with the result of `place`.
+    /// Translates the prefix to another numbering of the calls: replaces each call index with the
+    /// result of calling `place` on that index.
     pub fn told(self, place: impl Fn(u32) -> u32) -> Prefix {
         Prefix {
             last: self.last.map(&place),
@@ -179,6 +180,8 @@ impl Shrinker<'_> {
         self.returned.partition_point(|at| self.ret(*at) < position)
     }
 
+    /// Finds the longest legal prefix by bisection, and sets `refuted`. `refutation` supplies a
+    /// bound to start from.
     fn longest_legal_prefix(&mut self, refutation: &Refutation, budget: &mut Budget) -> Prefix {
         // The prefix of length `low` is legal, and that of length `high` is not.
         let (mut low, mut high) = (0, self.returned.len());
@@ -289,8 +292,8 @@ impl Shrinker<'_> {
         }
     }
 
-    /// A small core from a certificate against the shortest illegal prefix. `None` if there is
-    /// none.
+    /// Looks for a certificate (a short proof of the violation) in the shortest illegal prefix, and
+    /// returns the calls that it depends on. Returns `None` unless those calls form a small core.
     fn core_from_certificate(&mut self, budget: &mut Budget) -> Option<Vec<u32>> {
         /// The size above which a certificate's supporting calls are too many to serve as the core.
         const SUPPORT_CALLS_MAX: usize = 8;
@@ -381,7 +384,8 @@ trait RelaxableHistory {
     /// The completion position of call `at`.
     fn ret(&self, at: u32) -> Position;
 
-    /// A certificate against the relaxed history and its supporting calls, with original indexes.
+    /// Looks for a certificate (a short proof) that the relaxed history is illegal. Returns the
+    /// certificate and the calls that it depends on, both with indexes into the original history.
     fn refute(
         &mut self,
         known: &[u32],

@@ -39,7 +39,8 @@ pub enum InferredOutcome {
 /// - An action that needs `v` is legal only while `v` is visible.
 /// - An action that makes `v` leaves `v` visible.
 /// - An action that makes nothing leaves the visible value unchanged, if there is one.
-/// - Values that no action needs or excludes ([`shuns`](Spec::shuns)) are interchangeable.
+/// - Values that no action needs or [`shuns`](Spec::shuns) (requires to be absent) are
+///   interchangeable.
 pub trait Spec {
     /// The object's state. It must be cheap to copy, so large states are interned.
     type State: Copy + Eq + Hash;
@@ -84,7 +85,7 @@ pub trait Spec {
         Ok(())
     }
 
-    /// The earliest event at which the action can be placed.
+    /// The position of the earliest event at which the action can be placed.
     fn opens(&self, _action: &Self::Action) -> Position {
         0
     }
@@ -111,7 +112,8 @@ pub trait Spec {
         0
     }
 
-    /// The value that is visible in a state.
+    /// The value that the object holds in a state, which is what a read would see. [`NONE`] if the
+    /// object has no single visible value.
     fn sight(&self, _state: Self::State) -> Value {
         NONE
     }
@@ -126,7 +128,7 @@ pub trait Spec {
         NONE
     }
 
-    /// The value that is visible after the action, or [`NONE`].
+    /// The value that the action writes, which is visible afterward. [`NONE`] if it writes none.
     fn makes(&self, _action: &Self::Action) -> Value {
         NONE
     }

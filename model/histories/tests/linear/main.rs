@@ -65,14 +65,14 @@ type Generated<A> = (A, u8, u8);
 fn schedule<A>(samples: Vec<Generated<A>>, clients: usize) -> History<A> {
     let mut free_at = vec![0u32; clients];
     let mut calls = Vec::new();
-    for (index, (action, length, fate)) in samples.into_iter().enumerate() {
+    for (index, (action, length, outcome_code)) in samples.into_iter().enumerate() {
         let client = index % clients;
-        // Add the operation's index in the low bits, so that all positions are distinct.
+        // Add the operation's index in the low six bits, so that all positions are distinct.
         let call = free_at[client] * 64 + 2 * index as u32;
         let end = free_at[client] + 1 + u32::from(length);
         let ret = end * 64 + 2 * index as u32 + 1;
         free_at[client] = end;
-        let (known, ret) = match fate {
+        let (known, ret) = match outcome_code {
             0 => (false, NEVER),
             1 => (false, ret),
             _ => (true, ret),
@@ -125,8 +125,8 @@ where
 fn operations<A: std::fmt::Debug + Clone>(
     action: impl Strategy<Value = A>,
 ) -> impl Strategy<Value = Vec<Generated<A>>> {
-    let fate = prop_oneof![1 => Just(0u8), 1 => Just(1u8), 8 => Just(2u8)];
-    proptest::collection::vec((action, 0u8..4, fate), 1..9)
+    let outcome_code = prop_oneof![1 => Just(0u8), 1 => Just(1u8), 8 => Just(2u8)];
+    proptest::collection::vec((action, 0u8..4, outcome_code), 1..9)
 }
 
 fn register_action(values: u32) -> impl Strategy<Value = RegisterAction> {
@@ -150,14 +150,14 @@ fn with_distinct_elements(actions: Vec<Generated<QueueAction>>) -> Vec<Generated
         other => other,
     };
     (actions.into_iter())
-        .map(|(action, length, fate)| (make_distinct(action), length, fate))
+        .map(|(action, length, outcome_code)| (make_distinct(action), length, outcome_code))
         .collect()
 }
 
 /// Replaces the element of some dequeues that have an unknown outcome with the wildcard `ANY`.
 fn with_wildcard_dequeues(mut actions: Vec<Generated<QueueAction>>) -> Vec<Generated<QueueAction>> {
-    for (action, length, fate) in &mut actions {
-        if *fate < 2 && *length < 2 && matches!(action, QueueAction::Dequeue(_)) {
+    for (action, length, outcome_code) in &mut actions {
+        if *outcome_code < 2 && *length < 2 && matches!(action, QueueAction::Dequeue(_)) {
             *action = QueueAction::Dequeue(ANY);
         }
     }
@@ -174,7 +174,8 @@ fn call<A>(call: u32, ret: u32, action: A) -> Call<A> {
     }
 }
 
-/// Runs 25,000 cases per model by default. `.ci/nightly` runs more with `PROPTEST_CASES`.
+/// Runs 25,000 cases per model in place of proptest's default of 256. `.ci/nightly` runs more with
+/// `PROPTEST_CASES`.
 fn config() -> ProptestConfig {
     let default = ProptestConfig::default();
     let cases = if default.cases == 256 {
@@ -198,14 +199,14 @@ proptest! {
         // Give each write a distinct value, because the proofs of interleaved values apply only to
         // values with a single writer.
         let mut next = 0;
-        let actions = actions.into_iter().map(|(action, length, fate)| {
+        let actions = actions.into_iter().map(|(action, length, outcome_code)| {
             next += 1;
             let action = match action {
                 RegisterAction::Write(_) => RegisterAction::Write(next),
                 RegisterAction::Swap(from, _) => RegisterAction::Swap(from, next),
                 other => other,
             };
-            (action, length, fate)
+            (action, length, outcome_code)
         }).collect();
         check_against_brute_force(&mut Register { values: 12 }, &schedule(actions, clients))?;
     }
@@ -262,9 +263,9 @@ proptest! {
     ]), clients in 2usize..5) {
         let mut set = Set::new(3);
         let names: Vec<u32> = (0..8u32).map(|bits| set.content((0..3).filter(|element| bits >> element & 1 == 1))).collect();
-        let actions = actions.into_iter().map(|(action, length, fate)| match action {
-            SetAction::Read(bits) => (SetAction::Read(names[bits as usize]), length, fate),
-            other => (other, length, fate),
+        let actions = actions.into_iter().map(|(action, length, outcome_code)| match action {
+            SetAction::Read(bits) => (SetAction::Read(names[bits as usize]), length, outcome_code),
+            other => (other, length, outcome_code),
         }).collect();
         check_against_brute_force(&mut set, &schedule(actions, clients))?;
     }
@@ -294,7 +295,7 @@ proptest! {
         1 => Just(QueueAction::Empty),
     ]), taken in proptest::collection::vec((0u32..2, 0u32..3, 0u32..5), 0..4), clients in 2usize..5) {
         let mut actions: Vec<Generated<DrainAction>> = (with_distinct_elements(with_wildcard_dequeues(actions)).into_iter())
-            .map(|(action, length, fate)| (DrainAction::Queue(action), length, fate))
+            .map(|(action, length, outcome_code)| (DrainAction::Queue(action), length, outcome_code))
             .collect();
         for (at, (drain, place, element)) in taken.into_iter().enumerate() {
             let at = (2 * at + 1).min(actions.len());
@@ -323,7 +324,7 @@ proptest! {
         let mut set = Set::new(9);
         let names: Vec<u32> = (0..32u32).map(|bits| set.content((0..5).filter(|element| bits >> element & 1 == 1))).collect();
         let mut next = 0;
-        let actions = actions.into_iter().map(|(action, length, fate)| {
+        let actions = actions.into_iter().map(|(action, length, outcome_code)| {
             let action = match action {
                 SetAction::Add(_, new) => {
                     next += 1;
@@ -334,7 +335,7 @@ proptest! {
                 SetAction::Read(bits) => SetAction::Read(names[bits as usize]),
                 other => other,
             };
-            (action, length, fate)
+            (action, length, outcome_code)
         }).collect();
         check_against_brute_force(&mut set, &schedule(actions, clients))?;
     }
@@ -369,12 +370,12 @@ proptest! {
         let mut lists = Lists::new(100);
         let (one, two) = (lists.with(NOTHING, 1), lists.with(NOTHING, 2));
         let values = [NOTHING, 1, 2, one, two, lists.with(one, 2), lists.with(one, 1)];
-        let actions = actions.into_iter().map(|(accesses, length, fate)| {
+        let actions = actions.into_iter().map(|(accesses, length, outcome_code)| {
             let accesses = accesses.into_iter().map(|access| match access {
                 Access::Read(register, value) => Access::Read(register, values[value as usize]),
                 other => other,
             });
-            (accesses.collect::<std::rc::Rc<[Access]>>(), length, fate)
+            (accesses.collect::<std::rc::Rc<[Access]>>(), length, outcome_code)
         }).collect();
         check_against_brute_force(&mut Registers::new(2, [(1, 2)], lists), &schedule(actions, clients))?;
     }

@@ -79,16 +79,16 @@ fn allows_linearization<S: Spec>(
     permute(spec, history, &mut order, 0, &may_swap)
 }
 
-/// Whether `misfit`, the reason given for rejecting `order`, is true.
+/// Whether `rejection`, the reason given for rejecting `order`, is true.
 fn is_real_violation<S: Spec>(
     spec: &mut S,
     history: &History<S::Action>,
     order: &[u32],
-    misfit: OrderError,
+    rejection: OrderError,
 ) -> bool {
     let calls = history.calls();
     let turn = |at: u32| order.iter().position(|other| *other == at);
-    match misfit {
+    match rejection {
         OrderError::Turns { call } => order.iter().filter(|at| **at == call).count() != 1,
         OrderError::RealTime { earlier, later } => {
             calls[earlier as usize].ret < calls[later as usize].call && turn(earlier) > turn(later)
@@ -140,11 +140,11 @@ fn check_replay<S: Spec>(
     }
     let verdict = replay_order(spec, history, &order);
     prop_assert_eq!(verdict.is_ok(), is_linearization(spec, history, &order));
-    if let Err(misfit) = verdict {
+    if let Err(rejection) = verdict {
         prop_assert!(
-            is_real_violation(spec, history, &order, misfit),
+            is_real_violation(spec, history, &order, rejection),
             "{:?} of {:?}",
-            misfit,
+            rejection,
             order
         );
     }

@@ -184,6 +184,8 @@ impl Parsed {
         parsed
     }
 
+    /// Appends the entries of `text` to `entries`, and sets `is_line_based`. Stops at the first
+    /// error.
     fn read_entries(&mut self, text: &str) -> Result<(), Fault> {
         let mut source = Source::new(text.as_bytes())?;
         let mut reader = Entries::new(&mut source)?;

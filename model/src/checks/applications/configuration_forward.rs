@@ -1,9 +1,12 @@
 //! Configuration forward: the configuration in use never goes back to an older version.
 //!
-//! A client never switches to an older version of the configuration, even in a new session,
-//! although the servers guarantee monotonic reads only within a session. Each workflow run is
-//! planned with the version that is newest when the plan is committed. The run's tasks take effect
-//! under that version or a newer one. A version is the zxid of the configuration's change.
+//! A *version* is the zxid of a change to the configuration. A client never switches to an older
+//! version. This holds even in a new session, although the servers guarantee monotonic reads only
+//! within a session.
+//!
+//! A scheduler *plans* each workflow run (see `workflows.rs`). The plan must use the version that
+//! is newest when the plan is committed. The run's tasks must take effect under that version or a
+//! newer one.
 //!
 //! Source: "monotonic reads" and "writes follow reads" in Terry et al., "Session guarantees for
 //! weakly consistent replicated data" (PDIS'94), applied to processes instead of sessions.

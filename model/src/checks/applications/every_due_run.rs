@@ -1,10 +1,11 @@
 //! Every due run: a workflow eventually executes exactly its scheduled runs, including those that
 //! came due while no scheduler was active.
 //!
-//! A *date* is a scheduled time, in seconds since the simulation started. No workflow run is
-//! planned for a date outside the schedule, or before its date. If the simulation ended with a
-//! fault-free period (`Options::quiet_end`) and a workflow has an end time, every task that was due
-//! by that end time has taken effect.
+//! A *date* is a scheduled time, in seconds since the simulation started. A scheduler *plans* a
+//! workflow run by creating the run's node. It must not plan a run for a date outside the schedule,
+//! or before that date arrives. If the simulation ended with a fault-free period
+//! (`Options::quiet_end`) and a workflow has an end time, every task that was due by that end time
+//! has taken effect.
 //!
 //! Source: Apache Airflow's `catchup`, which creates a run for each interval that has none.
 

@@ -176,6 +176,7 @@ mod tests {
         (report.ok(), report.detail)
     }
 
+    /// The nodes and data that a correct pipeline writes after processing the first two elements.
     const WRITES_FOR_TWO_ELEMENTS: [(&str, &str); 3] = [
         ("window-0", "5 of 1"),
         ("window-1", "6 of 1"),

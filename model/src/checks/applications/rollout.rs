@@ -30,6 +30,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     };
     let history = &evidence.history;
     let mut finding = evidence.finding();
+    // The last installed version and its history position, by client index and node path.
     let mut installed: Lookup<(u32, &str), (Zxid, At)> = Lookup::new();
     for record in &history.recipes {
         let RecipeStep::Installed { change } = record.step else {

@@ -85,7 +85,8 @@ impl<'a> Workflows<'a> {
     }
 }
 
-/// The `TookEffect` steps in order, each with its fencing token.
+/// The steps in which a client reported an external side effect (`TookEffect`), in order. Each
+/// comes with its fencing token.
 pub(crate) fn effects(records: &[RecipeRecord]) -> impl Iterator<Item = (&RecipeRecord, Zxid)> {
     records.iter().filter_map(|record| match record.step {
         RecipeStep::TookEffect { token } => Some((record, token)),

@@ -261,7 +261,8 @@ impl Enumerator<'_, '_> {
         }
     }
 
-    /// Whether session order allows the unanswered call `at` to take effect at `zxid`.
+    /// Whether the unanswered call `at` can take effect at `zxid` without violating the order in
+    /// which its session invoked its requests.
     fn respects_session_order(&self, at: u32, zxid: Zxid, assignment: &Assignment) -> bool {
         let session = self.input.call(at).session;
         let others = &self.input.history.calls;

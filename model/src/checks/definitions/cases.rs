@@ -149,6 +149,7 @@ pub(super) fn generate_recipe_run(script: &Script) -> Run {
     for object in objects {
         ensemble.execute(1, create(object));
     }
+    // The client and the token (creation zxid) of each contender node created so far.
     let mut own: Vec<(u32, Zxid)> = Vec::new();
     for (what, arg) in script {
         let client = u32::from(arg % CLIENTS as u8) + 1;
@@ -474,6 +475,7 @@ fn corrupt_response(kind: &mut HistoryKind, by: u8) {
     corrupt_reply(result, by);
 }
 
+/// Changes one detail of a successful reply. `by` selects the change.
 fn corrupt_reply(reply: &mut Reply, by: u8) {
     match reply {
         Reply::Data { data, .. } if by.is_multiple_of(2) => *data = Some(b"2".as_slice().into()),
@@ -519,7 +521,7 @@ fn corrupt_reply(reply: &mut Reply, by: u8) {
     }
 }
 
-/// Drops, duplicates, moves or alters the watch event at index `at`.
+/// Drops, duplicates, moves or alters the watch event at index `at`. `by` selects the change.
 pub(super) fn corrupt_watch_event(run: &mut Run, at: usize, by: u8) {
     let process = run.history[at].process;
     let own = |event: &HistoryEvent| {

@@ -58,7 +58,8 @@ fn compare(
     Ok(())
 }
 
-/// Generates `runs` runs with `generate`, from scripts whose length is in the range `length`. Calls
+/// Generates `runs` runs with `generate`, from scripts whose length is in the range `length`.
+/// Setting `PROPTEST_CASES` overrides `runs`, unless the value is proptest's default of 256. Calls
 /// `compare` on each intact run and on ten corrupted copies. Returns the tally.
 fn compare_all(
     runs: u32,

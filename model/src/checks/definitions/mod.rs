@@ -52,11 +52,12 @@ impl<'a> Input<'a> {
     }
 }
 
-/// Pairs of check names and whether their definition considers the history legal. Checks that share
-/// a definition share an entry.
+/// One entry for each definition: the names of the checks that it defines, and whether it considers
+/// the history legal.
 type Verdicts = Vec<(&'static [&'static str], bool)>;
 
-/// Indexes a history as the checks do. Returns `None` if it is malformed.
+/// Indexes a history as the checks do. `witness` is its committed log. Returns `None` if the
+/// history is malformed.
 fn index_history<'a>(
     events: &'a [HistoryEvent],
     witness: &CommittedLog,

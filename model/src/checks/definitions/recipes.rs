@@ -2,7 +2,8 @@
 //! oracles for the recipe checks.
 //!
 //! Each public function returns whether the history satisfies its guarantee. It examines all pairs
-//! of claims, or all times and states. An *object* is the path of a lock or election.
+//! of claims, or all times and states. An *object* is the path of a lock or election, and a *claim*
+//! is a client's report that it holds the object.
 
 use super::Input;
 use super::responses::parent_or_root;
@@ -129,7 +130,8 @@ fn is_first_in_line(input: &Input<'_>, claim: &Claim<'_>) -> bool {
     own.any(|node| node.owner == claim.session && exists(node)) && !older.any(exists)
 }
 
-/// Whether the claim ended as soon as its client was notified of a disconnect.
+/// Whether the claim ended as soon as its client was notified of a disconnect. Also true if there
+/// was no disconnect, or if the claim was never released.
 fn ends_with_the_connection(input: &Input<'_>, claim: &Claim<'_>) -> bool {
     let events = input.history.events;
     let Some(end) = events.get(claim.until) else {

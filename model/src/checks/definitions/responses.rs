@@ -66,6 +66,7 @@ pub(super) fn fifo_client_order(input: &Input<'_>) -> bool {
 /// Within a session, no reply carries a lower zxid than an earlier reply or event.
 pub(super) fn monotonic_session(input: &Input<'_>) -> bool {
     let events = input.history.events;
+    // The session and zxid of each reply and watch event, and whether it is a watch event.
     let mut shown: Vec<(SessionId, Zxid, bool)> = Vec::new();
     for event in events {
         let (zxid, is_event) = match &event.kind {
@@ -101,9 +102,10 @@ pub(super) fn sync_barrier(input: &Input<'_>) -> bool {
             Op::Sync { mode, .. } => Some((at, *call, *mode)),
             _ => None,
         });
-    // The epoch and server of each sync that returned a stale state. ZooKeeper's leader completes
-    // its own clients' syncs from its applied tree, which may lag. Only the leader may lag in this
-    // way, and an epoch has one leader, so all stale syncs of an epoch must come from one server.
+    // `lagging` holds the epoch and server of each sync that returned a stale state. ZooKeeper's
+    // leader completes its own clients' syncs from its applied tree, which may lag. Only the leader
+    // may lag in this way, and an epoch has one leader, so all stale syncs of an epoch must come
+    // from one server.
     let mut lagging: Vec<(u32, ServerId)> = Vec::new();
     let all_hold = syncs.all(|(at, sync, mode)| {
         let before = answers.iter().filter(|call| call.done < sync.invoked);
@@ -176,14 +178,16 @@ pub(super) fn sequence_names(input: &Input<'_>) -> bool {
         for (part, (op, reply)) in parts.into_iter().enumerate() {
             if let (
                 Op::Create {
-                    path: asked, mode, ..
+                    path: requested,
+                    mode,
+                    ..
                 },
                 Reply::Created { path, .. },
             ) = (op, reply)
                 && mode.is_sequential()
-                && let Some(number) = sequence_of(path, asked)
+                && let Some(number) = sequence_of(path, requested)
             {
-                sequential_nodes.push(((call.zxid, part), parent_or_root(asked), number));
+                sequential_nodes.push(((call.zxid, part), parent_or_root(requested), number));
             }
         }
     }

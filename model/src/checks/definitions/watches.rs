@@ -1,7 +1,8 @@
 //! The brute-force definition of the watch guarantees, used as a test oracle for the `watches`
 //! check. For each event that a client receives, the definition scans all transactions.
 //!
-//! A *trigger* is a change that fires watches. A *catch-up event* is an event that a server sends
+//! A *trigger* is a change that fires watches. An event is *due* if a watch has been triggered and
+//! the client has not received the event yet. A *catch-up event* is an event that a server sends
 //! when a client re-registers a watch and has missed a change while disconnected.
 
 use super::Input;
@@ -215,8 +216,8 @@ fn all_acls_allow_reads(input: &Input<'_>) -> bool {
         .any(|call| restricts_reads(call.op()))
 }
 
-/// Whether every client received exactly its due watch events, in time. Histories with restrictive
-/// ACLs always pass.
+/// Whether every client received exactly the events that its watches required, each before any
+/// response or event that shows a later state. Histories with restrictive ACLs always pass.
 pub(super) fn watches(input: &Input<'_>) -> bool {
     if !all_acls_allow_reads(input) {
         return true;
@@ -358,6 +359,8 @@ impl Client {
         }
     }
 
+    /// Adds a watch that was set at zxid `since`, unless the client already has one of this kind on
+    /// `path`. `present` is whether the node existed then.
     fn add_watch(&mut self, kind: Kind, path: &ZPath, since: Zxid, present: bool) {
         let mut all = self.watches.iter();
         if all.any(|watch| watch.kind == kind && watch.path == *path) {

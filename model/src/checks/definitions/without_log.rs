@@ -2,9 +2,9 @@
 //! brute-force definitions. The inputs are small, mostly corrupted runs.
 //!
 //! If the checker accepts a history, the log that it reconstructed must satisfy the definitions. If
-//! the checker rejects a history, the servers' actual log must violate the definitions. So must the
-//! variants of that log that omit transactions without a response. Undecided histories are only
-//! counted.
+//! the checker rejects a history, the servers' actual log must violate the definitions. Variants of
+//! that log, which omit transactions that have no response, must violate them too. Undecided
+//! histories are only counted.
 
 use super::cases::{RequestMix, copy, corrupt_run, generate_run, script};
 use super::violated_guarantees;
@@ -31,17 +31,17 @@ fn verify(run: &Run, original: &Run, tally: &Tally) -> Result<(), TestCaseError>
         options: Some(run.options.clone()),
         ..Settings::default()
     };
-    let Ok(judged) = znode::check(lines.as_bytes(), &settings, &mut |_| {}) else {
+    let Ok(checked) = znode::check(lines.as_bytes(), &settings, &mut |_| {}) else {
         return Ok(());
     };
-    match judged.verdict() {
+    match checked.verdict() {
         Verdict::Pass => {
-            let violated = violated_guarantees(&run.history, &judged.filled.witness, &run.options);
+            let violated = violated_guarantees(&run.history, &checked.filled.witness, &run.options);
             prop_assert!(violated.is_empty(), "accepted, but {:?}\n{lines}", violated);
             tally.borrow_mut()[0] += 1;
         }
         Verdict::Fail => {
-            let conflict = judged.conflict.expect("a failure has an explanation");
+            let conflict = checked.conflict.expect("a failure has an explanation");
             if conflict.check == "well-formed" {
                 // The definitions do not apply to a malformed history.
                 return Ok(());
@@ -101,7 +101,7 @@ fn verdicts_without_a_log_agree_with_the_definitions() {
     };
     let cases = u64::from(config.cases);
     let tally = Tally::default();
-    let judged =
+    let checked =
         TestRunner::new(config).run(&(script(6, 20), script(10, 11)), |(script, corruptions)| {
             let original = generate_run(&script, RequestMix::Everything);
             verify(&original, &original, &tally)?;
@@ -114,7 +114,7 @@ fn verdicts_without_a_log_agree_with_the_definitions() {
         });
     let [pass, fail, undecided] = tally.into_inner();
     println!("{pass} accepted, {fail} rejected, {undecided} undecided");
-    if let Err(error) = judged {
+    if let Err(error) = checked {
         panic!("{error}");
     }
     assert!(pass > cases && fail > cases, "{pass}, {fail}");

@@ -1,8 +1,8 @@
 //! At least once: an element leaves a work queue only after it has been processed.
 //!
-//! The client that deletes an element must have reported it as done. A client that crashes, gives
-//! up or loses its session leaves the element to others. The `k-exclusion` check verifies that no
-//! two clients process an element concurrently.
+//! The client that deletes an element must first have reported that it processed the element. A
+//! client that crashes, gives up or loses its session leaves the element to others. The
+//! `k-exclusion` check verifies that no two clients process an element concurrently.
 //!
 //! Source: kazoo's `LockingQueue`; Gray and Reuter, "Transaction Processing" (1993), on queued
 //! requests.

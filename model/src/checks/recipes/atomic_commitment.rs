@@ -24,8 +24,9 @@ pub(crate) const CHECK: Check = Check {
 fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = evidence.finding();
-    // For each transaction, its yes votes, and its first reported outcome with the reporting
-    // client.
+    // Both maps are keyed by the transaction's path. `votes` holds the paths of the yes votes.
+    // `outcomes` holds the first reported outcome (true for a commit) and the index of the client
+    // that reported it.
     let mut votes: Lookup<&str, BTreeSet<&str>> = Lookup::new();
     let mut outcomes: Lookup<&str, (bool, u32)> = Lookup::new();
     for record in &history.recipes {

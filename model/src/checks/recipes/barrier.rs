@@ -32,6 +32,7 @@ struct Entry<'a> {
     hold: Hold<'a>,
     /// The number of participants that the barrier requires.
     size: u32,
+    /// The use of the barrier in which the client took part.
     round: u32,
 }
 
@@ -48,6 +49,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     if entries.is_empty() {
         return finding.with_detail("barrier entries".into());
     }
+    // `rounds` maps the creation zxid of a node to its round. `nodes` lists the nodes of each
+    // barrier, by its object index.
     let mut rounds: Lookup<Zxid, u32> = Lookup::new();
     let mut nodes: Lookup<u32, Vec<&Contender>> = Lookup::new();
     for entry in &entries {

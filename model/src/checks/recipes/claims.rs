@@ -73,7 +73,7 @@ impl Recipe {
     }
 }
 
-/// A claim to hold a lock or to lead.
+/// One claim of a client: to hold a lock or shared resource, to lead, or to have passed a barrier.
 #[derive(Clone, Debug)]
 pub(crate) struct Hold<'a> {
     /// The path of the lock, election or barrier.
@@ -119,7 +119,8 @@ struct OpenClaim {
 /// Returns all claims made with `recipe`, in history order.
 pub(crate) fn collect_holds<'a>(evidence: &Evidence<'a>, recipe: Recipe) -> Vec<Hold<'a>> {
     let history = &evidence.history;
-    // Each session's newest seen zxid, and the number of its responses examined so far.
+    // For each session, the newest zxid that it has seen, and the number of its responses examined
+    // so far.
     let mut known: BySession<(Zxid, usize)> = BySession::new(history);
     let mut pending_notifications = history.notifications().peekable();
     // Keyed by client, object and token.
@@ -248,8 +249,9 @@ impl<'a> ContenderIndex<'a> {
     }
 
     /// Returns the sorted history positions to cite for a violation by `hold`. They include the
-    /// claim itself. For each zxid in `relevant_zxids`, they also include the request that caused
-    /// that transaction, and the latest earlier claim with that zxid as its token.
+    /// claim itself, and up to two events for each zxid in `relevant_zxids`. One is the request
+    /// that caused that transaction. The other is the latest earlier claim whose token is that
+    /// zxid.
     pub fn evidence_positions(
         &self,
         hold: &Hold<'_>,

@@ -49,6 +49,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     };
     let history = &evidence.history;
     let mut finding = evidence.finding();
+    // The views, by client index and view number.
     let mut views: Lookup<(u32, u64), View<'_>> = Lookup::new();
     let mut changes_by_path = None;
     for (record, newest_seen) in history.records() {
@@ -193,6 +194,7 @@ fn find_stale_node(
     None
 }
 
+/// Whether `path` is the view's root, or is at most `view.levels` levels below it.
 fn is_covered_by_view(view: &View<'_>, path: &str) -> bool {
     let Some(below) = path.strip_prefix(view.root) else {
         return false;

@@ -19,6 +19,7 @@ pub(crate) struct Change<'a> {
     pub what: ChangeKind<'a>,
 }
 
+/// Whether a [`Change`] created or deleted its element.
 pub(crate) enum ChangeKind<'a> {
     Created,
     /// The element was deleted. Holds the call that deleted it, or `None` if that call is unknown.

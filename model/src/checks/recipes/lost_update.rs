@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn amounts_add_up() {
+    fn a_counter_that_sums_its_increments_is_legal() {
         let mut ensemble = counter_at_three();
         ensemble.step(1, "/count", RecipeStep::Added { to: 3 });
         announce_increment(&mut ensemble, 2, -5);
@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn an_amount_that_counts_twice_is_found() {
+    fn an_increment_applied_twice_is_found() {
         let mut ensemble = counter_at_three();
         ensemble.execute(1, set("/count", "6 one"));
         assert!(detail(ensemble).contains("but it had already added 3"));

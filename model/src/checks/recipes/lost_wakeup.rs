@@ -9,8 +9,8 @@
 //! its node is an orphan that blocks all other clients until the session ends.
 //!
 //! Source: ZooKeeper's recipes (watch the next lower node, and recheck when it fires). CURATOR-45,
-//! CURATOR-79 and kazoo #732 report orphaned nodes. kazoo 4a2dce8 concerns a watch that was set too
-//! late.
+//! CURATOR-79 and kazoo #732 report orphaned nodes. The kazoo commit 4a2dce8 concerns a watch that
+//! was set too late.
 
 use super::claims::{ContenderIndex, Recipe};
 use crate::checks::replay::history::NEVER;
@@ -29,7 +29,9 @@ pub(crate) const CHECK: Check = Check {
 /// The last state that a client reported for a lock or election.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum ClientState {
+    /// The client is waiting for a lock or for leadership.
     Waits(Recipe),
+    /// The client holds the lock or is the leader.
     Holds,
     /// The client released or lost the lock, or resigned as leader.
     Stopped,

@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_is_there_until_it_has_left() {
+    fn a_member_may_report_leaving_only_after_its_node_is_deleted() {
         let mut ensemble = TestEnsemble::new(2, 1);
         ensemble.execute(1, create("/group"));
         let token = ensemble.execute(1, ephemeral("/group/ann"));

@@ -1,8 +1,9 @@
 //! Monotone hashing: a key moves only to a member that joined, or from one that left.
 //!
-//! Each client routes keys by its own view of the group, and only to members in that view. If two
-//! routes for a key differ, one of the two targets must be missing from the other route's view.
-//! Clients with equal views therefore agree, and a membership change moves as few keys as possible.
+//! Each client routes keys by its own view of the group, and only to members in that view. If a key
+//! is routed to member A under one view and to member B under another, the two views must not both
+//! contain A and B. Clients with equal views therefore agree, and a membership change moves as few
+//! keys as possible.
 //!
 //! Source: Karger et al., "Consistent hashing and random trees" (STOC'97), monotonicity.
 
@@ -34,6 +35,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let mut finding = evidence.finding();
     // The members' nodes, by client and view.
     let mut views: Lookup<(u32, u64), BTreeSet<&str>> = Lookup::new();
+    // The distinct routes so far, by group path and key.
     let mut routes: Lookup<(&str, u64), Vec<Route<'_>>> = Lookup::new();
     for record in &history.recipes {
         let path = history.objects[record.object as usize];

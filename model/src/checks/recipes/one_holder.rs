@@ -162,8 +162,9 @@ impl fmt::Display for Overlap<'_, '_> {
 }
 
 /// Calls `visit`, in order, for each overlap that lasts past `since`, and returns the number of
-/// claims. Once a claim has an unexcused overlap with one older claim, its overlaps with the
-/// remaining older claims are skipped.
+/// claims. Ignores claims with an unlimited grace period, which the `holders` check verifies. Once
+/// a claim has an unexcused overlap with one older claim, its overlaps with the remaining older
+/// claims are skipped.
 fn each_overlap<'a>(
     events: impl Iterator<Item = (At, &'a HistoryEvent)>,
     unaware: &[Unaware],

@@ -32,6 +32,9 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     };
     let contenders = ContenderIndex::new(&evidence.history, replay);
     let mut finding = evidence.finding();
+    // `leaders` holds the leader of each election and term, and `terms` each client's last term in
+    // each election. `newest` holds each election's highest term so far, and `late` counts the
+    // claims on a lower term.
     let mut leaders = Lookup::new();
     let mut terms = Lookup::new();
     let mut late = 0;
@@ -84,6 +87,7 @@ mod tests {
         RecipeStep::LeaderElected { term }
     }
 
+    /// Lets two clients enter an election. Returns the ensemble and the zxids of their nodes.
     fn two_contenders() -> (TestEnsemble, Zxid, Zxid) {
         let mut ensemble = TestEnsemble::new(2, 1);
         ensemble.execute(1, create("/vote"));

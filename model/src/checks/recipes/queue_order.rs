@@ -49,6 +49,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         Ok(deletions) => deletions,
         Err(reason) => return Finding::skipped(&reason),
     };
+    // The index of the client that reported taking each element, by queue index and creation zxid.
     let mut takers: Lookup<(u32, Zxid), u32> = Lookup::new();
     for (record, item, _) in taken() {
         finding.examined += 1;

@@ -20,6 +20,8 @@ pub(crate) const CHECK: Check = Check {
 fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = evidence.finding();
+    // `owners` maps (path, number) to the client that received the number. `last` maps (client,
+    // source) to the last number from that source.
     let mut owners: Lookup<(u32, i64), u32> = Lookup::new();
     let mut last: Lookup<(u32, u64), i64> = Lookup::new();
     for record in &history.recipes {

@@ -79,7 +79,8 @@ pub(crate) struct Call<'a> {
     pub client: u32,
     /// The session's index in [`History::sessions`].
     pub slot: u32,
-    /// The client's number for the connection on which the reply arrived, or zero without a reply.
+    /// The number of the connection on which the reply arrived, or zero without a reply. Each
+    /// client numbers its own connections.
     pub conn: u32,
     /// The request's xid, or zero if unknown.
     pub xid: Xid,
@@ -115,7 +116,9 @@ pub(crate) struct StatSummary {
 struct CallFlags(u16);
 
 impl CallFlags {
+    /// The request becomes a transaction when it executes.
     const UPDATE: u16 = 1;
+    /// The request reads the tree.
     const READ: u16 = 1 << 1;
     /// The response carries the zxid of the state that produced it.
     const HAS_STATE_ZXID: u16 = 1 << 2;
@@ -232,6 +235,7 @@ impl<'a> Call<'a> {
         self.reply.and_then(stat_of)
     }
 
+    /// Whether the request is a closeSession.
     pub(crate) fn is_close(&self) -> bool {
         self.flags.contains(CallFlags::CLOSE)
     }

@@ -56,13 +56,13 @@ pub(crate) struct History<'a> {
     pub events: &'a [HistoryEvent],
     /// All calls, in invocation order.
     pub calls: Vec<Call<'a>>,
-    /// The position of each outcome, session event and watch event, with its compact encoding.
+    /// The position and the encoded `Step` of each outcome, session event and watch event.
     marks: Vec<(At, Mark)>,
     /// The time of each event.
     times: Vec<Time>,
     /// The positions of session and watch events.
     notified: Vec<At>,
-    /// The recipes' steps, in order.
+    /// The steps that recipes such as locks and queues reported, in order.
     pub recipes: Vec<RecipeRecord>,
     /// The positions of the events in which a process claims or releases a resource.
     pub claims: Vec<At>,
@@ -84,7 +84,8 @@ pub(crate) struct History<'a> {
     /// The identities that every connection has.
     common: Vec<Id>,
     /// The identities that the caller passed to `new`, including the addresses of individual
-    /// clients, plus the markers of missing authentication providers.
+    /// clients. Also holds one marker identity for each authentication provider that the servers
+    /// lack (see `providers.rs`).
     given: Vec<Id>,
     /// The initial identities of each client that has its own IP address, by client index. They
     /// replace `common` for that client.
@@ -112,7 +113,7 @@ impl Mark {
     const NOTIFICATION: Mark = Mark(u32::MAX);
 }
 
-/// A client's identities from a given position on.
+/// The identities that a client has from a given history position until its next change.
 #[derive(Clone, Debug)]
 struct IdentitySet {
     /// The position at which this set took effect.
@@ -126,6 +127,7 @@ struct IdentitySet {
 impl<'a> History<'a> {
     /// Pairs each completion with its invocation, or returns the time and diagnosis of the first
     /// mismatch. `common` lists the identities of every connection in addition to `world:anyone`.
+    /// `super_digest` is the digest identity that the servers treat as the superuser, if any.
     pub fn new(
         events: &'a [HistoryEvent],
         common: &[Id],

@@ -19,6 +19,7 @@ impl Clients {
     /// Process IDs below this limit index a vector. Larger IDs use a hash map.
     const DENSE_ID_LIMIT: usize = 4_096;
 
+    /// Returns the index of `process`, and assigns the next index if the process is new.
     pub fn index_or_insert(&mut self, process: ProcessId) -> u32 {
         let number = process.0 as usize;
         let next = self.processes.len() as u32;
@@ -85,6 +86,7 @@ impl ById {
         ((id.0 >> ById::COUNTER_BITS) as usize, count as usize)
     }
 
+    /// The index of the call with this ID, if any.
     pub fn get(&self, id: CallId) -> Option<u32> {
         let (client, counter) = ById::split_id(id);
         match self.dense.get(client).and_then(|list| list.get(counter)) {

@@ -23,7 +23,8 @@ pub(crate) struct Mismatch {
     pub kinds: (&'static str, &'static str),
 }
 
-/// The kind of any successful result other than a differing list of children.
+/// The entry in [`Mismatch::kinds`] for a successful result, unless both results are lists of
+/// children that differ.
 pub(crate) const VALUE: &str = "value";
 
 /// The [`Mismatch::kinds`] of two results that differ.
@@ -124,8 +125,9 @@ pub(crate) fn could_return(
     would_return(ids_min) || (ids_min != ids_max && would_return(ids_max))
 }
 
-/// Returns possible permissions under which the write's result satisfies `is_expected`, without
-/// changing the tree. If there are none, returns the confirmed identities with the current ACLs.
+/// Chooses among the identities and ACL versions that could have applied to the write `call`, so
+/// that its result satisfies `is_expected`. If no choice does, returns the confirmed identities
+/// with the current ACLs. Does not change the tree.
 pub(crate) fn choose_rights<'h>(
     model: &mut Model,
     history: &'h History<'_>,

@@ -12,6 +12,7 @@ use zabsim_types::{Id, OpResult, SessionId, Xid, Zxid};
 
 impl<'a> Replay<'a> {
     /// Applies the transaction at `position` in the log. Fails if it contradicts the model.
+    /// `cursors` holds the replay's position in the calls of each session.
     pub(super) fn replay_txn(
         &mut self,
         history: &History<'a>,
@@ -190,10 +191,11 @@ impl<'a> Replay<'a> {
     }
 }
 
-/// Finds the *gap* of calls that session order allows as the cause of the transaction `zxid`. The
-/// gap starts after the session's last update below `zxid`, and ends before its first call that
-/// completed at `zxid` or later. Reads at older zxids do not narrow the gap, because the session
-/// may have moved to a lagging server.
+/// Finds the *gap*: the range of a session's calls that could have caused the transaction `zxid`,
+/// given that the calls take effect in the order in which they were sent. The gap starts after the
+/// session's last update below `zxid`, and ends before its first call that completed at `zxid` or
+/// later. Reads at older zxids do not narrow the gap, because the session may have moved to a
+/// lagging server.
 ///
 /// Advances `base` to the gap's start and returns its end. Both index the calls of the session with
 /// index `slot`.
@@ -264,8 +266,8 @@ pub(super) fn force_apply(
                 ids: &ids,
                 as_of: None,
             };
-            let asked = call.map(|call| as_requested(what, call.op()));
-            let mut ops = asked.into_iter().chain([as_request(what)]);
+            let original_request = call.map(|call| as_requested(what, call.op()));
+            let mut ops = original_request.into_iter().chain([as_request(what)]);
             let is_done = |result: &OpResult| has_effect(result, what);
             if !ops.any(|op| model.write_if(&op, stamp, rights, is_done).is_ok()) {
                 model.skip(stamp);

@@ -45,6 +45,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     let mut seen: BySession<Seen> = BySession::new(history);
+    // Each client's current session, if that session was created in read-only mode. The client's
+    // next session inherits the zxid that it has seen.
     let mut provisional: Lookup<ProcessId, SessionId> = Lookup::new();
     for (at, step) in history.steps() {
         let (source, what, seen, zxid) = match step {

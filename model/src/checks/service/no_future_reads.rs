@@ -26,8 +26,8 @@ pub(crate) const CHECK: Check = Check {
 fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let updates = updates_in_order(evidence);
-    // For each prefix of the updates: its last zxid, and the position and call index of its latest
-    // invocation.
+    // One entry for each update: its zxid, and the latest invocation among the updates up to that
+    // zxid. The invocation is given as a history position and a call index.
     let mut latest: Vec<(Zxid, At, u32)> = Vec::with_capacity(updates.len());
     for (zxid, at) in updates {
         let invoked = history.calls[at as usize].invoked;

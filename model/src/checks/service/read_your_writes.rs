@@ -44,6 +44,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     let read_only = history.read_only_connections();
+    // The current session's lost writes. Each is the history position of the connection loss, the
+    // write's zxid and its call index.
     let mut lost: Vec<(At, Zxid, u32)> = Vec::new();
     for session in &history.sessions {
         lost.clear();
@@ -61,7 +63,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         }
         lost.compact_sort();
         let mut after = lost.iter().peekable();
-        // The newest lost write in each epoch.
+        // The zxid and call index of the newest lost write in each epoch.
         let mut newest: BTreeMap<u32, (Zxid, u32)> = BTreeMap::new();
         for at in &session.answered {
             let call = &history.calls[*at as usize];

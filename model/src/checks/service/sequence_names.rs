@@ -163,9 +163,9 @@ impl<'a> Parents<'a> {
     }
 }
 
-/// The zxid and the index within the multi of each creation of one parent, or `None` if the
-/// creations are unknown. The index matters because one multi can delete a parent, recreate it and
-/// add children.
+/// The creations of one parent, or `None` if they are unknown. Each creation is a zxid and the
+/// index of the operation within its multi. The index matters because one multi can delete a
+/// parent, recreate it and add children.
 type Incarnations = Option<Vec<(Zxid, usize)>>;
 
 /// The incarnations of each parent, by parent index.
@@ -184,8 +184,9 @@ fn incarnations(evidence: &Evidence<'_>, parents: &Parents<'_>) -> Vec<Incarnati
             txn.what.each_part(&mut |what| {
                 match what {
                     TxnKind::Create { path, .. } => record_creation(path, txn.zxid, part),
-                    // A special setACL can rewind a node to an earlier state, which resets its
-                    // sequence numbers. Treat that as a new incarnation.
+                    // A special setACL can rewind a node to an earlier state (see
+                    // `reference/rewind.rs`), which resets its sequence numbers. Treat that as a
+                    // new incarnation.
                     TxnKind::SetAcl { path, acl } if rewinds_to(acl).is_some() => {
                         record_creation(path, txn.zxid, part);
                     }
@@ -234,6 +235,7 @@ mod tests {
 
     const NAME: &str = "sequence-names";
 
+    /// A legal run that creates two sequential nodes under one parent.
     fn run() -> Run {
         let mut ensemble = TestEnsemble::new(1, 1);
         ensemble.execute(1, create("/q"));

@@ -298,6 +298,7 @@ fn check_notifications(
     handshakes: &Handshakes,
     finding: &mut Finding,
 ) {
+    // The server that holds each session that is not in the log.
     let mut home_servers: Lookup<SessionId, ServerId> = Lookup::new();
     let mut read_only_clients: LookupSet<ProcessId> = LookupSet::new();
     let history = &evidence.history;

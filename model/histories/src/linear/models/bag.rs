@@ -61,8 +61,9 @@ impl Spec for Bag {
         *action == BagAction::Empty
     }
 
-    /// Drops calls with unknown outcome that cannot matter. Such a put matters only if its element
-    /// was dequeued, and such a take only if a dequeue found the queue empty.
+    /// Drops calls with unknown outcome that cannot matter. A put with unknown outcome matters only
+    /// if its element was dequeued. A take with unknown outcome matters only if a dequeue found the
+    /// queue empty.
     fn settle(&self, calls: &[Call<BagAction>]) -> Vec<(u32, InferredOutcome)> {
         let (mut put, mut taken, mut found_empty) = (BTreeSet::new(), BTreeSet::new(), false);
         for call in calls.iter().filter(|call| call.known) {

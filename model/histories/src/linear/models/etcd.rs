@@ -134,6 +134,7 @@ impl Default for Etcd {
 }
 
 impl Store {
+    /// The keys in `range`, up to its limit, and their total number.
     fn read(&self, range: &Range) -> StepResult {
         let is_in = |key: &str| match &range.end {
             None => key == &*range.start,
@@ -158,6 +159,7 @@ impl Store {
         }
     }
 
+    /// Whether `condition` is true in this state.
     fn holds(&self, condition: &Condition) -> bool {
         let held = self.keys.get(&condition.key);
         let modified = held.map_or(0, |held| held.modified);
@@ -168,7 +170,8 @@ impl Store {
             && condition.version.is_none_or(|expected| expected == version)
     }
 
-    /// Applies a request, and returns whether its conditions failed and the result of each step.
+    /// Applies a request. Returns whether a condition failed (`None` unless the request is a
+    /// transaction), and the result of each step.
     fn apply(&mut self, request: &Request) -> (Option<bool>, Vec<StepResult>) {
         let mut changed = false;
         let next = self.revision + 1;
@@ -228,7 +231,8 @@ impl Store {
         (failed, results)
     }
 
-    /// The approximate heap size of the store, in bytes.
+    /// The approximate heap size of the store in bytes, from rough estimates for each key, each
+    /// lease and the store itself.
     fn bytes(&self) -> usize {
         self.keys.len() * 96 + self.leases.len() * 16 + 64
     }

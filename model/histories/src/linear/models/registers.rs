@@ -23,6 +23,7 @@ const UNOBSERVED: u32 = EMPTY - 1;
 pub struct Registers {
     /// The arena of states. Each state is an array that holds the value of each register.
     contents: Arrays,
+    /// The state before the first transaction.
     initial: Name,
     lists: Lists,
     /// The pairs of register and value that reads observed, including all prefixes of observed
@@ -167,6 +168,7 @@ impl Spec for Registers {
     }
 
     fn bytes(&self) -> usize {
+        // Each interned list takes roughly 20 bytes.
         self.contents.bytes() + self.lists.names.capacity() * 20
     }
 }

@@ -33,7 +33,8 @@ pub enum TextAction {
     Append(u32),
 }
 
-/// A state: the string `piece` appended to the state `before`. `length` is the total in bytes.
+/// A state: the string with index `piece`, appended to the state `before`. `length` is the length
+/// of the whole result in bytes.
 #[derive(Clone, Debug)]
 struct Node {
     before: u32,

@@ -31,6 +31,7 @@ struct PathNode {
     call: u32,
     /// The parent node, or `NO_PATH` at the first level.
     before: Path,
+    /// The number of operations on the path that ends at this node.
     depth: u32,
 }
 
@@ -47,8 +48,9 @@ pub(super) type Configuration<T, M> = (Position, T, M);
 
 /// The failed configurations. `T` is the type of the object's state, and `M` is the bit set type.
 pub(super) struct FailureCache<T, M> {
-    /// The head of each configuration's failure list, or [`NO_FAILURE`] if it failed on the empty
-    /// path.
+    /// For each failed configuration, the index in `failures` of the head of its failure list. The
+    /// entry is [`NO_FAILURE`] if the configuration failed on the empty path, and thus fails on all
+    /// paths.
     failed: HashMap<Configuration<T, M>, u32, FxBuildHasher>,
     /// The nodes of all failure lists.
     failures: Vec<Failure>,
@@ -85,7 +87,7 @@ impl<T: Copy + Eq + Hash, M: Mask> FailureCache<T, M> {
         self.failed.is_empty()
     }
 
-    /// Extends the path `before` with `call`.
+    /// Returns a new path: the path `before`, followed by the operation with index `call`.
     pub fn extend_path(&mut self, before: Path, call: u32) -> Path {
         let depth = self.depth(before) + 1;
         self.paths.push(PathNode {

@@ -2,7 +2,8 @@
 //!
 //! A call *needs* a value if it is legal only while the object holds that value, as a read does. A
 //! call is *unplaced* until the search adds it to the linearization, and *uncertain* if its outcome
-//! is unknown. The per-value tables are empty unless the object's state is a single value.
+//! is unknown. A call is *successful* if its outcome is known, and *unbounded* if it never
+//! completes. The per-value tables are empty unless the object's state is a single value.
 
 use super::super::history::{Call, History, NEVER, Position};
 use super::super::spec::{NONE, Spec, Value};
@@ -34,12 +35,12 @@ pub(super) struct Plan {
     /// The calls that never complete and may take effect at any time, except those in
     /// `unobserved_writes`.
     pub unbounded: Vec<u32>,
-    /// Unconditional writes that never complete, and whose values no call needs or excludes. These
-    /// writes are interchangeable.
+    /// Unconditional writes that never complete, and whose values no call needs or requires to be
+    /// absent. These writes are interchangeable.
     pub unobserved_writes: Vec<u32>,
     /// Whether any call has an unknown outcome.
     pub has_unknown: bool,
-    /// The number of successful calls that require some value not to be visible, as a failed
+    /// The number of successful calls that require the object not to hold some value, as a failed
     /// compare-and-set does.
     pub mismatch_calls: u32,
 }

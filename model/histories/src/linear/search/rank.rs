@@ -4,6 +4,11 @@
 //! to the linearization. The methods here put the candidates into `Search::ranked`, and omit those
 //! that cannot succeed. An operation is *uncertain* if its outcome is unknown. A parameter named
 //! `changes` lists the unplaced, successful in-flight updates in completion order.
+//!
+//! An operation *needs* a value if it is legal only while that value is *visible*, which means that
+//! the object holds it. Each candidate gets a priority *class* from 0 to 3, and lower classes are
+//! tried first. Class 3 is for the uncertain operations that are tried after all others have
+//! failed.
 
 use super::super::history::{Call, NEVER, Position};
 use super::super::spec::{NONE, Spec, Value};
@@ -87,8 +92,8 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
             && self.plan.writers_left[needs as usize] == 0
     }
 
-    /// Whether placing `call` now, which leads to the state `after`, would make another call
-    /// impossible.
+    /// Whether placing `call` now would make another call impossible. `after` is the state that
+    /// `call` would lead to.
     pub(super) fn is_dead_end(
         &self,
         call: &Call<S::Action>,

@@ -1,9 +1,9 @@
 //! Resolves operations with unknown outcome from the results of others, before the search.
 //!
-//! If an observed effect has only one possible cause, that operation took effect before the
-//! observer completed. An operation whose effect is never observed can be dropped
-//! ([`Spec::settle`]). Each resolved operation halves the number of subsets that the search may
-//! have to try.
+//! An *observer* is a call whose result shows the effect of another operation. If only one
+//! operation could have caused that effect, that operation took effect before the observer
+//! completed. An operation whose effect is never observed can be dropped ([`Spec::settle`]). Each
+//! resolved operation halves the number of subsets that the search may have to try.
 
 use super::super::history::{Call, History, NEVER, Position};
 use super::super::spec::{InferredOutcome, Spec};
@@ -43,16 +43,16 @@ impl<'a, A: Clone + PartialEq> Settled<'a, A> {
         let mut resolutions = spec.settle(calls);
         // Ignore a resolution whose observer completed before the operation was invoked. That is a
         // violation, which the search will report.
-        resolutions.retain(|(at, became)| match became {
+        resolutions.retain(|(at, inferred)| match inferred {
             InferredOutcome::Nothing => true,
             InferredOutcome::Seen { by, .. } => calls[*at as usize].call < ret(*by),
         });
         if resolutions.is_empty() {
             return None;
         }
-        let mut became: Vec<Option<InferredOutcome>> = vec![None; calls.len()];
+        let mut inferred: Vec<Option<InferredOutcome>> = vec![None; calls.len()];
         for (at, resolution) in resolutions {
-            became[at as usize] = Some(resolution);
+            inferred[at as usize] = Some(resolution);
         }
         // The tie-breaker of events that keep their position. It is the maximum, so an event that
         // is moved to the same position sorts first.
@@ -61,7 +61,7 @@ impl<'a, A: Clone + PartialEq> Settled<'a, A> {
         let mut places: Vec<(Position, u32)> = Vec::new();
         for (at, call) in (0u32..).zip(calls) {
             let own = [(call.call, ORIGINAL), (call.ret, ORIGINAL)];
-            let (by, ends) = match became[at as usize] {
+            let (by, ends) = match inferred[at as usize] {
                 Some(InferredOutcome::Nothing) => continue,
                 // Delay the invocation only if the call has no deadline, because a deadline could
                 // precede the delayed invocation.

@@ -6,9 +6,10 @@
 //! completed before B's was invoked, or A was dequeued and B was not.
 //!
 //! A history of unique elements is linearizable exactly if three conditions hold (Henzinger, Sezgin
-//! and Vafeiadis, "Aspect-oriented linearizability proofs", CONCUR 2013, section 4). The precedence
-//! relation is acyclic. No element is dequeued before it is enqueued. Each dequeue that found the
-//! queue empty overlaps an instant at which no element is certainly present.
+//! and Vafeiadis, "Aspect-oriented linearizability proofs", CONCUR 2013, section 4). First, the
+//! precedence relation is acyclic. Second, no element is dequeued before it is enqueued. Third,
+//! each dequeue that found the queue empty overlaps an instant at which no element is certainly
+//! present.
 //!
 //! Any order that satisfies these constraints works, so the search need not backtrack. Duplicate
 //! elements and dequeues with unknown outcome yield fewer constraints and are left to the search.
@@ -173,7 +174,8 @@ impl QueueConstraints {
         Ok(())
     }
 
-    /// Computes the earliest enqueue position of each unique element.
+    /// Computes the earliest enqueue position of each unique element. Fails with the index of an
+    /// enqueue that must have taken effect before that position.
     fn compute_enqueue_bounds(&mut self, calls: &[Call<QueueAction>]) -> Result<(), u32> {
         let mut by_take: Vec<(Position, Position)> = (self.unique_elements())
             .map(|element| (element.taken_by, calls[element.put as usize].call))
@@ -260,8 +262,9 @@ impl QueueConstraints {
         }
     }
 
-    /// The search priority of `action`, lowest first. Dequeues come first, and then enqueues in
-    /// order of their element's dequeue deadline. `None` for any other action.
+    /// The search priority of `action` as a class and a tie-breaker, lowest first. Dequeues come
+    /// first, and then enqueues of unique elements in order of their dequeue deadline. `None` for
+    /// any other action.
     pub fn rank(&self, action: &QueueAction) -> Option<(u8, Position)> {
         match action {
             QueueAction::Dequeue(_) => Some((0, 0)),
@@ -269,15 +272,15 @@ impl QueueConstraints {
         }
     }
 
-    /// Whether a successful dequeue returned this element. If so, no dequeue with an unknown
-    /// outcome can have removed the element.
+    /// Whether `element` has exactly one enqueue and one successful dequeue. If so, no dequeue with
+    /// an unknown outcome can have removed the element.
     pub fn is_claimed(&self, element: u32) -> bool {
         (self.elements.get(element as usize)).is_some_and(Element::is_claimed)
     }
 }
 
-/// Resolves enqueues with unknown outcome. An enqueue took effect if its element was dequeued, and
-/// is irrelevant otherwise.
+/// Resolves enqueues with unknown outcome. An enqueue is irrelevant if its element was never
+/// dequeued. It took effect if the element was dequeued and has no other enqueue.
 pub(super) fn settle(calls: &[Call<QueueAction>]) -> Vec<(u32, crate::linear::InferredOutcome)> {
     use crate::linear::InferredOutcome;
     let Ok(QueueConstraints { elements }) = QueueConstraints::count(calls) else {

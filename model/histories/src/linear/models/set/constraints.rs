@@ -1,4 +1,5 @@
-//! Derives constraints on each element of a set, to prune the linearizability search.
+//! Derives constraints on each element of a set, to prune the linearizability search. A call
+//! *observes* an element if its result shows that the element was present.
 //!
 //! An element that is added once and never removed is absent before the add and present after it. A
 //! read that misses the element must therefore precede the add. It is a violation if a read sees
@@ -149,8 +150,8 @@ impl SetConstraints {
     }
 }
 
-/// Resolves adds with unknown outcome. An add took effect if its element was observed, and is
-/// irrelevant otherwise.
+/// Resolves adds with unknown outcome. An add is irrelevant if its element was never observed. It
+/// took effect if the element was observed and no other call could have added it.
 pub(super) fn settle(calls: &[Call<SetAction>], contents: &Arrays) -> Vec<(u32, InferredOutcome)> {
     let constraints = SetConstraints::from_calls(calls, contents);
     let additions = (0u32..).zip(calls).filter(|(_, call)| !call.known);
