@@ -8,7 +8,7 @@
 use super::constraints::ObservedChange;
 use super::read::Recording;
 use super::search::{Failure, Reason, first_path};
-use super::subtree::Contradiction;
+use super::subtree::{Contradiction, is_within};
 use crate::checks::Diagnosed;
 use crate::checks::replay::history::{Call, History, Outcome};
 use crate::committed_log::CommittedLog;
@@ -18,8 +18,8 @@ use zabsim_collections::CompactSort;
 use zabsim_types::cause::Cause;
 use zabsim_types::text::{self, Difference, short};
 use zabsim_types::{
-    ErrorCode, HistoryKind, Op, OpResult, ProcessId, Reply, SessionChange, SessionId, WatchKind,
-    ZPath, Zxid, parent_of, phrases,
+    AddWatchMode, ErrorCode, HistoryKind, Op, OpResult, ProcessId, Reply, SessionChange, SessionId,
+    WatchKind, ZPath, Zxid, parent_of, phrases,
 };
 
 /// The evidence that a history is illegal.
@@ -562,9 +562,8 @@ fn differing_zxids(
 ) -> BTreeSet<Zxid> {
     let mut zxids = BTreeSet::new();
     let differs = |names: &[&str]| {
-        differences
-            .iter()
-            .any(|(what, ..)| names.iter().any(|name| what.ends_with(name)))
+        let mut last_words = (differences.iter()).filter_map(|(what, ..)| what.rsplit(' ').next());
+        last_words.any(|word| names.contains(&word))
     };
     let has_error = actual.is_none() || expected.is_none();
     for reply in actual.into_iter().chain(expected) {
@@ -634,9 +633,15 @@ fn watch_would_fire(op: &Op, kind: WatchKind, path: &ZPath) -> bool {
             let of_children = [WatchKind::NodeChildrenChanged, WatchKind::NodeDeleted];
             *watch && op_path == path && of_children.contains(&kind)
         }
-        Op::AddWatch { path: op_path, .. } => {
-            op_path == path || path.starts_with(&**op_path) || parent_of(path) == Some(op_path)
-        }
+        Op::AddWatch {
+            path: op_path,
+            mode,
+        } => match mode {
+            AddWatchMode::Persistent => op_path == path,
+            AddWatchMode::PersistentRecursive => {
+                is_within(path, op_path) && kind != WatchKind::NodeChildrenChanged
+            }
+        },
         _ => false,
     }
 }
@@ -664,4 +669,43 @@ fn changes_node(call: &Call<'_>, path: &ZPath) -> bool {
     }
     let reply = call.observed().and_then(Result::ok);
     op_changes_node(call.op(), reply, path)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use zabsim_types::Stat;
+
+    #[test]
+    fn a_persistent_watch_covers_its_node_and_a_recursive_watch_covers_its_subtree() {
+        let paths = ["/a", "/a/b", "/a/b/c", "/ab"];
+        for (mode, expected) in [
+            (AddWatchMode::Persistent, [true, false, false, false]),
+            (AddWatchMode::PersistentRecursive, [true, true, true, false]),
+        ] {
+            let path = "/a".into();
+            let watch = Op::AddWatch { path, mode };
+            let fires = |path: &str| watch_would_fire(&watch, WatchKind::NodeCreated, &path.into());
+            assert_eq!(paths.map(fires), expected, "{mode:?}");
+        }
+    }
+
+    #[test]
+    fn a_differing_field_cites_only_the_transaction_that_set_it() {
+        let stat = Stat {
+            mzxid: Zxid(1),
+            pzxid: Zxid(2),
+            ..Stat::default()
+        };
+        let reply = Some(&Reply::Exists { stat });
+        for (field, expected) in [
+            ("version", vec![stat.mzxid]),
+            ("part 2: cversion", vec![stat.pzxid]),
+            ("aversion", vec![]),
+        ] {
+            let difference = (field.to_string(), "1".to_string(), "2".to_string());
+            let zxids = differing_zxids(&[difference], reply, reply);
+            assert_eq!(Vec::from_iter(zxids), expected, "{field}");
+        }
+    }
 }

@@ -219,9 +219,7 @@ pub(super) fn fill(
     let fill = match fill {
         SearchResult::Unknown { zxid } => {
             // Try the subtrees once more, with a larger effort.
-            let mut nodes = search.suspects();
-            nodes.truncate(SUSPECTS_MAX * 4);
-            match subtrees.search_subtrees(&nodes, limit / 4) {
+            match subtrees.search_subtrees(&search.suspects(), limit / 4) {
                 Some(contradiction) => {
                     proof = Proof::Subtree(contradiction);
                     SearchResult::Torn { zxid }

@@ -488,7 +488,7 @@ fn non_sequential(mode: CreateMode) -> CreateMode {
 }
 
 /// Whether `path` is `above` or one of its descendants.
-fn is_within(path: &str, above: &str) -> bool {
+pub(super) fn is_within(path: &str, above: &str) -> bool {
     above == "/"
         || path
             .strip_prefix(above)
