@@ -252,7 +252,11 @@ impl<'a> UnawareSpans<'a> {
         let mut spans: Lookup<_, Vec<(Time, Time)>> = Lookup::new();
         for one in unaware {
             let own = spans.entry(one.who.as_deref()).or_default();
-            own.push((one.from, one.until));
+            match own.last_mut() {
+                // Merge overlapping periods, so that a lookup needs only the one that began last.
+                Some((_, until)) if one.from <= *until => *until = one.until.max(*until),
+                _ => own.push((one.from, one.until)),
+            }
         }
         UnawareSpans(spans)
     }
@@ -324,6 +328,14 @@ mod tests {
         let reports = check_all(&events, None, &options);
         let report = reports.into_iter().find(|report| report.name == CHECK.name);
         report.expect("the check exists")
+    }
+
+    #[test]
+    fn a_short_pause_does_not_end_the_long_pause_around_it() {
+        let claims = [(0, "one", "+"), (8_000, "two", "+"), (9_000, "one", "-")];
+        let (long, short) = ((Some("one"), 1_000, 9_000), (Some("one"), 2_000, 3_000));
+        assert!(run_check(&claims, &[short]).violation.is_some());
+        assert_eq!(run_check(&claims, &[long, short]).violation, None);
     }
 
     #[test]
