@@ -193,9 +193,11 @@ impl<'a> Mutator<'a> {
             names.remove(rng.below(names.len()));
         } else {
             let phantom: Arc<str> = format!("{}0", names.first().map_or("x", |name| name)).into();
+            if names.contains(&phantom) {
+                return None;
+            }
             names.push(phantom);
             names.compact_sort();
-            names.dedup();
         }
         let reply = Reply::Children { names, stat: *stat };
         self.with_reply(call, "wrong children", None, reply)
