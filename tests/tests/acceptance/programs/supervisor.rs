@@ -8,7 +8,7 @@ use super::run;
 use std::collections::BTreeSet;
 use std::fs;
 use std::time::Duration;
-use zabsim::plan::{Action, FileSource, HostTarget, Unsynced};
+use zabsim::plan::{Action, FileSource, HostTarget, ProgramFault, Unsynced};
 use zabsim_types::run::Verdict;
 
 #[test]
@@ -270,6 +270,23 @@ fn the_rust_api_configures_hosts() {
             .iter()
             .any(|entry| entry.what == "prints: store store")
     );
+}
+
+#[test]
+fn a_fault_that_names_a_program_affects_all_its_copies() {
+    let second = Duration::from_secs(1);
+    let pause = Action::Program {
+        programs: vec!["store".into()],
+        fault: ProgramFault::Pause,
+    };
+    let outcome = zabsim::programs()
+        .faults("calm", 3 * second)
+        .start("store", 2, ["sleep", "99"])
+        .fault(second, pause, Some(second))
+        .outcome(1);
+    let timeline = outcome.report.timeline;
+    let is_paused = timeline.iter().any(|entry| entry.what.contains("pauses "));
+    assert!(is_paused, "{timeline:?}");
 }
 
 #[test]

@@ -39,7 +39,7 @@ impl Simulator {
     ) -> Option<String> {
         let programs = self.external.iter().flat_map(|external| &external.programs);
         let found = programs.enumerate().filter(|(_, program)| {
-            let is_named = named.iter().any(|name| **name == **program.name());
+            let is_named = named.iter().any(|name| program.matches_name(name));
             let is_exempt = program.is_protected && fault.affects_machine();
             program.is_up() && !is_exempt && (is_named || named.is_empty())
         });
