@@ -238,9 +238,13 @@ impl StagedFile {
 }
 
 impl StagedFiles {
+    /// Renames `scenario.toml` last, because a resumed campaign treats a directory with that file
+    /// as a complete run.
     fn put_in_place(&mut self) -> Result<(), SaveError> {
         self.outdated.iter_mut().try_for_each(StagedFile::back_up)?;
-        self.files.iter_mut().try_for_each(StagedFile::put_in_place)
+        let (last, others): (Vec<_>, Vec<_>) =
+            (self.files.iter_mut()).partition(|file| file.path.ends_with("scenario.toml"));
+        (others.into_iter().chain(last)).try_for_each(StagedFile::put_in_place)
     }
 
     fn remove_backups(&self) {
@@ -340,6 +344,20 @@ mod tests {
         const EFBIG: i32 = 27;
         let reason = write_error_message(&io::Error::from_raw_os_error(EFBIG));
         assert!(reason.contains("ulimit"), "{reason}");
+    }
+
+    #[test]
+    fn the_scenario_appears_only_after_all_other_files() {
+        let temp = tempfile::tempdir().expect("a temporary directory");
+        let (report, mut staged) = (report(), StagedFiles::default());
+        let more: [ExtraFile<'_>; 1] = [("inputs.jsonl", &|_| Ok(()))];
+        stage_all_files(temp.path(), &saved(&report), &more, u64::MAX, &mut staged)
+            .expect("a writable directory");
+        // Stop the renames at the last staged file, as a kill would.
+        fs::remove_file(temp.path().join(".inputs.jsonl.part")).expect("the file was staged");
+        staged.put_in_place().expect_err("a staged file is missing");
+        assert!(temp.path().join("run.json").exists());
+        assert!(!temp.path().join("scenario.toml").exists());
     }
 
     #[test]

@@ -152,7 +152,7 @@ pub fn journal_in(dir: &Path) -> PathBuf {
 }
 
 /// Whether `dir` holds a saved run, or the [`WHY`] file of a run without a report. `run.json` alone
-/// is not enough: saving puts `scenario.toml` in place later, so that file may be missing if the
+/// is not enough: saving puts `scenario.toml` in place last, so that file may be missing if the
 /// process was killed while saving.
 pub fn is_saved(dir: &Path) -> bool {
     let has_file = |name: &str| dir.join(name).exists();
