@@ -181,7 +181,7 @@ pub fn run_in(
         }
         let running_time = shared.began.elapsed() - began;
         let all_done = drivers.iter().all(Driver::is_done);
-        if !stopping.is_set() && (running_time >= setup.duration || is_over()) {
+        if !stopping.is_set() && !is_closing && (running_time >= setup.duration || is_over()) {
             shared.load.elapsed = running_time;
             stopping.set();
             until = running_time + TIME_LIMIT;
@@ -194,7 +194,7 @@ pub fn run_in(
             drivers.iter_mut().for_each(Driver::close);
             continue;
         }
-        if all_done || stopping.is_set() && running_time >= until {
+        if all_done || (stopping.is_set() || is_closing) && running_time >= until {
             break;
         }
         poller.wait(&mut drivers, shared.now())?;
