@@ -102,19 +102,21 @@ impl Txn {
         let cxid = Xid(reader.int("cxid")?);
         let zxid = reader.zxid("zxid")?;
         let time_ms = reader.long("time")?;
+        let type_offset = reader.at;
         let kind = reader.int("type")?;
         Ok(Txn {
             session,
             cxid,
             zxid,
             time_ms,
-            change: read_change(&mut reader, kind)?,
+            change: read_change(&mut reader, kind, type_offset)?,
         })
     }
 }
 
-/// Decodes the body of a transaction whose opcode is `kind`.
-fn read_change(reader: &mut Reader<'_>, kind: i32) -> DecodeResult<Change> {
+/// Decodes the body of a transaction whose opcode is `kind`. `type_offset` is the opcode's byte
+/// offset in the transaction, for error messages.
+fn read_change(reader: &mut Reader<'_>, kind: i32, type_offset: usize) -> DecodeResult<Change> {
     Ok(match kind {
         CREATE_SESSION => Change::CreateSession {
             timeout_ms: reader.int("timeOut")?,
@@ -140,20 +142,20 @@ fn read_change(reader: &mut Reader<'_>, kind: i32) -> DecodeResult<Change> {
         ERROR => Change::Error(reader.int("err")?),
         // Each operation takes at least 8 bytes: its opcode and the length of its body.
         MULTI => Change::Multi(reader.vector("txns", 8, |reader| {
+            let type_offset = reader.at;
             let kind = reader.int("type")?;
             // ZooKeeper never nests multis, and unbounded nesting would overflow the stack.
             if kind == MULTI {
                 return Err(reader.unknown_value_error("type", kind, "a single operation"));
             }
             let data = reader.buffer("data")?.unwrap_or_default();
-            read_change(&mut Reader::new(data, RECORD), kind)
+            read_change(&mut Reader::new(data, RECORD), kind, type_offset)
         })?),
         found => {
             return Err(DecodeError {
                 record: RECORD,
                 field: "type",
-                // The byte offset of `type` in the transaction's header.
-                at: 28,
+                at: type_offset,
                 cause: Cause::Unknown {
                     found,
                     allowed: "what servers log",
@@ -259,6 +261,16 @@ mod tests {
         bytes.extend([1, MULTI, 4, 0].into_iter().flat_map(i32::to_be_bytes));
         let error = Txn::read(&bytes).expect_err("multis cannot be nested");
         assert!(error.to_string().contains("a single operation"), "{error}");
+    }
+
+    #[test]
+    fn an_invalid_type_in_a_multi_is_reported_at_its_own_offset() {
+        let mut bytes = encode_header(MULTI);
+        let after_count = bytes.len() + 4;
+        // One part: a getData, which is never logged, with an empty body.
+        bytes.extend([1, 4, 0].into_iter().flat_map(i32::to_be_bytes));
+        let error = Txn::read(&bytes).expect_err("a read is never logged");
+        assert_eq!(error.at, after_count);
     }
 
     #[test]
