@@ -21,9 +21,8 @@ use zabsim_types::run::RunReport;
 /// A parser's name and entry point.
 pub type Reader = (&'static str, fn(&[u8]) -> bool);
 
-/// The entry points of this module and of the module `wire`. Each returns whether it accepted the
-/// input.
-pub const ALL: [Reader; 14] = [
+/// All entry points. Each returns whether it accepted the input.
+pub const ALL: [Reader; 15] = [
     ("scenario", scenario),
     ("saved_run", saved_run),
     ("znodes", znodes),
@@ -38,6 +37,7 @@ pub const ALL: [Reader; 14] = [
     ("snapshot", snapshot),
     ("txn_log", txn_log),
     ("zoo_cfg", zoo_cfg),
+    ("credentials", crate::security::credentials),
 ];
 
 /// Recovers and inspects a data directory that consists of one file.

@@ -48,6 +48,7 @@ fn valid_inputs() -> Vec<Vec<u8>> {
         fs::read(data.join("datadirs/3.8.0-plain/version-2/snapshot.0")).expect("a snapshot"),
         fs::read(data.join("datadirs/3.8.0-plain/version-2/log.1")).expect("a log"),
         "tickTime=2000\nserver.1=a:2888:3888\n".into(),
+        r#"Server { DigestLoginModule required user_a="b"; };"#.into(),
     ]
 }
 
