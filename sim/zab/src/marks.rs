@@ -184,7 +184,7 @@ pub const MARKS: &[(&str, &str)] = &[
     ),
     (
         "recovery-read-again",
-        "Recovery cleaned up the disk and read it again.",
+        "Two reads of one file differed during recovery.",
     ),
     ("recovery-torn-tail", "Recovery truncated a torn log tail."),
     (

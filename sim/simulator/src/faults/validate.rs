@@ -78,7 +78,7 @@ pub fn validate_entries(plan: &Plan) -> Result<(), Invalid> {
     check_environment(&plan.climate).map_err(plan_error)?;
     // Servers never grant a session timeout below two ticks. A client that assumes a shorter
     // timeout times out on every connection.
-    let min_ms = 2 * plan.ensemble.tick_ms;
+    let min_ms = plan.ensemble.tick_ms.saturating_mul(2);
     if plan.clients > 0 && plan.session_timeout_ms < min_ms {
         return Err(plan_error(format!(
             "the session timeout is {} ms, but the minimum is two ticks ({min_ms} ms)",
