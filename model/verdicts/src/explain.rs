@@ -80,6 +80,41 @@ impl<T: Into<String>> From<T> for Explanation<'_> {
     }
 }
 
+/// An element that a successful dequeue or drain removed from a queue.
+#[derive(Clone, Copy)]
+struct Removal<'a> {
+    /// The dequeue or drain.
+    by: CallInput<'a>,
+    /// The element's index in the result of a drain. Always 0 for a dequeue.
+    index: usize,
+    element: &'a Value,
+}
+
+impl<'a> Removal<'a> {
+    /// The elements that the successful dequeues and drains among `calls` removed.
+    fn all_in(calls: impl Iterator<Item = CallInput<'a>>) -> Vec<Removal<'a>> {
+        let mut removals = Vec::new();
+        for by in calls.filter(|call| call.fate == CallOutcome::Ok && call.f != "enqueue") {
+            let elements: &'a [Value] = match (by.f.as_str(), by.result) {
+                ("drain", Value::Array(list)) => list.as_slice(),
+                (_, Value::Null) => &[],
+                _ => std::slice::from_ref(by.result),
+            };
+            for (index, element) in elements.iter().enumerate() {
+                removals.push(Removal { by, index, element });
+            }
+        }
+        removals
+    }
+
+    /// Whether this removal precedes `other` in every linearization. A drain removes its elements
+    /// in the order of its result.
+    fn precedes(&self, other: &Removal<'_>) -> bool {
+        let is_same_call = self.by.call == other.by.call;
+        is_before(&self.by, &other.by) || (is_same_call && self.index < other.index)
+    }
+}
+
 /// Explains the violation among the calls whose indexes are in `core`. `lock` is the model of a
 /// reentrant mutex or semaphore, and takes precedence over `object`. Returns `None` if no pattern
 /// matches.
@@ -228,24 +263,10 @@ impl<'a> Violation<'a> {
         }
     }
 
-    /// The elements that the successful dequeues and drains in `known` removed, each with its call.
-    fn dequeued_elements(
-        &self,
-        known: impl Iterator<Item = CallInput<'a>>,
-    ) -> Vec<(CallInput<'a>, &'a Value)> {
-        let dequeued = known.filter(|call| call.fate == CallOutcome::Ok && call.f != "enqueue");
-        let each = dequeued.flat_map(|call| match (call.f.as_str(), call.result) {
-            ("drain", Value::Array(list)) => list.iter().map(|element| (call, element)).collect(),
-            (_, Value::Null) => Vec::new(),
-            _ => vec![(call, call.result)],
-        });
-        each.collect()
-    }
-
     /// Finds a sequence of elements such that at least one of them was certainly in the queue at
     /// every moment of `call`. Returns `None` if the queue may have been empty at some moment.
     fn covering_elements(&self, call: &CallInput<'a>) -> Option<Vec<&'a Value>> {
-        let all_dequeued = self.dequeued_elements(self.all());
+        let removals = Removal::all_in(self.all());
         let enqueues: Vec<CallInput<'a>> = self
             .all()
             .filter(|enqueue| enqueue.f == "enqueue")
@@ -260,11 +281,10 @@ impl<'a> Violation<'a> {
                     .filter(|other| other.argument == enqueue.argument)
                     .count()
                     == 1;
-                let mut dequeued = all_dequeued
+                let removal = removals
                     .iter()
-                    .filter(|(_, element)| *element == enqueue.argument);
-                let (by, _) = dequeued.next()?;
-                is_unique.then_some((enqueue.ret, by.call, enqueue.argument))
+                    .find(|removal| removal.element == enqueue.argument)?;
+                is_unique.then_some((enqueue.ret, removal.by.call, enqueue.argument))
             });
         let presence: Vec<(Position, Position, &'a Value)> = presence.collect();
         let (mut now, mut elements) = (call.call, Vec::new());
@@ -280,19 +300,20 @@ impl<'a> Violation<'a> {
     }
 
     /// Explains why `call` cannot have found the queue empty, if more elements were enqueued before
-    /// it than can have been dequeued. `dequeued` lists all dequeued elements with their calls.
+    /// it than can have been dequeued. `removals` lists all dequeued elements.
     fn explain_remaining_elements(
         &self,
         call: &CallInput<'a>,
-        dequeued: &[(CallInput<'a>, &'a Value)],
+        removals: &[Removal<'a>],
     ) -> Option<Explanation<'a>> {
         /// The maximum number of remaining elements to name in an explanation.
         const LISTED_MAX: usize = 8;
         let enqueue = self.succeeded();
         let enqueue = enqueue.filter(|enqueue| enqueue.f == "enqueue" && is_before(enqueue, call));
         let is_dequeued = |enqueue: &CallInput<'a>| {
-            let mut dequeued = dequeued.iter();
-            dequeued.any(|(by, element)| *element == enqueue.argument && by.call < call.ret)
+            removals
+                .iter()
+                .any(|removal| removal.element == enqueue.argument && removal.by.call < call.ret)
         };
         let mut left: Vec<CallInput<'a>> =
             enqueue.filter(|enqueue| !is_dequeued(enqueue)).collect();
@@ -341,16 +362,21 @@ impl<'a> Violation<'a> {
             let enqueues = calls.filter(|call| call.f == "enqueue" && call.argument == element);
             enqueues.collect::<Vec<_>>()
         };
-        let all_dequeued = self.dequeued_elements(self.all());
-        let core_dequeued = self.dequeued_elements(self.core.iter().copied());
-        for (call, element) in &core_dequeued {
+        let removals = Removal::all_in(self.all());
+        let core_removals = Removal::all_in(self.core.iter().copied());
+        for &Removal {
+            by: call, element, ..
+        } in &core_removals
+        {
             let enqueues = enqueue(element);
-            let dequeue_count = all_dequeued
+            let dequeuers: Vec<CallInput<'a>> = removals
                 .iter()
-                .filter(|(_, other)| other == element)
-                .count();
+                .filter(|removal| removal.element == element)
+                .map(|removal| removal.by)
+                .collect();
+            let dequeue_count = dequeuers.len();
             if enqueues.is_empty() {
-                let observation_text = format!("{} dequeued {element}", caller(call));
+                let observation_text = format!("{} dequeued {element}", caller(&call));
                 let verbs = ["enqueued", "to enqueue it"];
                 return Some(self.explain_unproduced_value(
                     observation_text,
@@ -360,13 +386,16 @@ impl<'a> Violation<'a> {
             }
             if enqueues.iter().all(|enqueue| enqueue.call > call.ret) {
                 return Some(
-                    format!("{} dequeued {element} before it was enqueued", caller(call)).into(),
+                    format!(
+                        "{} dequeued {element} before it was enqueued",
+                        caller(&call)
+                    )
+                    .into(),
                 );
             }
             if dequeue_count > enqueues.len() {
-                let dequeuers = all_dequeued.iter().filter(|(_, other)| other == element);
                 return Some(Explanation {
-                    shown: dequeuers.map(|(by, _)| *by).collect(),
+                    shown: dequeuers,
                     named: enqueues.clone(),
                     ..format!(
                         "{element} was enqueued {} but dequeued {}",
@@ -379,16 +408,15 @@ impl<'a> Violation<'a> {
         }
         let found_empty = |call: &CallInput<'_>| call.f == "dequeue" && call.result.is_null();
         if let Some(call) = self.observers().find(found_empty) {
-            if let Some(explanation) = self.explain_remaining_elements(&call, &all_dequeued) {
+            if let Some(explanation) = self.explain_remaining_elements(&call, &removals) {
                 return Some(explanation);
             }
             let elements = self.covering_elements(&call)?;
             let is_involved = |by: &CallInput<'a>| match by.f.as_str() {
                 "enqueue" => elements.contains(&by.argument),
-                _ => self
-                    .dequeued_elements(std::iter::once(*by))
+                _ => Removal::all_in(std::iter::once(*by))
                     .iter()
-                    .any(|(_, element)| elements.contains(element)),
+                    .any(|removal| elements.contains(&removal.element)),
             };
             let names: Vec<String> = elements
                 .iter()
@@ -414,7 +442,8 @@ impl<'a> Violation<'a> {
         let may_have_dequeued = |by: &CallInput<'a>, before: &CallInput<'a>| {
             by.f != "enqueue" && by.fate == CallOutcome::Unknown && by.call < before.ret
         };
-        for (by, element) in &core_dequeued {
+        for removal in &core_removals {
+            let Removal { by, element, .. } = *removal;
             for first in self.succeeded().filter(|call| call.f == "enqueue") {
                 let is_enqueued_later = enqueue(element)
                     .iter()
@@ -422,23 +451,22 @@ impl<'a> Violation<'a> {
                 if !is_enqueued_later || first.argument == *element {
                     continue;
                 }
-                let out = all_dequeued
+                let removal_of_first = removals
                     .iter()
-                    .find(|(_, other)| *other == first.argument);
-                let later = match out {
-                    None if self.all().any(|other| may_have_dequeued(&other, by)) => continue,
+                    .find(|other| other.element == first.argument);
+                let later = match removal_of_first {
+                    None if self.all().any(|other| may_have_dequeued(&other, &by)) => continue,
                     None => "was never dequeued",
-                    Some((out, _)) if is_before(by, out) || out.call == by.call => {
-                        "was dequeued later"
-                    }
+                    Some(other) if removal.precedes(other) => "was dequeued later",
                     _ => continue,
                 };
                 let reason = format!(
                     "FIFO order violated: {element} was dequeued, but {} was enqueued earlier and {later}",
                     first.argument
                 );
-                let mut calls = vec![first, *by];
-                calls.extend(out.map(|(out, _)| *out).filter(|out| out.call != by.call));
+                let mut calls = vec![first, by];
+                let dequeuer_of_first = removal_of_first.map(|other| other.by);
+                calls.extend(dequeuer_of_first.filter(|other| other.call != by.call));
                 let mut explanation = self.explanation_for(reason, &calls);
                 let mentioned = enqueue(element).into_iter().chain(calls);
                 explanation.named = mentioned.filter(|call| !self.is_in_core(call)).collect();

@@ -205,6 +205,16 @@ fn overlapping_elements_rule_out_an_empty_result() {
     );
 }
 
+/// The drain returns 1 and 2 in the correct order, so the explanation must not cite them.
+#[test]
+fn a_reordered_drain_is_explained_by_its_swapped_elements() {
+    assert_explains(
+        Object::Queue,
+        "0! enqueue 1; 0! enqueue 2; 0! enqueue 3; 0! enqueue 4; 1! drain nil -> [1 2 4 3]",
+        "FIFO order violated: 4 was dequeued, but 3 was enqueued earlier and was dequeued later",
+    );
+}
+
 /// The counterexample may need every operation, but the explanation names only the last holders.
 #[test]
 fn an_ownerless_lock_cites_its_last_holders() {
