@@ -12,7 +12,7 @@ use zabsim_collections::{CompactSort, LookupSet};
 use zabsim_histories::intake::CallInput;
 use zabsim_histories::intake::bind::Bound;
 use zabsim_histories::intake::calls::Calls;
-use zabsim_histories::intake::decision::{self, Decision, Refuted};
+use zabsim_histories::intake::decision::{self, Contradiction, Decision, Refuted};
 use zabsim_histories::intake::locks::{BoundLock, CountingLock};
 use zabsim_histories::linear::refute::Certificate;
 use zabsim_histories::linear::{Core, Effort, Limit, Others, Position, Prefix};
@@ -172,7 +172,43 @@ fn explain(calls: &Calls, part: Refuted, lock: Option<CountingLock>) -> Countere
         steps: explanation.steps,
         calls: contradicting,
         is_minimal: core.is_minimal,
-        prefix: core.prefix.told(history_index),
+        prefix: prefix_in_calls(core.prefix, &places, &*contradiction),
+    }
+}
+
+/// Converts a prefix of a part's actions into a prefix of the history's calls. `call_of_action`
+/// holds the history index of each action's call.
+///
+/// The search splits a queue's drain into one action per element. The drain counts as one call, and
+/// belongs to the prefix only if all its actions do.
+fn prefix_in_calls(prefix: Prefix, call_of_action: &[u32], actions: &dyn Contradiction) -> Prefix {
+    let mut prefix = prefix.told(|action| call_of_action[action as usize]);
+    let has_split_call = call_of_action.windows(2).any(|pair| pair[0] == pair[1]);
+    if !has_split_call {
+        return prefix;
+    }
+    let mut completed_actions: Vec<u32> = (0..call_of_action.len() as u32)
+        .filter(|action| actions.call(*action).known)
+        .collect();
+    completed_actions.compact_sort_by_key(|action| actions.call(*action).ret);
+    let mut completed_calls: Vec<u32> = completed_actions[..prefix.returned]
+        .iter()
+        .map(|action| call_of_action[*action as usize])
+        .collect();
+    // The actions of one call complete consecutively, so `dedup` leaves each call once.
+    completed_calls.dedup();
+    prefix.order.dedup();
+    if completed_calls.last() == Some(&prefix.next) {
+        // The prefix ends in the middle of a drain.
+        completed_calls.pop();
+        if prefix.order.last() == Some(&prefix.next) {
+            prefix.order.pop();
+        }
+    }
+    Prefix {
+        returned: completed_calls.len(),
+        last: completed_calls.last().copied(),
+        ..prefix
     }
 }
 

@@ -215,6 +215,24 @@ fn a_reordered_drain_is_explained_by_its_swapped_elements() {
     );
 }
 
+/// In both histories, the call with index 3 is the first that cannot be linearized.
+#[test]
+fn a_drain_counts_as_one_call_in_the_linearizable_prefix() {
+    for history in [
+        "0! enqueue 1; 0! enqueue 2; 1! drain nil -> [1 2]; 1! dequeue -> 1",
+        "0! enqueue 1; 0! enqueue 2; 0! enqueue 3; 1! drain nil -> [1 3 2]",
+    ] {
+        let calls = parse_calls(&expand_shorthand(history));
+        let Verdict::Illegal(counterexample) = verdict(Object::Queue, &calls) else {
+            panic!("{history} must not be linearizable");
+        };
+        let prefix = counterexample.prefix;
+        assert_eq!(prefix.returned, 3, "{history}");
+        assert_eq!((prefix.last, prefix.next), (Some(2), 3), "{history}");
+        assert_eq!(prefix.order, [0, 1, 2], "{history}");
+    }
+}
+
 /// The counterexample may need every operation, but the explanation names only the last holders.
 #[test]
 fn an_ownerless_lock_cites_its_last_holders() {
