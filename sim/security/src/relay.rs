@@ -7,6 +7,7 @@
 use crate::certificates::{self, read_chain, read_key};
 use crate::connection::TLS_HANDSHAKE;
 use crate::settings::{secure_provider, server_config};
+use crate::stream::HANDSHAKE_TIMEOUT;
 use crate::{Error, Stream, subject};
 use rustls::client::Resumption;
 use rustls::pki_types::{CertificateDer, ServerName};
@@ -16,6 +17,7 @@ use std::io;
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 /// The certificates and keys of a proxy.
 #[derive(Debug)]
@@ -91,11 +93,10 @@ impl Relay {
     /// (`HOST:PORT`). A plaintext client gets a plaintext connection.
     ///
     /// # Errors
-    /// Fails with [`io::ErrorKind::InvalidData`] if a certificate or the protocol is at fault.
+    /// Fails with [`io::ErrorKind::InvalidData`] if a certificate or the protocol is at fault. Also
+    /// fails if the client sends nothing for 10 seconds, or if a handshake stalls for that long.
     pub fn relay(&self, client: TcpStream, server: TcpStream, target: &str) -> io::Result<Relayed> {
-        let mut first = [0];
-        client.peek(&mut first)?;
-        if first != [TLS_HANDSHAKE] {
+        if !starts_with_tls(&client, HANDSHAKE_TIMEOUT)? {
             return Ok(Relayed::plain(client, server));
         }
         let session = ServerConnection::new(self.server.clone()).map_err(invalid)?;
@@ -131,6 +132,17 @@ impl Relay {
     }
 }
 
+/// Whether the first byte from `client` starts a TLS handshake. Leaves that byte unread. Fails if
+/// no byte arrives within `timeout`, so that a silent client cannot block the caller forever.
+fn starts_with_tls(client: &TcpStream, timeout: Duration) -> io::Result<bool> {
+    let previous_timeout = client.read_timeout()?;
+    client.set_read_timeout(Some(timeout))?;
+    let mut first = [0];
+    client.peek(&mut first)?;
+    client.set_read_timeout(previous_timeout)?;
+    Ok(first == [TLS_HANDSHAKE])
+}
+
 /// Completes a handshake with the server, and verifies that its certificate names `target`'s host.
 fn open(config: &Arc<ClientConfig>, server: TcpStream, target: &str) -> io::Result<Stream> {
     let host = target.rsplit_once(':').map_or(target, |(host, _)| host);
@@ -161,4 +173,37 @@ fn invalid(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Er
 
 fn with_context(context: &str, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{context}: {error}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::io::Write;
+    use std::net::TcpListener;
+
+    /// Returns the client's end and the proxy's end of a new loopback connection.
+    fn connected_sockets() -> (TcpStream, TcpStream) {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let client = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+        (client, listener.accept().unwrap().0)
+    }
+
+    #[test]
+    fn waiting_for_a_silent_client_times_out() {
+        let (_client, accepted) = connected_sockets();
+        let error = starts_with_tls(&accepted, Duration::from_millis(20)).unwrap_err();
+        let timeouts = [io::ErrorKind::WouldBlock, io::ErrorKind::TimedOut];
+        assert!(timeouts.contains(&error.kind()), "{error}");
+    }
+
+    #[test]
+    fn the_first_byte_selects_the_protocol_and_the_timeout_is_then_removed() {
+        for (first_byte, is_tls) in [(TLS_HANDSHAKE, true), (0, false)] {
+            let (mut client, accepted) = connected_sockets();
+            client.write_all(&[first_byte]).unwrap();
+            let detected = starts_with_tls(&accepted, HANDSHAKE_TIMEOUT).unwrap();
+            assert_eq!(detected, is_tls);
+            assert_eq!(accepted.read_timeout().unwrap(), None);
+        }
+    }
 }
