@@ -2,6 +2,7 @@
 
 use crate::harness::compiled;
 use std::collections::BTreeSet;
+use std::time::Duration;
 use zabsim_programs::{End, Launch, Program, Step};
 
 /// Runs `program` for one unbounded step, with `switches` preemptions per 1,000 system calls.
@@ -53,6 +54,24 @@ fn spinning_on_a_preempted_thread_does_not_hang() {
     let step = run(&program, 1, 1000);
     assert_eq!(step.end, Some(End::Exited(0)));
     assert_eq!(step, run(&program, 1, 1000));
+}
+
+#[test]
+fn a_counting_loop_that_ends_by_itself_is_not_preempted() {
+    let mut launch = Launch::new([&compiled("counting"), "compute"], "/");
+    launch.limits.silence = Duration::from_secs(60);
+    let step = Program::start(&launch).and_then(|mut program| program.step(0, u64::MAX, &[]));
+    assert_eq!(step.expect("the step succeeds").end, Some(End::Exited(0)));
+}
+
+#[test]
+fn a_counting_loop_that_waits_is_preempted_with_a_warning() {
+    let mut launch = Launch::new([&compiled("counting"), "wait"], "/");
+    launch.limits.silence = Duration::from_secs(1);
+    let step = Program::start(&launch).and_then(|mut program| program.step(0, u64::MAX, &[]));
+    let step = step.expect("the step succeeds");
+    assert_eq!(step.end, Some(End::Exited(0)));
+    assert!(format!("{step:?}").contains("the run may not reproduce"));
 }
 
 #[test]

@@ -3,6 +3,7 @@
 
 mod bootstrap;
 mod loader;
+mod loops;
 #[cfg(preloaded)]
 mod random_device;
 pub mod stall;

@@ -3,10 +3,13 @@
 //! The simulator's watchdog interrupts a thread that has *stalled*, which means that it has made no
 //! system call for a while. Preempting the thread at that moment would not be deterministic. A spin
 //! loop can be preempted safely, because every iteration has the same state. The shim therefore
-//! *probes* a stalled thread by single-stepping it. If the registers repeat, the shim suspends the
-//! thread at the instruction where the registers compare lowest. That instruction does not depend
-//! on where the watchdog interrupted the loop.
+//! *probes* a stalled thread by single-stepping it, and suspends it if [`LoopSearch`] finds a spin
+//! loop.
+//!
+//! The value of a counting loop's counter would depend on the moment of the interrupt. Such a loop
+//! is suspended only if it would otherwise be reported as hung, and the run then gets a warning.
 
+use super::loops::{Finding, LoopSearch, MAX_LOOP_LENGTH, State};
 use crate::preload::kernel::scheduler::TIME_SLICE;
 use crate::preload::prelude::*;
 use crate::preload::sys::context::{Context, Registers};
@@ -15,10 +18,6 @@ use crate::preload::sys::{elf, fs};
 use crate::protocol::watch;
 use std::sync::atomic::Ordering::SeqCst;
 
-/// The longest spin loop that is recognized, in instructions.
-const MAX_LOOP_LENGTH: u32 = 4000;
-/// The number of iterations with identical registers that identify a spin loop.
-const ITERATIONS: u32 = 4;
 /// The number of times that a thread over the CPU time limit is preempted instead of being reported
 /// as hung. The count covers all threads of the host.
 const MAX_FORCED_PREEMPTIONS: u32 = 8;
@@ -27,25 +26,24 @@ const STEPS_PER_MS: u32 = 4;
 /// The maximum number of frames in a stack trace that is read from frame pointers.
 const MAX_FRAMES: usize = 64;
 
-/// The state of a search for a spin loop by single-stepping.
+/// The state of the shim while it single-steps a thread.
 pub struct Probe {
-    /// The general and vector registers after the first step, or `None` before that step.
-    start: Option<(Registers, [u64; 48])>,
+    search: LoopSearch,
     /// The system call counter when the probe started. If the counter changes, the thread has read
     /// a clock through the vDSO, so the probe is canceled.
     calls: i32,
-    /// The number of instructions in the current iteration.
-    steps: u32,
-    /// The number of times that the registers have equaled `start`.
-    iterations: u32,
-    /// The probe is canceled if an iteration has more instructions than this.
-    max_steps: u32,
-    /// The lowest register state so far. A spinning thread is suspended in this state.
-    lowest_state: Option<Registers>,
     /// The virtual time that the thread has already spent in this loop, in nanoseconds.
     waited_ns: u64,
     /// Whether the instruction that is being stepped is `pushf`.
     pushes_flags: bool,
+}
+
+/// A counting loop that a probe has found.
+pub struct CountingLoop {
+    /// The state to which every iteration returns.
+    start: State,
+    /// The system call counter at the time, which identifies the stall.
+    calls: i32,
 }
 
 impl Task {
@@ -71,40 +69,37 @@ impl Task {
             if can_be_unblocked {
                 // Stepping is slow, so look for long loops only after a long stall.
                 let stalled_ms = watch_word(watch::STALLED_MS).load(SeqCst) as u32;
-                self.start_probe(
-                    context,
-                    0,
-                    stalled_ms.saturating_mul(STEPS_PER_MS).min(MAX_LOOP_LENGTH),
-                );
+                let max_steps = stalled_ms.saturating_mul(STEPS_PER_MS).min(MAX_LOOP_LENGTH);
+                self.start_probe(context, LoopSearch::for_spin_loop(max_steps), 0);
             }
+        } else if let Some(found) = self.counting_loop.take().filter(|it| it.calls == calls) {
+            self.warn_of_forced_preemption();
+            self.start_probe(context, LoopSearch::for_counting_loop(found.start), 0);
         } else if others_can_run
             && self.setup.switches > 0
             && self.scheduler.forced_preemptions < MAX_FORCED_PREEMPTIONS
         {
-            // A loop that counts its iterations is not recognized as a spin loop, but may be
-            // waiting for a thread that the shim preempted at random. Such a wait must not be
-            // reported as the program's failure.
+            // A loop whose registers never repeat may still be waiting for a thread that the shim
+            // preempted at random. Such a wait must not be reported as the program's failure.
             self.scheduler.forced_preemptions += 1;
-            let message =
-                "the CPU watchdog preempted a computing thread, so the run may not reproduce"
-                    .into();
-            self.queue_event_once(Event::Warning { message });
+            self.warn_of_forced_preemption();
             self.suspend_spinner(context, TIME_SLICE);
         } else {
             self.report_hung(context);
         }
     }
 
-    /// Starts single-stepping the thread. The arguments initialize the `Probe` fields of the same
-    /// names.
-    fn start_probe(mut self, context: &mut Context, waited_ns: u64, max_steps: u32) {
+    fn warn_of_forced_preemption(mut self) {
+        let message =
+            "the CPU watchdog preempted a computing thread, so the run may not reproduce".into();
+        self.queue_event_once(Event::Warning { message });
+    }
+
+    /// Starts single-stepping a thread that has already spent `waited_ns` in its loop.
+    fn start_probe(mut self, context: &mut Context, search: LoopSearch, waited_ns: u64) {
         self.probe = Some(Box::new(Probe {
-            start: None,
+            search,
             calls: watch_word(watch::CALLS).load(SeqCst),
-            steps: 0,
-            iterations: 0,
-            max_steps,
-            lowest_state: None,
             waited_ns,
             pushes_flags: context.is_at_pushf(),
         }));
@@ -118,7 +113,7 @@ impl Task {
         }
     }
 
-    /// Examines the thread after one instruction, and suspends it if it is in a spin loop.
+    /// Examines the thread after one instruction, and suspends it if it is in a loop that waits.
     pub fn continue_probe(mut self, context: &mut Context) {
         let Some(probe) = &mut self.probe else { return };
         // The program must never save the trap flag. It could restore the flag after the probe has
@@ -128,23 +123,28 @@ impl Task {
         }
         // Restore the trap flag in case the instruction was `popf`.
         context.single_step(true);
-        let state = (context.registers, context.vector_registers());
-        probe.steps += 1;
-        probe.lowest_state = Some(probe.lowest_state.unwrap_or(state.0).min(state.0));
-        if *probe.start.get_or_insert(state) == state {
-            (probe.steps, probe.iterations) = (0, probe.iterations + 1);
+        let (state, calls) = (State::of(context), probe.calls);
+        if calls != watch_word(watch::CALLS).load(SeqCst) {
+            return self.cancel_probe(context);
         }
-        if probe.steps > probe.max_steps || probe.calls != watch_word(watch::CALLS).load(SeqCst) {
-            self.cancel_probe(context);
-        } else if probe.iterations > ITERATIONS && probe.lowest_state == Some(state.0) {
-            let waited_ns = probe.waited_ns;
-            self.cancel_probe(context);
-            if waited_ns > self.setup.busy {
-                self.report_hung(context);
+        match probe.search.record(&state) {
+            Finding::Undecided => {}
+            Finding::NoLoop => self.cancel_probe(context),
+            Finding::CountingLoop => {
+                let start = state;
+                self.counting_loop = Some(Box::new(CountingLoop { start, calls }));
+                self.cancel_probe(context);
             }
-            let duration = (waited_ns / 4).max(TIME_SLICE);
-            self.suspend_spinner(context, duration);
-            self.start_probe(context, waited_ns + duration, MAX_LOOP_LENGTH);
+            Finding::SuspendHere => {
+                let (waited_ns, next_search) = (probe.waited_ns, probe.search.repeat());
+                self.cancel_probe(context);
+                if waited_ns > self.setup.busy {
+                    self.report_hung(context);
+                }
+                let duration = (waited_ns / 4).max(TIME_SLICE);
+                self.suspend_spinner(context, duration);
+                self.start_probe(context, next_search, waited_ns + duration);
+            }
         }
     }
 

@@ -13,7 +13,7 @@ use super::calls::ipc::Ipc;
 use super::calls::net::Network;
 use super::calls::process::exec::PendingExec;
 use super::calls::time::timers::SignalTimer;
-use super::entry::stall::Probe;
+use super::entry::stall::{CountingLoop, Probe};
 use super::sys::heap;
 use crate::protocol::Setup;
 use file::{File, FileId};
@@ -53,6 +53,8 @@ pub struct Kernel {
     pub exec: Option<PendingExec>,
     /// The search for a spin loop in the running thread, if one is in progress.
     pub probe: Option<Box<Probe>>,
+    /// The counting loop that a probe found most recently.
+    pub counting_loop: Option<Box<CountingLoop>>,
     /// The source of the random bytes that the program requests.
     pub entropy: Random,
     /// The random stream from which disk delays are sampled.
@@ -114,6 +116,7 @@ impl Task {
             ipc: Ipc::default(),
             exec: None,
             probe: None,
+            counting_loop: None,
             // The numbers are arbitrary. They only distinguish the random streams of one seed.
             entropy: Random::new(setup.seed, 2),
             disk_latency: Random::new(setup.seed, 4),

@@ -51,6 +51,18 @@ pub struct Registers {
     flags: usize,
 }
 
+impl Registers {
+    /// Returns the values of all registers, including the flags.
+    pub fn words(self) -> impl Iterator<Item = u64> {
+        let named = [
+            self.r8, self.r9, self.r10, self.rdi, self.rsi, self.rbp, self.rbx, self.rdx, self.rax,
+            self.rcx, self.rsp, self.rip, self.flags,
+        ];
+        let words = named.into_iter().chain(self.r11_to_r15);
+        words.map(|word| word as u64)
+    }
+}
+
 /// `ucontext_t`. The thread resumes with this state when the shim's signal handler returns.
 #[repr(C)]
 #[derive(Clone, Copy)]
