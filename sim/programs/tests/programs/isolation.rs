@@ -163,6 +163,16 @@ fn shared_files_belong_to_the_simulated_user() {
 }
 
 #[test]
+fn write_access_is_checked_for_the_simulated_user() {
+    // Root can really write to all three paths, and other users to none.
+    let mut host = Host::new();
+    host.options.shared_directories = vec!["/usr/share".into()];
+    let script = "touch own; chmod 444 own
+        for path in /usr/share /usr/bin own; do test -w $path && echo yes || echo no; done";
+    assert_eq!(host.run(script), "yes no no");
+}
+
+#[test]
 fn the_use_of_outside_files_is_reported_and_caches_are_not_written() {
     let outside = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))
         .expect("a temporary directory can be created");

@@ -214,11 +214,21 @@ impl Task {
         )
     }
 
-    pub fn access(self, path: &Path, mode: usize, flags: usize) -> SysResult {
+    /// Implements `access`. Write access to a native file is checked for the simulated user, so that
+    /// the answer does not depend on who runs the simulator. For example, Java opens a JAR file
+    /// differently if it is writable. Read and execute access are checked for the real user,
+    /// because that user's private files must stay usable.
+    pub fn access(mut self, path: &Path, mode: usize, flags: usize) -> SysResult {
         if matches!(path.node, None | Some(Node::Link(_)))
             && (flags & AT_SYMLINK_NOFOLLOW == 0 || !path.stat(flags)?.is(S_IFLNK))
         {
-            return native!(faccessat, path.directory, path.pointer(), mode);
+            native!(faccessat, path.directory, path.pointer(), mode & !W_OK)?;
+            if mode & W_OK == 0 {
+                return Ok(0);
+            }
+            let stat = self.stat(path, flags)?;
+            let may_write = self.credentials().may_write(stat.owner, stat.mode);
+            return if may_write { Ok(0) } else { Err(EACCES) };
         }
         let granted = self.stat(path, flags)?.mode as usize >> 6;
         if mode & !granted == 0 {

@@ -69,6 +69,19 @@ impl Credentials {
         self.effective >> capability & 1 != 0
     }
 
+    /// Whether a file's owner and permission bits allow the process to write to it.
+    pub fn may_write(&self, [user, group]: [u32; 2], mode: u32) -> bool {
+        let [own_user, own_group] = self.owner();
+        let write_bit = if user == own_user {
+            0o200
+        } else if group == own_group || self.groups.contains(&group) {
+            0o020
+        } else {
+            0o002
+        };
+        mode & write_bit != 0 || self.can(CAP_DAC_OVERRIDE)
+    }
+
     /// Whether the process may switch to any ID of this kind.
     fn can_set(&self, kind: Id) -> bool {
         self.can([CAP_SETUID, CAP_SETGID][kind as usize])
