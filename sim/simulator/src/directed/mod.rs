@@ -1,6 +1,6 @@
 //! Directed tests: runs that an async test drives. The test connects clients and injects faults.
-//! The safety phase, the part of a run in which faults are injected, ends when the test returns.
-//! The run then finishes with the same checks as any other run.
+//! Fault injection ends when the test returns. The run then finishes with the same checks as any
+//! other run.
 
 pub(crate) mod raw_connection;
 pub(crate) mod sim;

@@ -1,5 +1,5 @@
-//! Finds the first action in which a replay differs from the saved run. An action is something that
-//! a host, the simulated machine of a program or real server, was recorded doing.
+//! Finds the first action in which a replay differs from the saved run. A *host* is the simulated
+//! machine of a program or real server. An *action* is anything that a host was recorded doing.
 
 use crate::plan::limits::HostAction;
 use std::collections::BTreeMap;

@@ -16,8 +16,10 @@ pub(crate) enum DeferredEvent {
     Input { link: Option<u32>, input: Input },
     /// A session timer expiry. It is ignored if the timer is reset before the client resumes.
     Timer { generation: u32 },
-    /// The end of a program's sleep. `sleeper` identifies the sleep.
-    Wake { sleeper: u32 },
+    /// The end of a program's sleep.
+    Wake { sleep_id: u32 },
+    /// The opening of a new session, after the previous one ended.
+    ReopenSession,
     /// A scripted operation, by its index in the plan. It is deferred because a paused client sends
     /// no requests.
     Op { op: usize },

@@ -1,5 +1,8 @@
 //! The event queue. Events are ordered by time and then by insertion, so the order of simultaneous
 //! events is deterministic.
+//!
+//! [`Queue::push`] schedules an *ordinary* event. [`Queue::push_last`] schedules an event that
+//! follows all ordinary events with the same time.
 
 use std::cmp::Ordering;
 use std::collections::binary_heap::{BinaryHeap, PeekMut};
@@ -7,55 +10,69 @@ use zabsim_types::Time;
 
 /// A scheduled event. Events are small because payloads stay in their links, disks and ports.
 ///
-/// `server` and `client` are zero-based indexes. An event that could outlive a restart carries the
-/// process's `incarnation`, which each crash increments. Likewise, a timer event carries the
-/// timer's `generation`. An event with an outdated value is ignored.
+/// `server`, `client` and `host` are zero-based indexes. `link` is the number of a connection.
+///
+/// Two counters identify obsolete events. Each crash increments a server's `incarnation`, and a
+/// timer's `generation` identifies its current event. The simulator ignores an event whose counter
+/// is out of date.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Event {
-    /// The first item in one direction of a link arrives.
-    Link { link: u32, direction: u8 },
+    // The network.
+    /// The oldest in-flight item in one direction of a connection arrives. Direction 0 leads away
+    /// from the process that opened the connection, and direction 1 leads back to it.
+    LinkArrival { link: u32, direction: u8 },
     /// A connection attempt times out, unless it has already succeeded.
     ConnectTimeout { link: u32 },
     /// An election message arrives. `slot` is its index among the in-flight messages.
-    Datagram { slot: u32 },
-    /// A server's timer expires.
-    Timer {
+    DatagramArrival { slot: u32 },
+
+    // Servers.
+    /// A server's timer expires. `timer` is an index into `server_process::TIMERS`.
+    ServerTimer {
         server: u8,
         timer: u8,
         generation: u32,
     },
-    /// A stage of a server's pipeline runs.
-    Stage {
+    /// A stage of a server's request pipeline runs. `stage` is an index into
+    /// `server_process::STAGES`.
+    RunStage {
         server: u8,
         stage: u8,
         incarnation: u32,
     },
-    /// A disk's oldest queued operation completes.
-    Disk { server: u8, incarnation: u32 },
-    /// A host (the machine of a program or real server) has a packet, an effect, a timer or a step
-    /// due.
-    Host { host: u32 },
-    /// The simulator has frames, or instructions to apply faults, to pass to the hosts of programs.
-    Exchange,
-    /// The supervisor, which restarts stopped processes, starts a server.
-    Start { server: u8, incarnation: u32 },
+    /// The oldest queued operation on a server's disk completes.
+    DiskCompletion { server: u8, incarnation: u32 },
+    /// A server that is down starts again.
+    RestartServer { server: u8, incarnation: u32 },
+
+    // Hosts. A host is a simulated machine that runs an unmodified program or a real server.
+    /// The simulator advances a host. It delivers the packets that have arrived, performs the
+    /// sends and file writes that are due, and lets the host's processes run.
+    AdvanceHost { host: u32 },
+    /// The simulator passes its queued output to the unmodified programs. That output consists of
+    /// the servers' responses and the instructions to start or end faults.
+    DeliverToPrograms,
+
+    // Simulated clients and tests.
     /// A client's session timer expires.
     ClientTimer { client: u32, generation: u32 },
-    /// A program's sleep ends. `sleeper` identifies the sleep.
-    Wake {
-        client: u32,
-        incarnation: u32,
-        sleeper: u32,
-    },
-    /// The fault with this index fires.
-    Inject { fault: u32 },
-    /// An active fault ends. `injection` identifies one firing of a fault.
-    Undo { injection: u32 },
-    /// The next step of a multi-step fault (rolling restart, flapping) is due.
-    Continue { injection: u32, step: u32 },
-    /// A scripted operation is passed to its client.
-    Op { op: u32 },
-    /// A second connection that a fault opened for a client's session closes.
+    /// A client's async code wakes from a sleep.
+    WakeClient { client: u32, sleep_id: u32 },
+    /// A client whose session has ended opens a new one.
+    ReopenSession { client: u32 },
+    /// A client submits the scripted operation `Plan::ops[op]`.
+    ScriptedOp { op: u32 },
+    /// The test that drives the run wakes from the sleep that it requested with `request_id`.
+    WakeTest { request_id: u32 },
+
+    // Faults. Each firing of a fault is an injection, and has its own number.
+    /// The fault `Plan::faults[fault]` fires.
+    FireFault { fault: u32 },
+    /// An injection ends, and the simulator undoes its effects.
+    EndFault { injection: u32 },
+    /// A multi-step fault, such as a rolling restart, takes its next step.
+    ContinueFault { injection: u32, step: u32 },
+    /// The simulator closes an extra connection that a fault opened for a client's session.
     CloseDuplicate { link: u32 },
 }
 
@@ -63,8 +80,9 @@ pub(crate) enum Event {
 #[derive(Clone, Copy, Debug)]
 struct Entry {
     at: Time,
-    /// The insertion sequence number. It is unique, so the event itself never affects the order.
-    number: u64,
+    /// The position in insertion order, combined with `ORDER_LAST_FLAG` for an event from
+    /// `push_last`. It is unique, so the event itself never affects the order.
+    sequence: u64,
     event: Event,
 }
 
@@ -72,7 +90,7 @@ impl Entry {
     /// Packs the sort key into one integer, because comparisons dominate the cost of the queue.
     #[inline]
     fn sort_key(&self) -> u128 {
-        u128::from(self.at.0) << 64 | u128::from(self.number)
+        u128::from(self.at.0) << 64 | u128::from(self.sequence)
     }
 }
 
@@ -114,82 +132,87 @@ pub(crate) struct Queue {
     /// The time of the most recently popped event.
     now: Time,
     /// Number of events scheduled so far, which is the source of sequence numbers.
-    scheduled: u64,
+    push_count: u64,
 }
 
 /// An event enters the short list, `Queue::soon`, only if it is due within this many microseconds.
 /// This limit affects only speed, never the order.
-const SOON_US: u64 = 10_000;
+const SOON_WITHIN_US: u64 = 10_000;
 /// Maximum length of the short list. This limit affects only speed, never the order.
-const SOON_MAX: usize = 64;
+const SOON_LEN_MAX: usize = 64;
 
 /// A flag in a sequence number that orders an event after the ordinary events with the same time.
 const ORDER_LAST_FLAG: u64 = 1 << 63;
 
 impl Queue {
     /// Schedules `event` after all ordinary events at time `at`, even those that are pushed later.
-    /// An ordinary event is one that `push` scheduled.
     pub(crate) fn push_last(&mut self, at: Time, event: Event) {
-        self.scheduled += 1;
+        self.push_count += 1;
         self.later.push(Entry {
             at,
-            number: ORDER_LAST_FLAG | self.scheduled,
+            sequence: ORDER_LAST_FLAG | self.push_count,
             event,
         });
     }
 
-    /// Whether an event from [`push`](Self::push) is due at `now`.
+    /// Whether an ordinary event is due at `now`.
     pub(crate) fn has_ordinary_due(&self, now: Time) -> bool {
         let next = self.soon.last().max(self.later.peek());
-        next.is_some_and(|due| due.at <= now && due.number < ORDER_LAST_FLAG)
+        next.is_some_and(|entry| entry.at <= now && entry.sequence < ORDER_LAST_FLAG)
     }
 
-    /// Removes the events for which `keeps` returns false.
-    pub(crate) fn retain(&mut self, keeps: impl Fn(&Event) -> bool) {
-        self.soon.retain(|due| keeps(&due.event));
-        self.later.retain(|due| keeps(&due.event));
+    /// Removes the events for which `keep` returns false.
+    pub(crate) fn retain(&mut self, keep: impl Fn(&Event) -> bool) {
+        self.soon.retain(|entry| keep(&entry.event));
+        self.later.retain(|entry| keep(&entry.event));
     }
 
-    /// Schedules `event` at time `at`.
+    /// Schedules `event` at time `at`, as an ordinary event.
     #[inline]
     pub(crate) fn push(&mut self, at: Time, event: Event) {
-        self.scheduled += 1;
-        let due = Entry {
+        self.push_count += 1;
+        let entry = Entry {
             at,
-            number: self.scheduled,
+            sequence: self.push_count,
             event,
         };
-        if at.0.saturating_sub(self.now.0) > SOON_US || self.soon.len() == SOON_MAX {
-            return self.later.push(due);
+        if at.0.saturating_sub(self.now.0) > SOON_WITHIN_US || self.soon.len() == SOON_LEN_MAX {
+            return self.later.push(entry);
         }
         let mut index = self.soon.len();
-        self.soon.push(due);
+        self.soon.push(entry);
         while index > 0 && self.soon[index - 1].at <= at {
             self.soon[index] = self.soon[index - 1];
             index -= 1;
         }
-        self.soon[index] = due;
+        self.soon[index] = entry;
     }
 
     /// Iterates over all pending events in unspecified order.
     pub(crate) fn events(&self) -> impl Iterator<Item = &Event> {
-        self.soon.iter().chain(&self.later).map(|due| &due.event)
+        self.soon
+            .iter()
+            .chain(&self.later)
+            .map(|entry| &entry.event)
     }
 
     /// Returns the time of the next event, or `None` if the queue is empty.
     pub(crate) fn next_at(&self) -> Option<Time> {
-        self.soon.last().max(self.later.peek()).map(|due| due.at)
+        self.soon
+            .last()
+            .max(self.later.peek())
+            .map(|entry| entry.at)
     }
 
     /// Removes and returns the next event if it is due at or before `until`.
     #[inline]
     pub(crate) fn pop(&mut self, until: Time) -> Option<(Time, Event)> {
-        let due = match self.soon.last() > self.later.peek() {
-            true => self.soon.pop_if(|due| due.at <= until)?,
-            false => PeekMut::pop(self.later.peek_mut().filter(|due| due.at <= until)?),
+        let entry = match self.soon.last() > self.later.peek() {
+            true => self.soon.pop_if(|entry| entry.at <= until)?,
+            false => PeekMut::pop(self.later.peek_mut().filter(|entry| entry.at <= until)?),
         };
-        self.now = due.at;
-        Some((due.at, due.event))
+        self.now = entry.at;
+        Some((entry.at, entry.event))
     }
 }
 
@@ -199,7 +222,8 @@ mod tests {
     use proptest::prelude::*;
 
     proptest! {
-        /// Covers delays on both sides of `SOON_US`, equal times, and more than `SOON_MAX` events.
+        /// Covers delays on both sides of `SOON_WITHIN_US`, equal times, and more than
+        /// `SOON_LEN_MAX` events.
         #[test]
         fn the_short_list_preserves_event_order(rounds in prop::collection::vec((prop::collection::vec(0..8u64, 0..150), 0..8u64), 1..8)) {
             let (mut queue, mut expected) = (Queue::default(), Vec::new());
@@ -207,11 +231,11 @@ mod tests {
             for (delays, wait) in rounds {
                 for delay in delays {
                     op += 1;
-                    let at = Time(now + delay * SOON_US / 4);
-                    queue.push(at, Event::Op { op });
-                    expected.push((at, Event::Op { op }));
+                    let at = Time(now + delay * SOON_WITHIN_US / 4);
+                    queue.push(at, Event::ScriptedOp { op });
+                    expected.push((at, Event::ScriptedOp { op }));
                 }
-                now += wait * SOON_US / 4;
+                now += wait * SOON_WITHIN_US / 4;
                 expected.sort_by_key(|(at, _)| *at);
                 let due: Vec<_> = expected.extract_if(.., |(at, _)| at.0 <= now).collect();
                 let taken: Vec<_> = std::iter::from_fn(|| queue.pop(Time(now))).collect();
@@ -225,9 +249,9 @@ mod tests {
     #[test]
     fn events_are_ordered_by_time_then_insertion() {
         let mut queue = Queue::default();
-        let op = |op| Event::Op { op };
-        for (at, name) in [(5, 1), (3, 2), (5, 3), (3, 4), (9, 5)] {
-            queue.push(Time(at), op(name));
+        let op = |op| Event::ScriptedOp { op };
+        for (at, index) in [(5, 1), (3, 2), (5, 3), (3, 4), (9, 5)] {
+            queue.push(Time(at), op(index));
         }
         let mut order = Vec::new();
         while let Some((at, event)) = queue.pop(Time(5)) {

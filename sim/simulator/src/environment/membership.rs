@@ -1,5 +1,5 @@
 //! The ensemble's membership history: the configurations that have been active, and the one that is
-//! pending. It is reconstructed from the notes (event reports) of all servers, so it includes every
+//! pending. It is reconstructed from the events that all servers report, so it includes every
 //! configuration that any one server has activated.
 
 use std::collections::BTreeSet;

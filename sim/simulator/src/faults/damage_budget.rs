@@ -49,8 +49,8 @@
 //!
 //! Both conditions apply to the active, the pending and the previous configuration. The previous
 //! one counts because its replacement may be known only in memory, so its quorum may be needed
-//! again. Condition 2 also applies to all earlier configurations. A joiner (a server that a
-//! reconfiguration adds) counts as damaged until its blank disk is marked as fit to vote.
+//! again. Condition 2 also applies to all earlier configurations. A *joiner* is a server that a
+//! reconfiguration adds. It counts as damaged until its blank disk is marked as fit to vote.
 
 use crate::environment::membership::{MembershipHistory, peers};
 use std::collections::{BTreeMap, BTreeSet};
@@ -229,9 +229,9 @@ pub(crate) struct DamageBudget {
     /// Damaged voters that a leader has since resynchronized.
     resynchronized: BTreeSet<ServerId>,
     /// Voters whose blank disk is not yet known to be marked as fit to vote.
-    unmarked: BTreeSet<ServerId>,
+    not_fit_to_vote: BTreeSet<ServerId>,
     /// For each server, the plan indexes of the damage faults that are deferred to its next crash.
-    waiting: BTreeMap<ServerId, Vec<usize>>,
+    deferred: BTreeMap<ServerId, Vec<usize>>,
     /// Whether the scenario disables the budget with `[expect] data_loss = true`.
     data_loss_allowed: bool,
     /// Whether a fault has wiped any disk.
@@ -267,8 +267,8 @@ impl DamageBudget {
             established: 0,
             acknowledged: Zxid::ZERO,
             resynchronized: BTreeSet::new(),
-            unmarked: joiners,
-            waiting: BTreeMap::new(),
+            not_fit_to_vote: joiners,
+            deferred: BTreeMap::new(),
             data_loss_allowed,
             has_wiped: false,
         }
@@ -287,7 +287,7 @@ impl DamageBudget {
             }
             // The server has durably marked its blank disk as fit to vote.
             zab::Note::Mark("blank-ready") => {
-                self.unmarked.remove(&server);
+                self.not_fit_to_vote.remove(&server);
             }
             zab::Note::LearnerUpToDate { learner } => self.mark_resynchronized(ServerId(learner.0)),
             zab::Note::Recovered {
@@ -297,8 +297,8 @@ impl DamageBudget {
                 ..
             } => {
                 match blank {
-                    true => self.unmarked.insert(server),
-                    false => self.unmarked.remove(&server),
+                    true => self.not_fit_to_vote.insert(server),
+                    false => self.not_fit_to_vote.remove(&server),
                 };
                 if let Some(voter_state) = self.servers.get_mut(&server) {
                     voter_state.tail = Zxid(last.0);
@@ -344,13 +344,13 @@ impl DamageBudget {
     /// Records a crash and returns the faults that were deferred until then. The caller must pass
     /// each of them to `decide` again.
     pub(crate) fn crashed(&mut self, server: ServerId) -> Vec<usize> {
-        self.waiting.remove(&server).unwrap_or_default()
+        self.deferred.remove(&server).unwrap_or_default()
     }
 
     /// Returns the damage that is still deferred, as (server, fault index).
-    pub(crate) fn waiting(&self) -> Vec<(ServerId, usize)> {
-        let waiting = self.waiting.iter();
-        waiting
+    pub(crate) fn deferred_damage(&self) -> Vec<(ServerId, usize)> {
+        let deferred = self.deferred.iter();
+        deferred
             .flat_map(|(&server, faults)| faults.iter().map(move |&fault| (server, fault)))
             .collect()
     }
@@ -373,7 +373,7 @@ impl DamageBudget {
     ) -> Decision {
         self.clear_recovered(corrupt);
         if up && damage != Damage::Wipe && !self.data_loss_allowed {
-            self.waiting.entry(server).or_default().push(fault);
+            self.deferred.entry(server).or_default().push(fault);
             return Decision::AtNextCrash;
         }
         let mut after = self.servers.clone();
@@ -399,7 +399,7 @@ impl DamageBudget {
         self.acknowledged = acknowledged;
         self.resynchronized.remove(&server);
         if damage == Damage::Wipe {
-            self.unmarked.insert(server);
+            self.not_fit_to_vote.insert(server);
         }
         Decision::Inject
     }
@@ -412,15 +412,14 @@ impl DamageBudget {
         after: &BTreeMap<ServerId, VoterState>,
         owed: Zxid,
     ) -> Result<(), Refusal> {
-        // `needed` is true if an election may need a quorum of `config`. Only then does condition 1
-        // apply.
-        for (config, needed) in self.memberships.all() {
+        // Condition 1 applies only if an election may need a quorum of the configuration.
+        for (config, election_may_need_it) in self.memberships.all() {
             let voters = after.iter().filter(|(id, _)| votes_in(config, **id));
             let voters = voters
                 .map(|(&id, &voter_state)| (id, voter_state))
                 .compact_collect();
             let is_quorum = |set: &BTreeSet<ServerId>| config.is_quorum(peers(set.iter().copied()));
-            match needed {
+            match election_may_need_it {
                 true => survivable(&voters, owed, &is_quorum)?,
                 false => check_no_lossy_leader(&voters, owed, &is_quorum)?,
             }
@@ -440,9 +439,9 @@ impl DamageBudget {
 
     /// Marks as intact the voters that are resynchronized, fit to vote and free of flipped bits.
     pub(crate) fn clear_recovered(&mut self, corrupt: &dyn Fn(ServerId) -> bool) {
-        let (servers, unmarked) = (&mut self.servers, &self.unmarked);
+        let (servers, not_fit_to_vote) = (&mut self.servers, &self.not_fit_to_vote);
         self.resynchronized.retain(|&server| {
-            let still_damaged = unmarked.contains(&server) || corrupt(server);
+            let still_damaged = not_fit_to_vote.contains(&server) || corrupt(server);
             if let (false, Some(voter_state)) = (still_damaged, servers.get_mut(&server)) {
                 voter_state.health = Health::Intact;
             }

@@ -1,13 +1,18 @@
 //! Generates the random faults of a seed before the run, in the same form as scripted faults.
 //!
-//! The safety phase, the part of a run in which faults are injected, is first divided into
-//! alternating fault-free periods and *bursts*. Faults fire during bursts and end soon after.
-//! Clients therefore make progress in between, and faults overlap, which most bugs require.
+//! Faults are injected only in the first part of a run, called the *safety phase*. The generator
+//! divides that phase into alternating fault-free periods and *bursts*. Faults fire during a burst
+//! and end soon after it. Bursts make faults overlap, which most bugs require. The fault-free
+//! periods let clients make progress.
 //!
-//! Each kind of fault then decides whether it is enabled for the seed, whether it fires in each
-//! burst, and its time, target and duration. It uses random streams keyed by its own name, so no
-//! kind or fault affects another. Enabling only some kinds per seed finds more bugs than enabling
-//! all (Groce et al., "Swarm Testing", ISSTA 2012). Durations scale with the tick.
+//! A [`Template`] describes one kind of fault. For each template, the generator first decides
+//! whether the seed enables it. Enabling only some templates finds more bugs than enabling all
+//! (Groce et al., "Swarm Testing", ISSTA 2012). The generator then decides in which bursts an
+//! enabled template fires, and samples each fault's time, target and duration. Each template has
+//! its own random streams, so no template affects another.
+//!
+//! A *profile* sets the length of the bursts and the probabilities of faults. Durations scale with
+//! the *tick*, which is ZooKeeper's `tickTime`. A *millitick* is a thousandth of a tick.
 
 mod clients;
 mod events;
@@ -47,51 +52,51 @@ pub const PROFILES: &[(&str, &str)] = &[
     ),
 ];
 
-/// The intensity of a profile. Lengths are ranges in ticks.
+/// The burst lengths and fault probabilities of a profile.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct FaultRates {
     /// The minimum and maximum length of the fault-free period between two bursts.
     gap_ticks: (u64, u64),
     /// The minimum and maximum length of a burst.
     burst_ticks: (u64, u64),
-    /// Scales each kind's probability of being enabled for a seed, in percent.
-    seed_percent: u32,
-    /// Scales each enabled kind's probability of firing in a burst, in percent.
-    burst_percent: u32,
-    /// Replaces `burst_percent` for event-triggered faults.
-    event_percent: u32,
+    /// Scales each template's probability of being enabled for a seed, in percent.
+    enable_scale_percent: u32,
+    /// Scales each enabled template's probability of firing in a burst, in percent.
+    fire_scale_percent: u32,
+    /// Replaces `fire_scale_percent` for the templates whose faults wait for a protocol event.
+    event_fire_scale_percent: u32,
 }
 
 /// The rates of the `standard` profile.
 const STANDARD: FaultRates = FaultRates {
     gap_ticks: (7, 14),
     burst_ticks: (5, 10),
-    seed_percent: 100,
-    burst_percent: 75,
-    event_percent: 50,
+    enable_scale_percent: 100,
+    fire_scale_percent: 75,
+    event_fire_scale_percent: 50,
 };
 
 /// The rates of the `swarm` profile.
 const SWARM: FaultRates = FaultRates {
     gap_ticks: (5, 10),
     burst_ticks: (8, 16),
-    seed_percent: 100,
-    burst_percent: 200,
-    event_percent: 450,
+    enable_scale_percent: 100,
+    fire_scale_percent: 200,
+    event_fire_scale_percent: 450,
 };
 
 /// Samples the rates of the `any` profile. Faults may be rare but simultaneous, frequent and
 /// overlapping, mostly event-triggered, or absent. Each mix finds bugs that the others miss.
-fn any_rates(seed: u64) -> FaultRates {
+fn sample_rates(seed: u64) -> FaultRates {
     let mut stream = Stream::new(seed, streams::NEMESIS_RATES, 0);
     let gap = stream.range((2, 12));
     let burst = stream.range((3, 18));
     FaultRates {
         gap_ticks: (gap, gap * 2),
         burst_ticks: (burst, burst * 2),
-        seed_percent: *stream.pick(&[20, 50, 80, 100, 110]),
-        burst_percent: *stream.pick(&[30, 100, 150, 200, 300]),
-        event_percent: *stream.pick(&[0, 100, 300, 450, 800]),
+        enable_scale_percent: *stream.pick(&[20, 50, 80, 100, 110]),
+        fire_scale_percent: *stream.pick(&[30, 100, 150, 200, 300]),
+        event_fire_scale_percent: *stream.pick(&[0, 100, 300, 450, 800]),
     }
 }
 
@@ -102,16 +107,16 @@ fn any_rates(seed: u64) -> FaultRates {
 /// # Panics
 /// If the profile is not in [`PROFILES`], or the plan lasts more than [`RANDOM_FAULT_TICKS_MAX`].
 pub fn generate_faults(seed: u64, profile: &str, plan: &Plan) -> Vec<Fault> {
-    let kinds = if plan.ensemble.servers() == 0 {
+    let templates = if plan.ensemble.servers() == 0 {
         &[]
     } else {
         KINDS
     };
-    generate(seed, profile, plan, &[], kinds)
+    generate(seed, profile, plan, &[], templates)
 }
 
-/// Generates all faults for the hosts (simulated machines) of `programs`: the result of
-/// [`generate_program_faults`], plus machine, disk and network faults.
+/// Generates all faults for `programs` and for the simulated machines on which they run. The result
+/// has the faults of [`generate_program_faults`], plus machine, disk and network faults.
 ///
 /// # Panics
 /// Panics under the same conditions as [`generate_faults`].
@@ -121,27 +126,33 @@ pub fn generate_host_faults(
     plan: &Plan,
     programs: &[ProgramSpec],
 ) -> Vec<Fault> {
-    let exposed = programs.iter().filter(|program| !program.host().protected);
-    let supervised = exposed.clone().filter(|program| {
+    let unprotected = programs.iter().filter(|program| !program.host().protected);
+    let restarting = unprotected.clone().filter(|program| {
         let policy = program.host().restart_on;
         program.restart_us.is_some()
             && matches!(policy, RestartPolicy::Failure | RestartPolicy::Always)
     });
-    let supervised: Vec<String> = supervised.flat_map(ProgramSpec::names).collect();
-    let exposed: Vec<String> = exposed.flat_map(ProgramSpec::names).collect();
-    let mut faults = generate_program_faults(seed, profile, plan, &exposed);
+    let restarting: Vec<String> = restarting.flat_map(ProgramSpec::names).collect();
+    let unprotected: Vec<String> = unprotected.flat_map(ProgramSpec::names).collect();
+    let mut faults = generate_program_faults(seed, profile, plan, &unprotected);
     faults.retain(|fault| plan.ensemble.servers() > 0 || !fault.action.needs_servers());
-    // Each entry has the eligible hosts, the number of them that the faults need, and the fault
-    // templates. `exposed` hosts are not protected from machine faults, and `supervised` ones also
-    // restart after a failure.
-    for (names, min_hosts, kinds) in [
-        (ProgramSpec::all_names(programs), 2, hosts::NETWORK),
-        (exposed, 1, hosts::MACHINE),
-        (supervised, 1, hosts::DISK_ERRORS),
-    ] {
-        if names.len() >= min_hosts {
-            faults.extend(generate(seed, profile, plan, &names, kinds));
-        }
+    let all = ProgramSpec::all_names(programs);
+    // A network fault needs a host at each end.
+    if all.len() >= 2 {
+        faults.extend(generate(seed, profile, plan, &all, hosts::NETWORK));
+    }
+    if !unprotected.is_empty() {
+        faults.extend(generate(seed, profile, plan, &unprotected, hosts::MACHINE));
+    }
+    // A disk error may make a program exit, so only programs that restart get one.
+    if !restarting.is_empty() {
+        faults.extend(generate(
+            seed,
+            profile,
+            plan,
+            &restarting,
+            hosts::DISK_ERRORS,
+        ));
     }
     faults
 }
@@ -163,32 +174,42 @@ pub fn generate_program_faults(
     }
 }
 
-/// Generates faults from the templates in `kinds`, sorted by time. `programs` names the programs
-/// that the templates may target.
+/// Generates faults from `templates`, sorted by time. `programs` names the programs that the
+/// templates may target.
 fn generate(
     seed: u64,
     profile: &str,
     plan: &Plan,
     programs: &[String],
-    kinds: &[Template],
+    templates: &[Template],
 ) -> Vec<Fault> {
     let rates = match profile {
         "calm" => return Vec::new(),
         "standard" => STANDARD,
         "swarm" => SWARM,
-        "any" => any_rates(seed),
+        "any" => sample_rates(seed),
         other => {
             panic!("unknown fault profile `{other}`; expected calm, standard, swarm or any")
         }
     };
     let bursts = bursts(seed, &rates, plan);
     let mut faults = Vec::new();
-    for template in kinds {
-        let targets = (plan, programs);
-        generate_kind(seed, template, &rates, targets, &bursts, &mut faults);
+    for template in templates {
+        generate_from_template(seed, template, &rates, plan, programs, &bursts, &mut faults);
     }
-    faults.compact_sort_by_key(|(at, _)| *at);
-    faults.into_iter().map(|(_, fault)| fault).collect()
+    faults.compact_sort_by_key(|generated: &GeneratedFault| generated.sort_time_us);
+    faults
+        .into_iter()
+        .map(|generated| generated.fault)
+        .collect()
+}
+
+/// A fault with its position in the result.
+struct GeneratedFault {
+    /// The time by which the faults are sorted. This is only an estimate if the fault waits for an
+    /// event or for another fault.
+    sort_time_us: u64,
+    fault: Fault,
 }
 
 /// A period in which faults fire, in microseconds of virtual time.
@@ -196,12 +217,12 @@ fn generate(
 struct FaultBurst {
     /// The position of the burst in the run, starting at 1.
     number: u64,
-    from: u64,
-    to: u64,
+    start_us: u64,
+    end_us: u64,
 }
 
-/// Generates the bursts. The last one ends within the safety phase, so that its effects are
-/// observed before the final heal.
+/// Generates the bursts. The last one ends within the safety phase, so that the run observes its
+/// effects before all faults are undone.
 fn bursts(seed: u64, rates: &FaultRates, plan: &Plan) -> Vec<FaultBurst> {
     let mut stream = Stream::new(seed, streams::NEMESIS_BURSTS, 0);
     let tick = u64::from(plan.ensemble.tick_ms) * 1_000;
@@ -210,45 +231,50 @@ fn bursts(seed: u64, rates: &FaultRates, plan: &Plan) -> Vec<FaultBurst> {
         "the duration exceeds the limit for random faults, {RANDOM_FAULT_TICKS_MAX} ticks"
     );
     let mut bursts = Vec::new();
-    let mut now = 0;
+    let mut previous_end_us = 0;
     for number in 1.. {
-        let from = now + stream.range(rates.gap_ticks) * tick;
-        let to = from + stream.range(rates.burst_ticks) * tick;
-        if to > plan.safety_us {
+        let start_us = previous_end_us + stream.range(rates.gap_ticks) * tick;
+        let end_us = start_us + stream.range(rates.burst_ticks) * tick;
+        if end_us > plan.safety_us {
             break;
         }
-        bursts.push(FaultBurst { number, from, to });
-        now = to;
+        bursts.push(FaultBurst {
+            number,
+            start_us,
+            end_us,
+        });
+        previous_end_us = end_us;
     }
     bursts
 }
 
 /// Appends the faults of one template to `out`, if the seed enables that template.
-fn generate_kind(
+fn generate_from_template(
     seed: u64,
     template: &Template,
     rates: &FaultRates,
-    (plan, programs): (&Plan, &[String]),
+    plan: &Plan,
+    programs: &[String],
     bursts: &[FaultBurst],
-    out: &mut Vec<(u64, Fault)>,
+    out: &mut Vec<GeneratedFault>,
 ) {
-    let name = xxh3_64(template.name.as_bytes());
-    let boost = if template.waits_for_event {
-        rates.event_percent
+    let name_hash = xxh3_64(template.name.as_bytes());
+    let fire_scale_percent = if template.waits_for_event {
+        rates.event_fire_scale_percent
     } else {
-        rates.burst_percent
+        rates.fire_scale_percent
     };
-    let in_seed = template.in_seed_per_mille * rates.seed_percent / 100;
-    if !Stream::new(seed, streams::NEMESIS_SWARM, name).per_mille(in_seed) {
+    let enable_per_mille = template.enable_per_mille * rates.enable_scale_percent / 100;
+    if !Stream::new(seed, streams::NEMESIS_SWARM, name_hash).per_mille(enable_per_mille) {
         return;
     }
     for &burst in bursts {
         let mut stream = Stream::new(
             seed,
             streams::NEMESIS_FAULTS,
-            name.wrapping_add(burst.number),
+            name_hash.wrapping_add(burst.number),
         );
-        if !stream.per_mille(template.in_burst_per_mille * boost / 100) {
+        if !stream.per_mille(template.fire_per_mille * fire_scale_percent / 100) {
             continue;
         }
         let mut generator = Generator {
@@ -263,7 +289,8 @@ fn generate_kind(
     }
 }
 
-/// The context for generating one fault of one kind in one burst.
+/// The context in which one template generates its fault for one burst. A complex fault consists of
+/// several *steps*, each of which is a [`Fault`] of its own.
 struct Generator<'a> {
     stream: Stream,
     plan: &'a Plan,
@@ -272,8 +299,8 @@ struct Generator<'a> {
     burst: FaultBurst,
     /// The label of the fault's first step. Later steps append a suffix to it.
     label: String,
-    /// The generated faults, each with the time in microseconds by which it is sorted.
-    out: &'a mut Vec<(u64, Fault)>,
+    /// The faults that all templates have generated so far.
+    out: &'a mut Vec<GeneratedFault>,
 }
 
 impl Generator<'_> {
@@ -286,26 +313,27 @@ impl Generator<'_> {
         self.plan.ensemble.servers() as u8
     }
 
-    /// Samples a duration in microseconds from a range given in thousandths of a tick.
-    fn duration(&mut self, min_permille: u64, max_permille: u64) -> u64 {
+    /// Samples a duration between `min` and `max` milliticks, and returns it in microseconds.
+    fn duration_from_milliticks(&mut self, min: u64, max: u64) -> u64 {
         let tick = self.tick_us();
         self.stream
-            .range((tick * min_permille / 1_000, tick * max_permille / 1_000))
+            .range((tick * min / 1_000, tick * max / 1_000))
             .max(1)
     }
 
     /// Samples a duration that is too short to trigger a timeout.
     fn short_duration(&mut self) -> u64 {
-        self.duration(200, 2_000)
+        self.duration_from_milliticks(200, 2_000)
     }
 
-    /// Samples a duration longer than syncLimit.
+    /// Samples a duration that exceeds `syncLimit`, ZooKeeper's timeout between a leader and its
+    /// followers.
     fn beyond_sync_limit(&mut self) -> u64 {
         let limit = u64::from(self.plan.ensemble.sync_limit) * 1_000;
-        self.duration(limit + 500, limit + 3_000)
+        self.duration_from_milliticks(limit + 500, limit + 3_000)
     }
 
-    /// Samples either a brief duration or one longer than syncLimit.
+    /// Samples either a short duration or one that exceeds `syncLimit`.
     fn any_duration(&mut self) -> u64 {
         if self.stream.per_mille(400) {
             self.short_duration()
@@ -316,8 +344,8 @@ impl Generator<'_> {
 
     /// Samples a time in the first two thirds of the burst.
     fn start_time(&mut self) -> u64 {
-        let length = self.burst.to - self.burst.from;
-        self.burst.from + self.stream.below(length * 2 / 3 + 1)
+        let length = self.burst.end_us - self.burst.start_us;
+        self.burst.start_us + self.stream.below(length * 2 / 3 + 1)
     }
 
     /// Samples a server target, biased toward the leader because it does the most work.
@@ -335,7 +363,7 @@ impl Generator<'_> {
         ServerId(1 + self.stream.below(u64::from(servers)) as u8)
     }
 
-    /// Samples the two ends of one or more links.
+    /// Samples two targets. A network fault affects the links between them.
     fn random_link_ends(&mut self) -> (Target, Target) {
         match self.stream.below(4) {
             0 => (Target::Leader, Target::AnyFollower),
@@ -347,34 +375,34 @@ impl Generator<'_> {
 
     /// Adds a fault at a random time in the burst, and returns that time in microseconds.
     fn inject(&mut self, action: Action, lasts_us: Option<u64>) -> u64 {
-        let at = self.start_time();
-        self.inject_at(at, action, lasts_us);
-        at
+        let at_us = self.start_time();
+        self.inject_at(at_us, action, lasts_us);
+        at_us
     }
 
-    /// Adds a fault at the time `at`, in microseconds.
-    fn inject_at(&mut self, at: u64, action: Action, lasts_us: Option<u64>) {
+    /// Adds a fault at the time `at_us`.
+    fn inject_at(&mut self, at_us: u64, action: Action, lasts_us: Option<u64>) {
         let label = self.label.clone();
-        self.push(at, label, Trigger::At(Time(at)), action, lasts_us);
+        self.push(at_us, label, Trigger::At(Time(at_us)), action, lasts_us);
     }
 
-    /// Adds a further step of this fault, labeled with `suffix`. `at` determines its sort position.
+    /// Adds a further step to this fault. The step's label ends with `suffix`.
     fn add_step(
         &mut self,
-        at: u64,
+        sort_time_us: u64,
         suffix: &str,
         trigger: Trigger,
         action: Action,
         lasts_us: Option<u64>,
     ) {
         let label = format!("{}-{suffix}", self.label);
-        self.push(at, label, trigger, action, lasts_us);
+        self.push(sort_time_us, label, trigger, action, lasts_us);
     }
 
-    /// Adds a fault with the given label and trigger. `at` determines only its sort position.
+    /// Adds a fault with the given label and trigger.
     fn push(
         &mut self,
-        at: u64,
+        sort_time_us: u64,
         label: String,
         trigger: Trigger,
         action: Action,
@@ -386,7 +414,10 @@ impl Generator<'_> {
             action,
             lasts_us,
         };
-        self.out.push((at, fault));
+        self.out.push(GeneratedFault {
+            sort_time_us,
+            fault,
+        });
     }
 }
 

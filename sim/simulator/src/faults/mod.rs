@@ -1,5 +1,5 @@
-//! The nemesis (Jepsen's term for the fault injector), which decides when each fault fires and
-//! resolves its targets. The simulator performs the faults.
+//! The nemesis decides when each fault fires and resolves its targets. *Nemesis* is Jepsen's term
+//! for a fault injector. The simulator performs the faults.
 //!
 //! The nemesis observes protocol events ([`Nemesis::observe`]) and fired faults
 //! ([`Nemesis::mark_fired`]). Its only randomness is one stream per fault, keyed by the fault's
@@ -9,7 +9,7 @@
 //!
 //! The simulator must:
 //!
-//! 1. Schedule [`Nemesis::timed`] and [`Nemesis::ops_at`] at the start.
+//! 1. Schedule [`Nemesis::timed_faults`] and [`Nemesis::timed_ops`] at the start.
 //! 2. Call `observe` for each event while [`Nemesis::has_event_triggers`] is true, and fire the
 //!    returned faults immediately.
 //! 3. Resolve a fault's targets when it fires. If there are none (for example, no leader), retry
@@ -78,7 +78,7 @@ pub(crate) struct Nemesis {
     test_clients: Vec<u32>,
     /// The number of faults in the plan. Later entries of `faults` were added during the run.
     planned_faults: usize,
-    /// The time from which trigger times are measured, or `None` between `hold` and `release`.
+    /// The time from which trigger times are measured, or `None` while the triggers are suspended.
     origin: Option<Time>,
 }
 
@@ -148,22 +148,22 @@ impl Nemesis {
         nemesis
     }
 
-    /// Returns the time from which trigger times are measured, or `None` between `hold` and
-    /// `release`.
+    /// Returns the time from which trigger times are measured, or `None` while the triggers are
+    /// suspended.
     pub(crate) fn origin(&self) -> Option<Time> {
         self.origin
     }
 
-    /// Disarms all triggers until [`release`](Self::release), so that no fault fires before the
+    /// Disarms all triggers until [`Self::resume_triggers`], so that no fault fires before the
     /// programs are ready. Call it before the first event.
-    pub(crate) fn hold(&mut self) {
+    pub(crate) fn suspend_triggers(&mut self) {
         self.origin = None;
         self.armed.clear();
         self.dormant.iter_mut().for_each(BinaryHeap::clear);
     }
 
     /// Arms the triggers again, with their times counted from `now`.
-    pub(crate) fn release(&mut self, now: Time) {
+    pub(crate) fn resume_triggers(&mut self, now: Time) {
         self.origin = Some(now);
         for index in 0..self.faults.len() {
             let fault = &mut self.faults[index].fault;
@@ -212,7 +212,7 @@ impl Nemesis {
     }
 
     /// Returns the faults that fire at a fixed time.
-    pub(crate) fn timed(&self) -> Vec<(Time, FaultIndex)> {
+    pub(crate) fn timed_faults(&self) -> Vec<(Time, FaultIndex)> {
         let timed = self.faults.iter().enumerate();
         timed
             .filter_map(|(index, entry)| match entry.fault.trigger {
@@ -223,7 +223,7 @@ impl Nemesis {
     }
 
     /// Returns the scripted operations with a fixed time, as (time, index in the plan).
-    pub(crate) fn ops_at(&self) -> Vec<(Time, usize)> {
+    pub(crate) fn timed_ops(&self) -> Vec<(Time, usize)> {
         let ops = self.ops.iter();
         ops.filter_map(|(op, at)| match at {
             Trigger::At(at) => Some((*at, *op)),

@@ -1,9 +1,9 @@
-//! Collects the file reads and actions of a host (the machine of a program or real server), so that
-//! a replay that differs from the saved run can be diagnosed.
+//! Collects the file reads and actions of a host. They help to explain why a replay differs from
+//! the saved run. A *host* is the simulated machine of a program or real server.
 //!
-//! Collecting must not change the run. The shim, which intercepts the program's system calls,
-//! therefore reports reads whether or not they are collected. Those reports never become simulator
-//! events.
+//! Collecting must not change the run. The shim therefore reports reads whether or not they are
+//! collected. The *shim* is the library that intercepts the program's system calls. Its reports
+//! never become simulator events.
 
 use super::shared_files::SharedFiles;
 use crate::plan::limits::{Capture, HOST_ACTIONS_MAX, HostAction};

@@ -1,6 +1,8 @@
-//! The disk of a host, the simulated machine of a program or real server. The disk consists of real
-//! files and an undo log. The shim, which intercepts the processes' system calls, reports each file
-//! change as an `Output` that has enough data to undo the change.
+//! The disk of a host. A *host* is the simulated machine of a program or real server. Its disk
+//! consists of real files and an undo log.
+//!
+//! The *shim* intercepts the system calls of the host's processes. It reports each file change as
+//! an `Output`, with enough data to undo the change.
 //!
 //! A host's processes can run ahead of the simulator's virtual time. If they are killed, the
 //! changes that they made after the simulator's current time are rolled back. If the machine
@@ -25,12 +27,15 @@ use zabsim_programs::Output;
 /// The unit of atomic disk writes, in bytes.
 const SECTOR: u64 = 512;
 
+/// The inode number that the shim reports for `sync` and `syncfs`.
+const ALL_FILES: u64 = 0;
+
 /// A host's files and their unsynced changes.
 pub(crate) struct Disk {
     /// The real directory that holds the disk's files.
     directory: PathBuf,
     /// The directory that preserves removed and replaced files, so that they can be restored.
-    kept: PathBuf,
+    preserved_directory: PathBuf,
     /// The parent of the host's temporary directories, from which files can be renamed or linked
     /// onto the disk.
     scratch: PathBuf,
@@ -44,6 +49,14 @@ pub(crate) struct Disk {
     crash_stream: Stream,
     /// Whether a directory change is durable only after that directory is synced.
     directory_sync: bool,
+}
+
+/// What a machine crash does to one unsynced write.
+enum WriteOutcome {
+    Lost,
+    /// Only a prefix survives. A write that has no `torn_suffix` is kept whole.
+    Torn,
+    Kept,
 }
 
 /// The numbers of unsynced changes that a crash lost, tore and kept.
@@ -69,17 +82,18 @@ impl fmt::Display for Loss {
 }
 
 impl Disk {
-    /// Creates a disk for the files in `directory`. Removed files are preserved in `kept`.
+    /// Creates a disk for the files in `directory`. Removed files are preserved in
+    /// `preserved_directory`.
     pub(crate) fn new(
         directory: PathBuf,
-        kept: PathBuf,
+        preserved_directory: PathBuf,
         scratch: PathBuf,
         crash_stream: Stream,
         directory_sync: bool,
     ) -> Disk {
         Disk {
             directory,
-            kept,
+            preserved_directory,
             scratch,
             writes: Lookup::new(),
             directory_changes: Vec::new(),
@@ -93,8 +107,9 @@ impl Disk {
     pub(crate) fn record(&mut self, output: Output) {
         self.last_sequence += 1;
         match output {
-            // Inode 0 stands for `sync` and `syncfs`.
-            Output::Synced { file: 0, .. } => self.flush(),
+            Output::Synced {
+                file: ALL_FILES, ..
+            } => self.flush(),
             Output::Synced { file, .. } => {
                 self.writes.remove(&file);
                 if !self.directory_sync {
@@ -194,7 +209,7 @@ impl Disk {
             Unsynced::Torn | Unsynced::Kept => directory_changes,
             Unsynced::Drawn => self.crash_stream.below(directory_changes as u64 + 1) as usize,
         };
-        let last = changes
+        let last_write = changes
             .iter()
             .rposition(|change| !is_directory_change(change));
         let (mut inodes, mut position) = (InodeIndex::default(), directory_changes);
@@ -211,19 +226,22 @@ impl Disk {
                 loss.lost += 1;
                 continue;
             }
-            // 0: the write is lost. 1: it is torn, if possible. 2: it is kept.
-            let survival = match unsynced {
-                Unsynced::Lost => 0,
-                Unsynced::Torn => u64::from(Some(at) != last) + 1,
-                Unsynced::Kept => 2,
-                Unsynced::Drawn => self.crash_stream.below(3),
+            let outcome = match unsynced {
+                Unsynced::Lost => WriteOutcome::Lost,
+                Unsynced::Torn if Some(at) == last_write => WriteOutcome::Torn,
+                Unsynced::Torn | Unsynced::Kept => WriteOutcome::Kept,
+                Unsynced::Drawn => match self.crash_stream.below(3) {
+                    0 => WriteOutcome::Lost,
+                    1 => WriteOutcome::Torn,
+                    _ => WriteOutcome::Kept,
+                },
             };
-            match (survival, torn_suffix(change)) {
-                (0, _) => {
+            match (outcome, torn_suffix(change)) {
+                (WriteOutcome::Lost, _) => {
                     self.undo(change, &mut inodes)?;
                     loss.lost += 1;
                 }
-                (1, Some(rest)) => {
+                (WriteOutcome::Torn, Some(rest)) => {
                     self.undo(&rest, &mut inodes)?;
                     loss.torn += 1;
                 }
@@ -296,7 +314,7 @@ impl Disk {
                 fs::set_permissions(&path, fs::Permissions::from_mode(0o600))?;
                 let open = OpenOptions::new().write(true).open(path)?;
                 open.set_permissions(permissions)?;
-                undo_write(&open, (*at, *length), *size, old)
+                undo_write(&open, *at, *length, *size, old)
             }
             Output::Made { path } => {
                 inodes.invalidate();
@@ -333,7 +351,7 @@ impl Disk {
         match kept {
             0 => Ok(()),
             kept => ignore_expected_rollback_error(fs::hard_link(
-                self.kept.join(kept.to_string()),
+                self.preserved_directory.join(kept.to_string()),
                 self.path(path),
             )),
         }
@@ -357,15 +375,15 @@ fn paths_of(change: &mut Output) -> impl Iterator<Item = &mut Vec<u8>> {
 }
 
 /// Undoes a write by restoring the `old` bytes and the previous `size`.
-fn undo_write(file: &File, (at, length): (u64, u64), size: u64, old: &[u8]) -> io::Result<()> {
-    let now = file.metadata()?.len();
+fn undo_write(file: &File, at: u64, length: u64, size: u64, old: &[u8]) -> io::Result<()> {
+    let current_size = file.metadata()?.len();
     // Keep the length if a later write beyond this one survives.
-    if now <= at.saturating_add(length) || now < size {
+    if current_size <= at.saturating_add(length) || current_size < size {
         file.set_len(size)?;
     }
     file.write_all_at(old, at)?;
     // `old` omits trailing zeros, so restore them up to the previous size.
-    let end = size.min(at.saturating_add(length)).min(now);
+    let end = size.min(at.saturating_add(length)).min(current_size);
     let mut at = at + old.len() as u64;
     while at < end {
         let zeros = vec![0; (end - at).min(1 << 20) as usize];
@@ -422,7 +440,7 @@ impl InodeIndex {
     fn path_of(&mut self, inode: u64, disk: &Disk) -> io::Result<Option<PathBuf>> {
         if self.0.is_none() {
             let mut found: Lookup<u64, (PathBuf, u64)> = Lookup::new();
-            for directory in [&disk.kept, &disk.directory] {
+            for directory in [&disk.preserved_directory, &disk.directory] {
                 visit_files(directory, &mut |path, metadata| {
                     let (_, outside_links) = found
                         .entry(metadata.ino())

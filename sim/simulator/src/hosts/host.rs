@@ -6,8 +6,8 @@
 //! simulator reaches the time of that effect. A crash rolls back the effects that are still
 //! buffered.
 //!
-//! Starting a step and *collecting* it (waiting for its result) are separate operations, so that
-//! several hosts can run their steps in parallel.
+//! To *collect* a step is to wait for its result. Starting and collecting are separate operations,
+//! so that several hosts can run their steps in parallel.
 
 use super::activity::record_step;
 use super::disk::{Disk, Loss};

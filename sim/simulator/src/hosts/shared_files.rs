@@ -1,5 +1,5 @@
-//! Detects hosts (the simulated machines of programs) that communicate through files on the real
-//! machine.
+//! Detects hosts that communicate through files on the real machine. A *host* is the simulated
+//! machine of a program.
 //!
 //! Hosts that declare no shared volume run in parallel, so their accesses to such a file race in
 //! real time. The run may then not reproduce.

@@ -105,28 +105,58 @@ struct TimelineBuilder<'a> {
     programs: Lookup<ProcessId, &'a str>,
     lines: Vec<Line>,
     clients: Lookup<ProcessId, Client>,
-    /// In-flight scripted requests, with their start times.
-    pending: Lookup<CallId, (Time, &'a Op)>,
+    /// In-flight scripted requests.
+    pending_scripted: Lookup<CallId, PendingCall<'a>>,
     /// The client that owns each session.
     sessions: Lookup<SessionId, ProcessId>,
     /// Each client's sessions in order, each with the time of its first event.
     sessions_seen: Lookup<ProcessId, Vec<(Time, SessionId)>>,
-    /// Completed scripted writes, as (completion time, zxid, client, operation).
-    written: Vec<(Time, Zxid, ProcessId, &'a Op)>,
+    /// Completed scripted writes, in order of completion.
+    written: Vec<CompletedWrite<'a>>,
     /// For each entry of `written`, the highest zxid up to and including that entry. This is
     /// sorted, so it allows a binary search.
     newest_written: Vec<Zxid>,
     /// The time at which a leader expired each expired session.
     expired: Lookup<SessionId, Time>,
     /// In-flight `check` requests outside a multi, which servers reject.
-    checks: LookupSet<CallId>,
-    /// In-flight creates and deletes, with their start times.
-    changes: Lookup<CallId, (Time, &'a Op)>,
-    /// The client that created each node, and whether the node is ephemeral.
-    creators: Lookup<ZPath, (ProcessId, bool)>,
-    /// The claims (statements of holding a resource) that have not been released, as (holder,
-    /// resource).
+    pending_checks: LookupSet<CallId>,
+    /// In-flight creates and deletes outside a multi.
+    pending_creates_and_deletes: Lookup<CallId, PendingCall<'a>>,
+    /// The nodes that clients have created and not deleted.
+    nodes: Lookup<ZPath, CreatedNode>,
+    /// The holder and resource of each claim that has not been released. A *claim* is a statement
+    /// that a client or program holds a resource.
     claims: BTreeSet<(String, &'a str)>,
+}
+
+/// A request that has no result yet.
+#[derive(Clone, Copy)]
+struct PendingCall<'a> {
+    since: Time,
+    op: &'a Op,
+}
+
+/// A write that succeeded.
+struct CompletedWrite<'a> {
+    /// The time at which the client received the response.
+    at: Time,
+    zxid: Zxid,
+    client: ProcessId,
+    op: &'a Op,
+}
+
+/// A node that a client created.
+struct CreatedNode {
+    creator: ProcessId,
+    is_ephemeral: bool,
+}
+
+/// The loss of a client's connection.
+#[derive(Clone, Copy)]
+struct Disconnect {
+    since: Time,
+    /// The index of the loss's entry in `TimelineBuilder::lines`.
+    line: usize,
 }
 
 /// A held lock or a leadership term.
@@ -147,12 +177,12 @@ struct Client {
     had_session: bool,
     /// Whether the server is closing the connection because of an unsupported request.
     is_refused: bool,
-    /// While the client is disconnected, the time at which it lost the connection and the index of
-    /// the entry for that loss.
-    lost: Option<(Time, usize)>,
-    /// The last time at which requests ended with an unknown outcome, and the number of those
-    /// requests.
-    unknown: (Time, u32),
+    /// The loss of the client's connection, or `None` unless the client is trying to reconnect.
+    disconnect: Option<Disconnect>,
+    /// The last time at which a request ended without a response.
+    unanswered_at: Time,
+    /// The number of requests that ended without a response at `unanswered_at`.
+    unanswered_count: u32,
     /// The client's current locks and leadership terms, by path and fencing token.
     holds: BTreeMap<(ZPath, Zxid), Hold>,
 }
@@ -166,26 +196,49 @@ impl<'a> TimelineBuilder<'a> {
         let (at, who) = (event.time, event.process);
         match &event.kind {
             HistoryKind::Invoke { id, request } if is_create_or_delete(request) => {
-                self.changes.insert(*id, (at, request));
+                self.pending_creates_and_deletes.insert(
+                    *id,
+                    PendingCall {
+                        since: at,
+                        op: request,
+                    },
+                );
                 if is_scripted(*id) {
-                    self.pending.insert(*id, (at, request));
+                    self.pending_scripted.insert(
+                        *id,
+                        PendingCall {
+                            since: at,
+                            op: request,
+                        },
+                    );
                 }
             }
             HistoryKind::Invoke { id, request } => {
                 if matches!(request, Op::Check { .. }) {
-                    self.checks.insert(*id);
+                    self.pending_checks.insert(*id);
                 }
                 if is_scripted(*id) {
-                    self.pending.insert(*id, (at, request));
+                    self.pending_scripted.insert(
+                        *id,
+                        PendingCall {
+                            since: at,
+                            op: request,
+                        },
+                    );
                 }
             }
             HistoryKind::Ok {
                 id, result, zxid, ..
             } => {
-                if let Some((_, op)) = self.pending.get(id)
+                if let Some(&PendingCall { op, .. }) = self.pending_scripted.get(id)
                     && changes_data(op)
                 {
-                    self.written.push((at, *zxid, who, op));
+                    self.written.push(CompletedWrite {
+                        at,
+                        zxid: *zxid,
+                        client: who,
+                        op,
+                    });
                     let newest = self
                         .newest_written
                         .last()
@@ -198,25 +251,26 @@ impl<'a> TimelineBuilder<'a> {
             HistoryKind::Fail {
                 id, error, zxid, ..
             } => {
-                self.changes.remove(id);
-                if self.checks.remove(id) && *error == ErrorCode::Unimplemented {
+                self.pending_creates_and_deletes.remove(id);
+                if self.pending_checks.remove(id) && *error == ErrorCode::Unimplemented {
                     self.clients.entry(who).or_default().is_refused = true;
                 }
                 self.add_scripted_result(at, who, *id, Some(*zxid), || error.to_string());
             }
             HistoryKind::Info { id, error, .. } => {
-                self.changes.remove(id);
+                self.pending_creates_and_deletes.remove(id);
                 self.add_scripted_result(at, who, *id, None, || format!("no response, {error}"));
                 let client = self.clients.entry(who).or_default();
-                if client.unknown.0 != at {
-                    client.unknown = (at, 0);
+                if client.unanswered_at != at {
+                    client.unanswered_at = at;
+                    client.unanswered_count = 0;
                 }
-                client.unknown.1 += 1;
-                if let Some((lost_at, line)) = client.lost
-                    && lost_at == at
+                client.unanswered_count += 1;
+                if let Some(Disconnect { since, line }) = client.disconnect
+                    && since == at
                 {
                     self.lines[line].content =
-                        Content::Event(client.connection_lost_event(client.unknown.1));
+                        Content::Event(client.connection_lost_event(client.unanswered_count));
                 }
             }
             HistoryKind::Session { change } => {
@@ -252,16 +306,23 @@ impl<'a> TimelineBuilder<'a> {
     /// Tracks a successful create or delete. Adds an entry for an unscripted delete that takes a
     /// resource from another client.
     fn track_create_or_delete(&mut self, who: ProcessId, id: CallId, result: &Reply) {
-        let Some((since, op)) = self.changes.remove(&id) else {
+        let Some(PendingCall { since, op }) = self.pending_creates_and_deletes.remove(&id) else {
             return;
         };
         match (op, result) {
             (Op::Create { mode, .. }, Reply::Created { path, .. }) => {
-                self.creators
-                    .insert(path.clone(), (who, mode.is_ephemeral()));
+                let node = CreatedNode {
+                    creator: who,
+                    is_ephemeral: mode.is_ephemeral(),
+                };
+                self.nodes.insert(path.clone(), node);
             }
             (Op::Delete { path, .. }, _) => {
-                let Some((creator, is_ephemeral)) = self.creators.remove(path) else {
+                let Some(CreatedNode {
+                    creator,
+                    is_ephemeral,
+                }) = self.nodes.remove(path)
+                else {
                     return;
                 };
                 let client = self.clients.get(&creator);
@@ -307,7 +368,7 @@ impl<'a> TimelineBuilder<'a> {
     /// started count.
     fn missed_write(&self, who: ProcessId, since: Time, zxid: Zxid, read: &Op) -> Option<String> {
         let path: &str = read.path()?;
-        let is_seen = |change: &Op| match (read, change.path()) {
+        let affects_read = |change: &Op| match (read, change.path()) {
             (Op::GetChildren { .. }, Some(changed)) => parent_of(changed) == Some(path),
             (Op::GetData { .. } | Op::Exists { .. }, Some(changed)) => **changed == *path,
             _ => false,
@@ -316,10 +377,10 @@ impl<'a> TimelineBuilder<'a> {
             .newest_written
             .partition_point(|newest| *newest <= zxid);
         let mut written = self.written[seen..].iter().rev();
-        let (_, _, writer, change) = written
-            .find(|(at, written, _, change)| *at <= since && *written > zxid && is_seen(change))?;
+        let missed = written
+            .find(|write| write.at <= since && write.zxid > zxid && affects_read(write.op))?;
         let server = self.clients.get(&who)?.server?;
-        let (writer, change) = (self.display_name(*writer), describe_op(change));
+        let (writer, change) = (self.display_name(missed.client), describe_op(missed.op));
         Some(format!(
             "{server} was lagging and had not applied {writer}'s \"{change}\""
         ))
@@ -364,7 +425,7 @@ impl<'a> TimelineBuilder<'a> {
         response: impl Fn() -> String,
     ) {
         if is_scripted(id)
-            && let Some((since, op)) = self.pending.remove(&id)
+            && let Some(PendingCall { since, op }) = self.pending_scripted.remove(&id)
         {
             let (pending, when) = (describe_op(op), since.until(at));
             let mut what = format!("{pending}: {} ({when})", response());
@@ -403,7 +464,7 @@ impl<'a> TimelineBuilder<'a> {
                 client.is_refused = false;
                 let (server, read_only) = (*server, *read_only);
                 let first = !std::mem::replace(&mut client.had_session, true);
-                let after_us = client.lost.take().map(|(since, _)| at.since(since));
+                let after_us = client.disconnect.take().map(|lost| at.since(lost.since));
                 if *reattached {
                     let event = TimelineEvent::Reconnected {
                         server,
@@ -423,11 +484,11 @@ impl<'a> TimelineBuilder<'a> {
                 }
             }
             SessionChange::Disconnected => {
-                let unknown = match client.unknown {
-                    (when, count) if when == at => count,
-                    _ => 0,
+                let unanswered = match client.unanswered_at == at {
+                    true => client.unanswered_count,
+                    false => 0,
                 };
-                let loss = client.connection_lost_event(unknown);
+                let loss = client.connection_lost_event(unanswered);
                 let line = match has_crashed {
                     true => self.push_event(
                         at,
@@ -435,7 +496,7 @@ impl<'a> TimelineBuilder<'a> {
                         Topic::Death,
                         TimelineEvent::Crashed {
                             disk: None,
-                            in_flight: unknown,
+                            in_flight: unanswered,
                         },
                     ),
                     false => self.push_event(at, who, Topic::Connection, loss),
@@ -446,18 +507,18 @@ impl<'a> TimelineBuilder<'a> {
                         self.set_end(hold, HoldEnd::HolderCrashed);
                     }
                 } else {
-                    client.lost = Some((at, line));
+                    client.disconnect = Some(Disconnect { since: at, line });
                 }
             }
             SessionChange::Expired => {
-                client.lost = None;
+                client.disconnect = None;
                 let what = TimelineEvent::SessionExpired {
                     session: event.session,
                 };
                 self.push_event(at, who, Topic::Expiry, what);
             }
             SessionChange::AuthFailed => {
-                client.lost = None;
+                client.disconnect = None;
                 self.push_note(
                     at,
                     who,
@@ -467,7 +528,7 @@ impl<'a> TimelineBuilder<'a> {
             }
             SessionChange::Closed => {
                 client.had_session = true;
-                client.lost = None;
+                client.disconnect = None;
                 self.push_note(at, who, Topic::Turn, "closes its session");
             }
             SessionChange::WatchesSet { .. } | SessionChange::WatchesNamed(_) => {}
@@ -483,16 +544,16 @@ impl<'a> TimelineBuilder<'a> {
         };
         match event.step {
             RecipeStep::LockAcquired { token } | RecipeStep::ShareHeld { token, .. } => {
-                self.begin_hold(at, who, (object, token), HoldKind::Lock);
+                self.begin_hold(at, who, object, token, HoldKind::Lock);
             }
             RecipeStep::BarrierEntered { token, .. } => {
-                self.begin_hold(at, who, (object, token), HoldKind::Barrier);
+                self.begin_hold(at, who, object, token, HoldKind::Barrier);
             }
             RecipeStep::BarrierDone { token }
             | RecipeStep::LockReleased { token }
-            | RecipeStep::ShareEnded { token } => self.release_hold(at, who, (object, token)),
+            | RecipeStep::ShareEnded { token } => self.release_hold(at, who, object, token),
             RecipeStep::LockLost { token } => {
-                if let Some(hold) = self.take_hold(who, (object, token)) {
+                if let Some(hold) = self.take_hold(who, object, token) {
                     self.set_end(hold, HoldEnd::Lost);
                 }
                 self.push_event(at, who, Topic::RecipeLoss, lost(HoldKind::Lock));
@@ -506,14 +567,14 @@ impl<'a> TimelineBuilder<'a> {
                 self.push_event(at, who, Topic::RecipeLoss, event);
             }
             RecipeStep::LeaderElected { term } => {
-                self.begin_hold(at, who, (object, term), HoldKind::Leadership);
+                self.begin_hold(at, who, object, term, HoldKind::Leadership);
             }
             RecipeStep::LeaderResigned { term } => {
-                self.release_hold(at, who, (object, term));
+                self.release_hold(at, who, object, term);
                 if self
                     .clients
                     .get(&who)
-                    .is_some_and(|client| client.lost.is_some())
+                    .is_some_and(|client| client.disconnect.is_some())
                 {
                     self.push_event(at, who, Topic::RecipeLoss, lost(HoldKind::Leadership));
                 }
@@ -530,9 +591,9 @@ impl<'a> TimelineBuilder<'a> {
         }
     }
 
-    /// Adds the entry for a new hold. `what` is the held path and its fencing token.
-    fn begin_hold(&mut self, at: Time, who: ProcessId, what: (&ZPath, Zxid), kind: HoldKind) {
-        let (object, end) = (what.0.to_string(), HoldEnd::EndOfRun);
+    /// Adds the entry for a new hold on `path` with this fencing token.
+    fn begin_hold(&mut self, at: Time, who: ProcessId, path: &ZPath, token: Zxid, kind: HoldKind) {
+        let (object, end) = (path.to_string(), HoldEnd::EndOfRun);
         let line = self.push_event(
             at,
             who,
@@ -545,7 +606,7 @@ impl<'a> TimelineBuilder<'a> {
             session: client.session,
             line,
         };
-        client.holds.insert((what.0.clone(), what.1), hold);
+        client.holds.insert((path.clone(), token), hold);
         self.set_end(hold, self.end_of(hold, None));
     }
 
@@ -558,16 +619,16 @@ impl<'a> TimelineBuilder<'a> {
     }
 
     /// Ends a hold that its holder released.
-    fn release_hold(&mut self, at: Time, who: ProcessId, what: (&ZPath, Zxid)) {
-        if let Some(hold) = self.take_hold(who, what) {
+    fn release_hold(&mut self, at: Time, who: ProcessId, path: &ZPath, token: Zxid) {
+        if let Some(hold) = self.take_hold(who, path, token) {
             self.set_end(hold, self.end_of(hold, Some(at)));
         }
     }
 
-    /// Removes and returns the client's hold on `what`, a path and its fencing token.
-    fn take_hold(&mut self, who: ProcessId, what: (&ZPath, Zxid)) -> Option<Hold> {
+    /// Removes and returns the client's hold on `path` with this fencing token.
+    fn take_hold(&mut self, who: ProcessId, path: &ZPath, token: Zxid) -> Option<Hold> {
         let holds = &mut self.clients.entry(who).or_default().holds;
-        holds.remove(&(what.0.clone(), what.1))
+        holds.remove(&(path.clone(), token))
     }
 
     /// Returns how a hold ends. `until` is the time of its release, if there is one. An earlier

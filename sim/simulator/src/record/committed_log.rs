@@ -1,5 +1,6 @@
-//! Reconstructs a run's committed log from the leaders' notes (event reports). The history checks
-//! use the log as their *witness*: the order of writes against which they verify each response.
+//! Reconstructs a run's committed log from the leaders' notes. A *note* is an event that a server
+//! reports. The history checks use the log as their *witness*: the order of writes against which
+//! they verify each response.
 //!
 //! A transaction is captured when it is proposed. It commits when an established leader reports it,
 //! individually or as part of the epoch's initial history. A leader reports only the last committed

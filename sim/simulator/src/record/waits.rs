@@ -48,6 +48,17 @@ pub(crate) fn describe_wait(
     waits.describe(crashed)
 }
 
+/// Consecutive requests for the same path that failed with the same error.
+#[derive(Clone, Copy)]
+struct FailureStreak<'a> {
+    /// The latest request.
+    op: &'a Op,
+    error: ErrorCode,
+    count: u32,
+    /// The time of the first failure.
+    since: Time,
+}
+
 /// Tracks one client's waits, and the clients that could end them, in one pass over the history.
 #[derive(Default)]
 struct WaitTracker<'a> {
@@ -56,9 +67,8 @@ struct WaitTracker<'a> {
     /// The paths of the locks and elections that the client is waiting for, each with the start
     /// time of the wait and a phrase such as "for the lock".
     wanted: Lookup<&'a ZPath, (Time, &'a str)>,
-    /// The client's last request if it failed, as (request, number of consecutive failures, time of
-    /// the first failure, error).
-    last_failure: Option<(&'a Op, u32, Time, ErrorCode)>,
+    /// The client's latest failures, or `None` if its last response was not an error.
+    failures: Option<FailureStreak<'a>>,
     /// The client's watches that have not fired, with the time each was set.
     watched: Lookup<&'a ZPath, Time>,
     /// The holder of each lock or election, with the time at which it acquired it.
@@ -115,13 +125,20 @@ impl<'a> WaitTracker<'a> {
         let Some((_, op)) = self.pending.remove(&id) else {
             return;
         };
-        self.last_failure = error.map(|error| match self.last_failure {
-            Some((last, times, since, last_error))
-                if last_error == error && last.path() == op.path() =>
-            {
-                (op, times + 1, since, error)
+        self.failures = error.map(|error| match self.failures {
+            Some(streak) if streak.error == error && streak.op.path() == op.path() => {
+                FailureStreak {
+                    op,
+                    count: streak.count + 1,
+                    ..streak
+                }
             }
-            _ => (op, 1, at, error),
+            _ => FailureStreak {
+                op,
+                error,
+                count: 1,
+                since: at,
+            },
         });
         let watched = match op {
             Op::GetData { path, watch: true }
@@ -193,11 +210,19 @@ impl<'a> WaitTracker<'a> {
                 is_watch: false,
             });
         }
-        if let Some((op, times @ POLLING_FAILURES_MIN.., since, last_error)) = self.last_failure {
+        if let Some(streak) = self.failures
+            && streak.count >= POLLING_FAILURES_MIN
+        {
+            let FailureStreak {
+                op,
+                error,
+                count,
+                since,
+            } = streak;
             return Some(Wait {
                 since,
                 what: format!(
-                    "has retried \"{}\" since {since}, and failed {times} times with {last_error}",
+                    "has retried \"{}\" since {since}, and failed {count} times with {error}",
                     describe_op(op)
                 ),
                 blocker: self.describe_creator(op.path(), crashed),

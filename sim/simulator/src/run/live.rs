@@ -1,6 +1,8 @@
-//! Runs with external clients, either live or replayed. The *driver*, which is the caller's
-//! closure, supplies inputs and advances virtual time. The run's *record* (its inputs, history and
-//! timeline) is kept in memory and has a size limit.
+//! Runs with external clients, either live or replayed. The caller passes a closure, called the
+//! *driver*, that supplies inputs and advances virtual time.
+//!
+//! The run's *record* consists of its inputs, history and timeline. The record is kept in memory
+//! and has a size limit.
 
 use crate::environment::external::{
     ConnectionId, ExternalInput, ExternalOutput, ExternalSettings, ProgramOrder, RecordedInputs,
@@ -188,7 +190,7 @@ impl<'a> Live<'a> {
 
     /// Whether no fault is active and all servers are up, serving and at the same zxid.
     pub fn is_calm(&self) -> bool {
-        self.simulator.is_calm()
+        self.simulator.is_fault_free_and_converged()
     }
 
     /// Whether `session` is open according to the committed log.

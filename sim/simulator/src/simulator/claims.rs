@@ -6,7 +6,7 @@
 //! `claim.rs` in `zabsim-types` describes the design.
 
 use super::{Simulator, record_size};
-use crate::record::trace::{Entry, Place};
+use crate::record::trace::{Actor, Entry};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use zabsim_types::text::quoted;
@@ -163,11 +163,11 @@ impl Simulator {
             grace_us,
             line,
         };
-        let place = match who {
-            Claimant::Client(_) => Place::Client(process.0),
-            Claimant::Named(_) => Place::Simulator,
+        let actor = match who {
+            Claimant::Client(_) => Actor::Client(process.0),
+            Claimant::Named(_) => Actor::Simulator,
         };
-        self.record(place, &Entry::Claim(&claim));
+        self.record(actor, &Entry::Claim(&claim));
         self.records.history.push(HistoryEvent {
             time: self.now,
             process,
@@ -318,8 +318,8 @@ impl Simulator {
         match &self.clients[client].external {
             None => Some(Claimant::Client(client)),
             Some(external) => {
-                let place = external.program?.0 as usize - 1;
-                let program = self.external.as_ref()?.programs.get(place)?;
+                let actor = external.program?.0 as usize - 1;
+                let program = self.external.as_ref()?.programs.get(actor)?;
                 Some(Claimant::Named(program.name().clone()))
             }
         }

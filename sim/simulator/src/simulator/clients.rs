@@ -1,6 +1,6 @@
-//! Event handlers for simulated clients. Each client has a session state machine and may run an
-//! async *program*, which talks to the session through a *port*. The handlers step the sessions,
-//! run the programs and record the history of operations.
+//! Event handlers for simulated clients. Each client has a session state machine, and may run async
+//! code called its *program*. A *port* is the channel between the program and the session. The
+//! handlers step the sessions, run the programs and record the history of operations.
 
 use super::Simulator;
 use super::claims::Claimant;
@@ -10,7 +10,7 @@ use crate::environment::executor::Outcome;
 use crate::environment::network::{Arrival, Item, LinkKind, Node, Termination};
 use crate::faults::EventKind;
 use crate::plan::{FIRST_SCRIPTED_CALL, scripted_call};
-use crate::record::trace::{Entry, Place, ProcessEvent};
+use crate::record::trace::{Actor, Entry, ProcessEvent};
 use zabsim_client::{Command, Effect, Input, Outcome as CallOutcome};
 use zabsim_collections::CompactSort;
 use zabsim_types::{
@@ -28,8 +28,8 @@ fn client_clock() -> Clock {
 
 impl Simulator {
     /// Returns the client's identity in the trace.
-    fn client_place(&self, client: usize) -> Place {
-        Place::Client(self.clients[client].id.0)
+    fn client_actor(&self, client: usize) -> Actor {
+        Actor::Client(self.clients[client].id.0)
     }
 
     /// Passes an input to a client's session, or queues it while the client is paused. `link` is
@@ -93,7 +93,7 @@ impl Simulator {
 
     /// Passes an input to the session state machine and performs the resulting effects.
     fn step_client(&mut self, client: usize, input: Input) {
-        self.record(self.client_place(client), &Entry::ClientInput(&input));
+        self.record(self.client_actor(client), &Entry::ClientInput(&input));
         let mut effects = std::mem::take(&mut self.client_effects);
         let process = &mut self.clients[client];
         process.port.set_now(self.now);
@@ -111,7 +111,7 @@ impl Simulator {
     }
 
     fn perform_client_effect(&mut self, client: usize, effect: Effect) {
-        self.record(self.client_place(client), &Entry::ClientEffect(&effect));
+        self.record(self.client_actor(client), &Entry::ClientEffect(&effect));
         let node = self.client_node(client);
         match effect {
             Effect::Connect { server } => {
@@ -150,7 +150,7 @@ impl Simulator {
                     },
                 );
             }
-            Effect::Complete { call, outcome } => self.complete(client, call, outcome),
+            Effect::Complete { call, outcome } => self.complete_call(client, call, outcome),
             Effect::Event { zxid, conn, event } => {
                 if !event.kind.is_local() {
                     let kind = HistoryKind::Watch {
@@ -191,7 +191,7 @@ impl Simulator {
     }
 
     /// Records a request's outcome in the history and passes it to the program or script.
-    pub(super) fn complete(&mut self, client: usize, call: CallId, outcome: CallOutcome) {
+    pub(super) fn complete_call(&mut self, client: usize, call: CallId, outcome: CallOutcome) {
         let process = &mut self.clients[client];
         let id = process.history_id(call);
         process.open_calls.retain(|open| *open != id);
@@ -268,10 +268,8 @@ impl Simulator {
         {
             self.queue.push(
                 self.now,
-                Event::Wake {
+                Event::ReopenSession {
                     client: client as u32,
-                    incarnation: 0,
-                    sleeper: REOPEN_SLEEP_ID,
                 },
             );
         }
@@ -340,7 +338,7 @@ impl Simulator {
                 );
             }
             let mut from = 0;
-            while let Some(client) = self.calling.next(from) {
+            while let Some(client) = self.clients_with_commands.next(from) {
                 self.perform_commands(client as usize);
                 from = client + 1;
             }
@@ -403,13 +401,12 @@ impl Simulator {
             Command::Move { to } => self.client_input(client, None, Input::Move { to }),
             Command::Sleep { sleeper, micros } => {
                 self.record(
-                    self.client_place(client),
+                    self.client_actor(client),
                     &Entry::Command(&Command::Sleep { sleeper, micros }),
                 );
-                let event = Event::Wake {
+                let event = Event::WakeClient {
                     client: client as u32,
-                    incarnation: 0,
-                    sleeper: u32::try_from(sleeper).expect("fewer than 2³² sleeps"),
+                    sleep_id: u32::try_from(sleeper).expect("fewer than 2³² sleeps"),
                 };
                 self.queue.push(self.now.plus(micros), event);
             }
@@ -417,7 +414,7 @@ impl Simulator {
             Command::CancelSleep { .. } => {}
             Command::Record(event) => {
                 self.record(
-                    self.client_place(client),
+                    self.client_actor(client),
                     &Entry::Command(&Command::Record(event.clone())),
                 );
                 self.record_history(client, HistoryKind::Recipe(event));
@@ -443,31 +440,42 @@ impl Simulator {
         self.client_input(client, None, Input::Submit { call, op });
     }
 
-    /// Ends the program's sleep with the ID `sleeper`, or queues the wake-up while the client is
-    /// paused.
-    pub(super) fn wake_sleeper(&mut self, client: usize, sleeper: u32) {
+    /// Ends one of the program's sleeps, or queues the wake-up while the client is paused.
+    pub(super) fn wake_client(&mut self, client: usize, sleep_id: u32) {
         let process = &mut self.clients[client];
         if !process.alive {
             return;
         }
         if process.pause_count > 0 {
-            process.inbox.push_back(DeferredEvent::Wake { sleeper });
-            return;
-        }
-        if sleeper == REOPEN_SLEEP_ID {
-            self.client_input(client, None, Input::Open);
+            process.inbox.push_back(DeferredEvent::Wake { sleep_id });
             return;
         }
         process.port.set_now(self.now);
-        process.port.fire(u64::from(sleeper));
-        self.record(self.client_place(client), &Entry::Woken(u64::from(sleeper)));
+        process.port.fire(u64::from(sleep_id));
+        self.record(
+            self.client_actor(client),
+            &Entry::Woken(u64::from(sleep_id)),
+        );
         self.has_runnable_tasks = true;
+    }
+
+    /// Opens a new session for a client, or queues that action while the client is paused.
+    pub(super) fn reopen_session(&mut self, client: usize) {
+        let process = &mut self.clients[client];
+        if !process.alive {
+            return;
+        }
+        if process.pause_count > 0 {
+            process.inbox.push_back(DeferredEvent::ReopenSession);
+            return;
+        }
+        self.client_input(client, None, Input::Open);
     }
 
     /// Schedules a scripted operation.
     pub(super) fn schedule_op(&mut self, at: Time, op: usize) {
         self.ops_due += 1;
-        self.queue.push(at, Event::Op { op: op as u32 });
+        self.queue.push(at, Event::ScriptedOp { op: op as u32 });
     }
 
     /// Submits a scripted operation that is due.
@@ -522,7 +530,7 @@ impl Simulator {
         process.probe = None;
         process.port.kill();
         let id = process.id;
-        self.record(Place::Client(id.0), &Entry::Process(ProcessEvent::Crashes));
+        self.record(Actor::Client(id.0), &Entry::Process(ProcessEvent::Crashes));
         self.executor.kill(id.0);
         self.end_claims_of(&Claimant::Client(client));
         // Dropping the client's tasks may have woken others.
@@ -554,7 +562,7 @@ impl Simulator {
         }
         self.clients[client].pause_count += 1;
         self.record(
-            self.client_place(client),
+            self.client_actor(client),
             &Entry::Process(ProcessEvent::Pauses),
         );
     }
@@ -568,7 +576,7 @@ impl Simulator {
             self.end_unaware_span(&Claimant::Client(client));
         }
         self.record(
-            self.client_place(client),
+            self.client_actor(client),
             &Entry::Process(ProcessEvent::Resumes),
         );
         while self.clients[client].pause_count == 0 {
@@ -577,7 +585,8 @@ impl Simulator {
                     self.client_input(client, link, input);
                 }
                 Some(DeferredEvent::Timer { generation }) => self.client_timer(client, generation),
-                Some(DeferredEvent::Wake { sleeper }) => self.wake_sleeper(client, sleeper),
+                Some(DeferredEvent::Wake { sleep_id }) => self.wake_client(client, sleep_id),
+                Some(DeferredEvent::ReopenSession) => self.reopen_session(client),
                 Some(DeferredEvent::Op { op }) => self.submit_scripted_op(op),
                 None => break,
             }
@@ -601,9 +610,6 @@ impl Simulator {
 /// Maximum number of times that programs may be run at one instant of virtual time. Without a
 /// limit, a program that retries a failed request without waiting would stop virtual time.
 const ROUNDS_MAX: u32 = 10_000;
-
-/// A sleep ID that no program uses. A wake-up with this ID reopens the client's session.
-const REOPEN_SLEEP_ID: u32 = u32::MAX;
 
 /// Sorts the lists in a result whose order ZooKeeper leaves unspecified.
 pub fn put_in_order(result: &mut OpResult) {

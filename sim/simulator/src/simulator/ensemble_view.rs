@@ -1,5 +1,4 @@
-//! The view of the servers from which the nemesis (the fault injector) resolves targets such as
-//! "the leader".
+//! The view of the servers from which the fault injector resolves targets such as "the leader".
 
 use crate::environment::membership::MembershipHistory;
 use crate::environment::server_process::ServerProcess;

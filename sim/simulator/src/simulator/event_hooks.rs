@@ -130,7 +130,7 @@ impl Simulator {
         if self.observations.is_multiple_of(SAMPLE_INTERVAL) {
             let start = real_time::now();
             self.checks.observe(self.now, id, observed);
-            self.sampled_ns += (start.elapsed().as_nanos() as u64).min(SAMPLE_NS_MAX);
+            self.sampled_checks_ns += (start.elapsed().as_nanos() as u64).min(SAMPLE_NS_MAX);
         } else {
             self.checks.observe(self.now, id, observed);
         }
@@ -309,7 +309,7 @@ impl Simulator {
             process.id,
             process.disk.durable(),
         );
-        self.full_checks_ns += start.elapsed().as_nanos() as u64;
+        self.disk_checks_ns += start.elapsed().as_nanos() as u64;
         self.violated |= self.checks.is_violated();
     }
 
@@ -336,7 +336,7 @@ impl Simulator {
 
     /// Estimates the real time spent in step checks, in nanoseconds.
     pub(crate) fn checks_ns(&self) -> u64 {
-        self.sampled_ns * SAMPLE_INTERVAL + self.full_checks_ns
+        self.sampled_checks_ns * SAMPLE_INTERVAL + self.disk_checks_ns
     }
 }
 

@@ -96,7 +96,7 @@ enum PendingFrame {
         /// lost.
         call: Option<CallId>,
         /// Whether the request is a `closeSession`.
-        closes: bool,
+        closes_session: bool,
         /// Whether the request relays a SASL token to a real server.
         is_sasl: bool,
     },

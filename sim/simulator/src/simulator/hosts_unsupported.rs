@@ -57,7 +57,7 @@ impl Simulator {
     pub(crate) fn finish_programs(&mut self) {}
     pub(super) fn arrive_at_session_closer(&mut self, _: Arrival) {}
     pub(super) fn schedule_hosts(&mut self) {}
-    pub(super) fn exchange_due(&mut self) {}
+    pub(super) fn program_delivery_due(&mut self) {}
     pub(super) fn order_host(&mut self, _: usize, _: HostOrder) {}
     pub(super) fn move_host(&mut self, _: usize) {}
     pub(super) fn impair_host_path(&mut self, _: u32, _: (usize, usize), _: Impairment) {}

@@ -1,14 +1,15 @@
 //! The simulator's state and event loop.
 //!
-//! Each event is handled to completion before the next: a process receives an input, its *effects*
-//! (such as sends and disk writes) are performed one by one, and woken client programs run until
-//! they block. A process can crash between any two effects.
+//! The simulator handles each event to completion before it takes the next. A process receives an
+//! input and produces *effects*, such as sends and disk writes. The simulator performs the effects
+//! one by one, and the process can crash between any two. Any client programs that woke up then run
+//! until they block.
 //!
-//! Each effect is first added to the trace. It is then passed to the *nemesis*, which may fire a
-//! fault, and to the *step checks*, which verify the protocol's invariants. Finally, it is
-//! performed.
+//! Before it performs an effect, the simulator adds the effect to the trace and passes it to two
+//! observers. The *nemesis* may fire a fault. The *step checks* verify the protocol's invariants.
 //!
-//! Faults fire during the *safety phase*, which ends when the *heal* undoes them all.
+//! Faults fire only during the *safety phase*. That phase ends with the *heal*, which undoes all
+//! faults.
 
 mod backend;
 mod built_in_backend;
@@ -48,7 +49,7 @@ use crate::environment::client_process::ClientProcess;
 use crate::environment::event_queue::{Event, Queue};
 use crate::environment::executor::{BoxFuture, Executor, StepCounter, guarded};
 use crate::environment::membership::MembershipHistory;
-use crate::environment::network::{Arrival, Item, LinkKind, Net, Node};
+use crate::environment::network::{Arrival, Net, Node};
 use crate::environment::program::{Program, ProgramContext, Stopping};
 use crate::environment::scripted_ops::ScriptedOps;
 use crate::environment::server_process::{STAGES, ServerProcess, Software};
@@ -58,13 +59,13 @@ use crate::plan::random::Stream;
 use crate::plan::{Plan, quorum_config};
 use crate::record::committed_log::Log;
 use crate::record::recording::Recorder;
-use crate::record::trace::{Entry, Place, Trace};
+use crate::record::trace::{Actor, Entry, Trace};
 use crate::simulator::test_requests::Mailbox;
 use claims::Claims;
 use external::External;
 use faults::Injection;
 use std::collections::{BTreeMap, VecDeque};
-use test_driver::{TEST_CLIENT_INDEX, TestDriver};
+use test_driver::TestDriver;
 use zabsim_client::{Port, ReadyList, Session};
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_invariants::Checks;
@@ -89,7 +90,7 @@ pub(crate) struct Records {
     pub(crate) fault_periods: fault_periods::FaultPeriods,
     /// The faults that were skipped, with the reasons.
     pub(crate) refused: Vec<RefusalRecord>,
-    /// How often each coverage mark (a named, rarely executed code path) was reached.
+    /// How often each coverage mark was reached. A mark names a rarely executed code path.
     pub(crate) reached: BTreeMap<&'static str, u64>,
     pub(crate) timeline: Vec<TimelineEntry>,
 }
@@ -134,8 +135,8 @@ pub(crate) struct Simulator {
     voters: Vec<ServerId>,
     /// The servers that are not in `voters`.
     non_voters: Vec<ServerId>,
-    /// Every injection (one firing of a fault) so far, including those that have ended. An
-    /// injection's number is its index.
+    /// Every injection so far, including those that have ended. An injection is one firing of a
+    /// fault, and its number is its index here.
     injections: Vec<Injection>,
     /// The plan indexes of the faults that are waiting for a target, with the time at which each
     /// was due.
@@ -149,7 +150,7 @@ pub(crate) struct Simulator {
     /// The time of the last disturbance, such as a fault, restart or role change.
     disturbed_at: Time,
     /// The server whose effects are being performed, if any.
-    stepping: Option<usize>,
+    stepping_server: Option<usize>,
     /// Whether a step check has failed.
     pub(crate) violated: bool,
     /// The message of a panic or fatal simulation error, if there was one.
@@ -171,10 +172,11 @@ pub(crate) struct Simulator {
     pub(crate) log: Log,
     /// Number of observations passed to the step checks.
     observations: u64,
-    /// The real time that the step checks spent on the sample of observations that was timed.
-    sampled_ns: u64,
+    /// The real time that the step checks spent on the observations that were timed, in
+    /// nanoseconds. Only a sample of the observations is timed.
+    sampled_checks_ns: u64,
     /// The real time spent on checking disk contents.
-    full_checks_ns: u64,
+    disk_checks_ns: u64,
     /// The implementation of the servers.
     pub(crate) backend: &'static dyn backend::ServerBackend,
     /// Creates the state machine and the initial files of each server.
@@ -186,7 +188,7 @@ pub(crate) struct Simulator {
     /// A reusable buffer for a client program's commands.
     commands: Vec<zabsim_client::Command>,
     /// The clients whose programs have pending commands.
-    calling: ReadyList,
+    clients_with_commands: ReadyList,
     /// A test's raw connections, by link.
     pub(crate) raw_connections: BTreeMap<u32, Mailbox>,
     /// The connections that the simulator opened to close a session on a real server, by link
@@ -268,7 +270,7 @@ impl Simulator {
             healed: false,
             healed_at: Time::ZERO,
             disturbed_at: Time::ZERO,
-            stepping: None,
+            stepping_server: None,
             violated: false,
             panicked: None,
             limitation: None,
@@ -279,14 +281,14 @@ impl Simulator {
             claims: Claims::default(),
             log: Log::default(),
             observations: 0,
-            sampled_ns: 0,
-            full_checks_ns: 0,
+            sampled_checks_ns: 0,
+            disk_checks_ns: 0,
             backend: &built_in_backend::BuiltInBackend,
             software,
             server_effects: Vec::new(),
             client_effects: Vec::new(),
             commands: Vec::new(),
-            calling: ReadyList::default(),
+            clients_with_commands: ReadyList::default(),
             test_driver: None,
             is_recorded: true,
             checks_invariants: true,
@@ -301,12 +303,12 @@ impl Simulator {
         for _ in 0..simulator.plan.clients {
             simulator.new_client();
         }
-        for (at, op) in simulator.nemesis.ops_at() {
+        for (at, op) in simulator.nemesis.timed_ops() {
             simulator.schedule_op(at, op);
         }
-        for (at, fault) in simulator.nemesis.timed() {
+        for (at, fault) in simulator.nemesis.timed_faults() {
             let fault = fault as u32;
-            simulator.queue.push(at, Event::Inject { fault });
+            simulator.queue.push(at, Event::FireFault { fault });
         }
         simulator
     }
@@ -351,7 +353,7 @@ impl Simulator {
         .with_first_xid(self.plan.ensemble.first_xid);
         let port = Port::new(guid_seed);
         port.set_injected_bugs(self.plan.bugs);
-        port.call_by(&self.calling, client as u32);
+        port.call_by(&self.clients_with_commands, client as u32);
         self.clients.push(ClientProcess {
             id: ProcessId(client as u32 + 1),
             session,
@@ -449,13 +451,13 @@ impl Simulator {
     /// Dispatches an event to its handler, and then runs the programs that it woke.
     fn handle(&mut self, event: Event) {
         match event {
-            Event::Link { link, direction } => self.link_due(link, direction),
+            Event::LinkArrival { link, direction } => self.link_due(link, direction),
             Event::ConnectTimeout { link } => {
-                if let Some((from, to, kind)) = self.net.connect_timeout(link) {
-                    self.connect_failed(link, from, to, kind);
+                if let Some(refusal) = self.net.connect_timeout(link) {
+                    self.deliver_arrival(refusal);
                 }
             }
-            Event::Datagram { slot } => {
+            Event::DatagramArrival { slot } => {
                 if let Some(datagram) = self.net.take_datagram(slot) {
                     self.record_vote_arrival(&datagram);
                     let from = self.servers[datagram.from as usize].id;
@@ -466,12 +468,12 @@ impl Simulator {
                     self.server_input(datagram.to as usize, zabsim_server::Input::Zab(input));
                 }
             }
-            Event::Timer {
+            Event::ServerTimer {
                 server,
                 timer,
                 generation,
             } => self.server_timer(usize::from(server), timer, generation),
-            Event::Stage {
+            Event::RunStage {
                 server,
                 stage,
                 incarnation,
@@ -481,7 +483,7 @@ impl Simulator {
                     self.server_input(usize::from(server), zabsim_server::Input::Run(stage));
                 }
             }
-            Event::Disk {
+            Event::DiskCompletion {
                 server,
                 incarnation,
             } => {
@@ -493,7 +495,7 @@ impl Simulator {
                     self.server_input(usize::from(server), zabsim_server::Input::Zab(input));
                 }
             }
-            Event::Start {
+            Event::RestartServer {
                 server,
                 incarnation,
             } => {
@@ -505,8 +507,8 @@ impl Simulator {
             // A replay has no events for the hosts of programs. Return early for those events, so
             // that the code after this `match` runs equally often in the original run and in a
             // replay.
-            Event::Exchange => return self.exchange_due(),
-            Event::Host { host } => {
+            Event::DeliverToPrograms => return self.program_delivery_due(),
+            Event::AdvanceHost { host } => {
                 if !self.host_due(host as usize) {
                     return;
                 }
@@ -514,18 +516,13 @@ impl Simulator {
             Event::ClientTimer { client, generation } => {
                 self.client_timer(client as usize, generation);
             }
-            Event::Wake {
-                client: TEST_CLIENT_INDEX,
-                sleeper,
-                ..
-            } => self.wake_test(sleeper),
-            Event::Wake {
-                client, sleeper, ..
-            } => self.wake_sleeper(client as usize, sleeper),
-            Event::Op { op } => self.scripted_op_due(op as usize),
-            Event::Inject { fault } => self.fire_fault(fault as usize, Ends::default()),
-            Event::Undo { injection } => self.undo(injection as usize),
-            Event::Continue { injection, step } => self.continue_injection(injection, step),
+            Event::WakeClient { client, sleep_id } => self.wake_client(client as usize, sleep_id),
+            Event::ReopenSession { client } => self.reopen_session(client as usize),
+            Event::WakeTest { request_id } => self.wake_test(request_id),
+            Event::ScriptedOp { op } => self.scripted_op_due(op as usize),
+            Event::FireFault { fault } => self.fire_fault(fault as usize, Ends::default()),
+            Event::EndFault { injection } => self.undo(injection as usize),
+            Event::ContinueFault { injection, step } => self.continue_injection(injection, step),
             Event::CloseDuplicate { link } => self.close_duplicate(link),
         }
         self.end_claims_with_sessions();
@@ -547,25 +544,16 @@ impl Simulator {
             .net
             .arrive(&mut self.queue, self.now, link, direction, alive);
         if let Some(arrival) = arrival {
-            match arrival.to < self.servers.len() as u32 {
-                true => self.backend.deliver(self, arrival),
-                false => self.arrive_at_client(arrival),
-            }
+            self.deliver_arrival(arrival);
         }
     }
 
-    /// Handles a connect timeout by delivering a refusal to the initiator `from`.
-    fn connect_failed(&mut self, link: u32, from: Node, to: Node, kind: LinkKind) {
-        let refused = Arrival {
-            link,
-            kind,
-            from: to,
-            to: from,
-            item: Item::Refused,
-        };
-        match from < self.servers.len() as u32 {
-            true => self.backend.deliver(self, refused),
-            false => self.arrive_at_client(refused),
+    /// Passes an item that has arrived to the server or client that receives it.
+    #[inline]
+    fn deliver_arrival(&mut self, arrival: Arrival) {
+        match arrival.to < self.servers.len() as u32 {
+            true => self.backend.deliver(self, arrival),
+            false => self.arrive_at_client(arrival),
         }
     }
 
@@ -583,10 +571,10 @@ impl Simulator {
 
     /// Adds an entry to the trace, and to the diagram if one is recorded.
     #[inline]
-    fn record(&mut self, place: Place, entry: &Entry<'_>) {
-        self.trace.record(self.now, place, entry);
+    fn record(&mut self, actor: Actor, entry: &Entry<'_>) {
+        self.trace.record(self.now, actor, entry);
         if self.recorder.is_some() {
-            self.feed_recorder(place, entry);
+            self.feed_recorder(actor, entry);
         }
     }
 }

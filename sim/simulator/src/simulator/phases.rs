@@ -1,5 +1,5 @@
-//! The end of a run: healing (undoing) all faults, testing for completion, and explaining why a run
-//! is stuck.
+//! The end of a run. This module performs the *heal*, which undoes all faults. It also tests
+//! whether the run is complete, and explains why a run is stuck.
 
 use super::ensemble_view::leader_of;
 use super::{Simulator, new_checks};
@@ -368,7 +368,7 @@ impl Simulator {
     }
 
     /// Whether no fault is active and all servers are up, serving and at the same zxid.
-    pub(crate) fn is_calm(&self) -> bool {
+    pub(crate) fn is_fault_free_and_converged(&self) -> bool {
         let Some(leader) = self.established_leader() else {
             return false;
         };

@@ -9,7 +9,7 @@ use crate::environment::external::{ConnectionId, ProgramEnd, ProgramEvent, Progr
 use crate::environment::host_event::{HostEvent, Impairment};
 use crate::environment::network::Node;
 use crate::plan::programs::Lapse;
-use crate::record::trace::{Entry, Place, describe_program_event};
+use crate::record::trace::{Actor, Entry, describe_program_event};
 use crate::simulator::Finding;
 use std::sync::Arc;
 use zabsim_types::cause::{Cause, Diagnosis, LastOutput, without_copy_number};
@@ -19,7 +19,7 @@ use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{ClaimEnd, ProcessId, ProgramId, Time};
 
 /// A program that fails this many times after all faults have ended is in a crash loop. A restart
-/// then no longer clears `ProgramProcess::failing`.
+/// then no longer clears `ProgramProcess::last_failure`.
 const FAILURES_MAX: u32 = 3;
 
 /// The state of one copy of an unmodified program.
@@ -34,12 +34,12 @@ pub(crate) struct ProgramProcess {
     /// Whether the program has communicated with another program or host.
     has_peers: bool,
     /// The program's first `NeverReady`, `NotRunning` or `NotFinished` event, with its time.
-    unmet: Option<(Time, HostEvent)>,
+    unmet_requirement: Option<(Time, HostEvent)>,
     /// When and how the program ended permanently, or `None` if it has not.
-    end: Option<Ended>,
+    end: Option<Exit>,
     /// When and how the program last failed. A restart clears this, unless `failures_since_heal`
     /// has reached `FAILURES_MAX`.
-    failing: Option<Ended>,
+    last_failure: Option<Exit>,
     /// The last lines that the program printed since its latest start.
     output: LastOutput,
     /// Number of failures since all faults ended.
@@ -48,8 +48,14 @@ pub(crate) struct ProgramProcess {
     pub(super) faults: ActiveFaults,
 }
 
-/// When and how a program ended, and the normalized error that it printed.
-type Ended = (Time, ProgramEnd, String);
+/// When and how a program's processes ended.
+#[derive(Debug)]
+struct Exit {
+    at: Time,
+    how: ProgramEnd,
+    /// The error that the program printed, in normalized form.
+    error: String,
+}
 
 /// The faults that are active on a program.
 #[derive(Debug, Default)]
@@ -141,19 +147,27 @@ impl Simulator {
                 program.has_started = true;
                 program.output = LastOutput::default();
                 if program.failures_since_heal < FAILURES_MAX {
-                    program.failing = None;
+                    program.last_failure = None;
                 }
                 Topic::Process
             }
             ProgramEvent::Stops(end) => {
                 if !program.is_crashed() {
-                    program.failing = Some((now, end.clone(), program.output.error(now)));
+                    program.last_failure = Some(Exit {
+                        at: now,
+                        how: end.clone(),
+                        error: program.output.error(now),
+                    });
                     program.failures_since_heal += u32::from(is_healed);
                 }
                 Topic::Process
             }
             ProgramEvent::Ends(end) => {
-                program.end = Some((now, end.clone(), program.output.error(now)));
+                program.end = Some(Exit {
+                    at: now,
+                    how: end.clone(),
+                    error: program.output.error(now),
+                });
                 Topic::Process
             }
             ProgramEvent::Claims {
@@ -185,7 +199,7 @@ impl Simulator {
             }
             _ => self.log_text(topic, name, summary),
         }
-        self.record(Place::Program(id.0), &Entry::Program(event));
+        self.record(Actor::Program(id.0), &Entry::Program(event));
         if matches!(event, ProgramEvent::Ends(_) | ProgramEvent::Stops(_)) {
             self.end_claims_of(&claimant);
         }
@@ -228,9 +242,9 @@ impl Simulator {
             });
             // Unschedule the timed faults. `HostEvent::AllReady` schedules them again.
             if delays_faults {
-                self.nemesis.hold();
+                self.nemesis.suspend_triggers();
                 self.queue
-                    .retain(|event| !matches!(event, Event::Inject { .. }));
+                    .retain(|event| !matches!(event, Event::FireFault { .. }));
             }
             return;
         }
@@ -259,18 +273,18 @@ impl Simulator {
             }
             HostEvent::AllReady => {
                 self.log_text(Topic::Phase, "", summary);
-                self.nemesis.release(now);
-                for (at, fault) in self.nemesis.timed() {
+                self.nemesis.resume_triggers(now);
+                for (at, fault) in self.nemesis.timed_faults() {
                     self.queue.push(
                         at,
-                        Event::Inject {
+                        Event::FireFault {
                             fault: fault as u32,
                         },
                     );
                 }
             }
             HostEvent::NeverReady | HostEvent::NotRunning | HostEvent::NotFinished => {
-                program.unmet.get_or_insert((now, event));
+                program.unmet_requirement.get_or_insert((now, event));
                 self.log_event(
                     Topic::Process,
                     name,
@@ -278,7 +292,7 @@ impl Simulator {
                 );
             }
         }
-        self.record(Place::Program(id.0), &Entry::Program(recorded));
+        self.record(Actor::Program(id.0), &Entry::Program(recorded));
     }
 
     /// Returns the verdict and violation for the first program that was not ready, not running or
@@ -287,7 +301,7 @@ impl Simulator {
         let unmet = self
             .programs()
             .iter()
-            .filter_map(|program| Some((program.unmet.as_ref()?, program)));
+            .filter_map(|program| Some((program.unmet_requirement.as_ref()?, program)));
         let ((at, event), program) = unmet.min_by_key(|((at, _), _)| *at)?;
         let (verdict, code) = match event {
             HostEvent::NeverReady => (Verdict::Stuck, "never-ready"),
@@ -402,28 +416,28 @@ impl Simulator {
         let ended = programs.iter().enumerate().filter_map(|(index, program)| {
             // A program that still restarts after failures counts as failed if it never reached a
             // server or another host.
-            let unrecovered = (program.failing.as_ref())
+            let unrecovered = (program.last_failure.as_ref())
                 .filter(|_| !program.has_peers && self.clients_of(index).is_empty());
-            let (at, end, error) = program.end.as_ref().or(unrecovered)?;
-            (*end != ProgramEnd::Exited(0)).then_some((at, program, end, error))
+            let exit = program.end.as_ref().or(unrecovered)?;
+            (exit.how != ProgramEnd::Exited(0)).then_some((program, exit))
         });
-        let (at, program, end, error) = ended.clone().min_by_key(|(at, ..)| **at)?;
-        let verdict = match end {
+        let (program, exit) = ended.clone().min_by_key(|(_, exit)| exit.at)?;
+        let verdict = match exit.how {
             ProgramEnd::Hung(_) => Verdict::Stuck,
             _ => Verdict::Crashed,
         };
-        let ending = describe_program_event(&ProgramEvent::Ends(end.clone()));
+        let ending = describe_program_event(&ProgramEvent::Ends(exit.how.clone()));
         let again = match program.end {
             Some(_) => "",
             None => "; despite restarts, it never connected to a server or another host",
         };
         let violation = Violation {
             check: PROGRAM_CHECK.to_string(),
-            at_ms: at.as_ms(),
+            at_ms: exit.at.as_ms(),
             message: format!("{} {ending}{again}", program.name),
         };
-        let all = ended.map(|(_, program, end, error)| failure_cause(&program.name, end, error));
-        let mut cause = failure_cause(&program.name, end, error).with_other_causes(all);
+        let all = ended.map(|(program, exit)| failure_cause(&program.name, exit));
+        let mut cause = failure_cause(&program.name, exit).with_other_causes(all);
         cause
             .context
             .insert("process".into(), program.name.to_string());
@@ -431,9 +445,10 @@ impl Simulator {
     }
 }
 
-/// Returns the failure cause for a program that ended with `end` after it printed `error`.
-fn failure_cause(name: &str, end: &ProgramEnd, error: &str) -> Cause {
-    let cause = match end {
+/// Returns the failure cause for the exit of the program `name`.
+fn failure_cause(name: &str, exit: &Exit) -> Cause {
+    let error = exit.error.as_str();
+    let cause = match &exit.how {
         ProgramEnd::Exited(status) => Cause::new("exited")
             .with("status", status)
             .with("error", error),

@@ -41,7 +41,8 @@ impl Simulator {
     /// Whether the ensemble is idle: all servers serve under one leader, no voter still acts as an
     /// observer, and only a timer or a client can cause further work.
     pub(super) fn is_idle(&self) -> bool {
-        let is_work = |event: &Event| matches!(event, Event::Stage { .. } | Event::Disk { .. });
+        let is_work =
+            |event: &Event| matches!(event, Event::RunStage { .. } | Event::DiskCompletion { .. });
         let has_no_pending_work = |server: &ServerProcess| {
             server.serves()
                 && server.pause_count == 0

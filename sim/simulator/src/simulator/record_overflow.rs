@@ -1,7 +1,7 @@
-//! Lets external clients continue after the run's *record* (its inputs, history and timeline)
-//! reaches the size limit. Nothing is recorded or checked from then on, and the simulator keeps
-//! only the state that it needs to run. The part that was recorded is replayed and checked
-//! separately.
+//! Lets external clients continue after the run's record reaches its size limit. The *record*
+//! consists of the inputs, history and timeline. Beyond the limit, nothing is recorded or checked,
+//! and the simulator keeps only the state that it needs to run. The part that was recorded is
+//! replayed and checked separately.
 
 use super::{Simulator, new_checks};
 use crate::environment::client_process::{ClientProcess, ExternalClient};

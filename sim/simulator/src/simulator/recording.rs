@@ -4,25 +4,26 @@
 use super::Simulator;
 use crate::environment::network::{Datagram, Node};
 use crate::record::recording::{Recorder, RecorderLinks};
-use crate::record::trace::{Entry, Place};
+use crate::record::trace::{Actor, Entry};
 
 impl Simulator {
     /// Passes a trace entry to the recorder.
-    pub(super) fn feed_recorder(&mut self, place: Place, entry: &Entry<'_>) {
-        let links = match place {
-            Place::Client(id) => {
+    pub(super) fn feed_recorder(&mut self, actor: Actor, entry: &Entry<'_>) {
+        let (session_link, probe_link) = match actor {
+            Actor::Client(id) => {
                 let client = &self.clients[id as usize - 1];
                 (client.link, client.probe)
             }
             _ => (None, None),
         };
-        let ends = RecorderLinks {
+        let links = RecorderLinks {
             net: &self.net,
-            links,
+            session_link,
+            probe_link,
             servers: self.servers.len() as u32,
         };
         if let Some(recorder) = &mut self.recorder {
-            recorder.record(self.now, place, entry, &ends);
+            recorder.record(self.now, actor, entry, &links);
         }
     }
 

@@ -16,7 +16,7 @@ impl Simulator {
             .iter()
             .all(|client| client.open_calls.is_empty());
         is_idle
-            && self.is_calm()
+            && self.is_fault_free_and_converged()
             && self.log.all_open().is_empty()
             && !self.claims.has_open()
             && !self.has_lost_a_request_since(Time(self.now.0.saturating_sub(IN_FLIGHT_US)))

@@ -1,6 +1,8 @@
-//! Event handlers for servers. They start, crash and pause processes, and deliver inputs. A *step*
-//! handles one input and produces *effects*, such as sends, disk writes and *notes* (event
-//! reports), which are performed one by one. `server` is a zero-based index.
+//! Event handlers for servers. They start, crash and pause processes, and deliver inputs. `server`
+//! is a zero-based index.
+//!
+//! A *step* handles one input and produces *effects*, which the simulator performs one by one.
+//! Examples are sends, disk writes and notes. A *note* reports an event inside the server.
 
 mod data_loss;
 mod inspect;
@@ -15,7 +17,7 @@ use crate::environment::server_process::{
 };
 use crate::faults::sync_marks;
 use crate::plan::Unsynced;
-use crate::record::trace::{Entry, Place, ProcessEvent};
+use crate::record::trace::{Actor, Entry, ProcessEvent};
 use std::collections::VecDeque;
 use zab::{Note, PeerId};
 use zabsim_invariants::Observed;
@@ -38,7 +40,7 @@ impl Simulator {
         let id = process.id;
         let had_crashed = process.incarnation > 0;
         self.record_disturbance();
-        self.record(Place::Server(id.0), &Entry::Process(ProcessEvent::Starts));
+        self.record(Actor::Server(id.0), &Entry::Process(ProcessEvent::Starts));
         if had_crashed {
             self.log_event(Topic::Process, id, &TimelineEvent::Restarted);
         }
@@ -68,7 +70,7 @@ impl Simulator {
                 .push_back(DeferredEvent::Timer { slot, generation });
             return;
         }
-        let event = |generation| Event::Timer {
+        let event = |generation| Event::ServerTimer {
             server: server as u8,
             timer: slot,
             generation,
@@ -81,10 +83,10 @@ impl Simulator {
 
     /// Passes an input to the server's state machine and performs the resulting effects.
     fn step_server(&mut self, server: usize, input: Input) {
-        let place = Place::Server(self.servers[server].id.0);
-        self.record(place, &Entry::ServerInput(&input));
+        let actor = Actor::Server(self.servers[server].id.0);
+        self.record(actor, &Entry::ServerInput(&input));
         self.check_failure(server, &input);
-        let stepping = self.stepping.replace(server);
+        let stepping_server = self.stepping_server.replace(server);
         if self.nemesis.has_event_triggers()
             && let Input::Zab(input) = &input
         {
@@ -111,7 +113,7 @@ impl Simulator {
         }
         self.perform_effects(server, effects.drain(..));
         self.server_effects = effects;
-        self.stepping = stepping;
+        self.stepping_server = stepping_server;
     }
 
     /// Performs effects in order. The server can crash or be paused between any two.
@@ -154,7 +156,7 @@ impl Simulator {
     /// it.
     fn perform_effect(&mut self, server: usize, effect: Effect) {
         let id = self.servers[server].id;
-        self.record(Place::Server(id.0), &Entry::ServerEffect(&effect));
+        self.record(Actor::Server(id.0), &Entry::ServerEffect(&effect));
         if self.nemesis.has_event_triggers() {
             self.fire_effect_triggers(server, &effect);
         }
@@ -169,7 +171,7 @@ impl Simulator {
                     &process.clock,
                     self.now,
                     at.0,
-                    |generation| Event::Timer {
+                    |generation| Event::ServerTimer {
                         server: server as u8,
                         timer: slot as u8,
                         generation,
@@ -183,7 +185,7 @@ impl Simulator {
                 for (_, extra) in &slot.delays {
                     delay += slot.stream.range(*extra);
                 }
-                let event = Event::Stage {
+                let event = Event::RunStage {
                     server: server as u8,
                     stage: stage_slot(stage) as u8,
                     incarnation: process.incarnation,
@@ -234,7 +236,7 @@ impl Simulator {
             zab::Effect::Disk(op) => {
                 let process = &mut self.servers[server];
                 if let Some(due) = process.disk.submit(now, op, &self.plan.climate) {
-                    let event = Event::Disk {
+                    let event = Event::DiskCompletion {
                         server: server as u8,
                         incarnation: process.incarnation,
                     };
@@ -467,7 +469,7 @@ impl Simulator {
         let Crash { disk, termination } = self.backend.crash(self, server, unsynced);
         self.net
             .terminate(&mut self.queue, self.now, server as u32, termination);
-        self.record(Place::Server(id.0), &Entry::Process(ProcessEvent::Crashes));
+        self.record(Actor::Server(id.0), &Entry::Process(ProcessEvent::Crashes));
         let event = TimelineEvent::Crashed {
             disk: Some(disk),
             in_flight: 0,
@@ -486,7 +488,7 @@ impl Simulator {
         let at = self.now.plus(after_us);
         let process = &mut self.servers[server];
         process.start_at = Some(at);
-        let event = Event::Start {
+        let event = Event::RestartServer {
             server: server as u8,
             incarnation: process.incarnation,
         };
@@ -503,7 +505,7 @@ impl Simulator {
         self.servers[server].pause_count += 1;
         self.order_host(server, HostOrder::Pause);
         let id = self.servers[server].id;
-        self.record(Place::Server(id.0), &Entry::Process(ProcessEvent::Pauses));
+        self.record(Actor::Server(id.0), &Entry::Process(ProcessEvent::Pauses));
         self.record_disturbance();
         self.check_observation(server, &Observed::Paused(true));
     }
@@ -515,7 +517,7 @@ impl Simulator {
         assert!(process.pause_count > 0, "{} is not paused", process.id);
         process.pause_count -= 1;
         let id = process.id;
-        self.record(Place::Server(id.0), &Entry::Process(ProcessEvent::Resumes));
+        self.record(Actor::Server(id.0), &Entry::Process(ProcessEvent::Resumes));
         self.record_disturbance();
         if self.servers[server].pause_count == 0 {
             self.check_observation(server, &Observed::Paused(false));
@@ -523,9 +525,9 @@ impl Simulator {
         let suspended: VecDeque<Effect> = std::mem::take(&mut self.servers[server].suspended);
         // Mark the server as stepping, so that a crash that an effect triggers occurs after that
         // effect.
-        let stepping = self.stepping.replace(server);
+        let stepping_server = self.stepping_server.replace(server);
         self.perform_effects(server, suspended.into_iter());
-        self.stepping = stepping;
+        self.stepping_server = stepping_server;
         self.order_host(server, HostOrder::Resume);
         while self.servers[server].pause_count == 0 {
             match self.servers[server].inbox.pop_front() {

@@ -9,7 +9,7 @@ use crate::environment::executor::{BoxFuture, Outcome, guarded};
 use crate::environment::network::{Item, LinkKind, Node};
 use crate::faults::Ends;
 use crate::plan::{Action, Fault, Trigger};
-use crate::record::trace::{Entry, Place};
+use crate::record::trace::{Actor, Entry};
 use crate::simulator::test_requests::{Mailbox, TestChannel, TestRequest, TestResponse};
 use zabsim_client::{Client, Input};
 use zabsim_types::diagnosis;
@@ -29,10 +29,6 @@ pub(super) struct TestDriver {
 
 /// The executor process in which the test runs.
 pub(super) const TEST_PROCESS: u32 = 0;
-
-/// A reserved client index. A wake-up event with this index ends a sleep of the test instead of a
-/// client's.
-pub(super) const TEST_CLIENT_INDEX: u32 = u32::MAX;
 
 impl Simulator {
     /// Runs a test until it ends or the run halts. Fails if it exceeds `limit_us` microseconds of
@@ -128,11 +124,7 @@ impl Simulator {
                 TestResponse::Client(process.port.client())
             }
             TestRequest::Sleep(micros) => {
-                let event = Event::Wake {
-                    client: TEST_CLIENT_INDEX,
-                    incarnation: 0,
-                    sleeper: request_id,
-                };
+                let event = Event::WakeTest { request_id };
                 self.queue.push(self.now.plus(micros), event);
                 return;
             }
@@ -274,8 +266,8 @@ impl Simulator {
     }
 
     pub(super) fn arrive_at_raw_connection(&mut self, client: usize, link: u32, input: Input) {
-        let place = Place::Client(self.clients[client].id.0);
-        self.record(place, &Entry::ClientInput(&input));
+        let actor = Actor::Client(self.clients[client].id.0);
+        self.record(actor, &Entry::ClientInput(&input));
         self.raw_connections[&link].put(input);
         self.has_runnable_tasks = true;
     }

@@ -400,7 +400,7 @@ fn an_event_livelock_is_detected() {
 /// The trace hash covers no prose, such as fault descriptions, step-down reasons or mark
 /// descriptions, so rewording them changes no hash.
 #[test]
-fn no_sentence_is_hashed() {
+fn the_trace_hash_covers_no_prose() {
     let mut plan = Plan::of(3, 2);
     plan.faults = crate::generate_faults(3, "swarm", &plan);
     let executor = Box::new(Bare::default());
@@ -446,7 +446,7 @@ fn no_sentence_is_hashed() {
 
 /// A violation in any kind of observation ends the run.
 #[test]
-fn every_observation_may_end_the_run() {
+fn an_observation_that_violates_an_invariant_ends_the_run() {
     let mut simulator = Simulator::new(
         plan(3, 0),
         1,

@@ -49,8 +49,8 @@ use zab::{DiskData, DiskError, DiskOp, FileName, Input, Payload};
 use zabsim_collections::CompactCollect;
 use zabsim_types::Time;
 
-/// A server's simulated disk. A lasting fault is identified by the ID of its *injection*, so that
-/// overlapping faults can end independently.
+/// A server's simulated disk. An *injection* is one firing of a fault. Each lasting effect carries
+/// the number of its injection, so that overlapping faults can end independently.
 #[derive(Debug)]
 pub(crate) struct Disk {
     files: BTreeMap<FileName, File>,
@@ -62,14 +62,14 @@ pub(crate) struct Disk {
     appends: u64,
     /// The error that the process has encountered, if any, and whether it persists.
     failed: Option<(DiskError, DiskFault)>,
-    /// Extra fsync latencies, as (injection, range in microseconds).
-    slow: Vec<(u32, (u64, u64))>,
+    /// The active slow-disk faults.
+    slowdowns: Vec<Slowdown>,
     /// The error that is armed for the next fsync, if any.
     fail_next_sync: Option<DiskFault>,
     /// The injections that currently make the disk full.
-    full: Vec<u32>,
+    filled_by: Vec<u32>,
     /// Number of good reads before the bad one, or `None` if no bad read is armed.
-    bad_read_in: Option<u64>,
+    reads_before_bad_read: Option<u64>,
     /// Whether the process has not completed a write since it started. Bad reads occur only in this
     /// phase, because later reads hit the page cache.
     booting: bool,
@@ -79,9 +79,17 @@ pub(crate) struct Disk {
     /// crash does not change the latencies.
     crash_stream: Stream,
     /// Cache of the contents that `durable` returns.
-    view: BTreeMap<FileName, Payload>,
-    /// The files whose entries in `view` are outdated.
-    stale: BTreeSet<FileName>,
+    durable_cache: BTreeMap<FileName, Payload>,
+    /// The files whose entries in `durable_cache` are outdated.
+    stale_in_cache: BTreeSet<FileName>,
+}
+
+/// A fault that adds latency to every fsync.
+#[derive(Debug)]
+struct Slowdown {
+    injection: u32,
+    /// The minimum and maximum added latency.
+    extra_us: (u64, u64),
 }
 
 /// How long a disk error persists.
@@ -100,7 +108,7 @@ struct Queued {
     /// The completion time, or `None` for an append, which has no completion.
     due: Option<Time>,
     /// Whether this is an append that found the disk full.
-    refused: bool,
+    hit_full_disk: bool,
 }
 
 impl Disk {
@@ -109,10 +117,10 @@ impl Disk {
         files: impl IntoIterator<Item = (FileName, Payload)>,
         mut stream: Stream,
     ) -> Disk {
-        let view: BTreeMap<FileName, Payload> = files.into_iter().compact_collect();
+        let durable_cache: BTreeMap<FileName, Payload> = files.into_iter().compact_collect();
         let crash_stream = Stream::new(stream.next_u64(), streams::DISK_CRASH, 0);
         Disk {
-            files: view
+            files: durable_cache
                 .iter()
                 .map(|(&name, bytes)| (name, File::durable_from(bytes)))
                 .compact_collect(),
@@ -120,15 +128,15 @@ impl Disk {
             busy_until: Time::ZERO,
             appends: 0,
             failed: None,
-            slow: Vec::new(),
+            slowdowns: Vec::new(),
             fail_next_sync: None,
-            full: Vec::new(),
-            bad_read_in: None,
+            filled_by: Vec::new(),
+            reads_before_bad_read: None,
             booting: true,
             latency: stream,
             crash_stream,
-            view,
-            stale: BTreeSet::new(),
+            durable_cache,
+            stale_in_cache: BTreeSet::new(),
         }
     }
 
@@ -146,15 +154,15 @@ impl Disk {
         if self.queue.is_empty() && matches!(self.failed, Some((_, DiskFault::Once))) {
             self.failed = None;
         }
-        let refused = self.is_full() && matches!(op, DiskOp::Append { .. });
-        if matches!(op, DiskOp::Append { .. }) && !refused {
+        let hit_full_disk = self.is_full() && matches!(op, DiskOp::Append { .. });
+        if matches!(op, DiskOp::Append { .. }) && !hit_full_disk {
             match self.queue.is_empty() {
                 // Common case: the queue is empty, so write directly to the page cache.
                 true => self.apply(op),
                 false => self.queue.push_back(Queued {
                     op,
                     due: None,
-                    refused,
+                    hit_full_disk,
                 }),
             }
             return None;
@@ -164,7 +172,7 @@ impl Disk {
         self.queue.push_back(Queued {
             op,
             due: Some(due),
-            refused,
+            hit_full_disk,
         });
         Some(due)
     }
@@ -180,8 +188,8 @@ impl Disk {
             | DiskOp::Truncate { .. }
             | DiskOp::Delete { .. } => {
                 let mut latency = 0;
-                for (_, extra) in &self.slow {
-                    latency += self.latency.range(*extra);
+                for slowdown in &self.slowdowns {
+                    latency += self.latency.range(slowdown.extra_us);
                 }
                 latency + self.latency.range(environment.fsync_us)
             }
@@ -194,12 +202,16 @@ impl Disk {
     /// # Panics
     /// Panics if no operation is due, which indicates a bug in the simulator.
     pub(crate) fn complete(&mut self, now: Time) -> Input {
-        let Queued { op, due, refused } = self.next_with_completion();
+        let Queued {
+            op,
+            due,
+            hit_full_disk,
+        } = self.next_with_completion();
         assert!(
             due.is_some_and(|due| due <= now),
             "{op:?} is due at {due:?}, not at {now:?}"
         );
-        let result = self.execute(op, refused);
+        let result = self.execute(op, hit_full_disk);
         // Appends queued after this operation are no longer blocked.
         while self.queue.front().is_some_and(|next| next.due.is_none()) {
             let append = self.queue.pop_front().expect("the queue is not empty");
@@ -215,8 +227,8 @@ impl Disk {
         next.expect("a completion has an in-flight operation")
     }
 
-    /// Performs a due operation and returns its result. `refused` marks an append to a full disk.
-    fn execute(&mut self, op: DiskOp, refused: bool) -> Input {
+    /// Performs a due operation and returns its result. `hit_full_disk` is true only for an append.
+    fn execute(&mut self, op: DiskOp, hit_full_disk: bool) -> Input {
         if let Some((error, _)) = self.failed {
             return failure_input(&op, error);
         }
@@ -233,7 +245,7 @@ impl Disk {
                 ref file,
                 ref bytes,
             } => {
-                assert!(refused, "only a failed append has a completion");
+                assert!(hit_full_disk, "only a failed append has a completion");
                 let written = self.crash_stream.below(bytes.len() as u64 + 1) as usize;
                 self.append(*file, bytes[..written].into());
                 self.fail(&op, DiskError::Full, DiskFault::Persistent)
@@ -253,7 +265,7 @@ impl Disk {
                     return self.fail(&op, DiskError::Io, fault);
                 }
                 if std::mem::take(&mut self.booting) {
-                    self.bad_read_in = None;
+                    self.reads_before_bad_read = None;
                 }
                 self.apply(op);
                 Input::DiskDone { ticket }
@@ -276,13 +288,13 @@ impl Disk {
             DiskOp::Append { file, bytes } => self.append(file, bytes),
             DiskOp::Sync { file, .. } => {
                 if self.files.get_mut(&file).is_some_and(File::sync) {
-                    self.stale.insert(file);
+                    self.stale_in_cache.insert(file);
                 }
             }
             DiskOp::Replace { file, bytes, .. } => {
                 self.files.insert(file, File::durable_from(&bytes));
-                self.stale.remove(&file);
-                self.view.insert(file, bytes);
+                self.stale_in_cache.remove(&file);
+                self.durable_cache.insert(file, bytes);
             }
             DiskOp::Rename { from, to, .. } => self.rename(from, to),
             DiskOp::Truncate { file, len, .. } => {
@@ -290,12 +302,12 @@ impl Disk {
                 content
                     .unwrap_or_else(|| panic!("cannot truncate {file} to {len}: no such file"))
                     .truncate(len as usize);
-                self.stale.insert(file);
+                self.stale_in_cache.insert(file);
             }
             DiskOp::Delete { file, .. } => {
                 self.files.remove(&file);
-                self.view.remove(&file);
-                self.stale.remove(&file);
+                self.durable_cache.remove(&file);
+                self.stale_in_cache.remove(&file);
             }
             DiskOp::List { .. } | DiskOp::Read { .. } => {}
         }
@@ -314,15 +326,15 @@ impl Disk {
             .unwrap_or_else(|| panic!("cannot rename {from} to {to}: no such file"));
         file.link();
         self.files.insert(to, file);
-        let cached = self.view.remove(&from);
+        let cached = self.durable_cache.remove(&from);
         match cached {
-            Some(bytes) if !self.stale.remove(&from) => {
-                self.view.insert(to, bytes);
-                self.stale.remove(&to);
+            Some(bytes) if !self.stale_in_cache.remove(&from) => {
+                self.durable_cache.insert(to, bytes);
+                self.stale_in_cache.remove(&to);
             }
             _ => {
-                self.stale.remove(&from);
-                self.stale.insert(to);
+                self.stale_in_cache.remove(&from);
+                self.stale_in_cache.insert(to);
             }
         }
     }
@@ -330,18 +342,18 @@ impl Disk {
     /// Reads a file, including unsynced bytes. If a bad read is due, it is short or misdirected.
     fn read(&mut self, name: FileName) -> Option<Payload> {
         let file = self.files.get(&name)?;
-        let fresh = !self.stale.contains(&name) && file.unsynced_len() == 0;
-        let content = match self.view.get(&name) {
+        let fresh = !self.stale_in_cache.contains(&name) && file.unsynced_len() == 0;
+        let content = match self.durable_cache.get(&name) {
             Some(bytes) if fresh => Arc::clone(bytes),
             _ => file.content().into(),
         };
-        match self.bad_read_in.filter(|_| self.booting) {
+        match self.reads_before_bad_read.filter(|_| self.booting) {
             Some(0) if !content.is_empty() => {
-                self.bad_read_in = None;
+                self.reads_before_bad_read = None;
                 Some(self.misread(name, &content))
             }
             Some(more) => {
-                self.bad_read_in = Some(more.saturating_sub(1));
+                self.reads_before_bad_read = Some(more.saturating_sub(1));
                 Some(content)
             }
             None => Some(content),
@@ -376,7 +388,7 @@ impl Disk {
         let in_flight = self.queue.len();
         let applied = self.applied_before_crash(unsynced);
         for queued in self.queue.drain(..).take(applied).collect::<Vec<_>>() {
-            match queued.refused {
+            match queued.hit_full_disk {
                 true => self.failed = Some((DiskError::Full, DiskFault::Persistent)),
                 false => self.apply(queued.op),
             }
@@ -404,7 +416,7 @@ impl Disk {
             report
                 .files
                 .push(file.crash(name, effect, &mut self.crash_stream));
-            self.stale.insert(name);
+            self.stale_in_cache.insert(name);
         }
         self.files.retain(|_, file| file.is_linked());
         self.failed = None;
@@ -432,31 +444,37 @@ impl Disk {
     /// Returns the files that would remain if the machine crashed now and lost all unsynced data.
     /// The cost is proportional to the files changed since the last call.
     pub(crate) fn durable(&mut self) -> &BTreeMap<FileName, Payload> {
-        while let Some(name) = self.stale.pop_first() {
+        while let Some(name) = self.stale_in_cache.pop_first() {
             match self.files.get(&name) {
-                Some(file) if file.is_linked() => self.view.insert(name, file.durable().into()),
-                _ => self.view.remove(&name),
+                Some(file) if file.is_linked() => {
+                    self.durable_cache.insert(name, file.durable().into())
+                }
+                _ => self.durable_cache.remove(&name),
             };
         }
-        &self.view
+        &self.durable_cache
     }
 
     /// Frees the contents of the disk when the run no longer needs them.
     pub(crate) fn release(&mut self) {
         self.files.clear();
         self.queue.clear();
-        self.view.clear();
-        self.stale.clear();
+        self.durable_cache.clear();
+        self.stale_in_cache.clear();
     }
 
     /// Adds latency to every fsync until `injection` ends. Delays are cumulative.
     pub(crate) fn slow(&mut self, injection: u32, extra_us: (u64, u64)) {
-        self.slow.push((injection, extra_us));
+        self.slowdowns.push(Slowdown {
+            injection,
+            extra_us,
+        });
     }
 
     /// Removes the latency added by `injection`.
     pub(crate) fn clear_slowdown(&mut self, injection: u32) {
-        self.slow.retain(|(by, _)| *by != injection);
+        self.slowdowns
+            .retain(|slowdown| slowdown.injection != injection);
     }
 
     /// Makes the next operation that needs an fsync fail.
@@ -467,33 +485,33 @@ impl Disk {
     /// Cancels any fsync error or bad read that has not fired yet.
     pub(crate) fn disarm(&mut self) {
         self.fail_next_sync = None;
-        self.bad_read_in = None;
+        self.reads_before_bad_read = None;
     }
 
     /// Makes the disk full until `injection` ends. Truncation and deletion still succeed.
     pub(crate) fn fill(&mut self, injection: u32) {
-        self.full.push(injection);
+        self.filled_by.push(injection);
     }
 
     /// Ends the disk-full condition caused by `injection`.
     pub(crate) fn clear_full(&mut self, injection: u32) {
-        self.full.retain(|by| *by != injection);
+        self.filled_by.retain(|by| *by != injection);
     }
 
     fn is_full(&self) -> bool {
-        !self.full.is_empty()
+        !self.filled_by.is_empty()
     }
 
     /// Describes an active or armed fault, or returns `None` if there is none. Damage does not
     /// count, because it cannot be undone.
     pub(crate) fn remaining_fault_effects(&self) -> Option<&'static str> {
-        if !self.slow.is_empty() {
+        if !self.slowdowns.is_empty() {
             Some("is slow")
         } else if self.is_full() {
             Some("is full")
         } else if self.fail_next_sync.is_some() {
             Some("fails its next fsync")
-        } else if self.bad_read_in.is_some() {
+        } else if self.reads_before_bad_read.is_some() {
             Some("will corrupt a read")
         } else {
             None
@@ -504,18 +522,18 @@ impl Disk {
     /// startup returns short or wrong data, and a retry succeeds. The fault expires at the
     /// process's first write, even if it has not fired.
     pub(crate) fn set_bad_read(&mut self, bad: bool) {
-        self.bad_read_in = bad.then(|| self.crash_stream.below(4));
+        self.reads_before_bad_read = bad.then(|| self.crash_stream.below(4));
     }
 
     /// Replaces the disk with an empty one and drops all in-flight operations.
     pub(crate) fn wipe(&mut self) {
         self.files.clear();
         self.queue.clear();
-        self.view.clear();
-        self.stale.clear();
+        self.durable_cache.clear();
+        self.stale_in_cache.clear();
         self.failed = None;
         self.fail_next_sync = None;
-        self.bad_read_in = None;
+        self.reads_before_bad_read = None;
         self.booting = true;
         self.busy_until = Time::ZERO;
     }
@@ -524,7 +542,7 @@ impl Disk {
     pub(crate) fn install(&mut self, files: Vec<(FileName, Payload)>) {
         for (name, bytes) in files {
             self.files.insert(name, File::durable_from(&bytes));
-            self.view.insert(name, bytes);
+            self.durable_cache.insert(name, bytes);
         }
     }
 
@@ -550,7 +568,7 @@ impl Disk {
         let offset = self.crash_stream.below(len as u64) as usize;
         let bit = self.crash_stream.below(8) as u8;
         file.flip_bit(offset, bit);
-        self.stale.insert(name);
+        self.stale_in_cache.insert(name);
         Some(format!(
             "bit {bit} of byte {offset} of {name} ({len} bytes)"
         ))

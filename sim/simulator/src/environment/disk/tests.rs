@@ -526,7 +526,7 @@ fn the_first_write_disarms_a_bad_read() {
 }
 
 #[test]
-fn a_wiped_disk_is_empty_and_works() {
+fn a_wiped_disk_is_empty_and_accepts_new_writes() {
     let mut disk = disk(1);
     submit_append(&mut disk, append(1, 10));
     disk.submit(Time::ZERO, sync(1), &environment());

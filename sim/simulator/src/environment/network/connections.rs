@@ -73,7 +73,12 @@ struct Direction {
     transmit_end: Time,
 }
 
-/// A connection. End 0 is the initiator, and direction `d` runs from end `d` to the other end.
+/// The index in `Link::ends` of the process that opened the connection.
+const INITIATOR: usize = 0;
+/// The index in `Link::ends` of the process that accepts the connection.
+const ACCEPTOR: usize = 1;
+
+/// A connection. `directions[i]` carries the items that `ends[i]` sends.
 #[derive(Debug)]
 struct Link {
     kind: LinkKind,
@@ -82,6 +87,17 @@ struct Link {
     /// Whether the connection was reset at only one end. Packets from the other end are then
     /// dropped without a reset in response.
     is_half_open: bool,
+}
+
+impl Link {
+    /// Returns the index in `ends` of the end that belongs to `node`.
+    #[inline]
+    fn end_of(&self, node: Node) -> usize {
+        match self.ends[INITIATOR].node == node {
+            true => INITIATOR,
+            false => ACCEPTOR,
+        }
+    }
 }
 
 /// A delivered item, for the simulator to handle.
@@ -163,7 +179,7 @@ impl Net {
             is_half_open: false,
         });
         self.connections.live[from as usize].push(link);
-        self.enqueue(queue, now, link, 0, Item::Syn);
+        self.enqueue(queue, now, link, INITIATOR, Item::Syn);
         queue.push(
             now.plus(self.connections.timeout_us),
             Event::ConnectTimeout { link },
@@ -171,24 +187,30 @@ impl Net {
         link
     }
 
-    /// Handles a connect timeout. Returns the initiator, target and kind of the failed connection,
-    /// or `None` if the attempt has already finished.
-    pub(crate) fn connect_timeout(&mut self, link: u32) -> Option<(Node, Node, LinkKind)> {
-        let state = &mut self.connections.links[link as usize];
-        if state.ends[0].state != EndState::Opening {
+    /// Handles a connect timeout. Returns the `Refused` item to deliver to the initiator, or `None`
+    /// if the attempt has already finished.
+    pub(crate) fn connect_timeout(&mut self, link: u32) -> Option<Arrival> {
+        let connection = &mut self.connections.links[link as usize];
+        if connection.ends[INITIATOR].state != EndState::Opening {
             return None;
         }
-        let attempt = (state.ends[0].node, state.ends[1].node, state.kind);
-        self.close_end(link, 0);
-        Some(attempt)
+        let refusal = Arrival {
+            link,
+            kind: connection.kind,
+            from: connection.ends[ACCEPTOR].node,
+            to: connection.ends[INITIATOR].node,
+            item: Item::Refused,
+        };
+        self.close_end(link, INITIATOR);
+        Some(refusal)
     }
 
     /// Sends an item from `node`'s end. The item is silently dropped unless that end is open.
     #[inline]
     pub(crate) fn send(&mut self, queue: &mut Queue, now: Time, link: u32, node: Node, item: Item) {
-        let state = &self.connections.links[link as usize];
-        let end = usize::from(state.ends[0].node != node);
-        if state.ends[end].state == EndState::Open {
+        let connection = &self.connections.links[link as usize];
+        let end = connection.end_of(node);
+        if connection.ends[end].state == EndState::Open {
             self.enqueue(queue, now, link, end, item);
         }
     }
@@ -196,9 +218,9 @@ impl Net {
     /// Closes `node`'s end. A random suffix of the in-flight items is lost, and the peer sees the
     /// break after the rest.
     pub(crate) fn close(&mut self, queue: &mut Queue, now: Time, link: u32, node: Node) {
-        let state = &self.connections.links[link as usize];
-        let end = usize::from(state.ends[0].node != node);
-        if state.ends[end].state == EndState::Closed {
+        let connection = &self.connections.links[link as usize];
+        let end = connection.end_of(node);
+        if connection.ends[end].state == EndState::Closed {
             return;
         }
         self.close_end(link, end);
@@ -208,9 +230,9 @@ impl Net {
 
     /// Closes `node`'s end gracefully, so that all items already sent still arrive.
     pub(crate) fn close_gracefully(&mut self, queue: &mut Queue, now: Time, link: u32, node: Node) {
-        let state = &self.connections.links[link as usize];
-        let end = usize::from(state.ends[0].node != node);
-        if state.ends[end].state != EndState::Closed {
+        let connection = &self.connections.links[link as usize];
+        let end = connection.end_of(node);
+        if connection.ends[end].state != EndState::Closed {
             self.close_end(link, end);
             self.enqueue(queue, now, link, end, Item::Broken);
         }
@@ -229,8 +251,7 @@ impl Net {
                 Termination::Process => self.close(queue, now, link, node),
                 Termination::Flushed => self.close_gracefully(queue, now, link, node),
                 Termination::Machine => {
-                    let end =
-                        usize::from(self.connections.links[link as usize].ends[0].node != node);
+                    let end = self.connections.links[link as usize].end_of(node);
                     self.close_end(link, end);
                     self.lose_tail(link, end);
                 }
@@ -250,9 +271,11 @@ impl Net {
     ) -> usize {
         let mut broken = 0;
         for link in self.connections.live[a as usize].clone() {
-            let state = &self.connections.links[link as usize];
-            let other = usize::from(state.ends[0].node == a);
-            if state.ends[other].node != b || state.ends[1 - other].state != EndState::Open {
+            let connection = &self.connections.links[link as usize];
+            let other = 1 - connection.end_of(a);
+            if connection.ends[other].node != b
+                || connection.ends[1 - other].state != EndState::Open
+            {
                 continue;
             }
             broken += 1;
@@ -273,8 +296,11 @@ impl Net {
 
     /// Queues an item in one direction of a link.
     fn enqueue(&mut self, queue: &mut Queue, now: Time, link: u32, direction: usize, item: Item) {
-        let state = &self.connections.links[link as usize];
-        let (from, to) = (state.ends[direction].node, state.ends[1 - direction].node);
+        let connection = &self.connections.links[link as usize];
+        let (from, to) = (
+            connection.ends[direction].node,
+            connection.ends[1 - direction].node,
+        );
         let path = self.paths.index(from, to);
         let latency = self.paths.latency(path);
         let path_state = self.paths.get(path);
@@ -293,7 +319,7 @@ impl Net {
             traffic.scheduled = true;
             queue.push(
                 due,
-                Event::Link {
+                Event::LinkArrival {
                     link,
                     direction: direction as u8,
                 },
@@ -313,13 +339,16 @@ impl Net {
         alive: impl Fn(Node) -> bool,
     ) -> Option<Arrival> {
         let direction = usize::from(direction);
-        let state = &mut self.connections.links[link as usize];
-        let (from, to) = (state.ends[direction].node, state.ends[1 - direction].node);
-        let kind = state.kind;
+        let connection = &mut self.connections.links[link as usize];
+        let (from, to) = (
+            connection.ends[direction].node,
+            connection.ends[1 - direction].node,
+        );
+        let kind = connection.kind;
         let path = self.paths.index(from, to);
         let open = self.paths.get(path).is_open();
-        let state = &mut self.connections.links[link as usize];
-        let traffic = &mut state.directions[direction];
+        let connection = &mut self.connections.links[link as usize];
+        let traffic = &mut connection.directions[direction];
         traffic.scheduled = false;
         if !open {
             return None;
@@ -329,7 +358,7 @@ impl Net {
         let (due, _) = traffic.items.front()?;
         if *due > now {
             traffic.scheduled = true;
-            let event = Event::Link {
+            let event = Event::LinkArrival {
                 link,
                 direction: direction as u8,
             };
@@ -341,32 +370,32 @@ impl Net {
             traffic.scheduled = true;
             queue.push(
                 (*due).max(now),
-                Event::Link {
+                Event::LinkArrival {
                     link,
                     direction: direction as u8,
                 },
             );
         }
         let receiver = 1 - direction;
-        let item = match (item, state.ends[receiver].state, receiver) {
+        let item = match (item, connection.ends[receiver].state, receiver) {
             // A connecting initiator cannot distinguish a reset from a refusal.
-            (Item::Broken, EndState::Opening, 0) => Item::Refused,
+            (Item::Broken, EndState::Opening, INITIATOR) => Item::Refused,
             // The initiator gave up and its SYN was lost, so this end never saw the connection.
             (Item::Broken, EndState::Opening, _) => {
-                state.ends[receiver].state = EndState::Closed;
+                connection.ends[receiver].state = EndState::Closed;
                 return None;
             }
             (item, ..) => item,
         };
-        match (&item, state.ends[receiver].state) {
+        match (&item, connection.ends[receiver].state) {
             (_, EndState::Closed) => {
                 let is_reset_in_flight = matches!(
-                    state.directions[receiver].items.back(),
+                    connection.directions[receiver].items.back(),
                     Some((_, Item::Broken))
                 );
                 let sends_reset = !matches!(item, Item::Broken | Item::Refused)
-                    && state.ends[direction].state != EndState::Closed
-                    && !state.is_half_open
+                    && connection.ends[direction].state != EndState::Closed
+                    && !connection.is_half_open
                     && !is_reset_in_flight
                     && alive(to);
                 if sends_reset {
@@ -380,11 +409,11 @@ impl Net {
                     self.enqueue(queue, now, link, receiver, Item::Refused);
                     return None;
                 }
-                state.ends[receiver].state = EndState::Open;
+                connection.ends[receiver].state = EndState::Open;
                 self.connections.live[to as usize].push(link);
                 self.enqueue(queue, now, link, receiver, Item::Accepted);
             }
-            (Item::Accepted, _) => state.ends[receiver].state = EndState::Open,
+            (Item::Accepted, _) => connection.ends[receiver].state = EndState::Open,
             (Item::Refused | Item::Broken, _) => self.close_end(link, receiver),
             _ => {}
         }
@@ -397,12 +426,12 @@ impl Net {
         })
     }
 
-    /// Marks one end (0 or 1) as closed, without notifying the peer.
+    /// Marks the `INITIATOR` or `ACCEPTOR` end as closed, without notifying the peer.
     fn close_end(&mut self, link: u32, end: usize) {
-        let state = &mut self.connections.links[link as usize];
-        state.ends[end].state = EndState::Closed;
+        let connection = &mut self.connections.links[link as usize];
+        connection.ends[end].state = EndState::Closed;
         // Items in flight to this end stay queued, because their arrival can cause a reset.
-        let node = state.ends[end].node;
+        let node = connection.ends[end].node;
         if let Some(at) = self.connections.live[node as usize]
             .iter()
             .position(|l| *l == link)
@@ -426,7 +455,7 @@ impl Net {
 
     /// Transfers the initiator's end of an established connection to the client `node`.
     pub(crate) fn hand_over(&mut self, link: u32, node: Node) {
-        let end = &mut self.connections.links[link as usize].ends[0];
+        let end = &mut self.connections.links[link as usize].ends[INITIATOR];
         let former = std::mem::replace(&mut end.node, node);
         let live = &mut self.connections.live;
         live[former as usize].retain(|other| *other != link);
@@ -435,22 +464,22 @@ impl Net {
 
     /// Returns the process that opened a connection.
     pub(crate) fn initiator(&self, link: u32) -> Node {
-        self.connections.links[link as usize].ends[0].node
+        self.connections.links[link as usize].ends[INITIATOR].node
     }
 
     /// Returns `node`'s peer on a connection.
     #[inline]
     pub(crate) fn other_end(&self, link: u32, node: Node) -> Node {
         let ends = &self.connections.links[link as usize].ends;
-        match ends[0].node == node {
-            true => ends[1].node,
-            false => ends[0].node,
+        match ends[INITIATOR].node == node {
+            true => ends[ACCEPTOR].node,
+            false => ends[INITIATOR].node,
         }
     }
 
     /// Returns the time of the next arrival at the initiator, or `None` if none is scheduled.
     pub(crate) fn next_at_initiator(&self, link: u32) -> Option<Time> {
-        let traffic = &self.connections.links[link as usize].directions[1];
+        let traffic = &self.connections.links[link as usize].directions[ACCEPTOR];
         let (due, _) = traffic.items.front().filter(|_| traffic.scheduled)?;
         Some(*due)
     }
@@ -460,9 +489,9 @@ impl Net {
     pub(crate) fn next_arrival(&self, node: Node) -> Option<Time> {
         let links = self.connections.live[node as usize].iter();
         let next = links.filter_map(|link| {
-            let state = &self.connections.links[*link as usize];
-            let towards = usize::from(state.ends[0].node == node);
-            let traffic = &state.directions[towards];
+            let connection = &self.connections.links[*link as usize];
+            let towards = 1 - connection.end_of(node);
+            let traffic = &connection.directions[towards];
             traffic.items.front().filter(|_| traffic.scheduled)
         });
         next.map(|(due, _)| *due).min()
@@ -489,9 +518,9 @@ impl Net {
 
     /// Whether the connection is open at `node`'s end.
     pub(crate) fn is_open(&self, link: u32, node: Node) -> bool {
-        let state = &self.connections.links[link as usize];
-        let end = usize::from(state.ends[0].node != node);
-        state.ends[end].state == EndState::Open
+        let connection = &self.connections.links[link as usize];
+        let end = connection.end_of(node);
+        connection.ends[end].state == EndState::Open
     }
 
     /// Resumes delivery of the items that were held on a path that has reopened.
@@ -510,13 +539,13 @@ impl Net {
         links.compact_sort();
         links.dedup();
         for link in links {
-            let state = &self.connections.links[link as usize];
-            let Some(direction) =
-                (0..2).find(|&d| state.ends[d].node == from && state.ends[1 - d].node == to)
+            let connection = &self.connections.links[link as usize];
+            let Some(direction) = (0..2)
+                .find(|&d| connection.ends[d].node == from && connection.ends[1 - d].node == to)
             else {
                 continue;
             };
-            let traffic = &state.directions[direction];
+            let traffic = &connection.directions[direction];
             if traffic.scheduled || traffic.items.is_empty() {
                 continue;
             }
@@ -526,7 +555,7 @@ impl Net {
             traffic.scheduled = true;
             queue.push(
                 due,
-                Event::Link {
+                Event::LinkArrival {
                     link,
                     direction: direction as u8,
                 },

@@ -100,7 +100,7 @@ impl Net {
                 due = due.plus(stream.range((0, max)));
             }
             let slot = self.datagrams.enqueue(datagram.clone());
-            queue.push(due, Event::Datagram { slot });
+            queue.push(due, Event::DatagramArrival { slot });
         }
     }
 

@@ -41,7 +41,7 @@ impl Fixture {
         while let Some((at, event)) = self.queue.pop(Time(until)) {
             self.now = at;
             match event {
-                Event::Link { link, direction } => {
+                Event::LinkArrival { link, direction } => {
                     let down = &self.down;
                     let alive = |node| !down.contains(&node);
                     let arrival = self.net.arrive(&mut self.queue, at, link, direction, alive);
@@ -54,11 +54,13 @@ impl Fixture {
                     }
                 }
                 Event::ConnectTimeout { link } => {
-                    if let Some((from, to, _)) = self.net.connect_timeout(link) {
+                    if let Some(refusal) = self.net.connect_timeout(link) {
+                        // The refusal travels in the opposite direction to the attempt.
+                        let (from, to) = (refusal.to, refusal.from);
                         seen.push(format!("{from}>{to} timeout"));
                     }
                 }
-                Event::Datagram { slot } => {
+                Event::DatagramArrival { slot } => {
                     if let Some(datagram) = self.net.take_datagram(slot) {
                         seen.push(format!(
                             "{}>{} vote {}",

@@ -1,6 +1,6 @@
-//! Compares the damage budget, which limits the loss of durable data to what an ensemble can
-//! survive, with a brute-force search for ways to lose history. An *owed* transaction is one that
-//! must not be lost.
+//! Compares the damage budget with a brute-force search for ways to lose history. The budget limits
+//! the loss of durable data to what an ensemble can survive. An *owed* transaction is one that must
+//! not be lost.
 
 use super::*;
 use crate::plan::random::Stream;
@@ -455,7 +455,7 @@ fn damage_must_be_survivable_in_every_configuration() {
     let mut blank = DamageBudget::new(first, [4, 5].map(ServerId), false).servers;
     blank.retain(|server, _| server.0 > 3);
     budget.servers.extend(blank);
-    budget.unmarked.extend([4, 5].map(ServerId));
+    budget.not_fit_to_vote.extend([4, 5].map(ServerId));
     let next = config(6, &[3, 4, 5]);
     budget.observe(ServerId(1), &Note::ConfigurationPending(next.clone()));
     assert!(

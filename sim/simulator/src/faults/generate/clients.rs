@@ -1,12 +1,12 @@
-//! Generators for the random faults of simulated clients. `Generator::duration` takes its bounds in
-//! thousandths of a tick. For a move or a cut, an empty list of clients selects all of them.
+//! Generators for the random faults of simulated clients. A *millitick* is a thousandth of
+//! ZooKeeper's `tickTime`. For a move or a cut, an empty list of clients selects all of them.
 
 use super::{Generator, random_client};
 use crate::plan::{Action, Target};
 
 pub(super) fn client_crash(g: &mut Generator<'_>) {
     if let Some(clients) = random_client(g) {
-        let lasts = g.duration(500, 6_000);
+        let lasts = g.duration_from_milliticks(500, 6_000);
         g.inject(Action::ClientCrash { clients }, Some(lasts));
     }
 }
@@ -14,13 +14,13 @@ pub(super) fn client_crash(g: &mut Generator<'_>) {
 /// Samples a duration that is long enough for a silent client's session to expire.
 pub(super) fn beyond_session_timeout(g: &mut Generator<'_>) -> u64 {
     let session = u64::from(g.plan.session_timeout_ms) * 1_000;
-    session + g.duration(1_000, 4_000)
+    session + g.duration_from_milliticks(1_000, 4_000)
 }
 
 /// Samples a duration close to the session timeout, so that the next request races with the expiry.
 pub(super) fn near_session_timeout(g: &mut Generator<'_>) -> u64 {
     let session = u64::from(g.plan.session_timeout_ms) * 1_000;
-    (session + g.duration(0, 2_500)).saturating_sub(g.tick_us() * 3 / 2)
+    (session + g.duration_from_milliticks(0, 2_500)).saturating_sub(g.tick_us() * 3 / 2)
 }
 
 pub(super) fn client_pause(g: &mut Generator<'_>) {

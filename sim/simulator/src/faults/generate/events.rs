@@ -1,9 +1,9 @@
-//! Generators for faults that protocol events trigger, between the steps of an election,
-//! synchronization or commit. A random time rarely falls in those windows, yet most real ZooKeeper
-//! bugs occur there.
+//! Generators for event-triggered faults. They fire between the steps of an election, a
+//! synchronization or a commit. A random time rarely falls in those windows, yet most real
+//! ZooKeeper bugs occur there.
 //!
-//! For an event that is not a message, `Target::Sender` is the server where the event occurred.
-//! `Generator::duration` takes its bounds in thousandths of a tick.
+//! For an event that is not a message, `Target::Sender` is the server where the event occurred. A
+//! *millitick* is a thousandth of ZooKeeper's `tickTime`.
 
 use super::{Generator, crash_action};
 use crate::plan::{Action, EventPattern, Target, Trigger, Unsynced};
@@ -130,7 +130,7 @@ pub(super) fn crash_at_effect(g: &mut Generator<'_>) {
         Unsynced::Torn,
     ];
     let unsynced = *g.stream.pick(&any);
-    let down = g.duration(300, 5_000);
+    let down = g.duration_from_milliticks(300, 5_000);
     let (at, trigger) = sample_trigger(g, event, max);
     let label = g.label.clone();
     let crash = crash_action(target, after_effects, unsynced);
@@ -266,7 +266,7 @@ pub(super) fn cut_in_rare_sync(g: &mut Generator<'_>) {
         half_open: g.stream.per_mille(200),
     };
     g.add_step(at, "cut", during_sync, reset, None);
-    let delay_us = g.duration(100, 5_000);
+    let delay_us = g.duration_from_milliticks(100, 5_000);
     let again = Trigger::After {
         label: format!("{}-cut", g.label),
         delay_us,
@@ -300,7 +300,7 @@ pub(super) fn disk_error_in_sync(g: &mut Generator<'_>) {
     let (at, trigger) = sample_trigger(g, EventPattern::Disk { op, file, at: None }, max);
     let target = Target::Sender;
     let lasts = g.any_duration();
-    let slow = g.duration(20, 800);
+    let slow = g.duration_from_milliticks(20, 800);
     let (action, lasts) = match g.stream.below(3) {
         0 if g.stream.per_mille(500) => (Action::DiskErrorOnce { target }, None),
         0 => (Action::FsyncError { target }, None),

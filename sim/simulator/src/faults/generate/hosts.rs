@@ -1,6 +1,8 @@
 //! Templates and generators for random faults in the network, machines and disks of unmodified
 //! programs. Each `timed` template lists a name, the probability that a seed enables the fault, the
 //! probability that it fires in a burst of faults (both per 1,000), and a generator.
+//!
+//! A *millitick* is a thousandth of ZooKeeper's `tickTime`.
 
 use super::clients::beyond_session_timeout;
 use super::templates::{Template, timed};
@@ -121,7 +123,7 @@ fn delay(g: &mut Generator<'_>) {
     let (between, and, max_us) = (
         random_program(g),
         HostTarget::Programs.into(),
-        g.duration(100, 2_000),
+        g.duration_from_milliticks(100, 2_000),
     );
     inject_lasting(
         g,
@@ -178,7 +180,7 @@ fn restart(g: &mut Generator<'_>) {
 }
 
 fn slow_disk(g: &mut Generator<'_>) {
-    let (target, max_us) = (random_program(g), g.duration(20, 1_000));
+    let (target, max_us) = (random_program(g), g.duration_from_milliticks(20, 1_000));
     inject_lasting(
         g,
         Action::SlowDisk {

@@ -2,8 +2,8 @@
 //! state. Examples are a deposed leader that still receives requests, and a client that moves to
 //! another server as it receives a watch notification.
 //!
-//! `Generator::duration` takes its bounds in thousandths of a tick. The label suffixes of the
-//! steps, such as `later`, key random streams and must not change.
+//! A *millitick* is a thousandth of ZooKeeper's `tickTime`. The label suffixes of the steps, such
+//! as `later`, key random streams and must not change.
 
 use super::{Generator, crash_action, random_client};
 use crate::plan::{Action, EventPattern, Target, Trigger, Unsynced};
@@ -74,8 +74,8 @@ pub(super) fn deposed_leader(g: &mut Generator<'_>) {
     let others: Vec<u32> = (1..=clients)
         .filter(|client| !stays || *client != one)
         .collect();
-    let cut_after_us = g.duration(200, 1_000);
-    let lasts = cut_after_us + 300_000 + g.duration(500, 2_500);
+    let cut_after_us = g.duration_from_milliticks(200, 1_000);
+    let lasts = cut_after_us + 300_000 + g.duration_from_milliticks(500, 2_500);
     let clients = others.clone();
     let at = g.inject(Action::ClientCut { clients }, Some(lasts));
     if stays {
@@ -96,16 +96,16 @@ pub(super) fn deposed_leader(g: &mut Generator<'_>) {
     let (trigger, lasts) = (after(g, cut_after_us), g.beyond_sync_limit());
     g.add_step(at + cut_after_us, "cut", trigger, cut, Some(lasts));
 
-    let delay_us = cut_after_us + g.duration(20, 200);
+    let delay_us = cut_after_us + g.duration_from_milliticks(20, 200);
     let limit = u64::from(g.plan.ensemble.sync_limit) * 1_000;
     let target = followers(1, learners);
     let (force_election, lasts) = match g.stream.per_mille(700) {
         true => {
-            let by_us = g.duration(limit, limit + 1_000);
+            let by_us = g.duration_from_milliticks(limit, limit + 1_000);
             (Action::ClockJump { target, by_us }, None)
         }
         false => {
-            let down = g.duration(50, 500);
+            let down = g.duration_from_milliticks(50, 500);
             (crash_action(target, 0, Unsynced::Drawn), Some(down))
         }
     };
@@ -150,8 +150,8 @@ pub(super) fn truncate_acknowledged(g: &mut Generator<'_>) {
     }
     let fast_followers = voters / 2;
     let at = g.start_time();
-    let fsync_delay_us = g.duration(300, 1_000);
-    let lasts = g.duration(4_000, 8_000);
+    let fsync_delay_us = g.duration_from_milliticks(300, 1_000);
+    let lasts = g.duration_from_milliticks(4_000, 8_000);
     let slow = |target, min: u64| Action::SlowDisk {
         target,
         extra_us: (min, min * 3 / 2),
@@ -168,7 +168,7 @@ pub(super) fn truncate_acknowledged(g: &mut Generator<'_>) {
     );
     let mut delay_us = fsync_delay_us;
     for suffix in ["back", "back-again", "back-once-more"] {
-        delay_us += g.duration(300, 1_500);
+        delay_us += g.duration_from_milliticks(300, 1_500);
         let reset = Action::Reset {
             between: Target::Leader,
             and: followers(1, fast_followers),
@@ -204,14 +204,14 @@ pub(super) fn pause_election_winner(g: &mut Generator<'_>) {
         lost_per_mille: g.stream.below(100) as u32,
         repeated_per_mille: g.stream.range((500, 950)) as u32,
     };
-    let lasts = g.duration(8_000, 14_000);
+    let lasts = g.duration_from_milliticks(8_000, 14_000);
     then(g, "votes", 0, votes, Some(lasts));
 
     // With equal histories the highest ID wins, so pick the last follower. A vote is final after
     // 200 ms, so pause the winner before then.
     let winner = Target::Follower(voters - 1);
     let pause_after_us = g.stream.range((10_000, 190_000));
-    let pause_us = 600_000 + g.duration(3_000, 5_000);
+    let pause_us = 600_000 + g.duration_from_milliticks(3_000, 5_000);
     let cut = Action::Partition {
         groups: vec![vec![winner.clone()], vec![Target::Rest]],
     };
@@ -219,11 +219,14 @@ pub(super) fn pause_election_winner(g: &mut Generator<'_>) {
     let pause = Action::Pause { target: winner };
     then(g, "stops", pause_after_us, pause, Some(pause_us));
 
-    let (delay_us, down) = (200_000 + g.duration(500, 2_000), g.duration(100, 500));
+    let (delay_us, down) = (
+        200_000 + g.duration_from_milliticks(500, 2_000),
+        g.duration_from_milliticks(100, 500),
+    );
     then(g, "others-anew", delay_us, crash(), Some(down));
 
-    let delay_us = pause_after_us + pause_us + g.duration(100, 1_000);
+    let delay_us = pause_after_us + pause_us + g.duration_from_milliticks(100, 1_000);
     then(g, "lost", delay_us, reset(), None);
-    let down = g.duration(2_000, 5_000);
+    let down = g.duration_from_milliticks(2_000, 5_000);
     then(g, "others-gone", delay_us + 1_000, crash(), Some(down));
 }

@@ -1,5 +1,7 @@
 //! Templates for random faults of unmodified programs. Each template has its own random streams, so
 //! adding a program to a scenario does not change the faults of servers and simulated clients.
+//!
+//! A *millitick* is a thousandth of ZooKeeper's `tickTime`.
 
 use super::Generator;
 use super::clients::{beyond_session_timeout, near_session_timeout};
@@ -51,7 +53,7 @@ fn inject_lasting(g: &mut Generator<'_>, fault: ProgramFault) {
         0 => g.short_duration(),
         1 => near_session_timeout(g),
         2 | 3 => beyond_session_timeout(g),
-        _ => g.duration(20_500, 24_000),
+        _ => g.duration_from_milliticks(20_500, 24_000),
     };
     inject(g, fault, Some(lasts));
 }
@@ -60,22 +62,22 @@ fn crash(g: &mut Generator<'_>) {
     // Usually restart before the session expires, while the old ephemeral nodes still exist.
     let lasts = match g.stream.below(3) {
         0 => beyond_session_timeout(g),
-        _ => g.duration(200, 4_000),
+        _ => g.duration_from_milliticks(200, 4_000),
     };
     inject(g, ProgramFault::Crash, Some(lasts));
 }
 
 /// Adds latency to a program's connections.
 fn delay(g: &mut Generator<'_>) {
-    let max = g.duration(100, 2_000);
+    let max = g.duration_from_milliticks(100, 2_000);
     let extra_us = (max / 10, max);
-    let lasts = g.duration(2_000, 12_000);
+    let lasts = g.duration_from_milliticks(2_000, 12_000);
     inject(g, ProgramFault::Delay { extra_us }, Some(lasts));
 }
 
 /// Moves a program's wall clock ahead by a second, an hour or a day.
 fn clock_jump(g: &mut Generator<'_>) {
     let by_us = *g.stream.pick(&[1_000_000, 3_600_000_000, 86_400_000_000]);
-    let lasts = g.duration(1_000, 12_000);
+    let lasts = g.duration_from_milliticks(1_000, 12_000);
     inject(g, ProgramFault::ClockJump { by_us }, Some(lasts));
 }

@@ -2,10 +2,10 @@
 //! example, a client moves to another server while its request is in flight, or a session sends a
 //! heartbeat while it is being expired.
 //!
-//! `Generator::duration` takes its bounds in thousandths of a tick. For an event that is not a
-//! message, `Target::Sender` is the server where the event occurred. A client move with an empty
-//! list of clients moves all of them. The label suffixes of the steps, such as `amid`, key random
-//! streams and must not change.
+//! A *millitick* is a thousandth of ZooKeeper's `tickTime`. For an event that is not a message,
+//! `Target::Sender` is the server where the event occurred. A client move with an empty list of
+//! clients moves all of them. The label suffixes of the steps, such as `amid`, key random streams
+//! and must not change.
 
 use super::{Generator, crash_action};
 use crate::plan::{Action, EventPattern, Target, Trigger, Unsynced};
@@ -49,14 +49,14 @@ pub(super) fn move_during_request(g: &mut Generator<'_>) {
         after: None,
     };
     let limit = u64::from(g.plan.ensemble.sync_limit) * 1_000;
-    let lasts = g.duration(500, limit * 3 / 4);
+    let lasts = g.duration_from_milliticks(500, limit * 3 / 4);
     let stall = Action::Stall {
         between: Target::Sender,
         and: Target::Receiver,
     };
     let label = g.label.clone();
     g.push(at, label.clone(), trigger, stall, Some(lasts));
-    let delay_us = g.duration(5, 300);
+    let delay_us = g.duration_from_milliticks(5, 300);
     let to = g.stream.per_mille(600).then_some(Target::Leader);
     let trigger = Trigger::After { label, delay_us };
     let clients = Vec::new();
@@ -83,14 +83,17 @@ pub(super) fn reconnect_during_expiry(g: &mut Generator<'_>) {
     // The session timeout runs from the last heartbeat, which may be well before the fault. The
     // silence can therefore be shorter than the timeout.
     let session = u64::from(g.plan.session_timeout_ms) * 1_000;
-    let silent = session * 5 / 6 + g.duration(0, 4_000);
+    let silent = session * 5 / 6 + g.duration_from_milliticks(0, 4_000);
     let silence = match g.stream.per_mille(750) {
         true => Action::ClientPause { clients },
         false => Action::ClientCut { clients },
     };
     let at = g.inject(silence, Some(silent));
     let trigger = after_first_step(g, at, note_pattern("session-expiring"), 1);
-    let (min, lasts) = (g.duration(500, 2_000), g.duration(2_000, 5_000));
+    let (min, lasts) = (
+        g.duration_from_milliticks(500, 2_000),
+        g.duration_from_milliticks(2_000, 5_000),
+    );
     let slow = match g.stream.per_mille(700) || g.servers() < 2 {
         true => Action::SlowDisk {
             target: Target::All,
@@ -116,7 +119,7 @@ pub(super) fn move_to_deposed_leader(g: &mut Generator<'_>) {
     };
     let cut = g.beyond_sync_limit() * 2;
     let at = g.inject(drift, Some(cut + g.tick_us()));
-    let delay_us = g.duration(50, 500);
+    let delay_us = g.duration_from_milliticks(50, 500);
     let trigger = Trigger::After {
         label: g.label.clone(),
         delay_us,
@@ -194,7 +197,7 @@ pub(super) fn unreplicated_tail(g: &mut Generator<'_>) {
         after: None,
     };
     let followers = Target::Several((1..voters).map(Target::Follower).collect());
-    let (label, down) = (g.label.clone(), g.duration(300, 4_000));
+    let (label, down) = (g.label.clone(), g.duration_from_milliticks(300, 4_000));
     let crash = crash_action(followers, 0, Unsynced::Lost);
     g.push(at, label, trigger, crash, Some(down));
     let (message, target) = match g.stream.below(4) {
@@ -209,7 +212,7 @@ pub(super) fn unreplicated_tail(g: &mut Generator<'_>) {
     let trigger = after_first_step(g, at, sent(message), 1);
     let after_effects = g.stream.below(2) as u32;
     let crash = crash_action(target, after_effects, Unsynced::Drawn);
-    let down = g.duration(3_000, 9_000);
+    let down = g.duration_from_milliticks(3_000, 9_000);
     g.add_step(at, "amid", trigger, crash, Some(down));
 }
 
@@ -235,11 +238,14 @@ pub(super) fn partly_announced_epoch(g: &mut Generator<'_>) {
     let after_effects = 1 + g.stream.below(2) as u32;
     let label = g.label.clone();
     let crash = crash_action(Target::Sender, after_effects, Unsynced::Drawn);
-    let down = g.duration(2_000, 8_000);
+    let down = g.duration_from_milliticks(2_000, 8_000);
     g.push(at, label, trigger, crash, Some(down));
     let nth = 1 + g.stream.below(3) as u32;
     let trigger = after_first_step(g, at, event, nth);
-    let (min, lasts) = (g.duration(100, 500), g.duration(1_000, 3_000));
+    let (min, lasts) = (
+        g.duration_from_milliticks(100, 500),
+        g.duration_from_milliticks(1_000, 3_000),
+    );
     let slow = Action::SlowDisk {
         target: Target::Receiver,
         extra_us: (min, min + g.tick_us()),

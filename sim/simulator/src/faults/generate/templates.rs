@@ -1,6 +1,6 @@
 //! Templates for random faults: the frequency and the generator of each kind. Each seed enables
-//! some kinds, and an enabled kind may fire once in each *burst*, a period in which faults overlap.
-//! `Generator::duration` takes its bounds in thousandths of a tick.
+//! some kinds. A *burst* is a period in which faults overlap, and an enabled kind may fire once in
+//! each burst. A *millitick* is a thousandth of ZooKeeper's `tickTime`.
 
 use super::{Generator, clients, crash_action, events, multi_step, races, random_client};
 use crate::plan::{Action, EventPattern, Target, Trigger, Unsynced};
@@ -11,9 +11,9 @@ pub(super) struct Template {
     /// The name in fault labels. It also keys the random streams, so it must never change.
     pub(super) name: &'static str,
     /// Probability that the kind is enabled for a seed, per 1,000.
-    pub(super) in_seed_per_mille: u32,
+    pub(super) enable_per_mille: u32,
     /// Probability that an enabled kind fires in a burst, per 1,000.
-    pub(super) in_burst_per_mille: u32,
+    pub(super) fire_per_mille: u32,
     /// Whether the fault is triggered by an event, or aims at an equally short window.
     pub(super) waits_for_event: bool,
     /// Generates one fault.
@@ -23,14 +23,14 @@ pub(super) struct Template {
 /// Creates the template of a fault that fires at a random time. Both probabilities are per 1,000.
 pub(super) const fn timed(
     name: &'static str,
-    in_seed: u32,
-    in_burst: u32,
+    enable_per_mille: u32,
+    fire_per_mille: u32,
     generate: fn(&mut Generator<'_>),
 ) -> Template {
     Template {
         name,
-        in_seed_per_mille: in_seed,
-        in_burst_per_mille: in_burst,
+        enable_per_mille,
+        fire_per_mille,
         waits_for_event: false,
         generate,
     }
@@ -39,13 +39,13 @@ pub(super) const fn timed(
 /// Creates the template of an event-triggered fault. Both probabilities are per 1,000.
 const fn on_event(
     name: &'static str,
-    in_seed: u32,
-    in_burst: u32,
+    enable_per_mille: u32,
+    fire_per_mille: u32,
     generate: fn(&mut Generator<'_>),
 ) -> Template {
     Template {
         waits_for_event: true,
-        ..timed(name, in_seed, in_burst, generate)
+        ..timed(name, enable_per_mille, fire_per_mille, generate)
     }
 }
 
@@ -115,7 +115,7 @@ fn downtime(g: &mut Generator<'_>) -> Option<u64> {
     match g.stream.below(3) {
         0 => None,
         1 => Some(g.short_duration()),
-        _ => Some(g.duration(1_000, 7_000)),
+        _ => Some(g.duration_from_milliticks(1_000, 7_000)),
     }
 }
 
@@ -133,7 +133,7 @@ fn crash(g: &mut Generator<'_>, unsynced: Unsynced) {
 
 /// Crashes a server, then crashes it again during recovery, which must be restartable at any point.
 fn crash_in_recovery(g: &mut Generator<'_>) {
-    let (server, down) = (g.random_server_id(), g.duration(200, 2_000));
+    let (server, down) = (g.random_server_id(), g.duration_from_milliticks(200, 2_000));
     let crash = crash_action(Target::Server(server), 0, Unsynced::Drawn);
     let at = g.inject(crash, Some(down));
     let ops = ["read", "list"];
@@ -172,12 +172,12 @@ fn crash_quorum(g: &mut Generator<'_>) {
         Unsynced::Torn,
     ];
     let unsynced = *g.stream.pick(&all);
-    let down = g.duration(500, 4_000);
+    let down = g.duration_from_milliticks(500, 4_000);
     g.inject(crash_action(target, 0, unsynced), Some(down));
 }
 
 fn rolling_restart(g: &mut Generator<'_>) {
-    let gap_us = g.duration(1_000, 3_000);
+    let gap_us = g.duration_from_milliticks(1_000, 3_000);
     g.inject(Action::RollingRestart { gap_us }, None);
 }
 
@@ -251,8 +251,11 @@ fn flap(g: &mut Generator<'_>) {
     let Some((between, and)) = link_ends(g) else {
         return;
     };
-    let (down_us, up_us) = (g.duration(20, 600), g.duration(100, 1_500));
-    let lasts = g.duration(2_000, 6_000);
+    let (down_us, up_us) = (
+        g.duration_from_milliticks(20, 600),
+        g.duration_from_milliticks(100, 1_500),
+    );
+    let lasts = g.duration_from_milliticks(2_000, 6_000);
     let action = Action::Flap {
         between,
         and,
@@ -280,8 +283,8 @@ fn delay(g: &mut Generator<'_>) {
         return;
     };
     let min = g.stream.below(5_000);
-    let extra_us = (min, min + g.duration(10, 600));
-    let lasts = g.duration(1_000, 5_000);
+    let extra_us = (min, min + g.duration_from_milliticks(10, 600));
+    let lasts = g.duration_from_milliticks(1_000, 5_000);
     let action = Action::Delay {
         between,
         and,
@@ -304,7 +307,7 @@ fn bandwidth(g: &mut Generator<'_>) {
         return;
     };
     let bytes_per_s = g.stream.range((20_000, 500_000));
-    let lasts = g.duration(2_000, 6_000);
+    let lasts = g.duration_from_milliticks(2_000, 6_000);
     let action = Action::Bandwidth {
         between,
         and,
@@ -320,15 +323,15 @@ fn election_loss(g: &mut Generator<'_>) {
         lost_per_mille: g.stream.range((100, 600)) as u32,
         repeated_per_mille: g.stream.below(300) as u32,
     };
-    let (from, to) = (g.burst.from, g.burst.to);
+    let (from, to) = (g.burst.start_us, g.burst.end_us);
     g.inject_at(from, action, Some(to - from));
 }
 
 fn slow_disk(g: &mut Generator<'_>) {
     let target = g.random_server();
     let min = g.stream.below(5_000);
-    let extra_us = (min, min + g.duration(10, 400));
-    let lasts = g.duration(1_000, 6_000);
+    let extra_us = (min, min + g.duration_from_milliticks(10, 400));
+    let lasts = g.duration_from_milliticks(1_000, 6_000);
     g.inject(Action::SlowDisk { target, extra_us }, Some(lasts));
 }
 
@@ -343,7 +346,7 @@ fn disk_error_once(g: &mut Generator<'_>) {
 }
 
 fn disk_full(g: &mut Generator<'_>) {
-    let (target, lasts) = (g.random_server(), g.duration(500, 4_000));
+    let (target, lasts) = (g.random_server(), g.duration_from_milliticks(500, 4_000));
     g.inject(Action::DiskFull { target }, Some(lasts));
 }
 
@@ -369,7 +372,7 @@ fn bit_rot(g: &mut Generator<'_>) {
         return;
     }
     let server = Target::Server(g.random_server_id());
-    let down = g.duration(1_500, 3_000);
+    let down = g.duration_from_milliticks(1_500, 3_000);
     let crash = crash_action(server.clone(), 0, Unsynced::Drawn);
     let at = g.start_time();
     let first = format!("{}-down", g.label);
@@ -384,7 +387,7 @@ fn bit_rot(g: &mut Generator<'_>) {
         Some("currentEpoch"),
     ];
     let file = g.stream.pick(&files).map(String::from);
-    let delay_us = g.duration(100, 1_000);
+    let delay_us = g.duration_from_milliticks(100, 1_000);
     let after = |delay_us| Trigger::After {
         label: first.clone(),
         delay_us,
@@ -396,7 +399,7 @@ fn bit_rot(g: &mut Generator<'_>) {
     let label = g.label.clone();
     g.push(at + delay_us, label, after(delay_us), rot, None);
 
-    let delay_us = down + g.duration(3_000, 6_000);
+    let delay_us = down + g.duration_from_milliticks(3_000, 6_000);
     let (wipe, down) = (Action::Wipe { target: server }, g.short_duration());
     g.add_step(at + delay_us, "replaced", after(delay_us), wipe, Some(down));
 }
@@ -407,12 +410,12 @@ fn bad_read(g: &mut Generator<'_>) {
         return;
     }
     let server = Target::Server(g.random_server_id());
-    let down = g.duration(600, 2_000);
+    let down = g.duration_from_milliticks(600, 2_000);
     let crash = crash_action(server.clone(), 0, Unsynced::Drawn);
     let at = g.start_time();
     let first = format!("{}-down", g.label);
     g.push(at, first.clone(), Trigger::At(Time(at)), crash, Some(down));
-    let delay_us = g.duration(100, 500);
+    let delay_us = g.duration_from_milliticks(100, 500);
     let after = Trigger::After {
         label: first,
         delay_us,
@@ -431,9 +434,9 @@ fn bad_read(g: &mut Generator<'_>) {
 fn clock_jump(g: &mut Generator<'_>) {
     let target = g.random_server();
     let by_us = if g.stream.per_mille(600) {
-        g.duration(20, 2_000)
+        g.duration_from_milliticks(20, 2_000)
     } else {
-        g.duration(4_000, 40_000)
+        g.duration_from_milliticks(4_000, 40_000)
     };
     g.inject(Action::ClockJump { target, by_us }, None);
 }
@@ -446,7 +449,7 @@ fn clock_drift(g: &mut Generator<'_>) {
     } else {
         -drift
     };
-    let lasts = g.duration(3_000, 10_000);
+    let lasts = g.duration_from_milliticks(3_000, 10_000);
     g.inject(Action::ClockDrift { target, ppm }, Some(lasts));
 }
 
@@ -455,8 +458,8 @@ fn slow_stage(g: &mut Generator<'_>) {
     let target = g.random_server();
     let stage = (*g.stream.pick(&["prepare", "apply", "apply", "snapshot"])).into();
     let min = g.stream.below(2_000);
-    let extra_us = (min, min + g.duration(4, 200));
-    let lasts = g.duration(1_000, 6_000);
+    let extra_us = (min, min + g.duration_from_milliticks(4, 200));
+    let lasts = g.duration_from_milliticks(1_000, 6_000);
     let action = Action::SlowStage {
         target,
         stage,
@@ -476,9 +479,9 @@ fn fuzzy_snapshot(g: &mut Generator<'_>) {
     };
     // Include short delays, during which the tree changes only a few times. With many changes, a
     // later change can hide one that the snapshot missed.
-    let min = g.duration(1, 60);
-    let extra_us = (min, min + g.duration(1, 200));
-    let lasts = g.duration(2_000, 8_000);
+    let min = g.duration_from_milliticks(1, 60);
+    let extra_us = (min, min + g.duration_from_milliticks(1, 200));
+    let lasts = g.duration_from_milliticks(2_000, 8_000);
     let stage = "snapshot".into();
     let slow = Action::SlowStage {
         target,
@@ -518,22 +521,22 @@ fn late_joiner(g: &mut Generator<'_>) {
     if g.servers() < 2 {
         return;
     }
-    let down = g.duration(2_000, 9_000);
+    let down = g.duration_from_milliticks(2_000, 9_000);
     let crash = crash_action(Target::AnyFollower, 0, Unsynced::Drawn);
     let at = g.inject(crash, Some(down));
-    let before = g.duration(0, 1_000);
+    let before = g.duration_from_milliticks(0, 1_000);
     let delay_us = down.saturating_sub(before);
     let trigger = Trigger::After {
         label: g.label.clone(),
         delay_us,
     };
-    let min = g.duration(2, 50);
+    let min = g.duration_from_milliticks(2, 50);
     let slow = Action::SlowStage {
         target: Target::Leader,
         stage: (*g.stream.pick(&["apply", "snapshot"])).into(),
-        extra_us: (min, min + g.duration(2, 150)),
+        extra_us: (min, min + g.duration_from_milliticks(2, 150)),
     };
-    let lasts = g.duration(1_000, 4_000);
+    let lasts = g.duration_from_milliticks(1_000, 4_000);
     g.add_step(at + delay_us, "lag", trigger, slow, Some(lasts));
 }
 
@@ -546,7 +549,7 @@ fn move_around_stall(g: &mut Generator<'_>) {
     }
     let server = Target::Server(g.random_server_id());
     let limit = u64::from(g.plan.ensemble.sync_limit) * 1_000;
-    let lasts = g.duration(300, limit * 3 / 4);
+    let lasts = g.duration_from_milliticks(300, limit * 3 / 4);
     let stall = Action::Stall {
         between: server.clone(),
         and: Target::Leader,
@@ -586,7 +589,7 @@ fn slow_leader(g: &mut Generator<'_>) {
     };
     let cut = g.beyond_sync_limit() * 3 / 2;
     let at = g.inject(drift, Some(cut + g.tick_us()));
-    let delay_us = g.duration(50, 500);
+    let delay_us = g.duration_from_milliticks(50, 500);
     let trigger = Trigger::After {
         label: g.label.clone(),
         delay_us,

@@ -38,7 +38,7 @@ fn a_fault_fires_at_its_nth_event_and_is_disarmed() {
     };
     let mut nemesis = nemesis(vec![fault("crash", on(newleader, 2), crash)]);
     let view = FakeView::new(3, 0);
-    assert!(nemesis.has_event_triggers() && nemesis.timed().is_empty());
+    assert!(nemesis.has_event_triggers() && nemesis.timed_faults().is_empty());
     assert_eq!(nemesis.untriggered(), ["crash"]);
 
     assert!(
@@ -104,7 +104,7 @@ fn a_dependent_trigger_is_armed_when_its_predecessor_fires() {
         fault("pause", later, Action::Pause { target: all() }),
     ]);
     let view = FakeView::new(3, 0);
-    assert_eq!(nemesis.timed(), [(Time::from_ms(8), 0)]);
+    assert_eq!(nemesis.timed_faults(), [(Time::from_ms(8), 0)]);
     assert!(
         !nemesis.has_event_triggers(),
         "counting begins with `rejoin`"
@@ -222,7 +222,7 @@ fn operations_are_due_at_a_fixed_time_or_after_a_fault() {
     plan.ops = vec![op(at_ms(1)), op(after)];
     assert_eq!(validate(&plan), Ok(()));
     let nemesis = Nemesis::new(&plan, 1);
-    assert_eq!(nemesis.ops_at(), [(Time::from_ms(1), 0)]);
+    assert_eq!(nemesis.timed_ops(), [(Time::from_ms(1), 0)]);
     assert_eq!(
         nemesis.ops_after(0, Time::from_ms(5)),
         [(Time::from_ms(6), 1)]

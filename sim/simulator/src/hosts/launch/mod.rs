@@ -1,5 +1,5 @@
-//! Builds hosts (the simulated machines of programs and real servers) and the commands that they
-//! run.
+//! Builds hosts and the commands that they run. A *host* is the simulated machine of a program or
+//! real server.
 
 pub(crate) mod environment;
 mod placeholders;

@@ -1,5 +1,5 @@
-//! Builds the host (simulated machine) for one copy of a program, and the command and environment
-//! of each start.
+//! Builds the host for one copy of a program. A *host* is a simulated machine. Also builds the
+//! command and environment each time that the program starts.
 
 use super::files::{placed_executable, volume_directory};
 use super::placeholders::Placeholders;

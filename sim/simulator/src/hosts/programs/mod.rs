@@ -52,11 +52,11 @@ pub(crate) struct Programs {
     pub(crate) rolling_restarts: BTreeMap<u32, RollingRestart>,
     /// The host and socket number of each connection to the ensemble.
     pub(crate) sockets: Lookup<ConnectionId, (HostId, u32)>,
-    /// The sockets whose four-letter word (a ZooKeeper admin command) is delayed by a fault, as
-    /// (host, socket number).
-    pub(crate) delayed_words: BTreeSet<(HostId, u32)>,
-    /// Whether the simulator has queued the event that passes pending frames to the programs.
-    pub(crate) is_exchange_scheduled: bool,
+    /// The host and number of each socket on which a fault delays one of ZooKeeper's four-letter
+    /// admin commands.
+    pub(crate) delayed_admin_commands: BTreeSet<(HostId, u32)>,
+    /// Whether the event queue holds an `Event::DeliverToPrograms`.
+    pub(crate) is_delivery_scheduled: bool,
 }
 
 /// The progress of one `restart` fault.

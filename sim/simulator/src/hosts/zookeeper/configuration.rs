@@ -1,5 +1,5 @@
-//! Builds the host (simulated machine), configuration files and command of each real ZooKeeper
-//! server.
+//! Builds the host, configuration files and command of each real ZooKeeper server. A *host* is a
+//! simulated machine.
 
 use super::class_archive::{self, RunOnce};
 use super::members;

@@ -1,6 +1,6 @@
-//! An index of the hosts, sessions, calls and nodes of a finished run. It is shared by the
-//! *detectors*, each of which looks for one kind of ZooKeeper misuse (a *hint*) in the programs'
-//! requests.
+//! An index of the hosts, sessions, calls and nodes of a finished run. All detectors share the
+//! index. A *detector* looks for one kind of ZooKeeper misuse in the programs' requests, and
+//! reports it as a *hint*.
 
 use crate::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
 use crate::environment::host_event::HostEvent;

@@ -1,11 +1,11 @@
 //! The client side of a recording, the data from which a run's diagram is rendered. A *step* is a
 //! process's handling of one input, and a *lane* is a process's row in the diagram.
 //!
-//! Steps are recorded during the run. Operations, connections and *holds* (periods of holding a
-//! lock or leadership) are derived from the history at the end.
+//! Steps are recorded during the run. Operations, connections and holds are derived from the
+//! history at the end. A *hold* is a period in which a client has a lock or leadership.
 
 use super::labels::{client_frame, server_frame};
-use super::{Awaited, Recorder, RecorderLinks};
+use super::{Awaited, CallSteps, Recorder, RecorderLinks};
 use crate::plan::history_id;
 use crate::record::operation_text::describe_op;
 use zabsim_client::{Effect, Input};
@@ -19,18 +19,20 @@ use zabsim_types::{
     text,
 };
 
+/// The slot under which a session's only timer is recorded.
+const SESSION_TIMER_SLOT: usize = 0;
+
 impl Recorder {
     /// Records the step in which a client's session handles `input`. A `Trial` input concerns the
-    /// client's *probe*, a second connection on which it looks for a read-write server. A session
-    /// has only one timer, which is recorded in slot 0.
+    /// client's *probe*, a second connection on which it looks for a read-write server.
     pub(super) fn on_client_input(
         &mut self,
         at: Time,
         lane: Lane,
         input: &Input,
-        ends: &RecorderLinks,
+        links: &RecorderLinks,
     ) {
-        let (link, probe) = ends.links;
+        let (link, probe) = (links.session_link, links.probe_link);
         match input {
             Input::Frame(frame) | Input::TrialFrame(frame) => {
                 let link = match input {
@@ -38,13 +40,13 @@ impl Recorder {
                     _ => probe,
                 };
                 if let Some(link) = link {
-                    self.receive_on_link(at, lane, link, server_frame(frame), ends);
+                    self.receive_on_link(at, lane, link, server_frame(frame), links);
                 }
             }
             Input::Connected | Input::TrialConnected => {
-                let probe = matches!(input, Input::TrialConnected);
-                let link = if probe { probe_link(ends) } else { link };
-                let other = link.map_or(Lane::World, |link| ends.other(link, lane));
+                let is_probe = matches!(input, Input::TrialConnected);
+                let link = if is_probe { probe } else { link };
+                let other = link.map_or(Lane::World, |link| links.other(link, lane));
                 let cause = self.cause_of_wakeup(lane, Awaited::Connection(other));
                 self.record_link_step(at, lane, format!("is connected to {other}"), cause);
             }
@@ -52,7 +54,7 @@ impl Recorder {
                 self.record_link_step(at, lane, "loses its connection".to_string(), None);
             }
             Input::Timer => {
-                let cause = self.cause_of_wakeup(lane, Awaited::Timer(0));
+                let cause = self.cause_of_wakeup(lane, Awaited::Timer(SESSION_TIMER_SLOT));
                 self.record_step(at, lane, StepInput::Timer("session".into()), cause);
             }
             Input::Open => self.record_program_step(at, lane, "opens a session".to_string()),
@@ -63,7 +65,11 @@ impl Recorder {
                 self.record_program_step(at, lane, describe_op(op));
                 if let Lane::Client(id) = lane {
                     let step = self.window.steps.end() - 1;
-                    self.calls.insert(history_id(id.0, *call), (step, None));
+                    let steps = CallSteps {
+                        started: step,
+                        completed: None,
+                    };
+                    self.calls.insert(history_id(id.0, *call), steps);
                 }
             }
         }
@@ -72,7 +78,7 @@ impl Recorder {
     /// Records a step for a request of the client's program. If the client's previous step was at
     /// the same virtual time, that step is the cause.
     fn record_program_step(&mut self, at: Time, lane: Lane, what: String) {
-        let cause = self.current.get(&lane).copied();
+        let cause = self.current_steps.get(&lane).copied();
         let cause = cause.filter(|&step| {
             self.window
                 .steps
@@ -89,9 +95,9 @@ impl Recorder {
         at: Time,
         lane: Lane,
         effect: &Effect,
-        ends: &RecorderLinks,
+        links: &RecorderLinks,
     ) {
-        let (link, probe) = ends.links;
+        let (link, probe) = (links.session_link, links.probe_link);
         match effect {
             Effect::Connect { server } | Effect::Try { server } => {
                 self.begin_wait(lane, Awaited::Connection(Lane::Server(*server)));
@@ -102,7 +108,7 @@ impl Recorder {
                     _ => probe,
                 };
                 if let Some(link) = link {
-                    self.send_on_link(at, lane, link, client_frame(frame), ends);
+                    self.send_on_link(at, lane, link, client_frame(frame), links);
                 }
             }
             Effect::Disconnect | Effect::TrialEnd => {
@@ -114,12 +120,12 @@ impl Recorder {
                     self.record_close(lane, link);
                 }
             }
-            Effect::SetTimer { .. } => self.begin_wait(lane, Awaited::Timer(0)),
+            Effect::SetTimer { .. } => self.begin_wait(lane, Awaited::Timer(SESSION_TIMER_SLOT)),
             Effect::Complete { call, .. } => {
-                if let (Lane::Client(id), Some(&step)) = (lane, self.current.get(&lane))
-                    && let Some((_, ended)) = self.calls.get_mut(&history_id(id.0, *call))
+                if let (Lane::Client(id), Some(&step)) = (lane, self.current_steps.get(&lane))
+                    && let Some(steps) = self.calls.get_mut(&history_id(id.0, *call))
                 {
-                    *ended = Some(step);
+                    steps.completed = Some(step);
                 }
             }
             Effect::TrialTake | Effect::Event { .. } | Effect::Changed { .. } => {}
@@ -137,7 +143,7 @@ impl Recorder {
         violation: Option<Violation>,
         cited_events: &[u32],
     ) -> Recording {
-        for ((from, to), since) in std::mem::take(&mut self.cut) {
+        for ((from, to), since) in std::mem::take(&mut self.cut_since) {
             self.recording.cuts.push(Cut {
                 from: super::lane_of(from, u32::from(servers)),
                 to: super::lane_of(to, u32::from(servers)),
@@ -184,11 +190,6 @@ impl Recorder {
     }
 }
 
-/// Returns the link of the client's second connection, on which it probes another server.
-fn probe_link(ends: &RecorderLinks) -> Option<u32> {
-    ends.links.1
-}
-
 /// The operations, holds and connections derived from a history.
 #[derive(Default)]
 struct ClientActivity {
@@ -202,15 +203,11 @@ struct ClientActivity {
 impl ClientActivity {
     /// Processes one history event. `steps` maps each call to the steps that started and completed
     /// it.
-    fn add_history_event(
-        &mut self,
-        event: &HistoryEvent,
-        steps: &Lookup<CallId, (Place, Option<Place>)>,
-    ) {
+    fn add_history_event(&mut self, event: &HistoryEvent, steps: &Lookup<CallId, CallSteps>) {
         let (at, client) = (event.time, event.process);
         match &event.kind {
             HistoryKind::Invoke { id, request } => {
-                let step = steps.get(id);
+                let call_steps = steps.get(id);
                 self.calls.insert(*id, self.operations.len() as Place);
                 self.operations.push(Operation {
                     id: *id,
@@ -224,8 +221,8 @@ impl ClientActivity {
                     outcome: OperationOutcome::Open,
                     answer: String::new(),
                     zxid: None,
-                    asked: step.map(|(started, _)| *started),
-                    ended: step.and_then(|(_, ended)| *ended),
+                    asked: call_steps.map(|call| call.started),
+                    ended: call_steps.and_then(|call| call.completed),
                 });
             }
             HistoryKind::Ok {

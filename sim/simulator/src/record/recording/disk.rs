@@ -14,13 +14,14 @@ impl Recorder {
         let mut name = file.map(ToString::to_string).unwrap_or_default();
         let ticket = match op {
             DiskOp::Append { file, bytes } => {
-                let (count, len) = self.appended.entry((lane, *file)).or_default();
-                *count += 1;
-                *len += bytes.len();
+                let appends = self.unsynced_appends.entry((lane, *file)).or_default();
+                appends.count += 1;
+                appends.bytes += bytes.len();
                 return;
             }
             DiskOp::Sync { file, ticket } => {
-                if let Some((count, len)) = self.appended.remove(&(lane, *file)) {
+                if let Some(synced) = self.unsynced_appends.remove(&(lane, *file)) {
+                    let (count, len) = (synced.count, synced.bytes);
                     let appends = if count == 1 { "append" } else { "appends" };
                     name = format!("{name}: {count} {appends}, {len} bytes");
                 }
@@ -33,7 +34,8 @@ impl Recorder {
             | DiskOp::List { ticket }
             | DiskOp::Read { ticket, .. } => *ticket,
         };
-        let (Lane::Server(server), Some(&submitting_step)) = (lane, self.current.get(&lane)) else {
+        let (Lane::Server(server), Some(&submitting_step)) = (lane, self.current_steps.get(&lane))
+        else {
             return;
         };
         self.disk.insert((lane, ticket), self.window.disk.end());

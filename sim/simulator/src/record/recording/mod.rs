@@ -16,7 +16,7 @@ mod window;
 use crate::environment::network::{Net, Node};
 use crate::environment::server_process::{stage_slot, timer_slot};
 use crate::plan::limits::Capture;
-use crate::record::trace::{Entry, Place as TraceProcess, ProcessEvent, describe_program_event};
+use crate::record::trace::{Actor, Entry, ProcessEvent, describe_program_event};
 use labels::Label;
 pub use saved::{PICTURE, recording_of_saved_run};
 use std::collections::{BTreeMap, VecDeque};
@@ -31,9 +31,11 @@ use zabsim_types::{CallId, ServerId, Time, Zxid};
 /// The context needed to find the peer of an event's connection.
 pub(crate) struct RecorderLinks<'a> {
     pub(crate) net: &'a Net,
-    /// For a client's event, the link numbers of its connection and of its probe connection to
-    /// another server. Each is `None` if there is no such connection.
-    pub(crate) links: (Option<u32>, Option<u32>),
+    /// The link number of the client's connection. `None` if the client has no connection, or if
+    /// the event is not a client's.
+    pub(crate) session_link: Option<u32>,
+    /// Like `session_link`, for the connection on which the client probes another server.
+    pub(crate) probe_link: Option<u32>,
     /// The number of servers. Their network nodes precede those of the clients.
     pub(crate) servers: u32,
 }
@@ -50,8 +52,8 @@ impl RecorderLinks<'_> {
     }
 }
 
-/// A recording has room for at least this many cuts (periods in which a network path is blocked),
-/// even if it keeps fewer steps.
+/// A recording has room for at least this many cuts, even if it keeps fewer steps. A *cut* is a
+/// period in which a network path is blocked.
 const CUTS_KEPT_MIN: usize = 100_000;
 
 /// Returns the lane of a network node.
@@ -76,6 +78,21 @@ enum Awaited {
     Connection(Lane),
 }
 
+/// The steps in which a client's call started and completed.
+#[derive(Clone, Copy, Debug)]
+struct CallSteps {
+    started: Place,
+    /// `None` while the call is in flight.
+    completed: Option<Place>,
+}
+
+/// The totals of a series of appends to one file.
+#[derive(Debug, Default)]
+struct Appends {
+    count: u32,
+    bytes: usize,
+}
+
 /// A recording in progress. A [`Place`] is the index of a step, message or disk operation.
 #[derive(Debug, Default)]
 pub(crate) struct Recorder {
@@ -86,7 +103,7 @@ pub(crate) struct Recorder {
     /// For each label, the index in `recording.faults` of the latest fault with that label.
     faults: Lookup<String, usize>,
     /// The current step of each process.
-    current: Lookup<Lane, Place>,
+    current_steps: Lookup<Lane, Place>,
     /// The step in which each wait began.
     awaited: Lookup<(Lane, Awaited), Place>,
     /// In-flight messages, by (link, sender).
@@ -95,16 +112,16 @@ pub(crate) struct Recorder {
     votes: Lookup<Lane, VecDeque<Place>>,
     /// In-flight disk operations that have a completion.
     disk: BTreeMap<(Lane, zab::Ticket), Place>,
-    /// The number and total bytes of the appends to each file since its last sync.
-    appended: Lookup<(Lane, zab::FileName), (u32, usize)>,
+    /// The appends to each file since its last sync.
+    unsynced_appends: Lookup<(Lane, zab::FileName), Appends>,
     /// The step that closed each connection, by link number.
-    closed: Lookup<u32, Place>,
+    closing_steps: Lookup<u32, Place>,
     /// The last recorded state of each server.
     states: Lookup<ServerId, ServerState>,
     /// The paths that are currently cut, with the start time of each cut.
-    cut: BTreeMap<(Node, Node), Time>,
+    cut_since: BTreeMap<(Node, Node), Time>,
     /// The steps that started and completed each call.
-    calls: Lookup<CallId, (Place, Option<Place>)>,
+    calls: Lookup<CallId, CallSteps>,
 }
 
 impl Recorder {
@@ -115,19 +132,19 @@ impl Recorder {
         recorder
     }
 
-    /// Records a trace entry of the process `place`.
+    /// Records a trace entry of the process `actor`.
     pub(crate) fn record(
         &mut self,
         at: Time,
-        place: TraceProcess,
+        actor: Actor,
         entry: &Entry<'_>,
-        ends: &RecorderLinks,
+        links: &RecorderLinks,
     ) {
-        let lane = match place {
-            TraceProcess::Simulator => Lane::World,
-            TraceProcess::Server(id) => Lane::Server(ServerId(id)),
-            TraceProcess::Client(id) => Lane::Client(zabsim_types::ProcessId(id)),
-            TraceProcess::Program(id) => Lane::Program(zabsim_types::ProgramId(id)),
+        let lane = match actor {
+            Actor::Simulator => Lane::World,
+            Actor::Server(id) => Lane::Server(ServerId(id)),
+            Actor::Client(id) => Lane::Client(zabsim_types::ProcessId(id)),
+            Actor::Program(id) => Lane::Program(zabsim_types::ProgramId(id)),
         };
         // Process states and roles are recorded for the whole run, even outside the window.
         match entry {
@@ -141,10 +158,10 @@ impl Recorder {
             return;
         }
         match entry {
-            Entry::ServerInput(input) => self.on_server_input(at, lane, input, ends),
-            Entry::ServerEffect(effect) => self.on_server_effect(at, lane, effect, ends),
-            Entry::ClientInput(input) => self.on_client_input(at, lane, input, ends),
-            Entry::ClientEffect(effect) => self.on_client_effect(at, lane, effect, ends),
+            Entry::ServerInput(input) => self.on_server_input(at, lane, input, links),
+            Entry::ServerEffect(effect) => self.on_server_effect(at, lane, effect, links),
+            Entry::ClientInput(input) => self.on_client_input(at, lane, input, links),
+            Entry::ClientEffect(effect) => self.on_client_effect(at, lane, effect, links),
             Entry::Command(zabsim_client::Command::Sleep { sleeper, .. }) => {
                 self.begin_wait(lane, Awaited::Sleeper(*sleeper));
             }
@@ -187,12 +204,12 @@ impl Recorder {
             input,
             cause,
         });
-        self.current.insert(lane, step);
+        self.current_steps.insert(lane, step);
     }
 
     /// Records that the lane's current step starts to wait for `what`.
     fn begin_wait(&mut self, lane: Lane, what: Awaited) {
-        if let Some(&step) = self.current.get(&lane) {
+        if let Some(&step) = self.current_steps.get(&lane) {
             self.awaited.insert((lane, what), step);
         }
     }
@@ -210,7 +227,7 @@ impl Recorder {
             kind: label.kind,
             from,
             to,
-            sent: self.current.get(&from).copied(),
+            sent: self.current_steps.get(&from).copied(),
             sent_at: at,
             received: None,
             received_at: None,
@@ -226,9 +243,9 @@ impl Recorder {
         lane: Lane,
         link: u32,
         label: Label,
-        ends: &RecorderLinks,
+        links: &RecorderLinks,
     ) {
-        self.send_to(at, (lane, ends.other(link, lane)), link, label);
+        self.send_to(at, (lane, links.other(link, lane)), link, label);
     }
 
     /// Records a message, and queues it as in flight on `link`.
@@ -246,9 +263,9 @@ impl Recorder {
         lane: Lane,
         link: u32,
         label: Label,
-        ends: &RecorderLinks,
+        links: &RecorderLinks,
     ) {
-        self.receive_from(at, (ends.other(link, lane), lane), link, label);
+        self.receive_from(at, (links.other(link, lane), lane), link, label);
     }
 
     /// Records the arrival of the oldest in-flight message on `link`. `label` is used only if the
@@ -319,11 +336,11 @@ impl Recorder {
         at: Time,
         lane: Lane,
         input: &zabsim_server::Input,
-        ends: &RecorderLinks,
+        links: &RecorderLinks,
     ) {
         use zabsim_server::Input;
         match input {
-            Input::Zab(input) => self.on_zab_input(at, lane, input, ends),
+            Input::Zab(input) => self.on_zab_input(at, lane, input, links),
             Input::Timer(timer) => {
                 let cause = self.cause_of_wakeup(lane, Awaited::Timer(timer_slot(*timer)));
                 self.record_step(at, lane, StepInput::Timer(labels::timer(*timer)), cause);
@@ -333,15 +350,15 @@ impl Recorder {
                 self.record_step(at, lane, StepInput::Stage(labels::stage(*stage)), cause);
             }
             Input::ClientOpened { conn } => {
-                let client = ends.other(conn.0 as u32, lane);
+                let client = links.other(conn.0 as u32, lane);
                 let cause = self.cause_of_wakeup(client, Awaited::Connection(lane));
                 self.record_link_step(at, lane, format!("{client} connects"), cause);
             }
             Input::ClientFrame { conn, frame } => {
                 let label = labels::client_frame(frame);
-                self.receive_on_link(at, lane, conn.0 as u32, label, ends);
+                self.receive_on_link(at, lane, conn.0 as u32, label, links);
             }
-            Input::ClientClosed { conn } => self.record_broken_link(at, lane, conn.0 as u32, ends),
+            Input::ClientClosed { conn } => self.record_broken_link(at, lane, conn.0 as u32, links),
             Input::ExpireSession { session } => {
                 let what = format!("receives a command to expire session {session}");
                 self.record_step(at, lane, StepInput::Process(what.into()), None);
@@ -349,11 +366,11 @@ impl Recorder {
         }
     }
 
-    fn on_zab_input(&mut self, at: Time, lane: Lane, input: &zab::Input, ends: &RecorderLinks) {
+    fn on_zab_input(&mut self, at: Time, lane: Lane, input: &zab::Input, links: &RecorderLinks) {
         use zab::Input;
         match input {
             Input::Boot => {
-                let cause = self.current.get(&lane).copied();
+                let cause = self.current_steps.get(&lane).copied();
                 self.record_step(at, lane, StepInput::Process("starts".into()), cause);
             }
             Input::DiskDone { ticket } | Input::ReadDone { ticket, .. } => {
@@ -362,13 +379,13 @@ impl Recorder {
             Input::DiskFailed { file, .. } => self.disk_completed(at, lane, None, *file),
             Input::Message { link, message } => {
                 let label = labels::message(message);
-                self.receive_on_link(at, lane, link.0 as u32, label, ends);
+                self.receive_on_link(at, lane, link.0 as u32, label, links);
             }
             Input::Notification { from, notification } => {
                 let waiting = self.votes.entry(lane).or_default().pop_front();
-                let ends = (Lane::Server(ServerId(from.0)), lane);
+                let path = (Lane::Server(ServerId(from.0)), lane);
                 let message =
-                    self.sent_or_new(waiting, at, ends, || labels::notification(notification));
+                    self.sent_or_new(waiting, at, path, || labels::notification(notification));
                 self.record_receive(at, lane, message);
             }
             Input::LinkOpened { peer, outgoing, .. } => {
@@ -390,7 +407,7 @@ impl Recorder {
                 let cause = self.cause_of_wakeup(lane, Awaited::Connection(peer));
                 self.record_link_step(at, lane, format!("cannot connect to {peer}"), cause);
             }
-            Input::LinkBroken { link } => self.record_broken_link(at, lane, link.0 as u32, ends),
+            Input::LinkBroken { link } => self.record_broken_link(at, lane, link.0 as u32, links),
             // The remaining inputs are internal to the server.
             _ => {}
         }
@@ -401,9 +418,9 @@ impl Recorder {
         self.record_step(at, lane, StepInput::Link(what.into()), cause);
     }
 
-    fn record_broken_link(&mut self, at: Time, lane: Lane, link: u32, ends: &RecorderLinks) {
-        let other = ends.other(link, lane);
-        let cause = self.closed.get(&link).copied();
+    fn record_broken_link(&mut self, at: Time, lane: Lane, link: u32, links: &RecorderLinks) {
+        let other = links.other(link, lane);
+        let cause = self.closing_steps.get(&link).copied();
         let what = format!("loses its connection to {other}");
         self.record_link_step(at, lane, what, cause);
     }
@@ -413,17 +430,17 @@ impl Recorder {
         at: Time,
         lane: Lane,
         effect: &zabsim_server::Effect,
-        ends: &RecorderLinks,
+        links: &RecorderLinks,
     ) {
         use zabsim_server::Effect;
         match effect {
-            Effect::Zab(effect) => self.on_zab_effect(at, lane, effect, ends),
+            Effect::Zab(effect) => self.on_zab_effect(at, lane, effect, links),
             Effect::SetTimer { timer, .. } => {
                 self.begin_wait(lane, Awaited::Timer(timer_slot(*timer)))
             }
             Effect::Schedule(stage) => self.begin_wait(lane, Awaited::Stage(stage_slot(*stage))),
             Effect::Frame { conn, frame } => {
-                self.send_on_link(at, lane, conn.0 as u32, labels::server_frame(frame), ends);
+                self.send_on_link(at, lane, conn.0 as u32, labels::server_frame(frame), links);
             }
             Effect::CloseClient { conn } => self.record_close(lane, conn.0 as u32),
             Effect::Note(_) => {}
@@ -433,12 +450,12 @@ impl Recorder {
     /// Records that the lane's current step closes `link`, so that the step becomes the cause of
     /// the peer's disconnect.
     fn record_close(&mut self, lane: Lane, link: u32) {
-        if let Some(&step) = self.current.get(&lane) {
-            self.closed.insert(link, step);
+        if let Some(&step) = self.current_steps.get(&lane) {
+            self.closing_steps.insert(link, step);
         }
     }
 
-    fn on_zab_effect(&mut self, at: Time, lane: Lane, effect: &zab::Effect, ends: &RecorderLinks) {
+    fn on_zab_effect(&mut self, at: Time, lane: Lane, effect: &zab::Effect, links: &RecorderLinks) {
         use zab::Effect;
         match effect {
             Effect::Notify { to, notification } => {
@@ -450,7 +467,7 @@ impl Recorder {
                 self.begin_wait(lane, Awaited::Connection(peer));
             }
             Effect::Send { link, message } => {
-                self.send_on_link(at, lane, link.0 as u32, labels::message(message), ends);
+                self.send_on_link(at, lane, link.0 as u32, labels::message(message), links);
             }
             Effect::CloseLink { link } => self.record_close(lane, link.0 as u32),
             Effect::Disk(op) => self.disk_issued(at, lane, op),
@@ -521,17 +538,17 @@ impl Recorder {
             ProcessEvent::Crashes => {
                 self.record_step(at, lane, verb, None);
                 self.disk.retain(|(owner, _), _| *owner != lane);
-                self.appended.retain(|(owner, _), _| *owner != lane);
+                self.unsynced_appends.retain(|(owner, _), _| *owner != lane);
                 self.awaited.retain(|(owner, _), _| *owner != lane);
                 self.votes.remove(&lane);
             }
             // A pause can interrupt a step, whose remaining effects are performed after the resume.
             // Keep that step current, so that those effects are attributed to it.
             ProcessEvent::Pauses | ProcessEvent::Resumes => {
-                let in_flight = self.current.get(&lane).copied();
+                let in_flight = self.current_steps.get(&lane).copied();
                 self.record_step(at, lane, verb, None);
                 if let Some(step) = in_flight {
-                    self.current.insert(lane, step);
+                    self.current_steps.insert(lane, step);
                 }
             }
         }
@@ -550,10 +567,10 @@ impl Recorder {
     /// Records the network paths that are currently cut, and ends the cuts that are no longer in
     /// `cut`.
     pub(crate) fn cuts(&mut self, at: Time, servers: u32, cut: impl Iterator<Item = (Node, Node)>) {
-        let mut before = std::mem::take(&mut self.cut);
+        let mut before = std::mem::take(&mut self.cut_since);
         for path in cut {
             let since = before.remove(&path).unwrap_or(at);
-            self.cut.insert(path, since);
+            self.cut_since.insert(path, since);
         }
         // A quickly flapping link ends many cuts between two steps, so the limit on steps does not
         // bound the cuts. They need their own limit.

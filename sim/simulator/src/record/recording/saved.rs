@@ -1,6 +1,6 @@
-//! Builds a reduced recording (the data for a run's diagram) from a saved run's report and client
-//! history. The result has no steps, messages or disk operations, and only the role changes that
-//! the timeline mentions.
+//! Builds a reduced recording from a saved run's report and client history. A *recording* is the
+//! data for a run's diagram. The result has no steps, messages or disk operations, and only the
+//! role changes that the timeline mentions.
 
 use super::Recorder;
 use zabsim_collections::CompactSort;

@@ -1,5 +1,6 @@
-//! The steps, messages and disk operations of a recording (the data for a run's diagram). To bound
-//! memory, only a window of the run is kept. A *step* is a process's handling of one input.
+//! The steps, messages and disk operations of a recording. A *recording* is the data for a run's
+//! diagram. To bound memory, only a window of the run is kept. A *step* is a process's handling of
+//! one input.
 //!
 //! While the run executes, each item keeps the index (`Place`) that it would have in a complete
 //! recording. [`Window::finish`] renumbers the items that remain.

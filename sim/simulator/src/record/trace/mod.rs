@@ -24,7 +24,7 @@ use zabsim_types::{ClaimEvent, Time, Zxid};
 
 /// The process in which an event occurred.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) enum Place {
+pub(crate) enum Actor {
     /// The simulator itself, for faults and phases.
     Simulator,
     /// The server with this ID.
@@ -35,13 +35,13 @@ pub(crate) enum Place {
     Program(u32),
 }
 
-impl std::fmt::Display for Place {
+impl std::fmt::Display for Actor {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Place::Simulator => write!(f, "--"),
-            Place::Server(id) => write!(f, "s{id}"),
-            Place::Client(id) => write!(f, "c{id}"),
-            Place::Program(id) => write!(f, "p{id}"),
+            Actor::Simulator => write!(f, "--"),
+            Actor::Server(id) => write!(f, "s{id}"),
+            Actor::Client(id) => write!(f, "c{id}"),
+            Actor::Program(id) => write!(f, "p{id}"),
         }
     }
 }
@@ -219,10 +219,10 @@ impl Trace {
 
     /// Adds an event.
     #[inline]
-    pub(crate) fn record(&mut self, at: Time, place: Place, entry: &Entry<'_>) {
+    pub(crate) fn record(&mut self, at: Time, actor: Actor, entry: &Entry<'_>) {
         self.events += 1;
         let out = &mut self.buffer;
-        out.extend_from_slice(&event_header(at, place, entry.tag()));
+        out.extend_from_slice(&event_header(at, actor, entry.tag()));
         match entry {
             Entry::ServerInput(input) => input.encode(out),
             Entry::ServerEffect(effect) => effect.encode(out),
@@ -269,7 +269,7 @@ impl Trace {
             self.hash_buffer();
         }
         if self.lines.is_some() {
-            self.keep_line(at, place, entry);
+            self.keep_line(at, actor, entry);
         }
     }
 
@@ -277,7 +277,7 @@ impl Trace {
     /// periodic hash checkpoints.
     #[cold]
     #[inline(never)]
-    fn keep_line(&mut self, at: Time, place: Place, entry: &Entry<'_>) {
+    fn keep_line(&mut self, at: Time, actor: Actor, entry: &Entry<'_>) {
         let (Some(lines), capture) = (&mut self.lines, &self.capture) else {
             return;
         };
@@ -290,7 +290,7 @@ impl Trace {
         }
         lines.push_back(TraceLine {
             at,
-            who: place.to_string(),
+            who: actor.to_string(),
             what: shown(&render::describe(entry).replace('\n', "\\n")),
         });
         if lines.len() > capture.trace_lines_max {
@@ -322,12 +322,12 @@ impl Trace {
 
 /// Encodes the time, process and tag that start every event, so that they are appended in one copy.
 #[inline]
-fn event_header(at: Time, place: Place, tag: u8) -> [u8; 14] {
-    let (kind, number) = match place {
-        Place::Simulator => (0, 0),
-        Place::Server(id) => (1, u32::from(id)),
-        Place::Client(id) => (2, id),
-        Place::Program(id) => (3, id),
+fn event_header(at: Time, actor: Actor, tag: u8) -> [u8; 14] {
+    let (kind, number) = match actor {
+        Actor::Simulator => (0, 0),
+        Actor::Server(id) => (1, u32::from(id)),
+        Actor::Client(id) => (2, id),
+        Actor::Program(id) => (3, id),
     };
     let mut head = [0; 14];
     head[..8].copy_from_slice(&at.0.to_le_bytes());
@@ -342,10 +342,10 @@ mod tests {
     use super::*;
     use ProcessEvent::{Crashes, Starts};
 
-    fn hash_of(events: &[(u64, Place, ProcessEvent)]) -> u64 {
+    fn hash_of(events: &[(u64, Actor, ProcessEvent)]) -> u64 {
         let mut trace = Trace::new(false);
-        for (at, place, what) in events {
-            trace.record(Time(*at), *place, &Entry::Process(*what));
+        for (at, actor, what) in events {
+            trace.record(Time(*at), *actor, &Entry::Process(*what));
         }
         assert_eq!(trace.events(), events.len() as u64);
         trace.finish().0
@@ -353,7 +353,7 @@ mod tests {
 
     #[test]
     fn the_hash_covers_time_process_payload_and_order() {
-        let (s1, s2, c1) = (Place::Server(1), Place::Server(2), Place::Client(1));
+        let (s1, s2, c1) = (Actor::Server(1), Actor::Server(2), Actor::Client(1));
         let base = hash_of(&[(1, s1, Starts), (2, s2, Starts)]);
         assert_eq!(base, hash_of(&[(1, s1, Starts), (2, s2, Starts)]));
         for other in [
@@ -370,8 +370,8 @@ mod tests {
     #[test]
     fn a_long_trace_hashes_its_first_event_too() {
         let long = |first| {
-            let mut events = vec![(first, Place::Simulator, Starts)];
-            events.extend((0..10_000).map(|at| (at, Place::Server(1), Starts)));
+            let mut events = vec![(first, Actor::Simulator, Starts)];
+            events.extend((0..10_000).map(|at| (at, Actor::Server(1), Starts)));
             hash_of(&events)
         };
         assert_eq!(long(0), long(0));
@@ -389,7 +389,7 @@ mod tests {
                 stage,
                 text,
             };
-            trace.record(Time(1), Place::Simulator, &fault);
+            trace.record(Time(1), Actor::Simulator, &fault);
             trace.finish().0
         };
         let applied = |now| FaultStage::Applied {
@@ -415,12 +415,12 @@ mod tests {
         });
         trace.record(
             Time(1_500_000),
-            Place::Server(2),
+            Actor::Server(2),
             &Entry::ServerEffect(&sent),
         );
         trace.record(
             Time(2_000_001),
-            Place::Simulator,
+            Actor::Simulator,
             &Entry::Fault {
                 label: "split",
                 action: &Action::Heal,

@@ -14,7 +14,7 @@ use super::{Connection, PendingFrame, State};
 use crate::environment::client_process::ExternalClient;
 use crate::environment::external::{ConnectionId, ExternalOutput};
 use crate::environment::network::{Arrival, Item, LinkKind, Node, Termination};
-use crate::record::trace::{Entry, Place};
+use crate::record::trace::{Actor, Entry};
 use crate::simulator::{Simulator, record_size};
 use std::collections::VecDeque;
 use zabsim_client::{Effect, Input, Outcome};
@@ -119,7 +119,7 @@ impl Simulator {
 
     /// Adds an entry to the trace under this client.
     fn record_external(&mut self, client: usize, entry: &Entry<'_>) {
-        self.record(Place::Client(self.clients[client].id.0), entry);
+        self.record(Actor::Client(self.clients[client].id.0), entry);
     }
 
     /// Forwards the held frames that the connection's state allows.
@@ -177,12 +177,12 @@ impl Simulator {
             // No session is attached here, so forward the request unrecorded and let the server
             // handle it.
             ClientFrame::Request { xid, op } => {
-                let (client_xid, server_xid, closes) = (xid, xid, false);
+                let (client_xid, server_xid, closes_session) = (xid, xid, false);
                 let pending = PendingFrame::Request {
                     client_xid,
                     server_xid,
                     call: None,
-                    closes,
+                    closes_session,
                     is_sasl: false,
                 };
                 (pending, ClientFrame::Request { xid, op })
@@ -253,7 +253,7 @@ impl Simulator {
             server_xid,
             call: is_recorded.then_some(call),
             is_sasl: token.is_some(),
-            closes: matches!(op, Op::CloseSession),
+            closes_session: matches!(op, Op::CloseSession),
         };
         (
             pending,
@@ -393,7 +393,7 @@ impl Simulator {
                 sent: true,
                 xid: Some(xid),
             };
-            self.complete(client, call, outcome);
+            self.complete_call(client, call, outcome);
         }
     }
 
@@ -478,7 +478,7 @@ impl Simulator {
             client_xid,
             server_xid,
             call,
-            closes,
+            closes_session,
             is_sasl,
         }) = at.and_then(|at| connection.pending.remove(at))
         else {
@@ -497,9 +497,9 @@ impl Simulator {
                 zxid,
                 result: normalized,
             };
-            self.complete(client, call, outcome);
+            self.complete_call(client, call, outcome);
         }
-        if closes && call.is_some() && result == Ok(Reply::Closed) {
+        if closes_session && call.is_some() && result == Ok(Reply::Closed) {
             self.lose_external_requests(id);
             self.record_session_change(client, SessionChange::Closed);
             self.end_external_session(client);

@@ -100,7 +100,7 @@ impl Simulator {
                 external
                     .new_client_faults
                     .push((context.injection, disruption));
-                self.undo_later(context, Undo::NewClients);
+                self.undo_later(context, Undo::StopDisruptingNewClients);
                 targets.push("future clients".to_string());
             }
             _ => {}
@@ -256,7 +256,7 @@ impl Simulator {
         let lasts = stream.range((50_000, 2_000_000));
         self.queue
             .push(self.now.plus(lasts), Event::CloseDuplicate { link });
-        self.undo_later(context, Undo::Duplicate(link));
+        self.undo_later(context, Undo::CloseDuplicate(link));
     }
 
     /// Resumes the client's session on the second connection `link`, as a client would if it

@@ -46,7 +46,7 @@ impl Simulator {
                     .drift(simulator.now, injection, ppm);
                 simulator.order_host(server, HostOrder::Drift { injection, ppm });
                 simulator.adjust_timers(server);
-                simulator.undo_later(context, Undo::Drift(server));
+                simulator.undo_later(context, Undo::ClearDrift(server));
             })?;
         let direction = if ppm < 0 { "slow" } else { "fast" };
         let share = match ppm.unsigned_abs() {
@@ -61,7 +61,7 @@ impl Simulator {
         let process = &mut self.servers[server];
         for (slot, timer) in process.timers.iter_mut().enumerate() {
             timer.adjust(&mut self.queue, &process.clock, self.now, |generation| {
-                Event::Timer {
+                Event::ServerTimer {
                     server: server as u8,
                     timer: slot as u8,
                     generation,

@@ -29,7 +29,7 @@ impl Simulator {
                     extra_us,
                 },
             );
-            simulator.undo_later(context, Undo::DiskSpeed(server));
+            simulator.undo_later(context, Undo::RestoreDiskSpeed(server));
         })
     }
 
@@ -65,7 +65,7 @@ impl Simulator {
                     injection: context.injection as u32,
                 },
             );
-            simulator.undo_later(context, Undo::DiskSpace(server));
+            simulator.undo_later(context, Undo::RestoreDiskSpace(server));
         })
     }
 

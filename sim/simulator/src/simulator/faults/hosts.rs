@@ -1,5 +1,5 @@
-//! Applies process, disk, clock and network faults to the hosts (simulated machines) of unmodified
-//! programs. Host indexes number the servers first, then the programs.
+//! Applies process, disk, clock and network faults to the hosts of unmodified programs. A *host* is
+//! a simulated machine. Host indexes number the servers first, then the programs.
 //!
 //! Targets and descriptions depend only on recorded inputs, never on the hosts themselves, so a
 //! fault has the same outcome in a replay without the programs.
@@ -156,7 +156,7 @@ impl Simulator {
             HostOrder::SlowDisk { .. } | HostOrder::FillDisk { .. } | HostOrder::Drift { .. }
         ) {
             let undo = ProgramUndo::Order(HostOrder::Restore { injection });
-            self.undo_later(context, Undo::Program(program, undo));
+            self.undo_later(context, Undo::EndProgramFault(program, undo));
         }
     }
 
@@ -169,7 +169,7 @@ impl Simulator {
             let extra_us = self
                 .nemesis
                 .sample_index(context.fault, (max_us - min_us) as usize + 1);
-            let event = Event::Undo {
+            let event = Event::EndFault {
                 injection: context.injection as u32,
             };
             self.queue
@@ -187,7 +187,7 @@ impl Simulator {
         impairment: Impairment,
     ) -> Vec<(Node, Node)> {
         if !paths.is_empty() {
-            self.undo_later(context, Undo::HostPaths);
+            self.undo_later(context, Undo::RestoreHostPaths);
         }
         self.impair_hosts(context.injection as u32, paths, impairment);
         self.server_to_server_paths(paths)

@@ -2,8 +2,8 @@
 //!
 //! An *injection* is one firing of a fault, and has its own number. Lasting effects are tagged with
 //! that number or counted, so overlapping faults can end in any order and each undoes only its own
-//! part. No effect may remain after the *heal*, which ends all faults
-//! ([`Simulator::assert_healed`]).
+//! part. The *heal* ends all faults, and [`Simulator::assert_healed`] checks that no effect
+//! remains.
 
 mod clients;
 mod clock;
@@ -24,7 +24,7 @@ use crate::environment::network::Node;
 use crate::faults::damage_budget::Damage;
 use crate::faults::{Ends, RANDOM_PREFIX, RETRY_US};
 use crate::plan::{Action, Fault};
-use crate::record::trace::{Entry, FaultStage, Place};
+use crate::record::trace::{Actor, Entry, FaultStage};
 pub(super) use clients::Disruption;
 use network::Flap;
 use zabsim_types::run::{FaultRecord, RefusalRecord, TimelineEntry, Topic};
@@ -56,27 +56,27 @@ enum Undo {
     /// Removes the delays, bandwidth limits and message loss tagged with the injection.
     ClearDelays,
     /// Ends one pause of the server at this index.
-    Resume(usize),
+    ResumeServer(usize),
     /// Ends one pause of the client at this index.
     ResumeClient(usize),
     /// Resumes responses to this external client.
     UnstallClient(usize),
     /// Stops applying the fault to new external clients.
-    NewClients,
+    StopDisruptingNewClients,
     /// Ends the fault's effect on the program at this index.
-    Program(usize, programs::ProgramUndo),
+    EndProgramFault(usize, programs::ProgramUndo),
     /// Restores the paths between hosts, and between programs and servers.
-    HostPaths,
+    RestoreHostPaths,
     /// Closes the duplicate connection with this link number.
-    Duplicate(u32),
+    CloseDuplicate(u32),
     /// Ends this server's slow disk.
-    DiskSpeed(usize),
+    RestoreDiskSpeed(usize),
     /// Ends this server's full disk.
-    DiskSpace(usize),
+    RestoreDiskSpace(usize),
     /// Ends this server's clock drift.
-    Drift(usize),
+    ClearDrift(usize),
     /// Removes the delays from this server's pipeline stages.
-    Stage(usize),
+    ClearStageDelays(usize),
 }
 
 /// Identifies the injection that a fault handler is performing.
@@ -155,7 +155,7 @@ impl Simulator {
             self.awaiting_target_since.entry(fault).or_insert(self.now);
             let fault = fault as u32;
             self.queue
-                .push(self.now.plus(RETRY_US), Event::Inject { fault });
+                .push(self.now.plus(RETRY_US), Event::FireFault { fault });
         }
     }
 
@@ -183,7 +183,7 @@ impl Simulator {
             injection,
             ends,
         };
-        let line = self.records.timeline.len();
+        let insert_at = self.records.timeline.len();
         let Some(outcome) = self.apply_action(context, &action) else {
             self.injections.pop();
             return None;
@@ -196,20 +196,20 @@ impl Simulator {
                 .record_start(injection, self.now, lasts);
             self.record_disturbance();
         }
-        self.report_outcome(fault, &outcome, line);
+        self.report_outcome(fault, &outcome, insert_at);
         self.injections[injection].action = outcome.applied.join("; ");
         self.record_lasting(injection);
         if let Some(lasts) = lasts_us {
             let injection = injection as u32;
             self.queue
-                .push(self.now.plus(lasts), Event::Undo { injection });
+                .push(self.now.plus(lasts), Event::EndFault { injection });
         }
         for (at, op) in self.nemesis.ops_after(fault, self.now) {
             self.schedule_op(at, op);
         }
         for (at, fault) in self.nemesis.mark_fired(fault, self.now) {
             let fault = fault as u32;
-            self.queue.push(at, Event::Inject { fault });
+            self.queue.push(at, Event::FireFault { fault });
         }
         Some(outcome.to_result())
     }
@@ -226,10 +226,9 @@ impl Simulator {
         }
     }
 
-    /// Records the outcome of a fault. `line` is the length of the timeline before the fault was
-    /// applied. The outcome's entries are inserted there, so that they precede the entries for the
-    /// fault's consequences.
-    fn report_outcome(&mut self, fault: usize, outcome: &FaultOutcome, line: usize) {
+    /// Records the outcome of a fault. The outcome's entries go into the timeline at `insert_at`,
+    /// so that they precede the entries for the fault's consequences.
+    fn report_outcome(&mut self, fault: usize, outcome: &FaultOutcome, insert_at: usize) {
         let kind = self.plan.faults[fault].kind();
         let label = self.plan.faults[fault].label.clone();
         let (now, due_us) = (self.now, self.awaiting_target_since.remove(&fault));
@@ -278,8 +277,8 @@ impl Simulator {
             stage: outcome.stage(),
             text: &outcome.describe(),
         };
-        self.trace.record(self.now, Place::Simulator, &entry);
-        self.records.timeline.splice(line..line, lines);
+        self.trace.record(self.now, Actor::Simulator, &entry);
+        self.records.timeline.splice(insert_at..insert_at, lines);
     }
 
     /// Records a refused fault and returns the text for the timeline.
@@ -436,7 +435,7 @@ impl Simulator {
         self.record_disturbance();
         let undo = std::mem::take(&mut self.injections[injection].undo);
         let flap = self.injections[injection].flap.take();
-        let lasts = |undo: &Undo| !matches!(undo, Undo::Duplicate(_));
+        let lasts = |undo: &Undo| !matches!(undo, Undo::CloseDuplicate(_));
         if undo.iter().any(lasts) || flap.is_some() {
             let fault = self.plan.faults[self.injections[injection].fault].clone();
             let label = fault.label;
@@ -446,7 +445,7 @@ impl Simulator {
                 stage: FaultStage::Over,
                 text: "ended",
             };
-            self.record(Place::Simulator, &entry);
+            self.record(Actor::Simulator, &entry);
             if let Some(recorder) = &mut self.recorder {
                 recorder.fault_ended(self.now, &label);
             }
@@ -471,29 +470,29 @@ impl Simulator {
             Undo::Unblock(from, to) => self.net.unblock(&mut self.queue, self.now, from, to),
             Undo::Unstall(from, to) => self.net.unstall(&mut self.queue, self.now, from, to),
             Undo::ClearDelays => self.net.clear_delays(injection),
-            Undo::Resume(server) => self.resume_server(server),
+            Undo::ResumeServer(server) => self.resume_server(server),
             Undo::ResumeClient(client) => self.resume_client(client),
             Undo::UnstallClient(client) => self.unstall_client(client),
-            Undo::NewClients => self.stop_disrupting_new_clients(injection as usize),
-            Undo::Program(program, undo) => {
+            Undo::StopDisruptingNewClients => self.stop_disrupting_new_clients(injection as usize),
+            Undo::EndProgramFault(program, undo) => {
                 self.end_program_fault(injection as usize, program, undo)
             }
-            Undo::HostPaths => self.restore_hosts(injection),
-            Undo::Duplicate(link) => self.close_duplicate(link),
-            Undo::DiskSpeed(server) => {
+            Undo::RestoreHostPaths => self.restore_hosts(injection),
+            Undo::CloseDuplicate(link) => self.close_duplicate(link),
+            Undo::RestoreDiskSpeed(server) => {
                 self.servers[server].disk.clear_slowdown(injection);
                 self.order_host(server, HostOrder::Restore { injection });
             }
-            Undo::DiskSpace(server) => {
+            Undo::RestoreDiskSpace(server) => {
                 self.servers[server].disk.clear_full(injection);
                 self.order_host(server, HostOrder::Restore { injection });
             }
-            Undo::Drift(server) => {
+            Undo::ClearDrift(server) => {
                 self.servers[server].clock.clear_drift(self.now, injection);
                 self.adjust_timers(server);
                 self.order_host(server, HostOrder::Restore { injection });
             }
-            Undo::Stage(server) => {
+            Undo::ClearStageDelays(server) => {
                 for stage in &mut self.servers[server].stages {
                     stage.delays.retain(|(by, _)| *by != injection);
                 }
@@ -566,7 +565,7 @@ impl Simulator {
             let what = format!("{label} never found a target (due at {since})");
             self.log_text(Topic::Fault, "", what);
         }
-        for (server, fault) in self.damage_budget.waiting() {
+        for (server, fault) in self.damage_budget.deferred_damage() {
             let label = &self.plan.faults[fault].label;
             let what = format!("{label} was not injected because {server} never went down");
             self.log_text(Topic::Fault, "", what);
@@ -576,7 +575,7 @@ impl Simulator {
     /// Returns the labels of the scripted faults that were never injected.
     pub(crate) fn untriggered(&self) -> Vec<String> {
         let mut labels = self.nemesis.untriggered();
-        for (_, fault) in self.damage_budget.waiting() {
+        for (_, fault) in self.damage_budget.deferred_damage() {
             let label = &self.plan.faults[fault].label;
             let known = self.applied_faults.contains(&fault) || labels.contains(label);
             if !known && !label.starts_with(RANDOM_PREFIX) {

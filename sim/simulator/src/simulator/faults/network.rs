@@ -1,6 +1,6 @@
-//! Network faults: partitions, resets, delays, bandwidth limits and message loss. Their effects are
-//! cumulative, and each injection (one firing of a fault) undoes only its own part. Each handler
-//! returns a description of its effect, or `None` if it had no target.
+//! Network faults: partitions, resets, delays, bandwidth limits and message loss. An *injection* is
+//! one firing of a fault. The effects of injections are cumulative, and each injection undoes only
+//! its own part. Each handler returns a description of its effect, or `None` if it had no target.
 
 use super::super::{Simulator, ensemble_view};
 use super::targets::{format_range, paths_between, to_indexes};
@@ -128,7 +128,7 @@ impl Simulator {
             }
         }
         let next = if flap.down { flap.down_us } else { flap.up_us };
-        let event = Event::Continue {
+        let event = Event::ContinueFault {
             injection: injection as u32,
             step: 0,
         };
@@ -228,7 +228,7 @@ impl Simulator {
         self.net
             .set_election_loss(context.injection as u32, lost_per_mille, repeated_per_mille);
         self.disturb_host_datagrams(context.injection as u32, lost_per_mille, repeated_per_mille);
-        self.undo_later(context, Undo::HostPaths);
+        self.undo_later(context, Undo::RestoreHostPaths);
         let what = if self.programs().is_empty() {
             "election messages"
         } else {

@@ -60,7 +60,7 @@ impl Simulator {
         // If the server is in the middle of handling an input, the crash must wait for an effect
         // boundary. Otherwise `after_effects` counts the effects of its next input, such as
         // NEWLEADER.
-        if self.stepping == Some(server) || after_effects > 0 {
+        if self.stepping_server == Some(server) || after_effects > 0 {
             let crash = PendingCrash {
                 after_effects,
                 unsynced,
@@ -91,7 +91,7 @@ impl Simulator {
         let servers = self.resolve_up(context, target);
         self.apply_to_servers(&servers, "pauses", |simulator, server| {
             simulator.pause_server(server);
-            simulator.undo_later(context, Undo::Resume(server));
+            simulator.undo_later(context, Undo::ResumeServer(server));
         })
     }
 
@@ -110,8 +110,10 @@ impl Simulator {
         }
         if server + 1 < self.servers.len() {
             let (injection, step) = (injection as u32, step + 1);
-            self.queue
-                .push(self.now.plus(gap_us), Event::Continue { injection, step });
+            self.queue.push(
+                self.now.plus(gap_us),
+                Event::ContinueFault { injection, step },
+            );
         }
     }
 
@@ -133,7 +135,7 @@ impl Simulator {
         self.apply_to_servers(&servers, what, |simulator, server| {
             let delays = &mut simulator.servers[server].stages[slot].delays;
             delays.push((context.injection as u32, extra_us));
-            simulator.undo_later(context, Undo::Stage(server));
+            simulator.undo_later(context, Undo::ClearStageDelays(server));
         })
     }
 }

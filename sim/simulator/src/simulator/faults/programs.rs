@@ -94,12 +94,12 @@ impl Simulator {
             }
             ProgramFault::Stall => {
                 faults.stalls += 1;
-                self.undo_later(context, Undo::Program(index, ProgramUndo::Respond));
+                self.undo_later(context, Undo::EndProgramFault(index, ProgramUndo::Respond));
             }
             ProgramFault::ClockJump { by_us } => {
                 self.order_program(index, HostOrder::MoveClock(*by_us as i64));
                 let back = ProgramUndo::Order(HostOrder::MoveClock(-(*by_us as i64)));
-                self.undo_later(context, Undo::Program(index, back));
+                self.undo_later(context, Undo::EndProgramFault(index, back));
             }
             ProgramFault::Reset => {
                 let open = self.connections_of(index);
@@ -148,7 +148,7 @@ impl Simulator {
                 .for_each(|id| self.abandon_connection(id));
         }
         self.order_program(index, HostOrder::Crash(unsynced));
-        self.undo_later(context, Undo::Program(index, ProgramUndo::Start));
+        self.undo_later(context, Undo::EndProgramFault(index, ProgramUndo::Start));
     }
 
     /// Pauses a program until the injection ends.
@@ -160,7 +160,7 @@ impl Simulator {
             self.begin_unaware_span(claimant);
             self.order_program(index, HostOrder::Pause);
         }
-        self.undo_later(context, Undo::Program(index, ProgramUndo::Resume));
+        self.undo_later(context, Undo::EndProgramFault(index, ProgramUndo::Resume));
     }
 
     /// Applies a network fault to both directions between a program and every server.

@@ -1,5 +1,5 @@
-//! The server backend for real servers. They run as processes on hosts (simulated machines), and
-//! the simulator sees only their traffic and files.
+//! The server backend for real servers. They run as processes on simulated machines, and the
+//! simulator sees only their traffic and files.
 
 use super::{SIGTERM, STOP_TIMEOUT_US};
 use crate::environment::host_event::HostEvent;

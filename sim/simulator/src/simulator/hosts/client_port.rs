@@ -124,7 +124,7 @@ impl Simulator {
                 self.schedule_host(host);
             }
         }
-        for (host, number) in std::mem::take(&mut self.hosts().programs.delayed_words) {
+        for (host, number) in std::mem::take(&mut self.hosts().programs.delayed_admin_commands) {
             self.pump(host, number);
             self.schedule_host(host);
         }
@@ -189,7 +189,10 @@ impl Simulator {
         if self.servers[usize::from(server.0) - 1].pause_count > 0
             || id.is_some_and(|id| self.is_stalled(id))
         {
-            self.hosts().programs.delayed_words.insert((host, number));
+            self.hosts()
+                .programs
+                .delayed_admin_commands
+                .insert((host, number));
             return;
         }
         let status = self.server_status(server);

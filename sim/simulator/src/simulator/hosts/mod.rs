@@ -1,8 +1,8 @@
 //! Drives the *hosts*, the simulated machines on which programs and real servers run. A host runs
-//! its processes in *steps*, and buffers their *effects* (such as sends and file writes) until
-//! virtual time reaches them.
+//! its processes in *steps*. Each step produces *effects*, such as sends and file writes. The host
+//! buffers each effect until virtual time reaches it.
 //!
-//! Each host has one event in the simulator's queue. When that event is due, the driver delivers
+//! Each host has one event in the simulator's queue. When that event is due, the simulator delivers
 //! the host's packets, performs its buffered effects, and starts its next step.
 //!
 //! This file applies effects to the network and the disk. Other files see each effect first:
@@ -73,15 +73,15 @@ impl Simulator {
         host < self.servers.len()
     }
 
-    /// Schedules the hosts whose network state has changed. Also schedules the delivery to programs
-    /// of any pending frames and *orders*, the instructions that start or end a fault on a host.
+    /// Schedules the hosts whose network state has changed. Also schedules
+    /// [`Event::DeliverToPrograms`] if it is needed.
     #[inline]
     pub(super) fn schedule_hosts(&mut self) {
         if let Some(hosts) = &mut self.hosts {
             for host in hosts.network.take_changed() {
                 self.schedule_host(host);
             }
-            self.schedule_exchange();
+            self.schedule_program_delivery();
         }
     }
 
@@ -108,7 +108,7 @@ impl Simulator {
             .filter(|at| scheduled.is_none_or(|known| *at < known))
         {
             *scheduled = Some(at);
-            let event = Event::Host { host: host as u32 };
+            let event = Event::AdvanceHost { host: host as u32 };
             match is_real_server {
                 true => self.queue.push(at, event),
                 false => self.queue.push_last(at, event),
@@ -123,7 +123,7 @@ impl Simulator {
         let is_real_server = self.is_server(host) && self.has_machine(host);
         if self.hosts().scheduled[host] == Some(now) {
             if !is_real_server {
-                self.exchange_with_programs();
+                self.deliver_to_programs();
             }
             self.receive_packets(host);
             if self.has_machine(host) {

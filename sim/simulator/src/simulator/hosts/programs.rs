@@ -1,5 +1,7 @@
-//! Observes the unmodified programs on their hosts (simulated machines), and turns their behavior
-//! into recorded inputs. A replay can therefore use those inputs instead of running the programs.
+//! Observes the unmodified programs and turns their behavior into recorded inputs. A replay can
+//! therefore use those inputs instead of running the programs.
+//!
+//! Each copy of a program runs on its own simulated machine, called a *host*.
 
 use super::CRASH_LOOP_FAILURES;
 use crate::environment::client_process::program_address;
@@ -22,6 +24,9 @@ const LINES_MAX: u32 = 100_000;
 
 /// Maximum number of warnings about one host.
 const WARNINGS_MAX: usize = 20;
+
+/// The number of a program's standard error stream.
+const STDERR: u32 = 2;
 
 impl Simulator {
     /// Creates a host for each copy of each program. Nothing starts yet.
@@ -67,7 +72,7 @@ impl Simulator {
         for host in self.program_hosts() {
             self.finish_output(host);
             let unit = self.unit(host);
-            let unmet = match (unit.options.kind, unit.phase) {
+            let failure = match (unit.options.kind, unit.phase) {
                 (Some(ProgramKind::Service), phase)
                     if phase != Phase::Exited
                         && !unit.is_overdue
@@ -83,7 +88,7 @@ impl Simulator {
                 .traffic
                 .take_summary()
                 .into_iter()
-                .chain(unmet.filter(|_| has_begun))
+                .chain(failure.filter(|_| has_begun))
             {
                 self.report(host, event);
             }
@@ -156,31 +161,32 @@ impl Simulator {
         }
     }
 
-    /// Schedules an *exchange*, the event that passes pending frames and fault orders to the
-    /// programs, if there are any.
-    pub(super) fn schedule_exchange(&mut self) {
+    /// Schedules [`Event::DeliverToPrograms`] if there is anything to deliver and that event is not
+    /// already queued.
+    pub(super) fn schedule_program_delivery(&mut self) {
         let (Some(hosts), Some(external)) = (&mut self.hosts, &self.external) else {
             return;
         };
         let programs = &mut hosts.programs;
-        let has_work = external.has_pending_output() || !programs.delayed_words.is_empty();
+        let has_work = external.has_pending_output() || !programs.delayed_admin_commands.is_empty();
         if has_work
             && !programs.units.is_empty()
-            && !std::mem::replace(&mut programs.is_exchange_scheduled, true)
+            && !std::mem::replace(&mut programs.is_delivery_scheduled, true)
         {
-            self.queue.push_last(self.now, Event::Exchange);
+            self.queue.push_last(self.now, Event::DeliverToPrograms);
         }
     }
 
-    /// Handles [`Event::Exchange`].
-    pub(in crate::simulator) fn exchange_due(&mut self) {
-        self.exchange_with_programs();
+    /// Handles [`Event::DeliverToPrograms`].
+    pub(in crate::simulator) fn program_delivery_due(&mut self) {
+        self.deliver_to_programs();
         self.schedule_hosts();
-        self.hosts().programs.is_exchange_scheduled = false;
+        self.hosts().programs.is_delivery_scheduled = false;
     }
 
-    /// Passes the simulator's pending frames and orders to the programs' hosts.
-    pub(super) fn exchange_with_programs(&mut self) {
+    /// Passes the servers' pending frames to the programs' hosts, and executes the pending orders.
+    /// An *order* is an instruction to start or end a fault on a host.
+    pub(super) fn deliver_to_programs(&mut self) {
         while !self.program_hosts().is_empty() {
             self.deliver_frames();
             for (program, order) in std::mem::take(&mut self.external_mut().orders) {
@@ -306,9 +312,8 @@ impl Simulator {
         let line = String::from_utf8_lossy(bytes);
         let line = line.trim_end_matches(['\n', '\r']).to_string();
         let (claims, is_ready) = (unit.claims.read(&line), unit.is_ready_line(&line));
-        // Stream 2 is stderr.
         let printed = match stream {
-            2 => ProgramEvent::PrintsError(line),
+            STDERR => ProgramEvent::PrintsError(line),
             _ => ProgramEvent::Prints(line),
         };
         for event in std::iter::once(printed).chain(claims) {

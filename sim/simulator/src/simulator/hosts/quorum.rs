@@ -1,11 +1,11 @@
 //! Infers roles, commits and data loss from the packets between real servers. A built-in server
-//! reports these facts in *notes* (named events), and this module produces the equivalent for real
-//! servers. `server` is a zero-based index.
+//! reports these facts as named events, called *notes*. This module produces the equivalent for
+//! real servers. `server` is a zero-based index.
 
 use crate::environment::server_process::NO_ROLE;
 use crate::faults::{CONFIGURATION_ACTIVE, CONFIGURATION_PENDING, EventKind};
 use crate::hosts::zookeeper::{Candidate, LogFiles, configuration_of};
-use crate::record::trace::{Entry, Place};
+use crate::record::trace::{Actor, Entry};
 use crate::simulator::Simulator;
 use std::io;
 use zab::{Epoch, Note, PeerId, PeerState, Phase, Role};
@@ -29,9 +29,9 @@ impl Simulator {
         if role.phase == Phase::Broadcast && self.servers.len() > 1 {
             self.observe_serving(server);
         }
-        let place = Place::Server(self.servers[server].id.0);
+        let actor = Actor::Server(self.servers[server].id.0);
         let effect = Effect::Zab(zab::Effect::RoleChanged(role));
-        self.record(place, &Entry::ServerEffect(&effect));
+        self.record(actor, &Entry::ServerEffect(&effect));
         self.role_changed(server, role);
     }
 

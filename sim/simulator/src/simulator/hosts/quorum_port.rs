@@ -8,7 +8,7 @@ use crate::faults::EventKind;
 use crate::hosts::launch::CLIENT_PORT;
 use crate::hosts::network::{Delivery, Flow, is_incoming};
 use crate::hosts::zookeeper::QUORUM_PORT;
-use crate::record::trace::{Entry, Place};
+use crate::record::trace::{Actor, Entry};
 use crate::simulator::Simulator;
 use zab::{Epoch, PeerId};
 use zabsim_programs::{Input, Output};
@@ -133,7 +133,7 @@ impl Simulator {
             is_sent,
             bytes,
         };
-        self.record(Place::Server(self.servers[server].id.0), &entry);
+        self.record(Actor::Server(self.servers[server].id.0), &entry);
         let carries_zab = self.is_quorum_port(flow.port) || self.is_observer_master_port(flow.port);
         if !carries_zab || !self.is_server(flow.peer) {
             return Vec::new();
@@ -163,7 +163,7 @@ impl Simulator {
             name,
             zxid: packet.zxid,
         };
-        self.record(Place::Server(self.servers[server].id.0), &entry);
+        self.record(Actor::Server(self.servers[server].id.0), &entry);
     }
 
     /// Handles the end of a connection. A learner that loses its leader starts an election.

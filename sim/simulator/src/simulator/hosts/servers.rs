@@ -1,6 +1,7 @@
-//! Runs real servers on hosts (simulated machines) in place of the built-in ones. This file handles
-//! their life cycle, their client port, and the file operations that trigger faults. `server` is a
-//! zero-based index, which is also the server's host ID.
+//! Runs real servers in place of the built-in ones. Each server runs on a simulated machine, called
+//! its *host*. This file handles the servers' life cycle, their client port, and the file
+//! operations that trigger faults. `server` is a zero-based index, which is also the server's host
+//! ID.
 
 use super::backend::HostBackend;
 use crate::environment::external::{ProgramEnd, ProgramEvent, WALL_CLOCK_START_US};
@@ -13,7 +14,7 @@ use crate::hosts::zookeeper::{
 };
 use crate::hosts::{Effect, Hosts};
 use crate::plan::Unsynced;
-use crate::record::trace::{Entry, Place, describe_program_event};
+use crate::record::trace::{Actor, Entry, describe_program_event};
 use crate::simulator::clients::put_in_order;
 use crate::simulator::{CLOCK_START_US, Simulator};
 use std::collections::BTreeMap;
@@ -136,7 +137,7 @@ impl Simulator {
     /// Performs the server's buffered effects (such as sends and file writes) that are due. A fault
     /// can crash the server between any two.
     pub(super) fn perform_server_effects(&mut self, server: usize) {
-        let (now, stepping) = (self.now, self.stepping.replace(server));
+        let (now, stepping_server) = (self.now, self.stepping_server.replace(server));
         self.update_wall_clock(server);
         if let Some(shutdown) = self.observed_server(server).shutdown
             && shutdown.kill_at <= now
@@ -167,7 +168,7 @@ impl Simulator {
                 crash.after_effects = crash.after_effects.saturating_sub(1);
             }
         }
-        self.stepping = stepping;
+        self.stepping_server = stepping_server;
     }
 
     /// Handles the exit of a server's process. The exit counts as a fatal error unless a shutdown
@@ -272,7 +273,7 @@ impl Simulator {
                 conn: ConnId(u64::from(link)),
                 frame: Box::new(frame),
             };
-            self.record(Place::Server(id.0), &Entry::ServerEffect(&effect));
+            self.record(Actor::Server(id.0), &Entry::ServerEffect(&effect));
             if let ServerEffect::Frame { frame, .. } = effect {
                 self.net
                     .send(&mut self.queue, self.now, link, node, Item::ToClient(frame));
@@ -339,7 +340,7 @@ impl Simulator {
             frame,
         };
         self.record(
-            Place::Server(self.servers[server].id.0),
+            Actor::Server(self.servers[server].id.0),
             &Entry::ServerInput(&input),
         );
         // A frame that cannot be encoded closes the connection, as a malformed request would.

@@ -1,5 +1,6 @@
 //! Expires a session on real servers, which have no command for that. Instead, the simulator opens
-//! a second connection (a *session closer*) that takes over the session and closes it.
+//! a second connection, which takes over the session and closes it. That connection is called a
+//! *session closer*.
 
 use crate::environment::network::{Arrival, Item, LinkKind, Node};
 use crate::simulator::Simulator;

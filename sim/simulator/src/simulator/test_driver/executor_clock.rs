@@ -15,7 +15,7 @@ use zabsim_types::Time;
 struct TaskHost<'a> {
     clients: &'a [ClientProcess],
     /// The clients whose programs have issued commands.
-    calling: &'a ReadyList,
+    clients_with_commands: &'a ReadyList,
     /// The channel of the test that drives the run, if there is one.
     test: Option<&'a TestChannel>,
     step_counter: &'a StepCounter,
@@ -35,7 +35,7 @@ impl Host for TaskHost<'_> {
     }
 
     fn has_work(&self) -> bool {
-        !self.calling.is_empty() || self.test.is_some_and(TestChannel::has_requests)
+        !self.clients_with_commands.is_empty() || self.test.is_some_and(TestChannel::has_requests)
     }
 }
 
@@ -47,7 +47,7 @@ impl Simulator {
         let limit = self.queue.next_at().map_or(until, |next| next.min(until));
         let host = TaskHost {
             clients: &self.clients,
-            calling: &self.calling,
+            clients_with_commands: &self.clients_with_commands,
             test: self.test_driver.as_ref().map(|driver| &driver.channel),
             step_counter: &self.step_counter,
         };
