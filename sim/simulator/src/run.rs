@@ -1,14 +1,15 @@
 //! Runs a plan from start to verdict. A run has these phases:
 //!
 //! 1. In the safety phase, the workload runs under faults.
-//! 2. All faults are healed, which means that they end.
+//! 2. The *heal* ends all faults.
 //! 3. In the liveness phase, a leader must be established and every connected client must finish or
 //!    get its next response, within 60 ticks plus the longest election backoff.
 //! 4. The servers converge, and the end-of-run checks execute.
 //!
-//! A run that gets stuck reports what each process is waiting for. Each run has its own OS thread.
-//! madsim seeds the `HashMap` keys only once per thread, so a reused thread would keep the keys of
-//! an earlier run.
+//! A run that gets stuck reports what each process is waiting for.
+//!
+//! Each run has its own OS thread. The madsim async runtime seeds the `HashMap` keys only once per
+//! thread, so a reused thread would keep the keys of an earlier run.
 
 pub(crate) mod catalog;
 pub(crate) mod commands;
@@ -301,7 +302,7 @@ fn settle(simulator: &mut Simulator) -> Ending {
         return Ending::Stuck(simulator.with_server_waits(found));
     }
     Ending::Finished {
-        quiet: simulator
+        all_returned: simulator
             .clients
             .iter()
             .all(|client| !client.runs_program()),

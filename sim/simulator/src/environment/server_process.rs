@@ -12,7 +12,7 @@ use zabsim_server::{Effect, Input, Monitor, Server, Stage, Timer};
 use zabsim_types::{ServerId, Time};
 
 /// The state machine that a server runs. Tests of the simulator substitute simpler ones.
-pub(crate) trait Machine {
+pub(crate) trait StateMachine {
     /// Processes one input and appends the resulting effects to `out`.
     fn step(&mut self, now: zab::Time, input: Input, out: &mut Vec<Effect>);
 
@@ -29,7 +29,7 @@ pub(crate) trait Machine {
         None
     }
 
-    /// Like [`server`](Machine::server), but returns a mutable reference.
+    /// Like [`server`](StateMachine::server), but returns a mutable reference.
     fn server_mut(&mut self) -> Option<&mut Server> {
         None
     }
@@ -41,7 +41,7 @@ pub(crate) trait Software {
     fn files(&self, accepted: zab::Epoch) -> Vec<(zab::FileName, zab::Payload)>;
 
     /// Creates the state machine of a starting process.
-    fn start(&self, config: &zabsim_server::Config) -> Box<dyn Machine>;
+    fn start(&self, config: &zabsim_server::Config) -> Box<dyn StateMachine>;
 }
 
 /// A resettable timer. Postponing the timer schedules no new event. The event that is already
@@ -49,11 +49,11 @@ pub(crate) trait Software {
 #[derive(Debug, Default)]
 pub(crate) struct TimerSlot {
     /// The deadline on the local clock in microseconds, or `None` if the timer is not set.
-    target: Option<u64>,
+    deadline_us: Option<u64>,
     /// The generation of the valid queued event. Events of other generations are stale.
     generation: u32,
     /// The virtual time of the valid queued event, or `None` if there is none.
-    scheduled: Option<Time>,
+    event_at: Option<Time>,
 }
 
 impl TimerSlot {
@@ -66,11 +66,11 @@ impl TimerSlot {
         at: u64,
         event: impl Fn(u32) -> Event,
     ) {
-        self.target = Some(at);
+        self.deadline_us = Some(at);
         let due = clock.time_of_reading(at, now);
-        if self.scheduled.is_none_or(|scheduled| due < scheduled) {
+        if self.event_at.is_none_or(|event_at| due < event_at) {
             self.generation += 1;
-            self.scheduled = Some(due);
+            self.event_at = Some(due);
             queue.push(due, event(self.generation));
         }
     }
@@ -87,15 +87,15 @@ impl TimerSlot {
         if generation != self.generation {
             return false;
         }
-        self.scheduled = None;
-        match self.target {
+        self.event_at = None;
+        match self.deadline_us {
             None => false,
-            Some(target) if clock.read(now) < target => {
-                self.set(queue, clock, now, target, event);
+            Some(deadline_us) if clock.read(now) < deadline_us => {
+                self.set(queue, clock, now, deadline_us, event);
                 false
             }
             Some(_) => {
-                self.target = None;
+                self.deadline_us = None;
                 true
             }
         }
@@ -109,16 +109,16 @@ impl TimerSlot {
         now: Time,
         event: impl Fn(u32) -> Event,
     ) {
-        if let Some(target) = self.target {
-            self.scheduled = None;
-            self.set(queue, clock, now, target, event);
+        if let Some(deadline_us) = self.deadline_us {
+            self.event_at = None;
+            self.set(queue, clock, now, deadline_us, event);
         }
     }
 
     /// Cancels the timer.
     pub(crate) fn clear(&mut self) {
-        self.target = None;
-        self.scheduled = None;
+        self.deadline_us = None;
+        self.event_at = None;
         self.generation += 1;
     }
 }
@@ -194,7 +194,7 @@ pub(crate) struct ServerProcess {
     pub(crate) id: ServerId,
     pub(crate) config: zabsim_server::Config,
     /// The running state machine, or `None` while the process is down.
-    pub(crate) machine: Option<Box<dyn Machine>>,
+    pub(crate) state_machine: Option<Box<dyn StateMachine>>,
     /// Incremented at each crash, so that events for an earlier incarnation are dropped.
     pub(crate) incarnation: u32,
     pub(crate) clock: Clock,
@@ -204,7 +204,7 @@ pub(crate) struct ServerProcess {
     /// Number of active faults that pause the server.
     pub(crate) pause_count: u16,
     /// The remaining effects of the step during which the server was paused.
-    pub(crate) suspended: VecDeque<Effect>,
+    pub(crate) remaining_effects: VecDeque<Effect>,
     /// The events that arrived while the server was paused.
     pub(crate) inbox: VecDeque<DeferredEvent>,
     /// The crash that a fault has scheduled between two of the server's effects, if any.
@@ -243,7 +243,7 @@ pub(crate) const NO_ROLE: zab::Role = zab::Role {
 impl ServerProcess {
     /// Whether the process is up, including while it is paused.
     pub(crate) fn is_up(&self) -> bool {
-        self.machine.is_some()
+        self.state_machine.is_some()
     }
 
     /// Whether the server is in the broadcast phase as leader, follower or observer.
@@ -253,12 +253,12 @@ impl ServerProcess {
 
     /// Discards the volatile state of the current incarnation.
     pub(crate) fn end_incarnation(&mut self) {
-        self.machine = None;
+        self.state_machine = None;
         self.incarnation += 1;
         for timer in &mut self.timers {
             timer.clear();
         }
-        self.suspended.clear();
+        self.remaining_effects.clear();
         self.inbox.clear();
         self.crash = None;
         self.role = NO_ROLE;
@@ -305,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn a_timer_follows_its_clock_and_its_last_setting() {
+    fn a_timer_fires_at_its_latest_deadline_on_the_local_clock() {
         let (mut queue, mut slot) = (Queue::default(), TimerSlot::default());
         let mut clock = Clock::new(0, 0);
         slot.set(&mut queue, &clock, Time(0), 50, event);

@@ -1,6 +1,6 @@
 //! The software on simulated servers: `zabsim-server`, or a placeholder if real servers are used.
 
-use crate::environment::server_process::{Machine, Software};
+use crate::environment::server_process::{Software, StateMachine};
 use std::sync::Arc;
 use zabsim_server::{Config, Effect, InitialState, Input, Monitor, Server};
 
@@ -12,7 +12,7 @@ impl Software for BuiltInSoftware {
         zab::format_files_after(accepted)
     }
 
-    fn start(&self, config: &Config) -> Box<dyn Machine> {
+    fn start(&self, config: &Config) -> Box<dyn StateMachine> {
         Box::new(Server::new(config.clone()))
     }
 }
@@ -25,12 +25,12 @@ impl Software for PreloadedSoftware {
         BuiltInSoftware.files(accepted)
     }
 
-    fn start(&self, config: &Config) -> Box<dyn Machine> {
+    fn start(&self, config: &Config) -> Box<dyn StateMachine> {
         Box::new(Server::starting_from(config.clone(), self.0.clone()))
     }
 }
 
-impl Machine for Server {
+impl StateMachine for Server {
     fn step(&mut self, now: zab::Time, input: Input, out: &mut Vec<Effect>) {
         Server::step(self, now, input, out);
     }
@@ -63,12 +63,12 @@ impl Software for PlaceholderSoftware {
         Vec::new()
     }
 
-    fn start(&self, _config: &Config) -> Box<dyn Machine> {
+    fn start(&self, _config: &Config) -> Box<dyn StateMachine> {
         Box::new(PlaceholderServer)
     }
 }
 
-impl Machine for PlaceholderServer {
+impl StateMachine for PlaceholderServer {
     fn step(&mut self, _: zab::Time, _: Input, _: &mut Vec<Effect>) {}
 
     fn waiting_for(&self) -> String {

@@ -48,7 +48,7 @@ pub(super) struct Resolver {
     /// The fault's own random stream.
     stream: Stream,
     /// Whether random targets should prefer servers that are down.
-    wants_down: bool,
+    prefers_down_servers: bool,
 }
 
 impl Resolver {
@@ -58,7 +58,7 @@ impl Resolver {
             seed,
             label_hash,
             stream: Stream::new(seed, streams::NEMESIS_TARGETS, label_hash),
-            wants_down: matches!(fault.action, Action::Restart { .. }),
+            prefers_down_servers: matches!(fault.action, Action::Restart { .. }),
         }
     }
 
@@ -77,14 +77,14 @@ impl Resolver {
         ends: Ends,
         taken: &BTreeSet<ServerId>,
     ) -> Vec<ServerId> {
-        let mut servers = self.resolve_any(target, view, ends, taken);
+        let mut servers = self.resolve_with_duplicates(target, view, ends, taken);
         let mut seen = taken.clone();
         servers.retain(|&server| seen.insert(server));
         servers
     }
 
     /// Like `resolve`, but the result may contain duplicates and servers in `taken`.
-    fn resolve_any(
+    fn resolve_with_duplicates(
         &mut self,
         target: &Target,
         view: &dyn View,
@@ -145,7 +145,7 @@ impl Resolver {
     /// if the fault is a restart.
     fn sample(&mut self, count: u8, mut from: Vec<ServerId>, view: &dyn View) -> Vec<ServerId> {
         self.stream.shuffle(&mut from);
-        from.compact_sort_by_key(|&server| view.is_up(server) == self.wants_down);
+        from.compact_sort_by_key(|&server| view.is_up(server) == self.prefers_down_servers);
         from.truncate(usize::from(count));
         from.compact_sort();
         from

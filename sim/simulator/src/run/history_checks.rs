@@ -78,7 +78,7 @@ pub(super) fn check_options(simulator: &Simulator, ending: &Ending) -> Options {
         leader_may_lag: ensemble.foreign.is_some() && ensemble.servers() > 1,
         // If the servers do not use ZAB, zabsim cannot tell whether every response and watch event
         // has been delivered.
-        quiet_end: !ensemble.is_opaque() && *ending == Ending::Finished { quiet: true },
+        quiet_end: !ensemble.is_opaque() && *ending == Ending::Finished { all_returned: true },
         staleness: Some(Staleness {
             bound_ms: staleness_bound_us(&simulator.plan).div_ceil(1_000),
             unrest: simulator.records.fault_periods.spans(simulator.now),

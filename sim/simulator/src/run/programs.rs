@@ -109,7 +109,7 @@ fn run_phases(live: &mut Live<'_>, programs: Vec<ProgramSpec>, recovery_us: u64)
     {
         continue_while(live, end, Simulator::has_live_programs);
     }
-    let deadline = live.simulator.await_services();
+    let deadline = live.simulator.mark_overdue_services();
     continue_while(live, deadline, Simulator::has_restarting_services);
     let deadline = live.simulator.start_checks();
     continue_while(live, deadline, Simulator::has_running_checks);

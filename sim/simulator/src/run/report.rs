@@ -246,8 +246,12 @@ fn liveness_report(simulator: &Simulator, ending: &Ending) -> CheckReport {
         .filter(|client| client.alive)
         .count() as u64;
     let (ok, examined, detail) = match ending {
-        Ending::Finished { quiet: true } => (true, clients + 1, "all clients finished".to_string()),
-        Ending::Finished { quiet: false } => {
+        Ending::Finished { all_returned: true } => {
+            (true, clients + 1, "all clients finished".to_string())
+        }
+        Ending::Finished {
+            all_returned: false,
+        } => {
             let detail =
                 "every client received a response; some programs are still running".to_string();
             (true, clients + 1, detail)

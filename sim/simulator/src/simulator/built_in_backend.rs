@@ -93,7 +93,10 @@ impl ServerBackend for BuiltInBackend {
     }
 
     fn all_serve(&self, simulator: &Simulator) -> bool {
-        let mut running = simulator.servers.iter().flat_map(|server| &server.machine);
+        let mut running = simulator
+            .servers
+            .iter()
+            .flat_map(|server| &server.state_machine);
         simulator.working_leader().is_some()
             && running.all(|machine| {
                 machine
@@ -107,7 +110,10 @@ impl ServerBackend for BuiltInBackend {
     }
 
     fn describe(&self, server: &ServerProcess) -> String {
-        let machine = server.machine.as_ref().expect("the server is running");
+        let machine = server
+            .state_machine
+            .as_ref()
+            .expect("the server is running");
         format!("{} waits for {}", server.id, machine.waiting_for())
     }
 
@@ -118,7 +124,7 @@ impl ServerBackend for BuiltInBackend {
             .map(|server| (server.id, server.disk.durable()));
         simulator.checks.at_end(simulator.now, disks);
         for server in &simulator.servers {
-            if let Some(machine) = &server.machine {
+            if let Some(machine) = &server.state_machine {
                 simulator.checks.at_listing(server.id, || machine.monitor());
             }
         }

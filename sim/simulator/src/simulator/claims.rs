@@ -52,15 +52,15 @@ pub(crate) struct Claims {
     /// The expiry time of each claim that is a lease.
     leases: BTreeMap<(Claimant, Arc<str>), Time>,
     /// Number of open claims that end with a session.
-    session_bound: usize,
+    session_bound_count: usize,
     /// All unaware spans so far, in order of their start.
     unaware: Vec<UnawareSpan>,
-    /// Until this time, a session expiry counts as early, meaning that its client could not foresee
-    /// it.
-    early_until: Time,
+    /// A session expiry is *early* if its client could not foresee it. Until this time, every
+    /// expiry counts as early.
+    early_expiry_until: Time,
     /// The (client index, session) pairs whose session expired early and whose client has not
     /// learned of the expiry yet.
-    unnotified: Vec<(usize, SessionId)>,
+    unnoticed_expiries: Vec<(usize, SessionId)>,
 }
 
 /// How long expiries count as early after a server's clock jumps ahead, in microseconds. The period
@@ -77,7 +77,7 @@ struct UnawareSpan {
     /// The end of the period, or `None` while it continues.
     until: Option<Time>,
     /// Number of active causes. The period ends when this reaches zero.
-    reasons: u32,
+    active_causes: u32,
 }
 
 impl Claims {
@@ -101,8 +101,8 @@ impl Simulator {
         };
         self.record_claim_event(&who, &what, Some(terms));
         let before = self.claims.open.insert((who, what), session);
-        self.claims.session_bound += usize::from(session.is_some());
-        self.claims.session_bound -= usize::from(before.flatten().is_some());
+        self.claims.session_bound_count += usize::from(session.is_some());
+        self.claims.session_bound_count -= usize::from(before.flatten().is_some());
     }
 
     /// Whether the named holder claims `what` now. An expired lease does not count.
@@ -129,7 +129,7 @@ impl Simulator {
         let Some(session) = self.claims.open.remove(&key) else {
             return false;
         };
-        self.claims.session_bound -= usize::from(session.is_some());
+        self.claims.session_bound_count -= usize::from(session.is_some());
         self.claims.leases.remove(&key);
         self.record_claim_event(&key.0, &key.1, None);
         true
@@ -207,7 +207,7 @@ impl Simulator {
 
     /// Releases the claims that end with a session, if that session's close has committed.
     pub(super) fn end_claims_with_sessions(&mut self) {
-        if self.claims.session_bound == 0 {
+        if self.claims.session_bound_count == 0 {
             return;
         }
         let (claims, log) = (&self.claims, &mut self.log);
@@ -235,12 +235,12 @@ impl Simulator {
     /// paused or after its session expired early. Each call must be matched by `end_unaware_span`.
     pub(crate) fn begin_unaware_span(&mut self, who: Claimant) {
         match self.open_span(&who) {
-            Some(span) => span.reasons += 1,
+            Some(span) => span.active_causes += 1,
             None => self.claims.unaware.push(UnawareSpan {
                 who: Some(who),
                 from: self.now,
                 until: None,
-                reasons: 1,
+                active_causes: 1,
             }),
         }
     }
@@ -249,8 +249,8 @@ impl Simulator {
     pub(crate) fn end_unaware_span(&mut self, who: &Claimant) {
         let now = self.now;
         if let Some(span) = self.open_span(who) {
-            span.reasons -= 1;
-            span.until = (span.reasons == 0).then_some(now);
+            span.active_causes -= 1;
+            span.until = (span.active_causes == 0).then_some(now);
         }
     }
 
@@ -267,34 +267,34 @@ impl Simulator {
             who: None,
             from: self.now,
             until: Some(self.now),
-            reasons: 0,
+            active_causes: 0,
         });
     }
 
     /// Records that sessions may expire early, for example because a server's clock jumped ahead.
     pub(super) fn begin_early_expiry_window(&mut self) {
-        self.claims.early_until = self.now.plus(EARLY_EXPIRY_WINDOW_US);
+        self.claims.early_expiry_until = self.now.plus(EARLY_EXPIRY_WINDOW_US);
     }
 
-    /// Starts an `UnawareSpan` for each connected holder whose session expired early, which means
-    /// in the period that `begin_early_expiry_window` started.
+    /// Starts an `UnawareSpan` for each connected holder whose session expired in the period that
+    /// `begin_early_expiry_window` started.
     pub(super) fn begin_early_expiry_spans(&mut self) {
         // This runs after every event, so return early if no claim is open. Also return early if
         // the ensemble has local sessions, because the committed log does not show whether a local
         // session is open.
-        let is_early = self.now <= self.claims.early_until;
+        let is_early = self.now <= self.claims.early_expiry_until;
         if !is_early || !self.claims.has_open() || self.plan.ensemble.local_sessions {
             return;
         }
         for client in 0..self.clients.len() {
             let session = self.clients[client].session_id();
-            let is_known = self.claims.unnotified.contains(&(client, session));
+            let is_known = self.claims.unnoticed_expiries.contains(&(client, session));
             let is_connected = self.clients[client].attached_to().is_some();
             if is_known || !is_connected || self.log.is_open(session) {
                 continue;
             }
             if let Some(who) = self.claimant_of(client) {
-                self.claims.unnotified.push((client, session));
+                self.claims.unnoticed_expiries.push((client, session));
                 self.begin_unaware_span(who);
             }
         }
@@ -303,10 +303,10 @@ impl Simulator {
     /// Ends the `UnawareSpan` that an early expiry started. Call it when the client loses its
     /// connection, because the client must then assume that its session may have expired.
     pub(super) fn end_early_expiry_span(&mut self, client: usize) {
-        let unnotified = &mut self.claims.unnotified;
-        let before = unnotified.len();
-        unnotified.retain(|(other, _)| *other != client);
-        for _ in unnotified.len()..before {
+        let unnoticed_expiries = &mut self.claims.unnoticed_expiries;
+        let before = unnoticed_expiries.len();
+        unnoticed_expiries.retain(|(other, _)| *other != client);
+        for _ in unnoticed_expiries.len()..before {
             if let Some(who) = self.claimant_of(client) {
                 self.end_unaware_span(&who);
             }
@@ -318,8 +318,8 @@ impl Simulator {
         match &self.clients[client].external {
             None => Some(Claimant::Client(client)),
             Some(external) => {
-                let actor = external.program?.0 as usize - 1;
-                let program = self.external.as_ref()?.programs.get(actor)?;
+                let index = external.program?.0 as usize - 1;
+                let program = self.external.as_ref()?.programs.get(index)?;
                 Some(Claimant::Named(program.name().clone()))
             }
         }

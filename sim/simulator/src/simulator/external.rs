@@ -32,9 +32,9 @@ pub(crate) struct External {
     /// The indexes of clients that never got a session. They are reused for new connections.
     unused: Vec<usize>,
     /// Number of connections opened so far, which is also the newest connection's ID.
-    opened: u32,
+    opened_count: u32,
     /// Number of faults that control commands have requested. It numbers their labels.
-    faults: u32,
+    requested_fault_count: u32,
     /// The outputs that the driver has not taken yet.
     outputs: Vec<ExternalOutput>,
     /// The recorded inputs with their virtual times.
@@ -74,14 +74,14 @@ enum State {
     /// The server has not accepted the connection yet.
     Opening,
     /// The connection is accepted, and the client has not sent `Connect`.
-    Fresh,
+    AwaitingConnect,
     /// The client has sent this `Connect` request and awaits the response.
     Attaching(ConnectRequest),
     /// The client's session is attached to this connection.
     Attached,
     /// The session has moved or ended. Further frames are forwarded but not recorded in the
     /// history.
-    Left,
+    Detached,
 }
 
 /// A client frame that awaits its response.
@@ -115,8 +115,8 @@ impl External {
             by_link: Lookup::new(),
             by_session: Lookup::new(),
             unused: Vec::new(),
-            opened: 0,
-            faults: 0,
+            opened_count: 0,
+            requested_fault_count: 0,
             outputs: Vec::new(),
             inputs: Vec::new(),
             recorded_bytes: 0,
@@ -212,12 +212,12 @@ impl Simulator {
             }
             ExternalInput::Fault(action, lasts) => {
                 let external = self.external_mut();
-                external.faults += 1;
-                let label = format!("command-{}", external.faults);
+                external.requested_fault_count += 1;
+                let label = format!("command-{}", external.requested_fault_count);
                 let lasts_us = lasts.map(Time::micros);
                 self.inject_unplanned(label, action, lasts_us)
             }
-            ExternalInput::Expire(session) => self.expire_external(session).map(Ok),
+            ExternalInput::Expire(session) => self.expire_session_now(session).map(Ok),
             ExternalInput::Note(text) => {
                 self.log_text(Topic::Mark, "", text.clone());
                 Some(Ok(text))
@@ -281,7 +281,11 @@ impl Simulator {
 
     /// Returns the ID of the most recently opened connection, or ID 0 if there is none.
     pub(crate) fn last_external_connection(&self) -> ConnectionId {
-        ConnectionId(self.external.as_ref().map_or(0, |external| external.opened))
+        ConnectionId(
+            self.external
+                .as_ref()
+                .map_or(0, |external| external.opened_count),
+        )
     }
 
     /// Moves the pending outputs for external clients into `outputs`, in order.
@@ -292,7 +296,7 @@ impl Simulator {
     /// Expires a session at the leader and, for a local session, also at the session's own server.
     /// Returns a description, or `None` if the session cannot be expired now, for example without a
     /// leader.
-    pub(super) fn expire_external(&mut self, session: SessionId) -> Option<String> {
+    pub(super) fn expire_session_now(&mut self, session: SessionId) -> Option<String> {
         // If the servers do not use ZAB, their leader is unknown, so use any serving server.
         let any = self.servers.iter().find(|server| server.serves());
         let any = any.filter(|_| self.plan.ensemble.is_opaque());
@@ -309,7 +313,7 @@ impl Simulator {
     /// Returns a server's monitoring view.
     pub(crate) fn server_view(&self, server: ServerId) -> ServerView {
         let process = &self.servers[usize::from(server.0) - 1];
-        let machine = process.machine.as_ref();
+        let machine = process.state_machine.as_ref();
         let monitor = machine.map_or_else(Monitor::default, |machine| machine.monitor());
         let mode = match (monitor.serves, process.role.state) {
             (Serves::Nobody, _) => None,

@@ -17,7 +17,7 @@ pub(super) fn accepts_client(_: Option<&Hosts>, _: Node, _: u32) -> bool {
 }
 
 impl Simulator {
-    pub(crate) fn await_services(&mut self) -> zabsim_types::Time {
+    pub(crate) fn mark_overdue_services(&mut self) -> zabsim_types::Time {
         self.now
     }
     pub(crate) fn start_checks(&mut self) -> zabsim_types::Time {

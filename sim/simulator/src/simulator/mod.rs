@@ -585,8 +585,8 @@ pub(crate) type Finding = (Violation, Cause);
 /// How the execution of a run ended.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Ending {
-    /// The run completed. `quiet` is set if every program also returned.
-    Finished { quiet: bool },
+    /// The run completed. `all_returned` is set if every client program also returned.
+    Finished { all_returned: bool },
     /// A step check failed.
     Violated,
     /// The run made no progress, for this reason.

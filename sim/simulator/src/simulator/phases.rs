@@ -320,7 +320,7 @@ impl Simulator {
     }
 
     fn describe_server_wait(&self, server: &ServerProcess) -> String {
-        match (&server.machine, &server.fatal) {
+        match (&server.state_machine, &server.fatal) {
             (Some(_), _) if server.pause_count > 0 => format!("{} is paused", server.id),
             (Some(_), _) => self.backend.describe(server),
             (None, Some(reason)) => format!("{} has stopped: {reason}", server.id),
@@ -389,7 +389,7 @@ impl Simulator {
     /// the history checks.
     pub(crate) fn release_servers(&mut self) {
         for server in &mut self.servers {
-            server.machine = None;
+            server.state_machine = None;
             server.disk.release();
         }
         self.checks = new_checks(&self.plan);
@@ -408,7 +408,7 @@ impl Simulator {
 /// Whether a built-in server is running and waits for nothing.
 fn is_idle(process: &ServerProcess) -> bool {
     let server = process
-        .machine
+        .state_machine
         .as_ref()
         .and_then(|machine| machine.server());
     process.pause_count == 0 && server.is_some_and(|server| server.is_settled())

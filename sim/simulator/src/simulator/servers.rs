@@ -34,7 +34,7 @@ impl Simulator {
         }
         let process = &mut self.servers[server];
         assert!(!process.is_up(), "{} is already running", process.id);
-        process.machine = Some(self.software.start(&process.config));
+        process.state_machine = Some(self.software.start(&process.config));
         process.fatal = None;
         process.start_at = None;
         let id = process.id;
@@ -51,7 +51,7 @@ impl Simulator {
     /// Passes an input to a server, or queues it while the server is paused.
     pub(crate) fn server_input(&mut self, server: usize, input: Input) {
         let process = &mut self.servers[server];
-        if process.machine.is_none() {
+        if process.state_machine.is_none() {
             return;
         }
         if process.pause_count > 0 {
@@ -103,7 +103,7 @@ impl Simulator {
         };
         let mut effects = std::mem::take(&mut self.server_effects);
         let process = &mut self.servers[server];
-        if let Some(machine) = process.machine.as_mut() {
+        if let Some(machine) = process.state_machine.as_mut() {
             machine.step(local, input, &mut effects);
             if let Some((conn, address)) = opened
                 && let Some(server) = machine.server_mut()
@@ -130,7 +130,7 @@ impl Simulator {
                 return;
             }
             if self.servers[server].pause_count > 0 {
-                self.servers[server].suspended.extend(effects);
+                self.servers[server].remaining_effects.extend(effects);
                 return;
             }
             let Some(effect) = effects.next() else {
@@ -522,11 +522,12 @@ impl Simulator {
         if self.servers[server].pause_count == 0 {
             self.check_observation(server, &Observed::Paused(false));
         }
-        let suspended: VecDeque<Effect> = std::mem::take(&mut self.servers[server].suspended);
+        let remaining_effects: VecDeque<Effect> =
+            std::mem::take(&mut self.servers[server].remaining_effects);
         // Mark the server as stepping, so that a crash that an effect triggers occurs after that
         // effect.
         let stepping_server = self.stepping_server.replace(server);
-        self.perform_effects(server, suspended.into_iter());
+        self.perform_effects(server, remaining_effects.into_iter());
         self.stepping_server = stepping_server;
         self.order_host(server, HostOrder::Resume);
         while self.servers[server].pause_count == 0 {

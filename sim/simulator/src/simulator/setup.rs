@@ -127,7 +127,7 @@ pub(super) fn new_server(
     ServerProcess {
         id,
         config,
-        machine: None,
+        state_machine: None,
         incarnation: 0,
         clock: Clock::new(CLOCK_START_US + offset_us, ppm as i32),
         disk: Disk::new(
@@ -143,7 +143,7 @@ pub(super) fn new_server(
             delays: Vec::new(),
         }),
         pause_count: 0,
-        suspended: VecDeque::new(),
+        remaining_effects: VecDeque::new(),
         inbox: VecDeque::new(),
         crash: None,
         role: NO_ROLE,

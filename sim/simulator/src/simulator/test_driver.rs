@@ -22,9 +22,9 @@ pub(super) struct TestDriver {
     /// The outcomes of the test's body and of the tasks that it spawned.
     tasks: Vec<Outcome>,
     /// The IDs of the requests that are waiting for an established leader.
-    leader_wanted: Vec<u32>,
+    leader_requests: Vec<u32>,
     /// Number of faults that the test has requested. It numbers their labels.
-    faults: u32,
+    requested_fault_count: u32,
 }
 
 /// The executor process in which the test runs.
@@ -43,8 +43,8 @@ impl Simulator {
         self.test_driver = Some(TestDriver {
             channel,
             tasks: vec![outcome.clone()],
-            leader_wanted: Vec::new(),
-            faults: 0,
+            leader_requests: Vec::new(),
+            requested_fault_count: 0,
         });
         self.executor.spawn(TEST_PROCESS, future);
         self.has_runnable_tasks = true;
@@ -96,14 +96,14 @@ impl Simulator {
         if self
             .test_driver
             .as_ref()
-            .is_none_or(|test_driver| test_driver.leader_wanted.is_empty())
+            .is_none_or(|test_driver| test_driver.leader_requests.is_empty())
         {
             return;
         }
         let leader = self.established_leader();
         if let (Some(leader), Some(test_driver)) = (leader, &mut self.test_driver) {
             let channel = test_driver.channel.clone();
-            for request_id in std::mem::take(&mut test_driver.leader_wanted) {
+            for request_id in std::mem::take(&mut test_driver.leader_requests) {
                 channel.respond(self.now, request_id, TestResponse::Leader(leader));
                 self.has_runnable_tasks = true;
             }
@@ -130,7 +130,7 @@ impl Simulator {
             }
             TestRequest::Leader => {
                 if let Some(test_driver) = &mut self.test_driver {
-                    test_driver.leader_wanted.push(request_id);
+                    test_driver.leader_requests.push(request_id);
                 }
                 self.complete_leader_requests();
                 return;
@@ -195,7 +195,7 @@ impl Simulator {
     /// Expires a client's session. Returns a description, or `None` if that is not possible now.
     fn expire_for_test(&mut self, client: &Client) -> Option<String> {
         let number = self.client_number(client)?;
-        let what = self.expire_external(client.session())?;
+        let what = self.expire_session_now(client.session())?;
         self.records.faults.push(FaultRecord {
             at_ms: self.now.as_ms(),
             kind: "client-expire".to_string(),
@@ -209,8 +209,8 @@ impl Simulator {
     /// no target.
     fn inject_for_test(&mut self, action: Action, lasts_us: Option<u64>) -> Option<String> {
         let test_driver = self.test_driver.as_mut()?;
-        test_driver.faults += 1;
-        let label = format!("test-{}", test_driver.faults);
+        test_driver.requested_fault_count += 1;
+        let label = format!("test-{}", test_driver.requested_fault_count);
         let result = self.inject_unplanned(label, action, lasts_us)?;
         Some(result.unwrap_or_else(|reason| reason))
     }

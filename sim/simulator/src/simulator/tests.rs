@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::environment::executor::Bare;
-use crate::environment::server_process::Machine;
+use crate::environment::server_process::StateMachine;
 use crate::environment::software::BuiltInSoftware;
 use crate::plan::{Action, Fault, ScriptedOp, Trigger};
 use crate::run::{Runtime, executor};
@@ -26,7 +26,7 @@ struct Echo {
     sessions: i64,
 }
 
-impl Machine for Echo {
+impl StateMachine for Echo {
     fn step(&mut self, _: zab::Time, input: Input, out: &mut Vec<Effect>) {
         let Input::ClientFrame { conn, frame } = input else {
             return;
@@ -76,7 +76,7 @@ impl Software for EchoSoftware {
         Vec::new()
     }
 
-    fn start(&self, config: &zabsim_server::Config) -> Box<dyn Machine> {
+    fn start(&self, config: &zabsim_server::Config) -> Box<dyn StateMachine> {
         Box::new(Echo {
             server: config.zab.id.0,
             ..Echo::default()
@@ -357,7 +357,7 @@ fn a_crash_between_two_effects_performs_only_the_first() {
 /// A stub server that reschedules a stage forever, which stops time if stages have no latency.
 struct Spinner;
 
-impl Machine for Spinner {
+impl StateMachine for Spinner {
     fn step(&mut self, _: zab::Time, _: Input, out: &mut Vec<Effect>) {
         out.push(Effect::Schedule(zabsim_server::Stage::Apply));
     }
@@ -375,7 +375,7 @@ impl Software for SpinningSoftware {
         Vec::new()
     }
 
-    fn start(&self, _: &zabsim_server::Config) -> Box<dyn Machine> {
+    fn start(&self, _: &zabsim_server::Config) -> Box<dyn StateMachine> {
         Box::new(Spinner)
     }
 }

@@ -78,7 +78,7 @@ impl ClaimReader {
             let held = std::mem::take(&mut rule.held);
             events.extend(
                 held.keys()
-                    .filter_map(|what| rule.change(what, false, None)),
+                    .filter_map(|what| rule.change_event(what, false, None)),
             );
         }
         events
@@ -139,7 +139,7 @@ impl ClaimReader {
         let mut events = Vec::new();
         for what in ended {
             self.rules[index].held.remove(&what);
-            events.extend(self.rules[index].change(&what, false, None));
+            events.extend(self.rules[index].change_event(&what, false, None));
             // Do not report a release if another rule still holds the resource, as after a
             // downgrade from a write lock to a read lock.
             if !self
@@ -188,7 +188,7 @@ impl Rule {
         let group = |name| found.name(name).map(|text| text.as_str());
         let what = self.what.clone().or_else(|| group(WHAT).map(Into::into))?;
         *self.held.entry(what.clone()).or_default() += 1;
-        let mut events = Vec::from_iter(self.change(&what, true, group(TOKEN)));
+        let mut events = Vec::from_iter(self.change_event(&what, true, group(TOKEN)));
         events.push(ProgramEvent::Claims {
             what,
             line: line.into(),
@@ -203,7 +203,7 @@ impl Rule {
 
     /// Returns the event that tells the checks `holders` and `fencing-tokens` whether `what` is now
     /// `held`. Returns `None` if neither check applies to this rule.
-    fn change(&self, what: &str, held: bool, token: Option<&str>) -> Option<ProgramEvent> {
+    fn change_event(&self, what: &str, held: bool, token: Option<&str>) -> Option<ProgramEvent> {
         (self.may_overlap || self.options.fencing).then(|| {
             let token = token.filter(|_| self.options.fencing).map(String::from);
             HostEvent::Claim(ClaimChange {
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_begin_and_end_a_claim() {
+    fn matching_output_lines_begin_and_end_a_claim() {
         let lines = [
             "I am master now",
             "working",

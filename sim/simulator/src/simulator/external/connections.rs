@@ -56,8 +56,8 @@ impl Simulator {
         self.clients[client].link = Some(link);
         self.record_external(client, &Entry::ClientEffect(&Effect::Connect { server }));
         let external = self.external_mut();
-        external.opened += 1;
-        let id = ConnectionId(external.opened);
+        external.opened_count += 1;
+        let id = ConnectionId(external.opened_count);
         external.by_link.insert(link, id);
         let connection = Connection {
             link,
@@ -311,7 +311,7 @@ impl Simulator {
         let client = connection.client;
         match arrival.item {
             Item::Accepted => {
-                connection.state = State::Fresh;
+                connection.state = State::AwaitingConnect;
                 self.record_external(client, &Entry::ClientInput(&Input::Connected));
                 self.on_program_connected(client, id);
                 self.forward_held_frames(id);
@@ -363,7 +363,7 @@ impl Simulator {
         if connection.state != State::Attached {
             return;
         }
-        connection.state = State::Left;
+        connection.state = State::Detached;
         let client = connection.client;
         self.lose_external_requests(id);
         self.record_session_change(client, SessionChange::Disconnected);
@@ -530,7 +530,7 @@ impl Simulator {
             let is_owned = request.session != SessionId::NONE
                 && request.session == known.session
                 && request.password == known.password;
-            self.set_state(id, State::Left);
+            self.set_state(id, State::Detached);
             if is_owned {
                 former.into_iter().for_each(|id| self.detach_session(id));
                 self.record_session_change(client, SessionChange::Expired);
@@ -579,7 +579,7 @@ impl Simulator {
         external.server = None;
         let (session, connection) = (external.session, external.connection.take());
         if let Some(id) = connection {
-            self.set_state(id, State::Left);
+            self.set_state(id, State::Detached);
         }
         self.external_mut().by_session.remove(&session);
     }

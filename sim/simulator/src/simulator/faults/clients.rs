@@ -217,7 +217,7 @@ impl Simulator {
         clients.retain(|client| self.clients[*client].session_id() != SessionId::NONE);
         self.apply_to_clients(&clients, "expires the session of", |simulator, client| {
             simulator.begin_early_expiry_window();
-            simulator.expire_external(simulator.clients[client].session_id());
+            simulator.expire_session_now(simulator.clients[client].session_id());
         })
     }
 

@@ -1,7 +1,7 @@
 //! Injects faults into unmodified programs. The simulator itself applies a fault to a program's
 //! ZooKeeper connections and to its claims to hold resources. For anything that affects the
-//! program's processes, it queues an instruction ([`HostOrder`]) for the driver that runs them.
-//! `index` is a program's zero-based index.
+//! program's processes, it queues a [`HostOrder`] for the code that runs those processes. `index`
+//! is a program's zero-based index.
 
 use super::super::Simulator;
 use super::super::claims::Claimant;
@@ -22,7 +22,7 @@ pub(super) enum ProgramUndo {
     /// Ends one pause of the program.
     Resume,
     /// Releases the requests that a stall held back.
-    Respond,
+    Unstall,
     /// Sends this instruction to the program's host.
     Order(HostOrder),
 }
@@ -94,7 +94,7 @@ impl Simulator {
             }
             ProgramFault::Stall => {
                 faults.stalls += 1;
-                self.undo_later(context, Undo::EndProgramFault(index, ProgramUndo::Respond));
+                self.undo_later(context, Undo::EndProgramFault(index, ProgramUndo::Unstall));
             }
             ProgramFault::ClockJump { by_us } => {
                 self.order_program(index, HostOrder::MoveClock(*by_us as i64));
@@ -115,7 +115,7 @@ impl Simulator {
                 };
                 let ended = sessions
                     .into_iter()
-                    .filter(|id| self.expire_external(*id).is_some());
+                    .filter(|id| self.expire_session_now(*id).is_some());
                 let has_ended = ended.count() > 0;
                 // The program is unaware of the expiry until its connection closes, so excuse its
                 // claims until then. A program without a connection is not excused, because it must
@@ -199,7 +199,7 @@ impl Simulator {
                     self.order_program(index, HostOrder::Resume);
                 }
             }
-            ProgramUndo::Respond => {
+            ProgramUndo::Unstall => {
                 faults.stalls -= 1;
                 for id in self.connections_of(index) {
                     self.forward_held_frames(id);

@@ -56,7 +56,7 @@ impl Simulator {
 
     /// Marks the services that are not ready as overdue. Returns the time by which the restarting
     /// services must be ready.
-    pub(crate) fn await_services(&mut self) -> Time {
+    pub(crate) fn mark_overdue_services(&mut self) -> Time {
         let now = self.now;
         let mut deadline = now;
         for unit in &mut self.hosts().programs.units {

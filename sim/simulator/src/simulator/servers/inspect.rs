@@ -23,7 +23,7 @@ impl Simulator {
     /// The built-in server with this ID, or `None` if it is down or a real server replaces it.
     pub(crate) fn built_in_server(&self, server: ServerId) -> Option<&Server> {
         self.servers[usize::from(server.0) - 1]
-            .machine
+            .state_machine
             .as_ref()?
             .server()
     }
