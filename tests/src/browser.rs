@@ -13,7 +13,7 @@ use tempfile::TempDir;
 use zabsim_programs::find_command;
 
 /// The executable names to search for. The headless shell is first because it is the lightest.
-const NAMES: [&str; 5] = [
+const EXECUTABLE_NAMES: [&str; 5] = [
     "chromium-headless-shell",
     "chromium",
     "chromium-browser",
@@ -44,7 +44,8 @@ impl Browser {
     /// `None`. Panics if `ZABSIM_BROWSER` names a browser that does not work.
     pub fn start(test: &str) -> Option<Browser> {
         let named = std::env::var_os(BROWSER_VARIABLE).map(PathBuf::from);
-        let Some(program) = named.or_else(|| NAMES.iter().find_map(|name| find_on_path(name)))
+        let Some(program) =
+            named.or_else(|| EXECUTABLE_NAMES.iter().find_map(|name| find_on_path(name)))
         else {
             // Write directly to stderr, because the test harness hides the output of passing tests.
             let notice = format!("{test}: NOT RUN, there is no chromium on the PATH\n");
@@ -95,12 +96,12 @@ impl Browser {
             errors: Vec::new(),
             _profile: profile,
         };
-        let page = browser.order("Target.createTarget", json!({ "url": "about:blank" }));
+        let page = browser.send_command("Target.createTarget", json!({ "url": "about:blank" }));
         let target = json!({ "targetId": page["targetId"], "flatten": true });
-        let attached = browser.order("Target.attachToTarget", target);
-        browser.session = text(&attached["sessionId"]);
+        let attached = browser.send_command("Target.attachToTarget", target);
+        browser.session = expect_string(&attached["sessionId"]);
         for domain in ["Page", "Runtime", "Log"] {
-            browser.order(&format!("{domain}.enable"), json!({}));
+            browser.send_command(&format!("{domain}.enable"), json!({}));
         }
         browser
     }
@@ -109,7 +110,7 @@ impl Browser {
     ///
     /// # Panics
     /// Panics if the browser returns an error or has exited.
-    pub fn order(&mut self, method: &str, parameters: Value) -> Value {
+    pub fn send_command(&mut self, method: &str, parameters: Value) -> Value {
         self.last_id += 1;
         let id = self.last_id;
         let mut message = json!({ "id": id, "method": method, "params": parameters });
@@ -162,12 +163,12 @@ impl Browser {
         self.open_at(file, "", ready);
     }
 
-    /// Like [`Browser::open`], with the URL fragment `place`, which starts with `#`.
-    pub fn open_at(&mut self, file: &Path, place: &str, ready: &str) {
+    /// Like [`Browser::open`], but appends `fragment` to the URL. `fragment` includes the `#`.
+    pub fn open_at(&mut self, file: &Path, fragment: &str, ready: &str) {
         // Navigate away first, because changing only the fragment does not reload the page.
-        self.order("Page.navigate", json!({ "url": "about:blank" }));
-        let url = format!("file://{}{place}", file.display());
-        self.order("Page.navigate", json!({ "url": url }));
+        self.send_command("Page.navigate", json!({ "url": "about:blank" }));
+        let url = format!("file://{}{fragment}", file.display());
+        self.send_command("Page.navigate", json!({ "url": url }));
         self.wait_for(ready);
     }
 
@@ -180,7 +181,7 @@ impl Browser {
         // The polling script runs in the page. If the page is unloaded in the meantime, the script
         // never returns a result.
         let parameters = json!({ "expression": poll_script, "awaitPromise": true, "returnByValue": true, "timeout": 30_000 });
-        let response = self.order("Runtime.evaluate", parameters);
+        let response = self.send_command("Runtime.evaluate", parameters);
         assert_eq!(
             response["result"]["value"], true,
             "{expression}: {response}"
@@ -191,7 +192,7 @@ impl Browser {
     pub fn value(&mut self, expression: &str) -> Value {
         let parameters =
             json!({ "expression": expression, "awaitPromise": true, "returnByValue": true });
-        let response = self.order("Runtime.evaluate", parameters);
+        let response = self.send_command("Runtime.evaluate", parameters);
         assert!(
             response["exceptionDetails"].is_null(),
             "{expression}: {response}"
@@ -202,7 +203,7 @@ impl Browser {
     /// Returns the rendered text of the element that `selector` matches.
     pub fn text(&mut self, selector: &str) -> String {
         let value = self.value(&format!("document.querySelector({selector:?}).innerText"));
-        text(&value)
+        expect_string(&value)
     }
 
     /// Clicks the center of the element that `selector` matches.
@@ -211,7 +212,7 @@ impl Browser {
             "(() => {{ const e = document.querySelector({selector:?}); e.scrollIntoView({{ block: 'center' }}); \
              const r = e.getBoundingClientRect(); return [r.x + r.width / 2, r.y + r.height / 2]; }})()"
         ));
-        let at = |place: usize| middle[place].as_f64().expect("a number");
+        let at = |index: usize| middle[index].as_f64().expect("a number");
         self.click_at(at(0), at(1));
     }
 
@@ -221,7 +222,7 @@ impl Browser {
             let event = json!({
                 "type": kind, "x": x, "y": y, "button": "left", "buttons": buttons, "clickCount": 1
             });
-            self.order("Input.dispatchMouseEvent", event);
+            self.send_command("Input.dispatchMouseEvent", event);
         }
     }
 
@@ -234,8 +235,8 @@ impl Browser {
         if key == "Enter" {
             event["text"] = "\r".into();
         }
-        self.order("Input.dispatchKeyEvent", event);
-        self.order(
+        self.send_command("Input.dispatchKeyEvent", event);
+        self.send_command(
             "Input.dispatchKeyEvent",
             json!({ "type": "keyUp", "key": key }),
         );
@@ -256,7 +257,7 @@ impl Drop for Browser {
     }
 }
 
-fn text(value: &Value) -> String {
+fn expect_string(value: &Value) -> String {
     value.as_str().map(String::from).expect("a string")
 }
 

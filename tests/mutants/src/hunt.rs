@@ -1,6 +1,9 @@
-//! Runs a campaign (many seeds) of the scenario `swarm` against each mutant, and classifies the
-//! result. The *baseline* is the same campaign with no mutant active. A *mutant* is a small
-//! deliberate change to the server code, and a run's *trace hash* is a hash of all its events.
+//! Tests each mutant with a campaign of the scenario `swarm`, and classifies the result.
+//!
+//! - A *mutant* is a small deliberate change to the server code.
+//! - A *campaign* runs a scenario with many seeds.
+//! - The *baseline* is the campaign with no mutant active.
+//! - A run's *trace hash* is a hash of all its events.
 
 use crate::copy::Mutant;
 use serde_json::Value;
@@ -11,8 +14,8 @@ use std::process::{Command, Stdio};
 
 /// The result of testing one mutant.
 pub enum Outcome {
-    /// The check `by` detected the mutant after `seeds` seeds.
-    Caught { seeds: u64, by: String },
+    /// `check` detected the mutant. `seed` is the lowest seed that failed.
+    Caught { seed: u64, check: String },
     /// Runs reached the mutant, but all trace hashes equal the baseline's.
     Harmless,
     /// No run reached the mutated code.
@@ -20,6 +23,9 @@ pub enum Outcome {
     /// The mutant changed some runs, but no check failed.
     Survived,
 }
+
+/// The value of `ZABSIM_MUTANT` that activates no mutant.
+const BASELINE: u32 = 0;
 
 /// The results of one campaign.
 struct Runs {
@@ -53,9 +59,9 @@ impl Hunt {
         };
         let made = fs::create_dir_all(hunt.reached_dir());
         made.map_err(|error| format!("{}: {error}", hunt.out.display()))?;
-        let runs = hunt.campaign(0)?;
-        if let Some((seed, by)) = runs.failure {
-            return Err(format!("seed {seed} fails without a mutant: {by}"));
+        let runs = hunt.campaign(BASELINE)?;
+        if let Some((seed, check)) = runs.failure {
+            return Err(format!("seed {seed} fails without a mutant: {check}"));
         }
         hunt.baseline = runs.hashes;
         Ok(hunt)
@@ -71,7 +77,7 @@ impl Hunt {
         }
         let runs = self.campaign(mutant.number)?;
         Ok(match runs.failure {
-            Some((seeds, by)) => Outcome::Caught { seeds, by },
+            Some((seed, check)) => Outcome::Caught { seed, check },
             None if runs.hashes == self.baseline => Outcome::Harmless,
             None => Outcome::Survived,
         })
@@ -82,7 +88,7 @@ impl Hunt {
         self.out.join("reached")
     }
 
-    /// Runs a campaign with mutant `number` active. 0 selects the baseline.
+    /// Runs a campaign with mutant `number` active, or with none if `number` is [`BASELINE`].
     fn campaign(&self, number: u32) -> Result<Runs, String> {
         let directory = self.out.join(number.to_string());
         let status = Command::new(&self.zabsim)
@@ -99,11 +105,11 @@ impl Hunt {
             .map_err(|error| format!("cannot run {}: {error}", self.zabsim.display()))?;
         let runs = read_journal(&directory.join("campaign.jsonl"))
             .map_err(|error| format!("the campaign ended with {status}: {error}"))?;
-        let made = runs.hashes.len() as u64;
-        match runs.failure.is_some() || made == self.seeds {
+        let run_count = runs.hashes.len() as u64;
+        match runs.failure.is_some() || run_count == self.seeds {
             true => Ok(runs),
             false => Err(format!(
-                "the campaign in {} ended with {status} after {made} of {} runs",
+                "the campaign in {} ended with {status} after {run_count} of {} runs",
                 directory.display(),
                 self.seeds
             )),

@@ -72,7 +72,7 @@ fn run(arguments: &Arguments) -> Result<(), String> {
     for mutant in mutants.iter().filter(wanted) {
         let outcome = hunt.test_mutant(mutant)?;
         let result = match &outcome {
-            Outcome::Caught { seeds, by } => format!("caught by {by}, seed {seeds}"),
+            Outcome::Caught { seed, check } => format!("caught by {check}, seed {seed}"),
             Outcome::Harmless => "harmless: every run is the same".into(),
             Outcome::NeverReached => "NEVER REACHED".into(),
             Outcome::Survived => "SURVIVED".into(),
@@ -83,9 +83,9 @@ fn run(arguments: &Arguments) -> Result<(), String> {
             Outcome::NeverReached | Outcome::Survived => missed += 1,
         }
         let (file, site) = (mutant.file.display(), &mutant.site);
-        let what = site.change.what();
+        let description = site.change.description();
         println!(
-            "{:>3}  {file}:{}  {what}  {result}",
+            "{:>3}  {file}:{}  {description}  {result}",
             mutant.number, site.line
         );
     }

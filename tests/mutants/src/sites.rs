@@ -1,8 +1,8 @@
 //! Finds the mutation sites in a source file. A mutation changes a comparison operator, swaps `&&`
 //! and `||`, swaps `+ 1` and `- 1`, or deletes a statement.
 //!
-//! Tests, formatting code and injected bugs are skipped. So are statements that only report an
-//! event to the simulator (a *note* or a *coverage mark*), because they do not affect the servers.
+//! Tests, formatting code and injected bugs are skipped. Statements that emit a *note* or a
+//! *coverage mark* are skipped too, because they only report an event to the simulator.
 
 use proc_macro2::Span;
 use std::ops::Range;
@@ -29,7 +29,7 @@ pub enum Change {
         /// The source of the new expression.
         by: String,
         /// A description of the replacement, such as "`<` to `<=`".
-        what: String,
+        description: String,
     },
     /// Skips a statement.
     Delete,
@@ -37,9 +37,9 @@ pub enum Change {
 
 impl Change {
     /// Returns a short description.
-    pub fn what(&self) -> &str {
+    pub fn description(&self) -> &str {
         match self {
-            Change::Replace { what, .. } => what,
+            Change::Replace { description, .. } => description,
             Change::Delete => "statement deleted",
         }
     }
@@ -102,9 +102,9 @@ impl Finder<'_> {
             &self.text[all.start..part.start],
             &self.text[part.end..all.end],
         );
-        let what = format!("`{}` to `{by}`", self.source(operator));
+        let description = format!("`{}` to `{by}`", self.source(operator));
         let by = format!("{before}{by}{after}");
-        self.add(whole, Change::Replace { by, what });
+        self.add(whole, Change::Replace { by, description });
     }
 }
 
@@ -165,22 +165,22 @@ impl<'ast> Visit<'ast> for Finder<'_> {
     }
 
     fn visit_expr_binary(&mut self, expr: &'ast syn::ExprBinary) {
-        let by = match expr.op {
-            BinOp::Lt(_) => "<=",
-            BinOp::Le(_) => "<",
-            BinOp::Gt(_) => ">=",
-            BinOp::Ge(_) => ">",
-            BinOp::Eq(_) => "!=",
-            BinOp::Ne(_) => "==",
+        let replacement = match expr.op {
+            BinOp::Lt(_) => Some("<="),
+            BinOp::Le(_) => Some("<"),
+            BinOp::Gt(_) => Some(">="),
+            BinOp::Ge(_) => Some(">"),
+            BinOp::Eq(_) => Some("!="),
+            BinOp::Ne(_) => Some("=="),
             // A let chain does not compile with `||`.
-            BinOp::And(_) if !has_let(&expr.left) && !has_let(&expr.right) => "||",
-            BinOp::Or(_) => "&&",
-            BinOp::Add(_) if is_literal_one(&expr.right) => "-",
-            BinOp::Sub(_) if is_literal_one(&expr.right) => "+",
-            _ => "",
+            BinOp::And(_) if !has_let(&expr.left) && !has_let(&expr.right) => Some("||"),
+            BinOp::Or(_) => Some("&&"),
+            BinOp::Add(_) if is_literal_one(&expr.right) => Some("-"),
+            BinOp::Sub(_) if is_literal_one(&expr.right) => Some("+"),
+            _ => None,
         };
-        if !by.is_empty() {
-            self.replace(expr.span(), expr.op.span(), by);
+        if let Some(replacement) = replacement {
+            self.replace(expr.span(), expr.op.span(), replacement);
         }
         visit::visit_expr_binary(self, expr);
     }

@@ -1,5 +1,5 @@
-//! Invalid input must give exit code 2, an error that states what was found and what is allowed,
-//! nothing on stdout, and no partial files.
+//! Tests how commands reject invalid input. A command must exit with 2, print nothing on stdout and
+//! leave no partial files. Its error must state what was found and what is allowed.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -307,13 +307,13 @@ fn saved_run(dir: &Path) -> PathBuf {
 fn invalid_saved_runs_are_rejected() {
     let dir = temp_dir();
     let file = saved_run(dir.path());
-    let good = fs::read_to_string(&file).expect("the file is readable");
+    let valid = fs::read_to_string(&file).expect("the file is readable");
     let replay = |content: &[u8]| {
         fs::write(&file, content).expect("the file is writable");
         zabsim(["replay", path_str(&file)])
     };
     assert_rejected(
-        &replay(&good.as_bytes()[..good.len() / 2]),
+        &replay(&valid.as_bytes()[..valid.len() / 2]),
         &["run.json", "truncated"],
     );
     assert_rejected(&replay(b""), &["run.json", "truncated"]);
@@ -334,8 +334,8 @@ fn invalid_saved_runs_are_rejected() {
         &["run.json", "missing field"],
     );
 
-    let version = good.replace(&current, &schema(RUN_SCHEMA + 1));
-    assert_ne!(version, good);
+    let version = valid.replace(&current, &schema(RUN_SCHEMA + 1));
+    assert_ne!(version, valid);
     let (newer_schema, reads) = (RUN_SCHEMA + 1, format!("reads schema {RUN_SCHEMA}"));
     assert_rejected(
         &replay(version.as_bytes()),
@@ -344,8 +344,8 @@ fn invalid_saved_runs_are_rejected() {
 
     // For a scenario key from a later version, the error names the versions involved.
     let current = format!("\"version\": \"{}", env!("CARGO_PKG_VERSION"));
-    let version = good.replace(&current, "\"version\": \"99.0.0");
-    assert_ne!(version, good);
+    let version = valid.replace(&current, "\"version\": \"99.0.0");
+    assert_ne!(version, valid);
     let newer = version.replace("servers = 3", "servers = 3\\nunheard_of = 1");
     assert_ne!(newer, version);
     assert_rejected(
@@ -353,12 +353,12 @@ fn invalid_saved_runs_are_rejected() {
         &["run.json", "unheard_of", "saved by zabsim 99.0.0"],
     );
 
-    let seed = good.replace("\"seed\": \"0x", "\"seed\": \"x");
-    assert_ne!(seed, good);
+    let seed = valid.replace("\"seed\": \"0x", "\"seed\": \"x");
+    assert_ne!(seed, valid);
     assert_rejected(&replay(seed.as_bytes()), &["run.json", "invalid seed"]);
 
-    let scenario = good.replace("servers = 3", "servers = 0");
-    assert_ne!(scenario, good);
+    let scenario = valid.replace("servers = 3", "servers = 0");
+    assert_ne!(scenario, valid);
     assert_rejected(
         &replay(scenario.as_bytes()),
         &["run.json", "its scenario", "1 to 21"],
@@ -591,13 +591,13 @@ fn a_failed_save_removes_the_directories_it_created() {
 /// Mutates the library's scenarios by mixing, dropping and duplicating lines and swapping words.
 /// Each result must be a usable scenario or an error that names the file.
 #[test]
-fn mangled_scenarios_are_read_or_refused_but_never_panic() {
+fn mangled_scenarios_never_cause_a_panic() {
     let texts: Vec<&str> = LIBRARY.iter().map(|entry| entry.text).collect();
     let lines: Vec<&str> = texts.iter().flat_map(|text| text.lines()).collect();
     let words: Vec<&str> = lines.iter().flat_map(|line| line.split(' ')).collect();
     let mut random = zabsim::Stream::new(1, "mangled scenarios", 0);
     let mut pick = |n: usize| random.below(n as u64) as usize;
-    let (mut read, mut refused) = (0, 0);
+    let (mut accepted, mut rejected) = (0, 0);
     for _ in 0..4_000 {
         let mut text: Vec<String> = texts[pick(texts.len())].lines().map(Into::into).collect();
         for _ in 0..=pick(3) {
@@ -614,10 +614,11 @@ fn mangled_scenarios_are_read_or_refused_but_never_panic() {
                     text[at] = parts.join(" ");
                 }
                 _ => {
-                    let huge = ["0", "-1", "255", "256", "4294967296", "9223372036854775807"];
+                    let edge_values =
+                        ["0", "-1", "255", "256", "4294967296", "9223372036854775807"];
                     let digits = line.trim_end_matches(|c: char| !c.is_ascii_digit());
                     let start = digits.trim_end_matches(|c: char| c.is_ascii_digit()).len();
-                    let number = huge[pick(huge.len())];
+                    let number = edge_values[pick(edge_values.len())];
                     text[at] = format!("{}{number}{}", &line[..start], &line[digits.len()..]);
                 }
             }
@@ -627,20 +628,20 @@ fn mangled_scenarios_are_read_or_refused_but_never_panic() {
         }
         match Scenario::parse("mangled.toml", &text.join("\n")) {
             Ok(scenario) => {
-                read += 1;
+                accepted += 1;
                 let generated = scenario.draw(1);
                 zabsim::validate(&generated.plan)
                     .expect("a parsed scenario generates a valid plan");
             }
             Err(error) => {
-                refused += 1;
+                rejected += 1;
                 assert!(!error.message.is_empty() && error.file == "mangled.toml");
             }
         }
     }
     assert!(
-        read > 200 && refused > 200,
-        "{read} read, {refused} refused"
+        accepted > 200 && rejected > 200,
+        "{accepted} accepted, {rejected} rejected"
     );
 }
 
@@ -666,8 +667,8 @@ fn a_corrupt_journal_line_is_skipped() {
     let mut lines: Vec<&str> = whole.lines().collect();
     lines[2] = &lines[2][..lines[2].len() / 2];
     lines.insert(4, "");
-    let (left, err) = merged(&format!("\u{feff}{}\r\n", lines.join("\r\n")));
-    assert_eq!(left, runs - 1, "{err}");
+    let (remaining_runs, err) = merged(&format!("\u{feff}{}\r\n", lines.join("\r\n")));
+    assert_eq!(remaining_runs, runs - 1, "{err}");
     assert!(
         err.contains("campaign.jsonl:3: invalid journal line") && err.contains("skipping this run"),
         "{err}"
@@ -700,8 +701,7 @@ fn a_journal_without_a_valid_run_reports_each_line() {
     let journal = dir.path().join("campaign.jsonl");
     let out = dir.path().join("made");
     let (journal, out) = (path_str(&journal), path_str(&out));
-    // `code` is 0 if each command must succeed, and 1 if each must fail.
-    let assert_commands = |lines: &[String], code: i32| {
+    let assert_commands = |lines: &[String], must_succeed: bool| {
         fs::write(journal, lines.join("\n") + "\n").expect("the file is writable");
         for command in [
             vec!["merge", journal],
@@ -709,13 +709,13 @@ fn a_journal_without_a_valid_run_reports_each_line() {
             vec!["report", journal, "--out", out, "--format", "sqlite"],
         ] {
             let ran = zabsim(&command);
-            assert_eq!(i32::from(ran.code != 0), code, "{command:?}: {}", ran.err);
+            assert_eq!(ran.code == 0, must_succeed, "{command:?}: {}", ran.err);
             for (at, line) in lines.iter().enumerate() {
-                let is_named = ran
+                let is_reported = ran
                     .err
                     .contains(&format!("campaign.jsonl:{}: invalid journal line", at + 1));
-                let is_whole = serde_json::from_str::<serde_json::Value>(line).is_ok();
-                assert_eq!(is_named, !is_whole, "{command:?}: {}", ran.err);
+                let is_valid = serde_json::from_str::<serde_json::Value>(line).is_ok();
+                assert_eq!(is_reported, !is_valid, "{command:?}: {}", ran.err);
             }
             let _ = fs::remove_file(out);
         }
@@ -723,11 +723,11 @@ fn a_journal_without_a_valid_run_reports_each_line() {
     let mut lines: Vec<String> = whole.lines().take(4).map(Into::into).collect();
     let half = lines[2].len() / 2;
     lines[2].truncate(half);
-    assert_commands(&lines, 0);
+    assert_commands(&lines, true);
     for line in &mut lines[1..] {
         line.truncate(line.len() - 1);
     }
-    assert_commands(&lines, 1);
+    assert_commands(&lines, false);
 }
 
 /// Windows encodings and line endings do not change a scenario, and neither does its file name.
@@ -741,12 +741,12 @@ fn a_scenario_may_have_a_windows_encoding() {
     let windows = small.replace('\n', "\r\n");
     let with_bom = format!("\u{feff}{windows}");
     let utf16 = with_bom.encode_utf16().flat_map(u16::to_le_bytes).collect();
-    let saved = [with_bom.clone().into_bytes(), utf16];
+    let encodings = [with_bom.clone().into_bytes(), utf16];
     let dir = temp_dir();
     let file = dir
         .path()
         .join(OsString::from_vec(b"sm\xffall.toml".to_vec()));
-    for bytes in saved {
+    for bytes in encodings {
         fs::write(&file, bytes).expect("the file is writable");
         let arguments = [OsString::from("zabsim"), "run".into(), file.clone().into()];
         let (mut out, mut err) = (Vec::new(), Vec::new());

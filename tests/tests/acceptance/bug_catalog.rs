@@ -1,8 +1,7 @@
 //! Tests the catalog of bugs that can be injected into the built-in servers, clients and recipes.
-//! Every bug must have an injection point (code that checks whether the bug is enabled), the
-//! intended check must detect each of a sample of bugs, and the manual's table must be current.
 //!
-//! A bug's *script* is the scenario in `scenarios/bugs` that is written to expose it.
+//! - A bug's *injection point* is the code that checks whether the bug is enabled.
+//! - A bug's *script* is the scenario in `scenarios/bugs` that is written to expose the bug.
 
 use std::fs;
 use std::path::Path;
@@ -13,6 +12,8 @@ use zabsim_tests::{spread, zabsim};
 use zabsim_types::fingerprint::Fingerprint;
 use zabsim_types::run::RunReport;
 
+/// A line such as `rule unless SomeBug;` declares a predicate that is false if the bug is enabled.
+/// For each bug, some code must call one of its predicates.
 #[test]
 fn every_bug_has_an_injection_point() {
     let mut sources = String::new();
@@ -23,8 +24,10 @@ fn every_bug_has_an_injection_point() {
     let lines = sources.lines().map(str::trim);
     let declared: Vec<&str> = lines.filter(|line| line.contains(" unless ")).collect();
     for bug in Bug::ALL {
-        let end = format!(" unless {bug:?};");
-        let rules = declared.iter().filter_map(|line| line.strip_suffix(&end));
+        let suffix = format!(" unless {bug:?};");
+        let rules = declared
+            .iter()
+            .filter_map(|line| line.strip_suffix(&suffix));
         let rules: Vec<&str> = rules.collect();
         let is_queried = |rule: &&str| {
             sources.contains(&format!(".{rule}()")) || sources.contains(&format!("Bugs::{rule}"))

@@ -10,7 +10,7 @@ use zabsim_model::znode::{CheckedHistory, Recording, Settings, judge, read};
 use zabsim_tests::{spread, zabsim};
 use zabsim_types::run::Verdict;
 
-/// Runs a scenario and returns the path of its saved history.
+/// Runs a scenario. Returns a temporary directory and the path of the saved history in it.
 fn save_history(scenario: &str, seed: u64) -> (TempDir, PathBuf) {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let out = dir.path().join("run");
@@ -40,7 +40,7 @@ fn check_without_log(recording: &Recording) -> CheckedHistory {
 /// Seed 70 of `standard` covers a special case: a session's last history entry is a notification.
 /// The reconstructed log must close that session only after the notification.
 #[test]
-fn no_legal_history_is_refused() {
+fn legal_histories_are_accepted_without_their_log() {
     let mut runs: Vec<(&str, u64)> = vec![("standard", 70), ("reconnect-storm", 117)];
     for seed in 1..=16 {
         runs.extend([("standard", seed), ("reconnect-storm", seed)]);
@@ -52,46 +52,48 @@ fn no_legal_history_is_refused() {
     });
 }
 
-/// Whether the corruption described by `what` affects a request to remove or check watches. The
+/// Whether the corruption with this description affects a request to remove or check watches. The
 /// checker cannot detect such a corruption, because no log records a client's watches.
-fn is_client_only_state(what: &str) -> bool {
-    what.contains("RemoveWatches") || what.contains("CheckWatches")
+fn affects_watch_request(description: &str) -> bool {
+    description.contains("RemoveWatches") || description.contains("CheckWatches")
+}
+
+/// The verdicts for the corrupted copies of one history.
+#[derive(Default)]
+struct Verdicts {
+    rejected: u32,
+    undecided: u32,
 }
 
 /// No corrupted history is accepted, and few are undecided.
 #[test]
-fn corrupted_histories_are_refused_without_their_log() {
+fn corrupted_histories_are_rejected_without_their_log() {
     let runs = [("standard", 1), ("standard", 4), ("reconnect-storm", 2)];
     let counts = spread(&runs, 2, |(scenario, seed)| {
         let recording = record_history(scenario, *seed);
         let mutator = Mutator::new(&recording.events).expect("a history");
-        // Index 0 counts the rejected histories, and index 1 the undecided ones.
-        let mut counts = [0; 3];
+        let mut counts = Verdicts::default();
         for kind in Corruption::ALL {
             let Some(corrupted) = mutator.corrupt(kind, *seed) else {
                 continue;
             };
-            if corrupted.may_be_legal.is_some() || is_client_only_state(&corrupted.what) {
+            if corrupted.may_be_legal.is_some() || affects_watch_request(&corrupted.what) {
                 continue;
             }
             let mut modified = recording.clone();
             modified.events = corrupted.events;
             match check_without_log(&modified).verdict() {
-                Verdict::Fail => counts[0] += 1,
-                Verdict::Undecided => counts[1] += 1,
+                Verdict::Fail => counts.rejected += 1,
+                Verdict::Undecided => counts.undecided += 1,
                 _ => panic!("{scenario} {seed}, {kind:?}: {}", corrupted.what),
             }
         }
         counts
     });
-    let sum = |at: usize| {
-        counts
-            .iter()
-            .map(|counts: &[u32; 3]| counts[at])
-            .sum::<u32>()
-    };
-    assert!(sum(0) >= 30, "{} were refused", sum(0));
-    assert!(sum(1) * 10 <= sum(0), "{} are undecided", sum(1));
+    let rejected: u32 = counts.iter().map(|counts| counts.rejected).sum();
+    let undecided: u32 = counts.iter().map(|counts| counts.undecided).sum();
+    assert!(rejected >= 30, "{rejected} were rejected");
+    assert!(undecided * 10 <= rejected, "{undecided} are undecided");
 }
 
 /// Each contradiction lists only the necessary operations, with their lines and in scenario syntax.
@@ -99,14 +101,23 @@ fn corrupted_histories_are_refused_without_their_log() {
 fn contradictions_are_readable() {
     let recording = record_history("standard", 1);
     let mutator = Mutator::new(&recording.events).expect("a history");
-    for (kind, check, expected_text) in [
-        (Corruption::WrongVersion, "", "version"),
-        (Corruption::WrongData, "snapshot-reads", "data"),
-        (Corruption::DuplicateSequence, "", "{ create = "),
-        (Corruption::WatchMissing, "watches", "watch"),
-        (Corruption::WatchLate, "watches", "after a reply"),
-        (Corruption::WatchTwice, "watches", "received Node"),
-        (Corruption::ResurrectedEphemeral, "", ""),
+    // `None` accepts any violated check or any text.
+    for (kind, expected_check, expected_text) in [
+        (Corruption::WrongVersion, None, Some("version")),
+        (Corruption::WrongData, Some("snapshot-reads"), Some("data")),
+        (Corruption::DuplicateSequence, None, Some("{ create = ")),
+        (Corruption::WatchMissing, Some("watches"), Some("watch")),
+        (
+            Corruption::WatchLate,
+            Some("watches"),
+            Some("after a reply"),
+        ),
+        (
+            Corruption::WatchTwice,
+            Some("watches"),
+            Some("received Node"),
+        ),
+        (Corruption::ResurrectedEphemeral, None, None),
     ] {
         for seed in 0..4 {
             let Some(corrupted) = mutator.corrupt(kind, seed) else {
@@ -129,17 +140,17 @@ fn contradictions_are_readable() {
                 text.push_str(&format!("{what}: {actual}; {expected}"));
             }
             assert!(
-                conflict.check.contains(check),
+                expected_check.is_none_or(|name: &str| conflict.check.contains(name)),
                 "{kind:?} {seed}: {conflict:?}"
             );
             assert!(
-                text.contains(expected_text),
+                expected_text.is_none_or(|part: &str| text.contains(part)),
                 "{kind:?} {seed}: {conflict:?}"
             );
             let count = conflict.parts.len();
             assert!((1..=5).contains(&count), "{kind:?} {seed}: {conflict:?}");
-            for dump in ["Stat {", "Some(", "Ok(", "ZPath", "Zxid("] {
-                assert!(!text.contains(dump), "{kind:?} {seed}: {text}");
+            for debug_syntax in ["Stat {", "Some(", "Ok(", "ZPath", "Zxid("] {
+                assert!(!text.contains(debug_syntax), "{kind:?} {seed}: {text}");
             }
             assert!(conflict.parts.iter().all(|part| part.line > 0));
         }

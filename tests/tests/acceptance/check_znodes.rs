@@ -81,14 +81,17 @@ fn histories_of_simulated_runs_are_legal() {
             continue;
         }
         assert_eq!(run.ran.code, 0, "{name}: {:?}", run.ran);
-        for (checked, saved) in run.checked.iter().zip([true, false]) {
+        for (checked, uses_saved_log) in [
+            (&run.checked_with_log, true),
+            (&run.checked_without_log, false),
+        ] {
             assert_eq!(checked.code, 0, "{name}: {checked:?}");
             let value: Value = serde_json::from_str(&checked.out).expect("the text is valid JSON");
             let file = &value["files"][0];
             assert_eq!(file["verdict"], "pass", "{name}");
             assert_eq!(file["model"], "znode");
             assert_eq!(file["format"], "a run of zabsim");
-            assert_eq!(file["log"]["saved"], saved, "{name}");
+            assert_eq!(file["log"]["saved"], uses_saved_log, "{name}");
             let checks = file["checks"].as_array().expect("a list");
             assert!(checks.iter().all(|check| check["verdict"] == "pass"));
             assert_eq!(file["longest_prefix"], file["operations"]["answered"]);
@@ -132,31 +135,30 @@ fn a_saved_log_is_verified() {
     assert!(ran.out.contains(" follow from one log of "), "{}", ran.out);
 }
 
-/// Copies the history and corrupts its first read of version 3. Returns the copy's directory, its
-/// path and the number of the corrupted line.
-fn corrupt_a_read(history: &Path) -> (tempfile::TempDir, PathBuf, usize) {
+/// Changes the history's first read of version 3 to return version 2. Returns the 1-based number of
+/// the changed line.
+fn corrupt_a_read(history: &Path) -> usize {
     let text = fs::read_to_string(history).expect("the run was saved");
     let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
-    let reads = |line: &String| {
+    let reads_version_3 = |line: &String| {
         line.contains("\"type\":\"ok\"")
             && line.contains("\"data\":")
             && line.contains("\"version\":3,")
     };
     let at = lines
         .iter()
-        .position(reads)
+        .position(reads_version_3)
         .expect("the history has a read of version 3");
     lines[at] = lines[at].replace("\"version\":3,", "\"version\":2,");
-    let dir = tempfile::tempdir().expect("a temporary directory");
-    let path = dir.path().join("spoilt.jsonl");
-    fs::write(&path, lines.join("\n") + "\n").expect("the file is writable");
-    (dir, path, at + 1)
+    fs::write(history, lines.join("\n") + "\n").expect("the file is writable");
+    at + 1
 }
 
 #[test]
 fn a_wrong_response_is_shown_with_the_expected_one() {
     let dir = save_run("standard");
-    let (_dir, path, line) = corrupt_a_read(&history_of(&dir));
+    let path = history_of(&dir);
+    let line = corrupt_a_read(&path);
     let ran = check(&path, &[]);
     assert_eq!(ran.code, 1, "{ran:?}");
     for part in [
@@ -271,28 +273,30 @@ fn a_truncated_saved_history_is_rejected() {
         .iter()
         .position(is_unreferenced)
         .expect("the history has a session event");
-    let without = [&lines[..unreferenced], &lines[unreferenced + 1..]]
+    let incomplete = [&lines[..unreferenced], &lines[unreferenced + 1..]]
         .concat()
         .concat();
-    fs::write(&file, without).expect("the file is writable");
+    fs::write(&file, incomplete).expect("the file is writable");
     let ran = check(&file, &[]);
     assert_eq!(ran.code, 2, "{ran:?}");
     // The header, the last line and the log's lines are not events.
-    let log = lines.iter().filter(|line| is_txn(line)).count();
-    let events = count - 2 - log;
+    let txn_count = lines.iter().filter(|line| is_txn(line)).count();
+    let events = count - 2 - txn_count;
     let printed = format!(
         "the end marker counts {events} events, but the file has {}",
         events - 1
     );
     assert!(ran.err.contains(&printed), "{}", ran.err);
-    let first = lines.iter().position(|line| is_txn(line)).expect("a log");
-    let without = [&lines[..first], &lines[first + 1..]].concat().concat();
-    fs::write(&file, without).expect("the file is writable");
+    let first_txn = lines.iter().position(|line| is_txn(line)).expect("a log");
+    let incomplete = [&lines[..first_txn], &lines[first_txn + 1..]]
+        .concat()
+        .concat();
+    fs::write(&file, incomplete).expect("the file is writable");
     let ran = check(&file, &["--without-log"]);
     assert_eq!(ran.code, 2, "{ran:?}");
     let printed = format!(
-        "the end marker counts {log} transactions, but the file has {}",
-        log - 1
+        "the end marker counts {txn_count} transactions, but the file has {}",
+        txn_count - 1
     );
     assert!(ran.err.contains(&printed), "{}", ran.err);
 }
@@ -331,14 +335,17 @@ fn a_pipe_gives_the_same_result_as_a_file() {
         writer.join().expect("the writer does not panic");
         ran
     });
-    let plain = |ran: &Ran| {
+    let without_name_and_timing = |ran: &Ran| {
         assert_eq!(ran.code, 0, "{ran:?}");
         let mut value: Value = serde_json::from_str(&ran.out).expect("the text is valid JSON");
         let file = value["files"][0].as_object_mut().expect("a file");
         assert!(file.remove("file").is_some() && file.remove("wall_ms").is_some());
         value
     };
-    assert_eq!(plain(&from_file), plain(&from_pipe));
+    assert_eq!(
+        without_name_and_timing(&from_file),
+        without_name_and_timing(&from_pipe)
+    );
 }
 
 /// Runs `check -` in a child process with the history as its stdin.
@@ -433,25 +440,26 @@ fn the_documented_example_is_a_history() {
 /// The manual documents every operation and line type that a recording may contain.
 #[test]
 fn the_format_reference_is_complete() {
-    // Checks an invalid `line`, and returns the valid names that the error lists after `what`.
-    let known = |line: &str, what: &str| {
+    // Checks an invalid `line`, and returns the valid names that the error lists after
+    // `error_prefix`.
+    let valid_names = |line: &str, error_prefix: &str| {
         let ran = check_lines(&[r#"{"type":"meta","time_ns":1}"#, line]);
         assert_eq!(ran.code, 2, "{ran:?}");
         let (_, words) = ran
             .err
-            .split_once(what)
+            .split_once(error_prefix)
             .expect("the error lists the valid names");
         let words: Vec<String> = (words.lines().take(1).flat_map(|line| line.split(", ")))
             .map(str::to_owned)
             .collect();
         words
     };
-    let operations = known(
+    let operations = valid_names(
         r#"{"type":"invoke","process":0,"id":1,"op":"flutter","time_ns":2}"#,
         "unknown operation `flutter`; expected one of ",
     );
     assert_eq!(operations.len(), 26, "{operations:?}");
-    let types = known(
+    let types = valid_names(
         r#"{"type":"flutter","process":0,"time_ns":2}"#,
         "unknown line type `flutter`; expected one of ",
     );

@@ -1,17 +1,17 @@
-//! Tests that the reference model and the simulated ensemble respond as a real ZooKeeper server did
-//! (`zabsim conform`). A *case* is a recorded sequence of requests with the real server's
-//! responses.
+//! Tests `zabsim conform`, which compares zabsim's responses with those of a real ZooKeeper server.
+//!
+//! A *case* is a recorded sequence of requests with the real server's responses. A case can be
+//! replayed on the reference model or on a simulated ensemble.
 
 use std::fs;
 use std::io::Write;
-use tempfile::TempDir;
 use zabsim_model::conformance::{Case, parse};
 use zabsim_scenarios::conform::{OnEnsemble, Placement, run_on_ensemble, run_over_tcp};
 use zabsim_tests::{Ran, spread, zabsim};
 
 /// The path of the main file of recorded cases.
-const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/data/conformance/cases.jsonl");
-/// The content of `FILE`.
+const CASES_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/data/conformance/cases.jsonl");
+/// The content of `CASES_PATH`.
 const CASES: &str = include_str!("../../data/conformance/cases.jsonl");
 /// Randomly generated cases, and small cases for behavior that the other files do not cover.
 const EXTRA_CASES: [&str; 2] = [
@@ -20,13 +20,13 @@ const EXTRA_CASES: [&str; 2] = [
 ];
 
 /// The number of cases that need a standalone server.
-const STANDALONE_ONLY: usize = 15;
+const STANDALONE_ONLY_COUNT: usize = 15;
 
 #[test]
 fn the_model_agrees_on_every_case() {
-    let ran = zabsim(["conform", FILE]);
-    let counted = "183 cases, 1852 steps: 183 agree, 0 differ\n";
-    assert_eq!((ran.code, &*ran.out, &*ran.err), (0, counted, ""));
+    let ran = zabsim(["conform", CASES_PATH]);
+    let summary = "183 cases, 1852 steps: 183 agree, 0 differ\n";
+    assert_eq!((ran.code, &*ran.out, &*ran.err), (0, summary, ""));
 }
 
 /// Replays each case with several client placements and seeds, whereas `zabsim conform` replays it
@@ -49,12 +49,12 @@ fn assert_agrees_on_every_case(run: fn(&Case, Placement, u64) -> OnEnsemble) {
     let cases: Vec<Case> = files
         .flat_map(|file| parse(file).expect("the recorded cases"))
         .collect();
-    let played = spread(&cases, 2, |case| {
-        let places = [(Placement::Together, 1), (Placement::Apart, 2)];
-        places.map(|(placement, seed)| run(case, placement, seed))
+    let results = spread(&cases, 2, |case| {
+        let placements = [(Placement::Together, 1), (Placement::Apart, 2)];
+        placements.map(|(placement, seed)| run(case, placement, seed))
     });
-    let (mut standalone_only, mut wrong) = (0, Vec::new());
-    for (case, [together, apart]) in cases.iter().zip(played) {
+    let (mut standalone_only, mut mismatches) = (0, Vec::new());
+    for (case, [together, apart]) in cases.iter().zip(results) {
         match together {
             OnEnsemble::StandaloneOnly => standalone_only += 1,
             OnEnsemble::Unplayable(reason) => panic!("{}: {reason}", case.id),
@@ -67,28 +67,63 @@ fn assert_agrees_on_every_case(run: fn(&Case, Placement, u64) -> OnEnsemble) {
                         );
                     };
                     let differences = outcome.differences.iter();
-                    wrong
+                    mismatches
                         .extend(differences.map(|difference| format!("{}: {difference}", case.id)));
                 }
             }
         }
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
-    assert_eq!(standalone_only, STANDALONE_ONLY);
+    assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
+    assert_eq!(standalone_only, STANDALONE_ONLY_COUNT);
 }
 
-/// Writes the case `id` to its own file with `from` replaced by `to`.
-fn write_modified_case(id: &str, from: &str, to: &str) -> (TempDir, String) {
-    let name = format!("\"id\":\"{id}\"");
-    let line = CASES.lines().find(|line| line.contains(&name)).expect(id);
-    let changed = line.replacen(from, to, 1);
-    assert_ne!(changed, line, "{id} has no {from}");
-    let dir = tempfile::tempdir().expect("a temporary directory");
-    let file = dir.path().join("changed.jsonl");
-    fs::write(&file, changed).expect("the file is written");
-    let file = file.to_str().expect("a UTF-8 path").to_owned();
-    (dir, file)
+/// A change to one recorded response, which a replay must report as a difference.
+struct Edit {
+    case_id: &'static str,
+    /// The text to replace. Only its first occurrence in the case changes.
+    from: &'static str,
+    to: &'static str,
+    /// The response field that the reported difference must name.
+    field: &'static str,
 }
+
+fn edit(case_id: &'static str, from: &'static str, to: &'static str, field: &'static str) -> Edit {
+    Edit {
+        case_id,
+        from,
+        to,
+        field,
+    }
+}
+
+impl Edit {
+    /// Returns the edited case as one line of JSON.
+    fn apply(&self) -> String {
+        let id = self.case_id;
+        let id_field = format!("\"id\":\"{id}\"");
+        let line = CASES.lines().find(|line| line.contains(&id_field));
+        let line = line.expect(id);
+        let edited = line.replacen(self.from, self.to, 1);
+        assert_ne!(edited, line, "{id} has no {}", self.from);
+        edited
+    }
+
+    /// Asserts that `zabsim conform` with `options` reports the edit as a difference.
+    #[track_caller]
+    fn assert_detected(&self, options: &[&str]) {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let file = dir.path().join("changed.jsonl");
+        fs::write(&file, self.apply()).expect("the file is written");
+        let file = file.to_str().expect("a UTF-8 path");
+        let ran = zabsim([&["conform", file], options].concat());
+        assert_differs(&ran, self.case_id, self.field);
+    }
+}
+
+/// The options of `zabsim conform` that select the reference model, which is the default.
+const ON_MODEL: &[&str] = &[];
+/// The options of `zabsim conform` that select a simulated ensemble.
+const ON_ENSEMBLE: &[&str] = &["--on", "ensemble"];
 
 /// Asserts that the output reports a difference in `field` of the case `id`.
 #[track_caller]
@@ -101,68 +136,138 @@ fn assert_differs(ran: &Ran, id: &str, field: &str) {
     assert!(ran.out.contains(": 0 agree, 1 differ"), "{}", ran.out);
 }
 
-/// Both the model and the ensemble detect a single change in a recorded response, and name its
-/// location.
 #[test]
-fn a_changed_response_is_detected() {
-    for (id, from, to, field) in [
-        (
+fn the_model_and_an_ensemble_detect_a_changed_response() {
+    let edits = [
+        edit(
             "seq-basic",
             "\"cversion\":4",
             "\"cversion\":5",
             "stat.cversion",
         ),
-        (
+        edit(
             "watch-own-write",
             "NodeDataChanged",
             "NodeDeleted",
             "event.type",
         ),
-        (
+        edit(
             "watch-child-create",
             "\"kind\":\"event\"",
             "\"kind\":\"closed\"",
             "closed",
         ),
-        (
+        edit(
             "multi-fail-middle",
             "\"err\":-2",
             "\"err\":-3",
             "results[2].err",
         ),
-        (
+        edit(
             "eph-expired-resume",
             "\"sessionId\":0",
             "\"sessionId\":1",
             "sessionId",
         ),
-        (
+        edit(
             "eph-delete-in-flight",
             "\"path\":\"/g\"}",
             "\"path\":\"/h\"}",
             "path",
         ),
-    ] {
-        let (_dir, file) = write_modified_case(id, from, to);
-        assert_differs(&zabsim(["conform", &file]), id, field);
-        assert_differs(&zabsim(["conform", "--on", "ensemble", &file]), id, field);
+        edit("acl-roundtrip", "\"me:x\"", "\"me:y\"", "acl"),
+        edit("acl-perm-bits", "\"err\":-102", "\"err\":0", "err"),
+        edit(
+            "stat-setacl",
+            "\"aversion\":1",
+            "\"aversion\":2",
+            "stat.aversion",
+        ),
+        edit("auth-nocolon", "justuser\"]", "other\"]", "clientInfo"),
+        edit(
+            "auth-bad-scheme",
+            "\"kind\":\"closed\"",
+            "\"kind\":\"x\"",
+            "closed",
+        ),
+        edit("ttl-args", "\"err\":-8", "\"err\":-6", "err"),
+        edit(
+            "container-basic",
+            "NodeDeleted",
+            "NodeCreated",
+            "event.type",
+        ),
+        edit("pw-recursive", "NodeCreated", "NodeDeleted", "event.type"),
+        edit("pw-remove", "\"err\":-121", "\"err\":0", "err"),
+        edit("sw-exist", "\"zxid\":-1", "\"zxid\":3", "event.zxid"),
+        edit("multiread", "\"err\":-101", "\"err\":-102", "err"),
+        edit(
+            "op-allchildren",
+            "\"totalNumber\":7",
+            "\"totalNumber\":8",
+            "totalNumber",
+        ),
+        edit("quota-soft", "count=2,bytes=3", "count=2,bytes=4", "data"),
+        edit("quota-hard-count", "\"err\":-125", "\"err\":0", "err"),
+        edit(
+            "data-size-1048575",
+            "\"closed\":true",
+            "\"err\":0",
+            "closed",
+        ),
+        edit("pipe-ping", "\"xid\":-2", "\"xid\":3", "xid"),
+    ];
+    for edit in edits {
+        edit.assert_detected(ON_MODEL);
+        edit.assert_detected(ON_ENSEMBLE);
+    }
+}
+
+/// An ensemble cannot detect these edits. Either the case needs a standalone server, or the edit
+/// changes a zxid that only the model compares.
+#[test]
+fn the_model_detects_changes_that_an_ensemble_cannot() {
+    let edits = [
+        edit("watch-container-ttl", "\"zxid\":7", "\"zxid\":8", "zxid"),
+        edit(
+            "sess-connect",
+            "\"timeout\":5000,\"sessionId\"",
+            "\"timeout\":4999,\"sessionId\"",
+            "timeout",
+        ),
+        edit("sys-reconfig", "\"err\":-123", "\"err\":-6", "err"),
+        edit("check-standalone", "\"zxid\":-1", "\"zxid\":2", "zxid"),
+    ];
+    for edit in edits {
+        edit.assert_detected(ON_MODEL);
     }
 }
 
 #[test]
 fn a_changed_response_is_detected_over_tcp() {
-    for (id, from, to) in [
-        ("seq-basic", "\"cversion\":4", "\"cversion\":5"),
-        ("watch-own-write", "NodeDataChanged", "NodeDeleted"),
-        (
+    let edits = [
+        edit(
+            "seq-basic",
+            "\"cversion\":4",
+            "\"cversion\":5",
+            "stat.cversion",
+        ),
+        edit(
+            "watch-own-write",
+            "NodeDataChanged",
+            "NodeDeleted",
+            "event.type",
+        ),
+        edit(
             "watch-child-create",
             "\"kind\":\"event\"",
             "\"kind\":\"closed\"",
+            "closed",
         ),
-    ] {
-        let (_dir, file) = write_modified_case(id, from, to);
-        let text = fs::read_to_string(file).expect("the output exists");
-        for case in parse(&text).expect(id) {
+    ];
+    for edit in edits {
+        let id = edit.case_id;
+        for case in parse(&edit.apply()).expect(id) {
             match run_over_tcp(&case, Placement::Apart, 1) {
                 OnEnsemble::Played(outcome) => assert_ne!(outcome.differences, [], "{id}"),
                 other => panic!("{id}: {other:?}"),
@@ -171,94 +276,24 @@ fn a_changed_response_is_detected_over_tcp() {
     }
 }
 
-/// The model must detect every changed response. The ensemble must too, except in the `model_only`
-/// cases. Those either need a standalone server, or change a zxid that only the model compares.
-#[test]
-fn a_changed_response_of_the_newer_operations_is_detected() {
-    for (id, from, to, field) in [
-        ("acl-roundtrip", "\"me:x\"", "\"me:y\"", "acl"),
-        ("acl-perm-bits", "\"err\":-102", "\"err\":0", "err"),
-        (
-            "stat-setacl",
-            "\"aversion\":1",
-            "\"aversion\":2",
-            "stat.aversion",
-        ),
-        ("auth-nocolon", "justuser\"]", "other\"]", "clientInfo"),
-        (
-            "auth-bad-scheme",
-            "\"kind\":\"closed\"",
-            "\"kind\":\"x\"",
-            "closed",
-        ),
-        ("ttl-args", "\"err\":-8", "\"err\":-6", "err"),
-        (
-            "container-basic",
-            "NodeDeleted",
-            "NodeCreated",
-            "event.type",
-        ),
-        ("watch-container-ttl", "\"zxid\":7", "\"zxid\":8", "zxid"),
-        ("pw-recursive", "NodeCreated", "NodeDeleted", "event.type"),
-        ("pw-remove", "\"err\":-121", "\"err\":0", "err"),
-        ("sw-exist", "\"zxid\":-1", "\"zxid\":3", "event.zxid"),
-        ("multiread", "\"err\":-101", "\"err\":-102", "err"),
-        (
-            "op-allchildren",
-            "\"totalNumber\":7",
-            "\"totalNumber\":8",
-            "totalNumber",
-        ),
-        ("quota-soft", "count=2,bytes=3", "count=2,bytes=4", "data"),
-        ("quota-hard-count", "\"err\":-125", "\"err\":0", "err"),
-        (
-            "data-size-1048575",
-            "\"closed\":true",
-            "\"err\":0",
-            "closed",
-        ),
-        (
-            "sess-connect",
-            "\"timeout\":5000,\"sessionId\"",
-            "\"timeout\":4999,\"sessionId\"",
-            "timeout",
-        ),
-        ("sys-reconfig", "\"err\":-123", "\"err\":-6", "err"),
-        ("check-standalone", "\"zxid\":-1", "\"zxid\":2", "zxid"),
-        ("pipe-ping", "\"xid\":-2", "\"xid\":3", "xid"),
-    ] {
-        let (_dir, file) = write_modified_case(id, from, to);
-        assert_differs(&zabsim(["conform", &file]), id, field);
-        let model_only = [
-            "watch-container-ttl",
-            "sess-connect",
-            "sys-reconfig",
-            "check-standalone",
-        ];
-        if !model_only.contains(&id) {
-            assert_differs(&zabsim(["conform", "--on", "ensemble", &file]), id, field);
-        }
-    }
-}
-
 /// A case with a race accepts only the outcomes that its title lists.
 #[test]
 fn a_race_rejects_an_unlisted_outcome() {
-    let id = "pipe-setacl-stale-parent";
-    let (_dir, file) = write_modified_case(
-        id,
-        "\"err\":0,\"name\":\"OK\",\"zxid\":6",
-        "\"err\":0,\"name\":\"OK\",\"zxid\":7",
-    );
-    assert_differs(&zabsim(["conform", &file]), id, "zxid");
+    let unlisted_outcome = Edit {
+        case_id: "pipe-setacl-stale-parent",
+        from: "\"err\":0,\"name\":\"OK\",\"zxid\":6",
+        to: "\"err\":0,\"name\":\"OK\",\"zxid\":7",
+        field: "zxid",
+    };
+    unlisted_outcome.assert_detected(ON_MODEL);
 }
 
 #[test]
-fn bad_input_is_refused() {
+fn invalid_input_exits_with_2() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let file = dir.path().join("bad.jsonl");
     let name = file.to_str().expect("a UTF-8 path");
-    for (text, printed) in [
+    for (text, expected_error) in [
         ("", "the file contains no cases"),
         (
             "{\"id\":1}\n",
@@ -277,14 +312,14 @@ fn bad_input_is_refused() {
         let ran = zabsim(["conform", name]);
         assert_eq!((ran.code, &*ran.out), (2, ""), "{ran:?}");
         assert!(
-            ran.err.contains(printed) && ran.err.contains("bad.jsonl"),
+            ran.err.contains(expected_error) && ran.err.contains("bad.jsonl"),
             "{}",
             ran.err
         );
     }
     assert_eq!(zabsim(["conform", "/nowhere/cases.jsonl"]).code, 2);
     assert_eq!(zabsim(["conform"]).code, 2);
-    assert_eq!(zabsim(["conform", FILE, "--on", "moon"]).code, 2);
+    assert_eq!(zabsim(["conform", CASES_PATH, "--on", "moon"]).code, 2);
 }
 
 /// An invalid case does not prevent the others from being replayed.
@@ -321,6 +356,6 @@ fn gzipped_cases_are_read() {
     )
     .expect("the file is writable");
     let from_gzip = zabsim(["conform", path.to_str().expect("a UTF-8 path")]);
-    assert_eq!(from_gzip, zabsim(["conform", FILE]));
+    assert_eq!(from_gzip, zabsim(["conform", CASES_PATH]));
     assert_eq!(from_gzip.code, 0);
 }

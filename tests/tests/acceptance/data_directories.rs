@@ -16,19 +16,19 @@ use zabsim_types::parent_of;
 
 /// The intact sample directories. Each is named after the ZooKeeper version that wrote it and the
 /// compression of its snapshots.
-const WRITTEN_BY: [&str; 4] = ["3.4.14-plain", "3.8.0-plain", "3.9.5-gz", "3.9.5-snappy"];
+const INTACT_SAMPLES: [&str; 4] = ["3.4.14-plain", "3.8.0-plain", "3.9.5-gz", "3.9.5-snappy"];
 
 const ZOO_CFG: &str = "# A production ensemble\ntickTime=500\ninitLimit = 7\nsyncLimit: 3\n\
     dataDir=/var/lib/zookeeper\nsnapCount=1234\nserver.11=a:2888:3888\nserver.12=b:2888:3888\n\
     server.13=c:2888:3888;2181\nserver.14=d:2888:3888:observer\n";
 
 /// Returns the path of the sample directory `name`.
-fn data(name: &str) -> PathBuf {
+fn sample_dir(name: &str) -> PathBuf {
     let all = Path::new(env!("CARGO_MANIFEST_DIR")).join("data/datadirs");
     all.join(name)
 }
 
-fn text(path: &Path) -> &str {
+fn path_str(path: &Path) -> &str {
     path.to_str().expect("a UTF-8 path")
 }
 
@@ -40,7 +40,7 @@ fn load(directory: &Path) -> Result<InitialTree, Error> {
 /// Copies a server's snapshots and logs, so that a test can damage them.
 fn copy_of(name: &str) -> TempDir {
     let copy = tempfile::tempdir().expect("a temporary directory");
-    for file in fs::read_dir(data(name).join("version-2")).expect("the data exists") {
+    for file in fs::read_dir(sample_dir(name).join("version-2")).expect("the data exists") {
         let file = file.expect("a readable entry");
         fs::copy(file.path(), copy.path().join(file.file_name())).expect("a writable directory");
     }
@@ -54,7 +54,7 @@ fn edit(file: &Path, change: impl FnOnce(&mut Vec<u8>)) {
 }
 
 fn inspect(directories: &[&Path], options: &[&str]) -> Ran {
-    let directories: Vec<&str> = directories.iter().map(|path| text(path)).collect();
+    let directories: Vec<&str> = directories.iter().map(|path| path_str(path)).collect();
     zabsim([&["inspect"], &directories[..], options].concat())
 }
 
@@ -87,11 +87,11 @@ fn describe(tree: &InitialTree, node: &InitialNode) -> Value {
 
 #[test]
 fn a_loaded_tree_equals_the_one_that_the_real_server_reported() {
-    for name in WRITTEN_BY {
-        let expected = fs::read(data(name).join("expected.json")).expect("the file exists");
+    for name in INTACT_SAMPLES {
+        let expected = fs::read(sample_dir(name).join("expected.json")).expect("the file exists");
         let expected: Value = serde_json::from_slice(&expected).expect("valid JSON");
         let expected = expected.as_object().expect("an object of nodes");
-        let tree = load(&data(name)).expect(name);
+        let tree = load(&sample_dir(name)).expect(name);
         assert_eq!(tree.nodes().len(), expected.len(), "{name}");
         // The stat of /zookeeper counts the configuration node, which is not loaded.
         for node in tree.nodes().iter().filter(|it| &*it.path != "/zookeeper") {
@@ -103,8 +103,8 @@ fn a_loaded_tree_equals_the_one_that_the_real_server_reported() {
 
 #[test]
 fn intact_directories_have_no_problems() {
-    for name in WRITTEN_BY {
-        let ran = inspect(&[&data(name)], &[]);
+    for name in INTACT_SAMPLES {
+        let ran = inspect(&[&sample_dir(name)], &[]);
         assert_eq!(ran.code, 0, "{name}: {ran:?}");
         assert!(ran.out.ends_with("No problems found.\n"), "{}", ran.out);
     }
@@ -112,7 +112,7 @@ fn intact_directories_have_no_problems() {
 
 #[test]
 fn the_gap_of_zookeeper_4882_is_found_only_by_comparing_servers() {
-    let [s1, s2, s3] = ["s1", "s2", "s3"].map(|server| data("zookeeper-4882").join(server));
+    let [s1, s2, s3] = ["s1", "s2", "s3"].map(|server| sample_dir("zookeeper-4882").join(server));
     assert_eq!(inspect(&[&s1, &s2], &[]).code, 0);
     assert_eq!(inspect(&[&s3], &[]).code, 0);
     let ran = inspect(&[&s1, &s2, &s3], &[]);
@@ -125,7 +125,10 @@ fn the_gap_of_zookeeper_4882_is_found_only_by_comparing_servers() {
 
 #[test]
 fn the_history_of_a_znode_lists_its_creation_and_each_update() {
-    let ran = inspect(&[&data("3.8.0-plain")], &["--znode", "/app", "--json"]);
+    let ran = inspect(
+        &[&sample_dir("3.8.0-plain")],
+        &["--znode", "/app", "--json"],
+    );
     let report: Value = serde_json::from_str(&ran.out).expect("valid JSON");
     assert_eq!(report["history"].as_array().map(Vec::len), Some(1 + 7));
 }
@@ -212,9 +215,9 @@ fn logs_are_found_inside_the_data_directory_and_missed_if_absent() {
 
 #[test]
 fn a_data_directory_in_place_of_a_history_gets_a_hint() {
-    let snapshot = data("3.8.0-plain").join("version-2/snapshot.21");
+    let snapshot = sample_dir("3.8.0-plain").join("version-2/snapshot.21");
     for command in ["check", "run"] {
-        let ran = zabsim([command, text(&snapshot)]);
+        let ran = zabsim([command, path_str(&snapshot)]);
         assert_eq!(ran.code, 2, "{ran:?}");
         assert!(ran.err.contains("zabsim inspect"), "{}", ran.err);
     }
@@ -230,18 +233,18 @@ fn a_run_from_a_tree_passes_under_faults_and_replays_without_the_directory() {
     let scenario = format!(
         "name = 'tree'\ntree = '{}'\nduration = '60s'\nsnap_count = 20\n\
          [[workload]]\nkind = 'mixed'\n[random]\nprofile = 'standard'\n",
-        text(copy.path())
+        path_str(copy.path())
     );
     fs::write(&file, scenario).expect("a writable directory");
-    let ran = zabsim(["run", text(&file), "--seeds", "1..5"]);
+    let ran = zabsim(["run", path_str(&file), "--seeds", "1..5"]);
     assert_eq!(ran.code, 0, "{ran:?}");
-    let ran = zabsim(["run", text(&file), "--out", text(&out)]);
+    let ran = zabsim(["run", path_str(&file), "--out", path_str(&out)]);
     assert_eq!(ran.code, 0, "{ran:?}");
     drop(copy);
     let history = out.join("history.jsonl");
     let lines = fs::read_to_string(&history).expect("the run has a history");
     assert!(lines.contains("\"node\":\"/app/item-0000000000\""));
-    for arguments in [["replay", text(&out)], ["check", text(&history)]] {
+    for arguments in [["replay", path_str(&out)], ["check", path_str(&history)]] {
         let ran = zabsim(arguments);
         assert_eq!(ran.code, 0, "{ran:?}");
     }
@@ -252,7 +255,7 @@ fn scenario_with(zoo_cfg: &[u8], keys: &str) -> Result<Scenario, String> {
     let work = tempfile::tempdir().expect("a temporary directory");
     let file = work.path().join("zoo.cfg");
     fs::write(&file, zoo_cfg).expect("a writable directory");
-    let scenario = format!("name = 'cfg'\nzoo_cfg = '{}'\n{keys}", text(&file));
+    let scenario = format!("name = 'cfg'\nzoo_cfg = '{}'\n{keys}", path_str(&file));
     Scenario::parse("cfg", &scenario).map_err(|error| error.to_string())
 }
 
@@ -261,10 +264,13 @@ fn zoo_cfg_supplies_the_defaults_of_a_scenario() {
     let with_bom = format!("\u{feff}{}", ZOO_CFG.replace('\n', "\r\n\r\n"));
     for zoo_cfg in [ZOO_CFG, &with_bom] {
         let scenario = scenario_with(zoo_cfg.as_bytes(), "snap_count = 50").expect("a valid file");
-        let it = scenario.plan.ensemble;
-        assert_eq!((it.voters, it.observers), (3, 1));
-        assert_eq!((it.tick_ms, it.init_limit, it.sync_limit), (500, 7, 3));
-        assert_eq!(it.snap_count, 50);
+        let ensemble = scenario.plan.ensemble;
+        assert_eq!((ensemble.voters, ensemble.observers), (3, 1));
+        assert_eq!(
+            (ensemble.tick_ms, ensemble.init_limit, ensemble.sync_limit),
+            (500, 7, 3)
+        );
+        assert_eq!(ensemble.snap_count, 50);
     }
 }
 

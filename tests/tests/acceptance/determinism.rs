@@ -1,6 +1,7 @@
-//! Tests that a run is a pure function of the source, the scenario and the seed. A run's trace hash
-//! (a hash of all its events) must be the same when it is repeated, when it runs concurrently with
-//! other runs, in another process, and on the madsim runtime. A release build recorded
+//! Tests that a run is a pure function of the source, the scenario and the seed.
+//!
+//! A *trace hash* is a hash of all events of a run. It must be the same in sequential runs, in
+//! concurrent runs, in another process and on the madsim runtime. A release build recorded
 //! `tests/data/trace-hashes.txt`, so these tests also compare build profiles.
 //!
 //! `ZABSIM_TEST_PAIRS=200` compares 200 pairs of scenario and seed in each of these ways, including
@@ -40,11 +41,11 @@ fn pairs() -> Vec<Pair> {
 }
 
 /// Runs a pair and returns the line `SCENARIO SEED HASH`.
-fn hash((entry, seed): &Pair) -> String {
-    line(entry, *seed, &run(entry, *seed).trace_hash)
+fn run_to_hash_line((entry, seed): &Pair) -> String {
+    format_hash_line(entry, *seed, &run(entry, *seed).trace_hash)
 }
 
-fn line(entry: &Entry, seed: u64, hash: &str) -> String {
+fn format_hash_line(entry: &Entry, seed: u64, hash: &str) -> String {
     format!("{} {seed} {hash}", entry.name)
 }
 
@@ -53,10 +54,13 @@ fn concurrent_hashes() -> &'static [String] {
     static HASHES: OnceLock<Vec<String>> = OnceLock::new();
     HASHES.get_or_init(|| {
         let pairs = pairs();
-        let (first, others) = pairs.split_at(LIBRARY.len());
-        let known = first.iter().zip(first_runs());
-        let known = known.map(|((entry, seed), run)| line(entry, *seed, &run.report.trace_hash));
-        known.chain(spread(others, 3, hash)).collect()
+        let (with_seed_1, with_later_seeds) = pairs.split_at(LIBRARY.len());
+        let known = with_seed_1.iter().zip(first_runs());
+        let known = known
+            .map(|((entry, seed), run)| format_hash_line(entry, *seed, &run.report.trace_hash));
+        known
+            .chain(spread(with_later_seeds, 3, run_to_hash_line))
+            .collect()
     })
 }
 
@@ -76,7 +80,7 @@ fn sample<T>(step: usize, all: &[T]) -> impl Iterator<Item = &T> {
 
 #[test]
 fn sequential_runs_reproduce() {
-    let again: Vec<String> = sample(4, &pairs()).map(hash).collect();
+    let again: Vec<String> = sample(4, &pairs()).map(run_to_hash_line).collect();
     assert!(again.iter().eq(sample(4, concurrent_hashes())), "{again:?}");
 }
 
@@ -129,7 +133,7 @@ const HASH_PREFIX: &str = "hash: ";
 fn print_hashes() {
     println!();
     for pair in sample(4, &pairs()) {
-        println!("{HASH_PREFIX}{}", hash(pair));
+        println!("{HASH_PREFIX}{}", run_to_hash_line(pair));
     }
 }
 
@@ -137,19 +141,19 @@ fn print_hashes() {
 fn runs_reproduce_on_madsim() {
     let on_madsim = |(entry, seed): &Pair| {
         let scenario = entry.scenario().expect("library scenarios are valid");
-        let drawn = scenario.draw(*seed);
-        let plan = workload::allowed(&drawn.workloads, drawn.plan.clone());
-        let (programs, _held) = programs_of(&drawn, &plan);
+        let generated = scenario.draw(*seed);
+        let plan = workload::allowed(&generated.workloads, generated.plan.clone());
+        let (programs, _held) = programs_of(&generated, &plan);
         let options = RunOptions {
             runtime: Runtime::Madsim,
             ..RunOptions::default()
         };
         let report = zabsim::run(&plan, *seed, programs, options).report;
-        line(entry, *seed, &report.trace_hash)
+        format_hash_line(entry, *seed, &report.trace_hash)
     };
     let pairs = pairs();
-    let some: Vec<&Pair> = sample(2, &pairs).collect();
-    let again = spread(&some, 2, |pair| on_madsim(pair));
+    let sampled: Vec<&Pair> = sample(2, &pairs).collect();
+    let again = spread(&sampled, 2, |pair| on_madsim(pair));
     assert!(again.iter().eq(sample(2, concurrent_hashes())), "{again:?}");
 }
 
@@ -158,16 +162,21 @@ fn runs_reproduce_on_madsim() {
 fn reports_histories_and_traces_reproduce() {
     for entry in LIBRARY.iter().step_by(10) {
         let scenario = entry.scenario().expect("library scenarios are valid");
-        let again = || {
+        let run_once = || {
             let mut finished = run_scenario(&scenario, entry.name, 5, true);
             finished.report.wall_ms = 0.0;
             finished.report.checks_share = 0.0;
             finished.report.history_share = 0.0;
             (finished.report, finished.history, finished.trace)
         };
-        let (first, second) = (again(), again());
-        assert_eq!(first.0, second.0, "{}", entry.name);
-        assert!(first.1 == second.1, "{}: histories differ", entry.name);
-        assert!(first.2 == second.2, "{}: traces differ", entry.name);
+        let (report, history, trace) = run_once();
+        let (second_report, second_history, second_trace) = run_once();
+        assert_eq!(report, second_report, "{}", entry.name);
+        assert!(
+            history == second_history,
+            "{}: histories differ",
+            entry.name
+        );
+        assert!(trace == second_trace, "{}: traces differ", entry.name);
     }
 }

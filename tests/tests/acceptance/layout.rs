@@ -41,7 +41,7 @@ const ACYCLIC_CRATES: [&str; 28] = [
 ];
 
 #[test]
-fn files_that_import_each_other_are_found() {
+fn import_cycles_are_detected() {
     let acyclic = [
         (
             "",
@@ -62,20 +62,20 @@ fn files_that_import_each_other_are_found() {
             "pub fn now() { crate::disk::read(crate::Plan) }",
         ),
     ];
-    let files = acyclic.map(|(module, text)| (module.to_string(), File::read(text)));
+    let files = acyclic.map(|(module, text)| (module.to_string(), File::parse(text)));
     let mut imports = Imports {
         files: files.into(),
     };
     assert_eq!(imports.cycles(), Vec::<String>::new());
 
-    let disk = File::read("fn read() { crate::world::now() }");
+    let disk = File::parse("fn read() { crate::world::now() }");
     imports.files.insert("disk".to_string(), disk);
     assert_eq!(imports.cycles(), ["disk → world/clock → disk"]);
 
     // Here no file is in a cycle, but the directory `world` is.
-    let disk = File::read("fn read() { crate::world::now() }");
-    let clock = File::read("pub fn now() {}");
-    let world = File::read("mod clock; pub use clock::now; fn run(_: crate::disk::File) {}");
+    let disk = File::parse("fn read() { crate::world::now() }");
+    let clock = File::parse("pub fn now() {}");
+    let world = File::parse("mod clock; pub use clock::now; fn run(_: crate::disk::File) {}");
     for (module, file) in [("disk", disk), ("world/clock", clock), ("world", world)] {
         imports.files.insert(module.to_string(), file);
     }
@@ -83,7 +83,7 @@ fn files_that_import_each_other_are_found() {
 }
 
 #[test]
-fn no_files_import_each_other() {
+fn no_crate_has_an_import_cycle() {
     for directory in ACYCLIC_CRATES {
         let found = Imports::of(directory).cycles();
         assert!(
@@ -149,8 +149,8 @@ fn source_dir(directory: &str) -> PathBuf {
 
 /// Reads the file of `module` and, recursively, of its submodules. Adds each file to `files`.
 /// `directory` is the crate's `src`.
-fn read(directory: &Path, module: &str, files: &mut BTreeMap<String, File>) {
-    let places = match module {
+fn read_modules(directory: &Path, module: &str, files: &mut BTreeMap<String, File>) {
+    let candidates = match module {
         "" => [directory.join("lib.rs"), PathBuf::new()],
         _ => [
             directory.join(format!("{module}.rs")),
@@ -158,16 +158,16 @@ fn read(directory: &Path, module: &str, files: &mut BTreeMap<String, File>) {
         ],
     };
     // Skip a module with a `#[path]` attribute, whose file is elsewhere.
-    let Some(text) = places
+    let Some(text) = candidates
         .iter()
         .find_map(|file| std::fs::read_to_string(file).ok())
     else {
         assert!(!module.is_empty(), "no crate in {}", directory.display());
         return;
     };
-    let file = File::read(&text);
+    let file = File::parse(&text);
     for child in &file.children {
-        read(directory, &join(module, child), files);
+        read_modules(directory, &join(module, child), files);
     }
     files.insert(module.to_string(), file);
 }
@@ -197,22 +197,21 @@ type Uses<'a> = BTreeMap<&'a str, BTreeSet<&'a str>>;
 fn cycles(used: &Uses<'_>) -> Vec<String> {
     let mut found = BTreeSet::new();
     for &start in used.keys() {
-        // Search breadth-first. `before` maps each node to its predecessor on the path from
-        // `start`.
-        let mut before = BTreeMap::new();
-        let mut next = VecDeque::from([start]);
-        while let Some(module) = next.pop_front() {
+        // Search breadth-first from `start`.
+        let mut predecessors = BTreeMap::new();
+        let mut queue = VecDeque::from([start]);
+        while let Some(module) = queue.pop_front() {
             for &other in &used[module] {
-                if !before.contains_key(other) {
-                    before.insert(other, module);
-                    next.push_back(other);
+                if !predecessors.contains_key(other) {
+                    predecessors.insert(other, module);
+                    queue.push_back(other);
                 }
             }
         }
-        if before.contains_key(start) {
+        if predecessors.contains_key(start) {
             let mut cycle = vec![start];
             while cycle.len() == 1 || cycle.last() != Some(&start) {
-                cycle.push(before[cycle[cycle.len() - 1]]);
+                cycle.push(predecessors[cycle[cycle.len() - 1]]);
             }
             cycle.pop();
             cycle.reverse();
@@ -227,6 +226,23 @@ fn cycles(used: &Uses<'_>) -> Vec<String> {
     found.into_iter().collect()
 }
 
+/// What a path in the source refers to.
+#[derive(Clone, Copy)]
+enum Resolved<'a> {
+    /// This module itself.
+    Module(&'a str),
+    /// An item that this module defines.
+    ItemIn(&'a str),
+}
+
+impl<'a> Resolved<'a> {
+    fn module(self) -> &'a str {
+        match self {
+            Resolved::Module(module) | Resolved::ItemIn(module) => module,
+        }
+    }
+}
+
 /// The files of a crate, by module path.
 struct Imports {
     files: BTreeMap<String, File>,
@@ -236,7 +252,7 @@ impl Imports {
     /// Reads the crate in `directory`.
     fn of(directory: &str) -> Imports {
         let mut files = BTreeMap::new();
-        read(&source_dir(directory), "", &mut files);
+        read_modules(&source_dir(directory), "", &mut files);
         Imports { files }
     }
 
@@ -265,7 +281,7 @@ impl Imports {
     /// Returns the files whose items `module` names, excluding its ancestors.
     fn dependencies_of(&self, module: &str) -> BTreeSet<&str> {
         let paths = self.files[module].paths.iter();
-        let files = paths.filter_map(|path| Some(self.resolve_path(module, path, 0)?.0));
+        let files = paths.filter_map(|path| Some(self.resolve_path(module, path, 0)?.module()));
         files
             .filter(|file| {
                 *file != module && !format!("{module}/").starts_with(&format!("{file}/"))
@@ -274,10 +290,9 @@ impl Imports {
             .collect()
     }
 
-    /// Resolves `path` as written in the module `from`. Returns the module that defines the item,
-    /// and whether `path` names that module itself. Returns `None` for another crate's item.
+    /// Resolves `path` as written in the module `from`. Returns `None` for another crate's item.
     /// `depth` counts the re-exports followed so far.
-    fn resolve_path(&self, from: &str, path: &[String], depth: usize) -> Option<(&str, bool)> {
+    fn resolve_path(&self, from: &str, path: &[String], depth: usize) -> Option<Resolved<'_>> {
         let first = path.first()?.as_str();
         let (mut at, rest) = match first {
             "crate" => ("", &path[1..]),
@@ -291,21 +306,21 @@ impl Imports {
                 "super" => at = parent(at),
                 "self" | "*" => {}
                 _ => match self.resolve_name(at, name, depth)? {
-                    (module, true) => at = module,
+                    Resolved::Module(module) => at = module,
                     item => return Some(item),
                 },
             }
         }
-        Some((self.files.get_key_value(at)?.0, true))
+        Some(Resolved::Module(self.files.get_key_value(at)?.0.as_str()))
     }
 
-    /// Resolves `name` in `module`, following re-exports. The result is as for `resolve_path`.
-    fn resolve_name(&self, module: &str, name: &str, depth: usize) -> Option<(&str, bool)> {
+    /// Resolves `name` in `module`, following re-exports.
+    fn resolve_name(&self, module: &str, name: &str, depth: usize) -> Option<Resolved<'_>> {
         let (module, file) = self.files.get_key_value(module)?;
         if let Some((child, _)) = self.files.get_key_value(&join(module, name)) {
-            return Some((child, true));
+            return Some(Resolved::Module(child.as_str()));
         }
-        let here = Some((module.as_str(), false));
+        let here = Some(Resolved::ItemIn(module.as_str()));
         // The depth limit ends the search if re-exports form a cycle.
         if file.items.contains(name) || depth > 8 {
             return here;
@@ -315,13 +330,15 @@ impl Imports {
         }
         let sources = file.globs.iter().filter_map(|path| {
             match self.resolve_path(module, path, depth + 1)? {
-                (source, true) if source != module => self.resolve_name(source, name, depth + 1),
+                Resolved::Module(source) if source != module => {
+                    self.resolve_name(source, name, depth + 1)
+                }
                 _ => None,
             }
         });
         sources
             .into_iter()
-            .find(|(found, _)| self.defines(found, name))
+            .find(|found| self.defines(found.module(), name))
             .or(here)
     }
 
@@ -348,7 +365,7 @@ struct File {
 
 impl File {
     /// Extracts the declarations and imports from source text.
-    fn read(text: &str) -> File {
+    fn parse(text: &str) -> File {
         let tokens = without_tests(&tokenize(text));
         let mut file = File::default();
         let mut at = 0;
@@ -389,15 +406,15 @@ impl File {
     }
 }
 
-/// Parses the path or `use` tree that starts at `tokens[at]`, with `before` as its prefix. Adds
-/// each name with its full path to `leaves`. Returns the index of the next token.
+/// Parses the path or `use` tree that starts at `tokens[at]`. Adds each name to `leaves`, with its
+/// full path starting from `prefix`. Returns the index of the next token.
 fn parse_use_tree(
     tokens: &[&str],
     mut at: usize,
-    before: &[String],
+    prefix: &[String],
     leaves: &mut Vec<(String, Vec<String>)>,
 ) -> usize {
-    let mut path = before.to_vec();
+    let mut path = prefix.to_vec();
     let word = |at: usize| tokens.get(at).copied().unwrap_or_default();
     loop {
         if word(at) == "{" {
@@ -433,11 +450,11 @@ fn parse_use_tree(
 
 /// Removes each item that has `#[cfg(test)]`.
 fn without_tests<'a>(tokens: &[&'a str]) -> Vec<&'a str> {
-    const MARK: [&str; 7] = ["#", "[", "cfg", "(", "test", ")", "]"];
+    const CFG_TEST: [&str; 7] = ["#", "[", "cfg", "(", "test", ")", "]"];
     let mut kept = Vec::new();
     let mut at = 0;
     while at < tokens.len() {
-        if !tokens[at..].starts_with(&MARK) {
+        if !tokens[at..].starts_with(&CFG_TEST) {
             kept.push(tokens[at]);
             at += 1;
             continue;

@@ -1,6 +1,11 @@
-//! Runs every scenario of the built-in library with at least two seeds. Each run must meet the
-//! scenario's `[expect]` table, including the checks that `examine` requires to be exercised. The
-//! trigger of every scripted fault must fire in at least one run.
+//! Tests the scenarios that ship with zabsim: the library, the situations, the regressions and the
+//! examples in the manual.
+//!
+//! - The *library* is the set of scenarios that `zabsim run NAME` accepts.
+//! - A *situation* is a scenario that reaches a rare state. Random runs use it as a starting point.
+//! - A *regression* is a scenario that reproduced a bug before the bug was fixed.
+//! - A *coverage mark* is a labeled code path. A run reports which marks it reached.
+//! - A *trigger* is the condition that starts a scripted fault or operation.
 
 use super::runs::{first_runs, run};
 use std::collections::BTreeSet;
@@ -11,23 +16,28 @@ use zabsim_scenarios::situations;
 use zabsim_tests::spread;
 use zabsim_types::run::RunReport;
 
-/// The seeds to try while some trigger has not fired yet.
+/// The seeds with which a library scenario or an example from the manual may run.
 const SEEDS: std::ops::RangeInclusive<u64> = 1..=4;
+/// The number of scenarios that run concurrently.
 const THREADS: usize = 2;
 
-/// Describes the problems in the runs of a scenario. `first` is the report of seed 1.
-fn find_problems(entry: &Entry, first: &RunReport) -> Vec<String> {
+/// Runs a library scenario with at least two seeds, and with more until every trigger has fired.
+/// Returns a message for each unmet expectation and for each trigger that never fired.
+fn find_problems(entry: &Entry, seed_1_report: &RunReport) -> Vec<String> {
     let mut problems = Vec::new();
     let mut never_fired: Option<BTreeSet<String>> = None;
     for seed in SEEDS {
         let report = if seed == 1 {
-            first.clone()
+            seed_1_report.clone()
         } else {
             run(entry, seed)
         };
-        for what in &report.unmet {
+        for expectation in &report.unmet {
             let violation = report.violation.as_ref().map(|v| v.message.as_str());
-            problems.push(format!("{what} ({})", violation.unwrap_or("no violation")));
+            problems.push(format!(
+                "{expectation} ({})",
+                violation.unwrap_or("no violation")
+            ));
         }
         if !problems.is_empty() {
             problems.push(report.reproduce);
@@ -36,7 +46,7 @@ fn find_problems(entry: &Entry, first: &RunReport) -> Vec<String> {
         let untriggered: BTreeSet<String> = report.untriggered.into_iter().collect();
         never_fired = Some(match never_fired {
             None => untriggered,
-            Some(before) => before.intersection(&untriggered).cloned().collect(),
+            Some(earlier) => earlier.intersection(&untriggered).cloned().collect(),
         });
         if seed > 1 && never_fired.as_ref().is_some_and(BTreeSet::is_empty) {
             break;
@@ -47,92 +57,86 @@ fn find_problems(entry: &Entry, first: &RunReport) -> Vec<String> {
     problems
 }
 
+/// Each run must meet the scenario's `[expect]` table. Each trigger must fire in at least one run.
 #[test]
-fn every_scenario_ends_as_its_file_expects() {
+fn every_library_scenario_meets_its_expectations() {
     let runs: Vec<_> = LIBRARY.iter().zip(first_runs()).collect();
-    let found = spread(&runs, THREADS, |(entry, first)| {
-        find_problems(entry, &first.report)
+    let problems_by_scenario = spread(&runs, THREADS, |(entry, first_run)| {
+        find_problems(entry, &first_run.report)
     });
     let problems: Vec<String> = LIBRARY
         .iter()
-        .zip(found)
+        .zip(problems_by_scenario)
         .filter(|(_, problems)| !problems.is_empty())
         .map(|(entry, problems)| format!("{}: {}", entry.name, problems.join("\n  ")))
         .collect();
     assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
-/// A situation is a scenario in `scenarios/situations` that provides a starting state for random
-/// runs. Within a few seeds, each must fire all of its faults and reach all of the coverage marks
-/// (labeled code paths) that it expects.
+/// A situation does not have to reach all its marks or fire all its faults in the same run.
 #[test]
-fn every_situation_reaches_its_marks() {
+fn every_situation_reaches_its_marks_and_fires_its_faults() {
     let problems = spread(situations::all(), THREADS, |situation| {
         let name = &situation.plan.name;
-        let marks = situation.expect.reach.iter().cloned();
-        let labels = situation
-            .plan
-            .faults
-            .iter()
-            .map(|fault| fault.label.clone());
-        let mut missing: BTreeSet<String> = marks.chain(labels).collect();
+        let mut unreached_marks = situation.expect.reach.clone();
+        let faults = situation.plan.faults.iter();
+        let mut unfired_faults: Vec<String> = faults.map(|fault| fault.label.clone()).collect();
         for seed in 1..=8 {
             let report = run_scenario(situation, name, seed, false).report;
-            // Missing a mark (`not-exercised`) is not a problem yet, because a later seed may reach
-            // it.
+            // A run that misses a mark violates `not-exercised`. Tolerate that violation, because a
+            // later seed may reach the mark.
             if let Some(violation) = report.violation.filter(|it| it.check != "not-exercised") {
                 return Some(format!("{name}, seed {seed}: {}", violation.message));
             }
-            let is_mark = |what: &String| situation.expect.reach.contains(what);
-            let reached = |what: &String| report.reached.iter().any(|mark| mark.mark == *what);
-            missing.retain(|what| match is_mark(what) {
-                true => !reached(what),
-                false => report.untriggered.contains(what),
-            });
-            if missing.is_empty() {
+            unreached_marks.retain(|mark| !report.reached.iter().any(|it| it.mark == *mark));
+            unfired_faults.retain(|label| report.untriggered.contains(label));
+            if unreached_marks.is_empty() && unfired_faults.is_empty() {
                 return None;
             }
         }
-        Some(format!("{name}: no run reached {missing:?}"))
+        Some(format!(
+            "{name}: no run reached {unreached_marks:?} or fired {unfired_faults:?}"
+        ))
     });
     let problems: Vec<String> = problems.into_iter().flatten().collect();
     assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
-/// The library has a scripted scenario for each of these real ZooKeeper bugs. Each such scenario
-/// has no random faults, and lists the checks that it exercises under `examine`.
+/// The library has a scenario for each of these ZooKeeper issues. Each scenario must force the
+/// bug's exact sequence of events. Otherwise it could pass without testing anything.
 #[test]
-fn the_schedules_of_real_bugs_are_scripts_and_name_their_checks() {
-    for id in [
+fn scenarios_of_real_bugs_are_fully_scripted() {
+    for issue in [
         "1154", "1282", "1558", "2325", "2832", "2845", "335", "3911", "4643", "4837", "962",
     ] {
-        let name = format!("zookeeper-{id}");
+        let name = format!("zookeeper-{issue}");
         let entry = LIBRARY.iter().find(|entry| entry.name == name);
         let scenario = entry.expect(&name).scenario().expect(&name);
         assert!(scenario.random.is_none(), "{name} has random faults");
-        assert!(!scenario.expect.examine.is_empty(), "{name}");
+        let required_checks = &scenario.expect.examine;
+        assert!(!required_checks.is_empty(), "{name}");
         assert!(!scenario.plan.faults.is_empty(), "{name}");
-        // Issuing the operations does not prove that the bug's sequence of events occurred, so each
-        // operation needs an expected outcome.
+        // A run must fail if a trigger does not fire.
         assert!(scenario.expect.every_trigger, "{name}");
+        // A run must also fail if an operation has an unexpected outcome. An empty list would allow
+        // any outcome.
         let outcomes = &scenario.expect.outcomes;
         assert!(outcomes.iter().all(|allowed| !allowed.is_empty()), "{name}");
     }
 }
 
-/// The manual's example scenario parses and passes.
 #[test]
-fn the_scenario_of_the_manual_runs() {
+fn the_manuals_example_scenarios_pass() {
     let page = include_str!("../../../docs/guides/scenarios.md");
     let blocks = page.split("```toml\n").skip(1);
-    let texts: Vec<&str> = blocks
+    let examples: Vec<&str> = blocks
         .filter_map(|block| block.split("```").next())
-        .filter(|text| text.contains("servers = "))
+        .filter(|example| example.contains("servers = "))
         .collect();
-    assert!(!texts.is_empty(), "the page shows no scenario");
-    for text in texts {
+    assert!(!examples.is_empty(), "the page shows no scenario");
+    for example in examples {
         let scenario =
-            Scenario::parse("scenarios.md", text).unwrap_or_else(|error| panic!("{error}"));
+            Scenario::parse("scenarios.md", example).unwrap_or_else(|error| panic!("{error}"));
         for seed in SEEDS {
             let report = run_scenario(&scenario, "scenarios.md", seed, false).report;
             assert_eq!(report.unmet, Vec::<String>::new());
@@ -156,9 +160,8 @@ fn the_manuals_lease_example_matches_the_tested_code() {
     );
 }
 
-/// Every regression scenario passes with its own seed.
 #[test]
-fn every_regression_passes() {
+fn every_regression_passes_with_its_own_seed() {
     let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/regressions");
     let mut files: Vec<_> = std::fs::read_dir(directory)
         .expect("the directory exists")

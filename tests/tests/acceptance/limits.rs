@@ -33,8 +33,9 @@ op = [
     ));
 }
 
-/// A sweep is the leader's deletion of empty containers. s1 and s2 are a quorum of the old
-/// configuration, but the new configuration needs s3, which is paused from 3 to 6 s.
+/// In a sweep, the leader deletes empty container nodes. Here the sweep follows a reconfiguration.
+/// s1 and s2 are a quorum of the old configuration, but the new configuration needs s3. The sweep
+/// must therefore wait while s3 is paused, from 3 to 6 s.
 #[test]
 fn a_sweep_after_a_reconfiguration_waits_for_the_joining_server() {
     assert_meets_expectations(

@@ -1,5 +1,5 @@
-//! Tests that the workload of `standard`, the scenario used as a benchmark, issues every kind of
-//! request and gets both successes and errors.
+//! Tests the request mix of the scenario `standard`. Benchmarks use that scenario, so its workload
+//! must issue every kind of request and get both successes and errors.
 
 use std::collections::BTreeMap;
 use zabsim_scenarios::library;

@@ -11,29 +11,29 @@ use zabsim_tests::zabsim;
 
 /// A transcript of commands and their output. In both, the word `saved` stands for a temporary
 /// directory.
-struct Session {
+struct Transcript {
     saved: TempDir,
-    transcript: String,
+    text: String,
 }
 
-impl Session {
-    fn new() -> Session {
-        Session {
+impl Transcript {
+    fn new() -> Transcript {
+        Transcript {
             saved: tempfile::tempdir().expect("a temporary directory"),
-            transcript: String::new(),
+            text: String::new(),
         }
     }
 
     /// Runs a command line that starts with `zabsim`, and appends it to the transcript with its
     /// output and exit code.
-    fn run_command(mut self, line: &str) -> Session {
+    fn run_command(mut self, line: &str) -> Transcript {
         let saved = self.saved.path().join("run");
         let saved = saved.to_str().expect("a UTF-8 path");
         let arguments = line.split(' ').skip(1);
         let ran = zabsim(arguments.map(|word| if word == "saved" { saved } else { word }));
-        let transcript = format!("{}{}", ran.err, ran.out).replace(saved, "saved");
-        let transcript: String = transcript.lines().map(mask_check_count).collect();
-        self.transcript += &format!("$ {line}\n{transcript}[exit code {}]\n\n", ran.code);
+        let output = format!("{}{}", ran.err, ran.out).replace(saved, "saved");
+        let output: String = output.lines().map(mask_check_count).collect();
+        self.text += &format!("$ {line}\n{output}[exit code {}]\n\n", ran.code);
         self
     }
 }
@@ -53,27 +53,28 @@ fn mask_check_count(line: &str) -> String {
 /// The introduction that `zabsim` prints when it has no arguments.
 #[test]
 fn the_tour() {
-    insta::assert_snapshot!(Session::new().run_command("zabsim").transcript);
+    insta::assert_snapshot!(Transcript::new().run_command("zabsim").text);
 }
 
 #[test]
 fn a_run_that_passes() {
-    let session = Session::new().run_command("zabsim run leader-crash --out saved");
-    insta::assert_snapshot!(session.run_command("zabsim explain saved").transcript);
+    let transcript = Transcript::new().run_command("zabsim run leader-crash --out saved");
+    insta::assert_snapshot!(transcript.run_command("zabsim explain saved").text);
 }
 
 /// The failure comes from an injected bug.
 #[test]
 fn a_run_that_fails() {
-    let session =
-        Session::new().run_command("zabsim run standard --seed 2 --bug fear#34 --out saved");
-    insta::assert_snapshot!(session.run_command("zabsim explain saved").transcript);
+    let transcript =
+        Transcript::new().run_command("zabsim run standard --seed 2 --bug fear#34 --out saved");
+    insta::assert_snapshot!(transcript.run_command("zabsim explain saved").text);
 }
 
 #[test]
 fn a_run_that_is_stuck() {
-    let session = Session::new().run_command("zabsim run article-lock-holder-dies --out saved");
-    insta::assert_snapshot!(session.run_command("zabsim explain saved").transcript);
+    let transcript =
+        Transcript::new().run_command("zabsim run article-lock-holder-dies --out saved");
+    insta::assert_snapshot!(transcript.run_command("zabsim explain saved").text);
 }
 
 /// A failing user test, whose output goes into a snapshot. It uses a broken lock from published
@@ -106,28 +107,29 @@ fn a_lock_from_an_article() {
 /// The panic message of a failing Rust test, followed by the explanation of its saved run.
 #[test]
 fn a_failed_cargo_test() {
-    let reported = std::thread::Builder::new()
+    let message = std::thread::Builder::new()
         .name("a_lock_from_an_article".to_string())
         .spawn(a_lock_from_an_article)
         .expect("a thread")
         .join()
         .expect_err("two clients hold the lock");
-    let reported = reported.downcast_ref::<String>().expect("a message");
-    let saved_dir = reported
+    let message = message.downcast_ref::<String>().expect("a message");
+    let saved_dir = message
         .split_whitespace()
         .find(|word| word.contains("zabsim/a_lock"));
     let saved_dir = saved_dir.expect("the run was saved").to_string();
     let explained = zabsim(["explain", &saved_dir]);
-    let reported = format!("{reported}\n\n$ zabsim explain …\n{}", explained.out);
-    insta::assert_snapshot!(reported.replace(&saved_dir, "target/zabsim/a_lock_from_an_article-1"));
+    let message = format!("{message}\n\n$ zabsim explain …\n{}", explained.out);
+    insta::assert_snapshot!(message.replace(&saved_dir, "target/zabsim/a_lock_from_an_article-1"));
 }
 
 /// Shows a line per unexpected run and the totals. The speeds are masked because they vary.
 #[test]
 fn several_seeds() {
-    let session = Session::new().run_command("zabsim run standard --seeds 1..3 --bug fear#34");
-    let lines = session
-        .transcript
+    let transcript =
+        Transcript::new().run_command("zabsim run standard --seeds 1..3 --bug fear#34");
+    let lines = transcript
+        .text
         .lines()
         .map(|line| match line.split_once(" events/s") {
             Some((counts, _)) => counts.trim_end_matches(|c: char| !c.is_alphabetic()),

@@ -24,7 +24,7 @@ fn no_text_overlaps_or_is_clipped() {
         for width in WIDTHS {
             let size =
                 json!({ "width": width, "height": 1000, "deviceScaleFactor": 1, "mobile": false });
-            browser.order("Emulation.setDeviceMetricsOverride", size);
+            browser.send_command("Emulation.setDeviceMetricsOverride", size);
             for view in VIEWS {
                 browser.open_at(&page.file, view, READY);
                 let problems = browser.value(FIND_LAYOUT_PROBLEMS);

@@ -21,7 +21,7 @@ fn valid_inputs() -> Vec<Vec<u8>> {
     let data = Path::new(env!("CARGO_MANIFEST_DIR")).join("data");
     let fixture = |name: &str| fs::read_to_string(data.join(name)).expect("the fixture exists");
     let cases = fixture("conformance/cases.jsonl");
-    let some: Vec<&str> = cases.lines().step_by(40).collect();
+    let sampled_cases: Vec<&str> = cases.lines().step_by(40).collect();
     let scenario = LIBRARY.iter().find(|entry| entry.name == "leader-crash");
     let txn = Txn {
         session: SessionId(7),
@@ -38,7 +38,7 @@ fn valid_inputs() -> Vec<Vec<u8>> {
         saved("run.json"),
         saved("history.jsonl"),
         EDN.into(),
-        some.join("\n").into(),
+        sampled_cases.join("\n").into(),
         txn.encode().to_vec(),
         fixture("campaigns/two-runs.jsonl").into(),
         wire::good_requests(),
@@ -78,31 +78,65 @@ fn each_parser_accepts_only_its_own_format() {
     }
 }
 
-/// A corruption: its position in 65,536ths of the input, its kind and its bytes. The kind, modulo
-/// 4, selects insertion, replacement, deletion or duplication.
-type Corruption = (u16, u8, Vec<u8>);
+/// One edit of a valid input.
+#[derive(Debug)]
+struct Corruption {
+    /// Where the edit starts, in 65,536ths of the input's length.
+    position: u16,
+    kind: CorruptionKind,
+    /// The bytes to insert or to overwrite with. A deletion or duplication uses only their number.
+    bytes: Vec<u8>,
+}
 
-fn corrupt(valid: &[u8], changes: &[Corruption]) -> Vec<u8> {
-    let mut bytes = valid.to_vec();
-    for (place, what, with) in changes {
-        let at = bytes.len() * usize::from(*place) / 65_536;
-        let end = (at + with.len()).min(bytes.len());
-        match what % 4 {
-            0 => drop(bytes.splice(at..at, with.iter().copied())),
-            1 => drop(bytes.splice(at..end, with.iter().copied())),
-            2 => drop(bytes.drain(at..end)),
-            _ => {
-                let again: Vec<u8> = bytes[at..end].to_vec();
-                drop(bytes.splice(at..at, again));
+#[derive(Debug)]
+enum CorruptionKind {
+    Insert,
+    Overwrite,
+    Delete,
+    Duplicate,
+}
+
+fn any_corruption() -> impl Strategy<Value = Corruption> {
+    let kind = any::<u8>().prop_map(|number| match number % 4 {
+        0 => CorruptionKind::Insert,
+        1 => CorruptionKind::Overwrite,
+        2 => CorruptionKind::Delete,
+        _ => CorruptionKind::Duplicate,
+    });
+    let bytes = prop::collection::vec(any::<u8>(), 0..24);
+    (any::<u16>(), kind, bytes).prop_map(|(position, kind, bytes)| Corruption {
+        position,
+        kind,
+        bytes,
+    })
+}
+
+fn corrupt(valid: &[u8], corruptions: &[Corruption]) -> Vec<u8> {
+    let mut input = valid.to_vec();
+    for Corruption {
+        position,
+        kind,
+        bytes,
+    } in corruptions
+    {
+        let start = input.len() * usize::from(*position) / 65_536;
+        let end = (start + bytes.len()).min(input.len());
+        match kind {
+            CorruptionKind::Insert => drop(input.splice(start..start, bytes.iter().copied())),
+            CorruptionKind::Overwrite => drop(input.splice(start..end, bytes.iter().copied())),
+            CorruptionKind::Delete => drop(input.drain(start..end)),
+            CorruptionKind::Duplicate => {
+                let duplicate: Vec<u8> = input[start..end].to_vec();
+                drop(input.splice(start..start, duplicate));
             }
         }
     }
-    bytes
+    input
 }
 
 proptest! {
     #[test]
-    fn any_bytes_are_read_or_refused(bytes in prop::collection::vec(any::<u8>(), 0..512)) {
+    fn random_bytes_are_parsed_or_rejected(bytes in prop::collection::vec(any::<u8>(), 0..512)) {
         for (_, read) in ALL {
             read(&bytes);
         }
@@ -112,20 +146,15 @@ proptest! {
 #[test]
 fn corrupted_files_are_parsed_or_rejected() {
     let valid = valid_inputs();
-    let change = (
-        any::<u16>(),
-        any::<u8>(),
-        prop::collection::vec(any::<u8>(), 0..24),
-    );
-    let changes = prop::collection::vec(change, 1..5);
+    let corruptions = prop::collection::vec(any_corruption(), 1..5);
     let mut runner = proptest::test_runner::TestRunner::deterministic();
     for ((_, read), valid) in ALL.iter().zip(&valid) {
-        let read_corrupted = |changes: Vec<Corruption>| {
-            read(&corrupt(valid, &changes));
+        let read_corrupted = |corruptions: Vec<Corruption>| {
+            read(&corrupt(valid, &corruptions));
             Ok(())
         };
         runner
-            .run(&changes, read_corrupted)
+            .run(&corruptions, read_corrupted)
             .expect("nothing panics");
     }
 }

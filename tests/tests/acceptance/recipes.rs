@@ -47,12 +47,15 @@ fn broken_locks_from_articles_are_detected() {
     let problems = spread(&articles, THREADS, |(name, verdict, check)| {
         let name = format!("article-lock-{name}");
         let scenario = find(&name).expect("the scenario is in the library");
-        let shown = (1..=10).filter(|seed| {
+        let detections = (1..=10).filter(|seed| {
             let report = run_scenario(&scenario, &name, *seed, false).report;
-            report.verdict == *verdict && report.violation.is_some_and(|why| why.check == *check)
+            report.verdict == *verdict
+                && report
+                    .violation
+                    .is_some_and(|violation| violation.check == *check)
         });
-        let shown = shown.count();
-        (shown < 7).then(|| format!("{name}: only {shown} of 10 seeds show it"))
+        let detections = detections.count();
+        (detections < 7).then(|| format!("{name}: only {detections} of 10 seeds show it"))
     });
     let problems: Vec<String> = problems.into_iter().flatten().collect();
     assert!(problems.is_empty(), "{}", problems.join("\n"));

@@ -77,18 +77,18 @@ fn apply_on_model(
     match model.write_as(&op, stamp, rights)? {
         Reply::Reconfigured { data, stat } => {
             assert_eq!((stat.version, stat.mzxid), (-1, VERSION));
-            Ok(text(&data))
+            Ok(to_utf8(&data))
         }
         other => panic!("{other:?}"),
     }
 }
 
-fn text(data: &Data) -> String {
+fn to_utf8(data: &Data) -> String {
     String::from_utf8(data.as_deref().expect("the node has data").to_vec()).expect("valid UTF-8")
 }
 
 /// Samples from `typical`, and one time in twenty from `unusual`.
-fn one_of(
+fn select_biased(
     typical: &'static [&'static str],
     unusual: &'static [&'static str],
 ) -> BoxedStrategy<String> {
@@ -98,7 +98,7 @@ fn one_of(
 }
 
 fn any_id() -> BoxedStrategy<String> {
-    one_of(
+    select_biased(
         &["1", "2", "3", "4", "5", "6", "7"],
         &[
             "0",
@@ -117,14 +117,14 @@ fn any_id() -> BoxedStrategy<String> {
 }
 
 fn any_port() -> BoxedStrategy<String> {
-    one_of(
+    select_biased(
         &["1", "2", "3", "2888", "65535"],
         &["0", "+7", "-1", "65536", "2147483648", "", "x", " 1"],
     )
 }
 
 fn any_host() -> BoxedStrategy<String> {
-    one_of(
+    select_biased(
         &[
             "a",
             "b",
@@ -149,13 +149,13 @@ fn any_client_address() -> BoxedStrategy<String> {
         6 => any_port().prop_map(|port| format!(";{port}")),
         3 => (any_host(), any_port()).prop_map(|(host, port)| format!(";{host}:{port}")),
         2 => Just(String::new()),
-        1 => one_of(&[";"], &[";;", ";1;2", ";:", ";a:1:2", ";[2181]", ";[a]:", "; 1"]),
+        1 => select_biased(&[";"], &[";;", ";1;2", ";:", ";a:1:2", ";[2181]", ";[a]:", "; 1"]),
     ]
     .boxed()
 }
 
 fn any_server_address() -> BoxedStrategy<String> {
-    let role = one_of(
+    let role = select_biased(
         &["", "", ":participant", ":observer"],
         &[
             ":",
@@ -173,22 +173,23 @@ fn any_server_address() -> BoxedStrategy<String> {
         role,
         any_client_address(),
     );
-    let typical = typical
-        .prop_map(|(host, one, two, role, client)| format!("{host}:{one}:{two}{role}{client}"));
+    let typical = typical.prop_map(|(host, quorum_port, election_port, role, client)| {
+        format!("{host}:{quorum_port}:{election_port}{role}{client}")
+    });
     prop_oneof![
         40 => typical,
-        1 => one_of(&["a", "a:1"], &["", ";", "|", "|;3", ";2181", ":", "::", "a:1:2:"]),
+        1 => select_biased(&["a", "a:1"], &["", ";", "|", "|;3", ";2181", ":", "::", "a:1:2:"]),
     ]
     .boxed()
 }
 
 fn any_config_line() -> BoxedStrategy<String> {
-    let equals = || one_of(&["="], &[" = ", ":", " ", "==", ""]);
+    let equals = || select_biased(&["="], &[" = ", ":", " ", "==", ""]);
     let member = (any_id(), equals(), any_server_address());
     let member = member.prop_map(|(id, equals, address)| format!("server.{id}{equals}{address}"));
     let group = (any_id(), equals(), prop::collection::vec(any_id(), 0..4));
     let group = group.prop_map(|(id, equals, ids)| format!("group.{id}{equals}{}", ids.join(":")));
-    let weight = one_of(&["0", "1", "2", "5"], &["-1", "4294967296", "", "x"]);
+    let weight = select_biased(&["0", "1", "2", "5"], &["-1", "4294967296", "", "x"]);
     let weight = (any_id(), equals(), weight);
     let weight = weight.prop_map(|(id, equals, weight)| format!("weight.{id}{equals}{weight}"));
     let unusual = select(
@@ -219,26 +220,30 @@ fn any_config_line() -> BoxedStrategy<String> {
 
 /// Generates five members in valid groups, sometimes with an extra line.
 fn any_grouped_config() -> BoxedStrategy<String> {
-    let roles = prop::collection::vec(prop::bool::weighted(0.15), 5);
-    let places = prop::collection::vec(1..4_u8, 5);
+    let observer_flags = prop::collection::vec(prop::bool::weighted(0.15), 5);
+    let group_ids = prop::collection::vec(1..4_u8, 5);
     let weights = prop_oneof![
         4 => prop::collection::vec(prop::option::of(0..3_u8), 5),
         1 => Just(vec![Some(0); 5]),
     ];
     (
-        roles,
-        places,
+        observer_flags,
+        group_ids,
         weights,
         prop::option::weighted(0.3, any_config_line()),
     )
-        .prop_map(|(roles, places, weights, more)| {
+        .prop_map(|(observer_flags, group_ids, weights, extra_line)| {
             let mut lines = Vec::new();
             let mut groups: BTreeMap<u8, Vec<String>> = BTreeMap::new();
-            for (id, observes) in (1..).zip(roles) {
-                let role = if observes { "observer" } else { "participant" };
+            for (id, is_observer) in (1..).zip(observer_flags) {
+                let role = if is_observer {
+                    "observer"
+                } else {
+                    "participant"
+                };
                 lines.push(format!("server.{id}=h{id}:1:2:{role};3"));
-                if !observes {
-                    let group = groups.entry(places[id - 1]).or_default();
+                if !is_observer {
+                    let group = groups.entry(group_ids[id - 1]).or_default();
                     group.push(id.to_string());
                     let weight = weights[id - 1].map(|weight| format!("weight.{id}={weight}"));
                     lines.extend(weight);
@@ -248,7 +253,7 @@ fn any_grouped_config() -> BoxedStrategy<String> {
                 .iter()
                 .map(|(id, ids)| format!("group.{id}={}", ids.join(":")));
             lines.extend(groups);
-            lines.extend(more);
+            lines.extend(extra_line);
             lines.join(",")
         })
         .boxed()
@@ -256,12 +261,12 @@ fn any_grouped_config() -> BoxedStrategy<String> {
 
 /// Generates up to `max_len` items from `item`, each followed by a separator.
 fn any_list(item: BoxedStrategy<String>, max_len: usize) -> BoxedStrategy<String> {
-    let between = one_of(&[",", ", "], &["\n", "\r\n", ",,", " "]);
-    prop::collection::vec((item, between), 0..=max_len)
+    let separator = select_biased(&[",", ", "], &["\n", "\r\n", ",,", " "]);
+    prop::collection::vec((item, separator), 0..=max_len)
         .prop_map(|parts| {
             parts
                 .into_iter()
-                .map(|(part, between)| part + &between)
+                .map(|(part, separator)| part + &separator)
                 .collect()
         })
         .boxed()
@@ -279,12 +284,12 @@ fn any_request() -> impl Strategy<Value = ReconfigRequest> {
         4 => select(nodes.to_vec()).prop_map(str::to_owned),
         1 => any_list(any_config_line(), 4).prop_map(|text| text.replace(',', "\n")),
     ];
-    let whole = prop_oneof![3 => any_list(any_config_line(), 6), 1 => any_grouped_config()];
+    let membership = prop_oneof![3 => any_list(any_config_line(), 6), 1 => any_grouped_config()];
     (
         node,
         prop::option::weighted(0.8, any_list(any_config_line(), 3)),
         prop::option::weighted(0.5, any_list(any_id(), 3)),
-        prop::option::weighted(0.4, whole),
+        prop::option::weighted(0.4, membership),
         prop_oneof![8 => Just(-1), 1 => Just(0x1f), 1 => Just(0), 1 => Just(-2)],
         // Sometimes insert a stray character.
         prop::option::weighted(
@@ -312,11 +317,11 @@ fn any_request() -> impl Strategy<Value = ReconfigRequest> {
                 if let (Some((at, letter)), Some(text)) =
                     (stray, texts.into_iter().flatten().next())
                 {
-                    let places: Vec<usize> = text.char_indices().map(|(at, _)| at).collect();
-                    let at = if places.is_empty() {
+                    let char_offsets: Vec<usize> = text.char_indices().map(|(at, _)| at).collect();
+                    let at = if char_offsets.is_empty() {
                         0
                     } else {
-                        places[at.index(places.len())]
+                        char_offsets[at.index(char_offsets.len())]
                     };
                     text.insert(at, letter);
                 }

@@ -84,20 +84,20 @@ fn the_generated_scenario_gives_the_same_run() {
         let first = zabsim(["run", scenario, "--seed", "9", "--out", out, "--json"]);
         let generated = dir.join("scenario.toml");
         let second = zabsim(["run", path_str(&generated), "--seed", "9", "--json"]);
-        let part = |ran: &Ran, key: &str| {
+        let field = |ran: &Ran, key: &str| {
             let value: serde_json::Value =
                 serde_json::from_str(&ran.out).expect("the text is valid JSON");
             value[key].clone()
         };
         for key in ["verdict", "client_ops", "elections", "trace_hash"] {
-            assert_eq!(part(&first, key), part(&second, key), "{scenario}: {key}");
+            assert_eq!(field(&first, key), field(&second, key), "{scenario}: {key}");
         }
         assert_eq!((first.code, second.code), (0, 0));
     }
 }
 
-/// Changes the saved trace hash to simulate a divergence.
-fn tamper(dir: &Path) {
+/// Makes the saved run in `dir` look as if it did not reproduce.
+fn change_trace_hash(dir: &Path) {
     let file = dir.join("run.json");
     let run = fs::read_to_string(&file).expect("run.json was saved");
     let mut value: serde_json::Value = serde_json::from_str(&run).expect("the text is valid JSON");
@@ -115,9 +115,9 @@ fn a_large_saved_run_is_replayed() {
     let run = fs::read_to_string(&file).expect("run.json was saved");
     let mut value: serde_json::Value = serde_json::from_str(&run).expect("the text is valid JSON");
     let timeline = value["timeline"].as_array_mut().expect("a list");
-    let some = timeline.clone();
+    let original_entries = timeline.clone();
     while timeline.len() < 60_000 {
-        timeline.extend_from_slice(&some);
+        timeline.extend_from_slice(&original_entries);
     }
     let large_json = value.to_string();
     assert!(large_json.len() > 4 << 20, "{} bytes", large_json.len());
@@ -130,7 +130,7 @@ fn a_large_saved_run_is_replayed() {
 fn a_different_trace_hash_exits_with_4() {
     let temp = tempfile::tempdir().expect("a temporary directory");
     save_run(temp.path(), false);
-    tamper(temp.path());
+    change_trace_hash(temp.path());
     let ran = zabsim(["replay", path_str(temp.path())]);
     assert_eq!(ran.code, 4, "{ran:?}");
     assert!(ran.out.contains("DIVERGED"), "{}", ran.out);
@@ -142,7 +142,7 @@ fn a_different_trace_hash_exits_with_4() {
 fn a_saved_trace_locates_the_first_divergence() {
     let temp = tempfile::tempdir().expect("a temporary directory");
     save_run(temp.path(), true);
-    tamper(temp.path());
+    change_trace_hash(temp.path());
     let file = temp.path().join("trace.txt");
     let trace = fs::read_to_string(&file).expect("a trace");
     let mut lines: Vec<&str> = trace.lines().collect();

@@ -121,16 +121,18 @@ fn every_list_entry_has_a_description() {
         assert!(alone.code == 0 && ran.out.contains(&alone.out), "{title}");
     }
     // Lines with deeper indentation show the syntax of the entry above them.
-    let named = |line: &&str| line.starts_with("  ") && !line.starts_with("   ");
-    for line in ran.out.lines().filter(named) {
-        let (name, about) = line.trim().split_once("  ").expect(line);
-        assert!(!name.is_empty() && about.trim().contains(' '), "{line}");
+    let is_entry = |line: &&str| line.starts_with("  ") && !line.starts_with("   ");
+    for line in ran.out.lines().filter(is_entry) {
+        let (name, description) = line.trim().split_once("  ").expect(line);
+        assert!(
+            !name.is_empty() && description.trim().contains(' '),
+            "{line}"
+        );
     }
 }
 
-/// `list format` prints a scenario that runs.
 #[test]
-fn the_format_is_listed_as_a_scenario_that_runs() {
+fn list_format_prints_a_scenario_that_passes() {
     let ran = zabsim(["list", "format"]);
     assert_eq!((ran.code, ran.err.as_str()), (0, ""));
     let scenario = Scenario::parse("format.toml", &ran.out).expect("the scenario is valid");

@@ -131,7 +131,7 @@ fn the_report_opens_at_each_kind_of_violation() {
     let Some(mut browser) = Browser::start("the_report_opens_at_each_kind_of_violation") else {
         return;
     };
-    for (class, bug) in [
+    for (violation_kind, bug) in [
         ("agreement", "ZOOKEEPER-1154"),
         ("durability", "fear#19"),
         ("linearizability", "fear#34"),
@@ -142,28 +142,32 @@ fn the_report_opens_at_each_kind_of_violation() {
         let page = page_of_bug(bug);
         open(&mut browser, &page);
         let report = &page.report;
-        assert_ne!(report.verdict, Verdict::Pass, "{class}");
-        assert_eq!(browser.text("#verdict"), report.verdict.word(), "{class}");
+        assert_ne!(report.verdict, Verdict::Pass, "{violation_kind}");
+        assert_eq!(
+            browser.text("#verdict"),
+            report.verdict.word(),
+            "{violation_kind}"
+        );
         let seed = u64::from_str_radix(&report.seed[2..], 16).expect("a seed");
         let facts = browser.text("#facts");
         assert!(
             facts.starts_with(&format!("seed {seed} ")),
-            "{class}: {facts}"
+            "{violation_kind}: {facts}"
         );
         let violation = report.violation.as_ref().expect("the run has a violation");
         let checks = browser.value("[...document.querySelectorAll('#checks .behind + td')].map((cell) => cell.textContent)");
-        let broken: Vec<&str> = report
+        let violated: Vec<&str> = report
             .checks
             .iter()
             .filter(|check| !check.ok)
             .map(|check| check.name.as_str())
             .collect();
-        assert_eq!(checks, serde_json::json!(broken), "{class}");
+        assert_eq!(checks, serde_json::json!(violated), "{violation_kind}");
         // The report opens at the violation, with the window around it.
         let clock = parse_seconds(&browser.text("#clock"));
         assert!(
             clock <= violation.at_ms as f64 / 1e3 + 0.002,
-            "{class}: {clock}"
+            "{violation_kind}: {clock}"
         );
         let window = browser.text("#window");
         let (from, to) = window
@@ -171,14 +175,17 @@ fn the_report_opens_at_each_kind_of_violation() {
             .expect("the window has a start and an end");
         assert!(
             parse_seconds(from) <= clock && clock <= parse_seconds(to) + 0.001,
-            "{class}: {window}"
+            "{violation_kind}: {window}"
         );
-        let reported = browser.text("#what");
-        assert!(reported.contains("Guarantee: "), "{class}: {reported}");
+        let explanation = browser.text("#what");
+        assert!(
+            explanation.contains("Guarantee: "),
+            "{violation_kind}: {explanation}"
+        );
         let injected = browser.text("#planted");
         let names_the_bug = injected.starts_with(&format!("Injected bugs: {bug}, "));
-        assert!(names_the_bug, "{class}: {injected}");
-        assert_no_errors(&mut browser, class);
+        assert!(names_the_bug, "{violation_kind}: {injected}");
+        assert_no_errors(&mut browser, violation_kind);
     }
 }
 
@@ -280,8 +287,8 @@ fn the_controls_show_the_data_of_the_run() {
         "{trees:?}"
     );
     assert!(trees.iter().all(|tree| *tree == trees[0]), "{trees:?}");
-    let newer = browser.value("document.querySelectorAll('#tree .behind').length");
-    assert_eq!(newer, 0);
+    let lagging_rows = browser.value("document.querySelectorAll('#tree .behind').length");
+    assert_eq!(lagging_rows, 0);
 
     // Click: a bar in a client's lane selects its operation.
     browser.click("#whole");
@@ -289,11 +296,11 @@ fn the_controls_show_the_data_of_the_run() {
         "(() => { const r = document.querySelector('.of-client').getBoundingClientRect(); \
          const d = document.getElementById('diagram').getBoundingClientRect(); return [d.left + 80, d.right, r.top + 2]; })()",
     );
-    let at = |place: usize| lane[place].as_f64().expect("a number");
-    let mut x = at(0);
+    let [left, right, y] = [0_usize, 1, 2].map(|index| lane[index].as_f64().expect("a number"));
+    let mut x = left;
     while !browser.text("#chosen-title").starts_with("Operation of c1") {
-        assert!(x < at(1), "there is no operation in the lane");
-        browser.click_at(x, at(2));
+        assert!(x < right, "there is no operation in the lane");
+        browser.click_at(x, y);
         x += 5.0;
     }
     assert!(browser.text("#chosen-body").contains("Causal chain"));
@@ -488,9 +495,9 @@ fn a_split_brain_is_explained_once() {
     };
     let page = page_of("article-lock-deleted-by-path", None);
     open(&mut browser, &page);
-    let what = browser.text("#what");
-    assert!(what.starts_with("c5 and c1 hold /articles/lock-0 concurrently"));
-    assert!(!what.contains("assumed"), "{what}");
+    let explanation = browser.text("#what");
+    assert!(explanation.starts_with("c5 and c1 hold /articles/lock-0 concurrently"));
+    assert!(!explanation.contains("assumed"), "{explanation}");
     let clients = browser.text("#clients");
     assert!(
         clients.contains("waits for create /articles/lock-0\n"),
@@ -516,18 +523,21 @@ fn only_visible_faults_get_a_row() {
     }
     std::fs::write(&scenario, text).expect("the file is writable");
     let page = page_of(scenario.to_str().expect("a UTF-8 path"), None);
-    // Opens the report at the URL fragment `place`. Returns the vertical offset in pixels of the
+    // Opens the report at a URL fragment. Returns the vertical offset in pixels of the
     // first server's row, which grows with the number of fault rows.
-    let mut first_lane = |place: &str| {
-        browser.open_at(&page.file, place, READY);
+    let mut first_server_top = |fragment: &str| {
+        browser.open_at(&page.file, fragment, READY);
         browser.wait_for("document.querySelector('.of-server').offsetTop > 0");
         let top = browser.value("document.querySelector('.of-server').offsetTop");
         top.as_u64().expect("a number")
     };
-    let all = first_lane("#at=4.5&from=0&to=9");
-    let one = first_lane("#at=7.8&from=7.5&to=7.9");
-    let none = first_lane("#at=8.8&from=8.7&to=8.9");
-    assert!(all > one + 40 && one == none, "{all} {one} {none}");
+    let with_four_faults = first_server_top("#at=4.5&from=0&to=9");
+    let with_one_fault = first_server_top("#at=7.8&from=7.5&to=7.9");
+    let with_no_fault = first_server_top("#at=8.8&from=8.7&to=8.9");
+    assert!(
+        with_four_faults > with_one_fault + 40 && with_one_fault == with_no_fault,
+        "{with_four_faults} {with_one_fault} {with_no_fault}"
+    );
     assert_no_errors(&mut browser, "several");
 }
 
@@ -541,12 +551,12 @@ fn nothing_covers_the_diagram_of_a_narrow_page() {
     let page = page_of("article-lock-deleted-by-path", None);
     let size =
         serde_json::json!({ "width": 400, "height": 800, "deviceScaleFactor": 1, "mobile": false });
-    browser.order("Emulation.setDeviceMetricsOverride", size);
+    browser.send_command("Emulation.setDeviceMetricsOverride", size);
     open(&mut browser, &page);
-    let above = browser.value(
+    let is_uncovered = browser.value(
         "(() => { const picture = document.getElementById('picture'); picture.scrollIntoView(); \
          return picture.contains(document.elementFromPoint(200, picture.getBoundingClientRect().top + 20)); })()",
     );
-    assert_eq!(above, true);
+    assert_eq!(is_uncovered, true);
     assert_no_errors(&mut browser, "article-lock-deleted-by-path");
 }

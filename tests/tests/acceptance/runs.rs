@@ -14,8 +14,10 @@ pub(crate) struct FirstRun {
     /// The result of `zabsim run`.
     pub(crate) ran: Ran,
     pub(crate) report: RunReport,
-    /// The results of `zabsim check --json` on the history, with and without the saved log.
-    pub(crate) checked: [Ran; 2],
+    /// The result of `zabsim check --json` on the history and its saved transaction log.
+    pub(crate) checked_with_log: Ran,
+    /// The result of the same command with `--without-log`.
+    pub(crate) checked_without_log: Ran,
 }
 
 /// Returns the runs in library order.
@@ -27,18 +29,23 @@ pub(crate) fn first_runs() -> &'static [FirstRun] {
 fn first_run(entry: &Entry) -> FirstRun {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let out = dir.path().join("run");
-    let text = |path: &Path| path.to_str().expect("a UTF-8 path").to_string();
-    let ran = zabsim(["run", entry.name, "--seed", "1", "--out", &text(&out)]);
+    let path_string = |path: &Path| path.to_str().expect("a UTF-8 path").to_string();
+    let ran = zabsim([
+        "run",
+        entry.name,
+        "--seed",
+        "1",
+        "--out",
+        &path_string(&out),
+    ]);
     let report = fs::read_to_string(out.join("run.json"));
     let report = report.unwrap_or_else(|error| panic!("{}: {error}: {ran:?}", entry.name));
-    let history = text(&out.join("history.jsonl"));
+    let history = path_string(&out.join("history.jsonl"));
     FirstRun {
         ran,
         report: serde_json::from_str(&report).expect("a report"),
-        checked: [
-            zabsim(["check", &history, "--json"]),
-            zabsim(["check", &history, "--json", "--without-log"]),
-        ],
+        checked_with_log: zabsim(["check", &history, "--json"]),
+        checked_without_log: zabsim(["check", &history, "--json", "--without-log"]),
     }
 }
 

@@ -1,6 +1,8 @@
-//! Tests `zabsim shrink`, which reduces a failing scenario to a minimal one, and `zabsim adopt`,
-//! which stores that as a regression. The failure comes from wiping more disks than any protocol
-//! survives, amid random faults and busy clients.
+//! Tests `zabsim shrink` and `zabsim adopt`. `shrink` reduces a failing scenario to a minimal one.
+//! `adopt` stores the minimal scenario as a regression test.
+//!
+//! Most tests use the scenario [`LOSS`], which fails because it wipes too many disks. Its random
+//! faults and its workloads are irrelevant to the failure, so shrinking must remove them.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -124,10 +126,10 @@ fn the_shrunk_scenario_has_only_what_the_failure_needs() {
         Some(shrunk.fingerprint.clone())
     );
     // The remaining fault is necessary for the failure.
-    let mut without = shrunk.scenario.clone();
-    without.plan.faults.clear();
+    let mut without_fault = shrunk.scenario.clone();
+    without_fault.plan.faults.clear();
     for seed in 1..=SEEDS {
-        assert_eq!(fingerprint(&without, seed), None);
+        assert_eq!(fingerprint(&without_fault, seed), None);
     }
 }
 
@@ -165,14 +167,14 @@ fn a_stopped_shrink_returns_its_best_result() {
         budget: shrink::BUDGET,
         hands: &Threads(2),
     };
-    let mut seen = Vec::new();
+    let mut progress = Vec::new();
     let stopped = shrink::shrink(&request, &mut |best| {
-        seen.push(shrink::text(best));
-        seen.len() < 4
+        progress.push(shrink::text(best));
+        progress.len() < 4
     });
     let stopped = stopped.expect("the run fails");
-    assert_eq!(seen.len(), 4);
-    assert_eq!(seen.last(), Some(&shrink::text(&stopped)));
+    assert_eq!(progress.len(), 4);
+    assert_eq!(progress.last(), Some(&shrink::text(&stopped)));
     assert_eq!(stopped.state, State::UnderWay);
     assert!(fingerprint(&stopped.scenario, stopped.seed).is_some());
 }
@@ -250,14 +252,14 @@ fn unshrinkable_input_is_rejected_with_the_reason() {
     let ran = test_dir.call("run loss.toml --seed 3 --out ./saved");
     assert_eq!(ran.code, 3, "{ran:?}");
     let run = test_dir.read("saved/run.json");
-    let edited = |name: &str, from: &str, to: &str| {
+    let write_edited = |name: &str, from: &str, to: &str| {
         assert!(run.contains(from), "{from}");
         fs::write(test_dir.file(name), run.replacen(from, to, 1))
             .expect("the directory is writable");
     };
     let report: serde_json::Value = serde_json::from_str(&run).expect("the text is valid JSON");
-    let printed = |key: &str| report[key].as_str().expect(key).to_string();
-    edited("hash.json", &printed("trace_hash"), "0123456789abcdef");
+    let field = |key: &str| report[key].as_str().expect(key).to_string();
+    write_edited("hash.json", &field("trace_hash"), "0123456789abcdef");
     fs::write(test_dir.file("cut.json"), &run[..run.len() / 2]).expect("the directory is writable");
     for (command_line, reason) in [
         ("shrink leader-crash --seed 1", "the run passes"),

@@ -2,7 +2,7 @@
 //!
 //! `zabsim check` exits with 0 for a legal history, 1 for an illegal one and 2 for invalid input.
 
-use super::{assert_output, check, history};
+use super::{assert_output, check, write_history};
 use serde_json::Value;
 use std::fs;
 use std::path::Path;
@@ -12,8 +12,17 @@ use zabsim_tests::{Ran, zabsim};
 /// each.
 const SAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/data/histories");
 
-/// Returns each sample's file name, arguments and expected exit code.
-fn samples() -> Vec<(String, Vec<String>, u8)> {
+/// One row of `expected.tsv`.
+struct Sample {
+    /// The history's file name in `SAMPLES`.
+    file: String,
+    /// Additional arguments for `zabsim check`.
+    arguments: Vec<String>,
+    /// The expected exit code.
+    code: u8,
+}
+
+fn samples() -> Vec<Sample> {
     let expected = fs::read_to_string(Path::new(SAMPLES).join("expected.tsv"))
         .expect("expected.tsv is readable");
     let sample = |line: &str| {
@@ -21,7 +30,11 @@ fn samples() -> Vec<(String, Vec<String>, u8)> {
             panic!("`{line}` has too few columns");
         };
         let arguments = arguments.split_whitespace().map(str::to_owned).collect();
-        (file.to_owned(), arguments, code.parse().expect("a code"))
+        Sample {
+            file: file.to_owned(),
+            arguments,
+            code: code.parse().expect("a code"),
+        }
     };
     expected.lines().skip(1).map(sample).collect()
 }
@@ -30,7 +43,12 @@ fn samples() -> Vec<(String, Vec<String>, u8)> {
 fn every_sample_gets_its_expected_verdict() {
     let samples = samples();
     assert_eq!(samples.len(), 46);
-    for (file, arguments, code) in samples {
+    for Sample {
+        file,
+        arguments,
+        code,
+    } in samples
+    {
         let path = format!("{SAMPLES}/{file}");
         let arguments = arguments.iter().map(String::as_str);
         let ran = zabsim(["check", &path].into_iter().chain(arguments));
@@ -41,14 +59,19 @@ fn every_sample_gets_its_expected_verdict() {
 /// Encodings and line endings do not change a history's verdict.
 #[test]
 fn encodings_and_line_endings_do_not_change_the_verdict() {
-    for (file, arguments, code) in samples() {
+    for Sample {
+        file,
+        arguments,
+        code,
+    } in samples()
+    {
         let text = fs::read_to_string(format!("{SAMPLES}/{file}")).expect("a sample");
         let windows = text.replace('\n', "\r\n");
-        let utf16 = |unit: fn(u16) -> [u8; 2], mark: u16| -> Vec<u8> {
-            let units = std::iter::once(mark).chain(windows.encode_utf16());
+        let utf16 = |unit: fn(u16) -> [u8; 2], byte_order_mark: u16| -> Vec<u8> {
+            let units = std::iter::once(byte_order_mark).chain(windows.encode_utf16());
             units.flat_map(unit).collect()
         };
-        let saved = [
+        let encodings = [
             windows.clone().into_bytes(),
             format!("\u{feff}{text}").into_bytes(),
             format!("\n\n{text}\n\n").into_bytes(),
@@ -57,7 +80,7 @@ fn encodings_and_line_endings_do_not_change_the_verdict() {
             utf16(u16::to_be_bytes, 0xfeff),
         ];
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-        for bytes in saved {
+        for bytes in encodings {
             let ran = check(&bytes, &arguments);
             assert_eq!(ran.code, code, "{file}: {ran:?}");
         }
@@ -67,7 +90,12 @@ fn encodings_and_line_endings_do_not_change_the_verdict() {
 /// Word processors and web pages substitute other spaces and quotes.
 #[test]
 fn typographic_spaces_and_quotes_do_not_change_the_verdict() {
-    for (file, arguments, code) in samples() {
+    for Sample {
+        file,
+        arguments,
+        code,
+    } in samples()
+    {
         let text = fs::read_to_string(format!("{SAMPLES}/{file}")).expect("a sample");
         let mut quotes = ['\u{201c}', '\u{201d}'].into_iter().cycle();
         let letters = text.chars().map(|letter| match letter {
@@ -76,13 +104,13 @@ fn typographic_spaces_and_quotes_do_not_change_the_verdict() {
         });
         let curly: String = letters.collect();
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-        for saved in [
+        for variant in [
             text.replace(' ', "\u{a0}"),
             curly.replace(' ', "\u{a0}"),
             curly,
         ] {
-            let ran = check(&saved, &arguments);
-            assert_eq!(ran.code, code, "{file}: {saved}{ran:?}");
+            let ran = check(&variant, &arguments);
+            assert_eq!(ran.code, code, "{file}: {variant}{ran:?}");
         }
     }
 }
@@ -98,20 +126,20 @@ fn a_table_header_determines_the_columns() {
     ];
     let files = samples()
         .into_iter()
-        .filter(|(file, ..)| file.starts_with("historytxt"));
-    for (file, _, code) in files {
+        .filter(|sample| sample.file.starts_with("historytxt"));
+    for Sample { file, code, .. } in files {
         let text = fs::read_to_string(format!("{SAMPLES}/{file}")).expect("a sample");
         for (heading, order) in orders {
-            for mark in [",", ";", "\t"] {
+            for delimiter in [",", ";", "\t"] {
                 let row = |line: &str| {
                     let cells: Vec<&str> = line.split('\t').collect();
                     let cells =
                         order.map(|at| cells[at].trim_start_matches(':').replace('"', "\"\""));
-                    format!("\"{}\"\r\n", cells.join(&format!("\"{mark}\"")))
+                    format!("\"{}\"\r\n", cells.join(&format!("\"{delimiter}\"")))
                 };
                 let rows: String = text.lines().map(row).collect();
-                let saved = format!("{}\r\n{rows}", heading.replace(',', mark));
-                let ran = check(&saved, &[]);
+                let table = format!("{}\r\n{rows}", heading.replace(',', delimiter));
+                let ran = check(&table, &[]);
                 assert_output(&ran, code, &["a table with a heading"]);
             }
         }
@@ -121,28 +149,33 @@ fn a_table_header_determines_the_columns() {
 /// Spreadsheets use different delimiters, and quote the cells that contain them.
 #[test]
 fn spreadsheet_exports_do_not_change_the_verdict() {
-    for (file, arguments, code) in samples() {
+    for Sample {
+        file,
+        arguments,
+        code,
+    } in samples()
+    {
         let text = fs::read_to_string(format!("{SAMPLES}/{file}")).expect("a sample");
         if !file.starts_with("historytxt") {
             continue;
         }
-        let row = |line: &str, mark: &str, quotes_all: bool| {
+        let row = |line: &str, delimiter: &str, quotes_all: bool| {
             let cells = line.split('\t').map(|cell| {
-                match quotes_all || cell.contains(mark) || cell.contains('"') {
+                match quotes_all || cell.contains(delimiter) || cell.contains('"') {
                     true => format!("\"{}\"", cell.replace('"', "\"\"")),
                     false => cell.to_owned(),
                 }
             });
-            cells.collect::<Vec<_>>().join(mark) + "\r\n"
+            cells.collect::<Vec<_>>().join(delimiter) + "\r\n"
         };
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-        for (mark, quotes_all) in [(",", false), (";", false), (";", true), ("\t", true)] {
-            let saved: String = text
+        for (delimiter, quotes_all) in [(",", false), (";", false), (";", true), ("\t", true)] {
+            let table: String = text
                 .lines()
-                .map(|line| row(line, mark, quotes_all))
+                .map(|line| row(line, delimiter, quotes_all))
                 .collect();
-            let ran = check(&saved, &arguments);
-            assert_eq!(ran.code, code, "{file}: {saved}{ran:?}");
+            let ran = check(&table, &arguments);
+            assert_eq!(ran.code, code, "{file}: {table}{ran:?}");
         }
     }
 }
@@ -265,8 +298,8 @@ fn an_operation_may_be_one_entry() {
         let ran = check(history(read, start), &[]);
         assert_eq!(ran.code, code, "{read} from {start}: {ran:?}");
     }
-    let back = history(1, "3.5").replace("\"end\":4", "\"end\":2");
-    let ran = check(back, &[]);
+    let ends_before_start = history(1, "3.5").replace("\"end\":4", "\"end\":2");
+    let ran = check(ends_before_start, &[]);
     assert!(
         ran.err
             .contains("history:3: an operation ends before it starts"),
@@ -306,10 +339,10 @@ fn the_operations_of_several_clients_are_one_history() {
 
     // Other formats are combined only with `--together`.
     let (first, second) = (
-        history(
+        write_history(
             "{\"process\":0,\"type\":\"invoke\",\"f\":\"write\",\"value\":1,\"time\":1}\n{\"process\":0,\"type\":\"ok\",\"f\":\"write\",\"value\":1,\"time\":4}\n",
         ),
-        history(
+        write_history(
             "{\"process\":1,\"type\":\"invoke\",\"f\":\"read\",\"time\":2}\n{\"process\":1,\"type\":\"ok\",\"f\":\"read\",\"value\":1,\"time\":3}\n",
         ),
     );
@@ -364,11 +397,11 @@ fn a_file_name_need_not_be_utf8() {
         .path()
         .join(OsString::from_vec(b"h\xffstory.edn".to_vec()));
     fs::copy(format!("{SAMPLES}/fail-5.edn"), &file).expect("the file is copied");
-    for more in [None, Some("--json")] {
+    for json_flag in [None, Some("--json")] {
         let arguments = ["zabsim", "check"].map(OsString::from).into_iter();
         let arguments = arguments
             .chain([file.clone().into()])
-            .chain(more.map(OsString::from));
+            .chain(json_flag.map(OsString::from));
         let (mut out, mut err) = (Vec::new(), Vec::new());
         let code = run_with(arguments, &mut Output::new(&mut out, &mut err));
         assert_eq!(code, 1, "{}", String::from_utf8_lossy(&err));
@@ -388,23 +421,31 @@ fn edn(entries: &[(u8, &str, &str, &str)]) -> String {
 /// elements may have been dequeued already.
 #[test]
 fn an_unordered_queue_returns_only_enqueued_elements() {
-    let put = [
+    let enqueues = [
         (0, "invoke", "enqueue", "1"),
         (0, "ok", "enqueue", "1"),
         (0, "invoke", "enqueue", "2"),
         (0, "ok", "enqueue", "2"),
     ];
-    let take = |kind, value| [(1, "invoke", "dequeue", "nil"), (1, kind, "dequeue", value)];
-    for (taken, code) in [
-        (vec![take("ok", "2"), take("ok", "1")], 0),
-        (vec![take("ok", "2"), take("ok", "2")], 1),
-        (vec![take("ok", "2"), take("ok", "nil")], 1),
+    let dequeue = |kind, value| [(1, "invoke", "dequeue", "nil"), (1, kind, "dequeue", value)];
+    for (dequeues, code) in [
+        (vec![dequeue("ok", "2"), dequeue("ok", "1")], 0),
+        (vec![dequeue("ok", "2"), dequeue("ok", "2")], 1),
+        (vec![dequeue("ok", "2"), dequeue("ok", "nil")], 1),
         (
-            vec![take("ok", "2"), take("info", "nil"), take("ok", "nil")],
+            vec![
+                dequeue("ok", "2"),
+                dequeue("info", "nil"),
+                dequeue("ok", "nil"),
+            ],
             0,
         ),
         (
-            vec![take("ok", "2"), take("fail", "nil"), take("ok", "nil")],
+            vec![
+                dequeue("ok", "2"),
+                dequeue("fail", "nil"),
+                dequeue("ok", "nil"),
+            ],
             1,
         ),
         (
@@ -412,7 +453,7 @@ fn an_unordered_queue_returns_only_enqueued_elements() {
             0,
         ),
     ] {
-        let history = edn(&[&put[..], &taken.concat()].concat());
+        let history = edn(&[&enqueues[..], &dequeues.concat()].concat());
         let ran = check(&history, &["--model", "unordered-queue"]);
         assert_eq!(ran.code, code, "{history}{ran:?}");
     }
@@ -486,24 +527,27 @@ fn a_reformatted_recording_has_the_same_verdict() {
     let objects: Vec<Value> = objects
         .collect::<Result<_, _>>()
         .expect("the text is valid JSON");
-    let spread = objects.iter().map(|object| format!("{object:#}\n"));
-    for saved in [
+    let pretty_printed = objects.iter().map(|object| format!("{object:#}\n"));
+    for variant in [
         recorded.to_owned(),
         format!("[{}]", recorded.trim_end().replace('\n', ",")),
         format!("[\n{}\n]\n", recorded.trim_end().replace('\n', ",\n")),
         format!("{:#}", Value::from(objects.clone())),
-        spread.collect(),
+        pretty_printed.collect(),
     ] {
-        let ran = check(&saved, &[]);
+        let ran = check(&variant, &[]);
         assert_output(&ran, 0, &["znodes, recorded from one server"]);
     }
     // An error names the line of the original file.
     let list = format!("{:#}", Value::from(objects)).replace("\"delete\"", "\"demolish\"");
     let line = list.lines().position(|line| line.contains("demolish"));
-    let begins = list.lines().take(line.expect("a line") + 1);
-    let begins: Vec<&str> = begins.collect();
-    let object = begins.iter().rposition(|line| *line == "  {");
+    let lines_up_to_error = list.lines().take(line.expect("a line") + 1);
+    let lines_up_to_error: Vec<&str> = lines_up_to_error.collect();
+    let object = lines_up_to_error.iter().rposition(|line| *line == "  {");
     let ran = check(&list, &[]);
-    let place = format!("history:{}: ", object.expect("an object") + 1);
-    assert!(ran.code == 2 && ran.err.contains(&place), "{place}{ran:?}");
+    let location = format!("history:{}: ", object.expect("an object") + 1);
+    assert!(
+        ran.code == 2 && ran.err.contains(&location),
+        "{location}{ran:?}"
+    );
 }

@@ -1,5 +1,8 @@
 //! Tests the reentrant mutex and semaphore models, and the hints that suggest them.
+//!
+//! `zabsim check` exits with 0 for a legal history, 1 for an illegal one and 2 for invalid input.
 
+use self::Expected::{Illegal, Legal};
 use super::{assert_output, check};
 
 /// A sequential history. `0+` is an acquire by process 0 and `0-` a release. A trailing number, as
@@ -22,18 +25,24 @@ fn history(operations: &str) -> String {
     operations.split(' ').map(entries).collect()
 }
 
-/// Checks each case, which consists of operations in the syntax of `history` and the expected
-/// explanation. An empty explanation means that the history is linearizable.
+/// The result that a test expects from `zabsim check`.
+enum Expected {
+    Legal,
+    /// The history is illegal, and the explanation contains this text.
+    Illegal(&'static str),
+}
+
+/// Runs `zabsim check` with `arguments` on each history. The histories use the syntax of
+/// [`history`].
 #[track_caller]
-fn assert_verdicts(arguments: &str, cases: &[(&str, &str)]) {
+fn assert_verdicts(arguments: &str, cases: &[(&str, Expected)]) {
     let arguments: Vec<&str> = arguments.split(' ').collect();
-    for (operations, explanation) in cases {
-        let code = u8::from(!explanation.is_empty());
-        assert_output(
-            &check(history(operations), &arguments),
-            code,
-            &[explanation],
-        );
+    for (operations, expected) in cases {
+        let ran = check(history(operations), &arguments);
+        match *expected {
+            Legal => assert_output(&ran, 0, &[]),
+            Illegal(explanation) => assert_output(&ran, 1, &[explanation]),
+        }
     }
 }
 
@@ -42,25 +51,28 @@ fn a_reentrant_mutex_is_free_after_as_many_releases_as_acquires() {
     assert_verdicts(
         "--model reentrant-mutex",
         &[
-            ("0+ 0+ 0- 0- 1+", ""),
-            ("0+ 0+ 0- 0-? 1+", ""),
-            ("0+ 0+? 0- 1+", ""),
-            ("0+5 0+5 0- 0- 1+6", ""),
+            ("0+ 0+ 0- 0- 1+", Legal),
+            ("0+ 0+ 0- 0-? 1+", Legal),
+            ("0+ 0+? 0- 1+", Legal),
+            ("0+5 0+5 0- 0- 1+6", Legal),
             (
                 "0+ 0+ 0+ 0- 1+",
-                "process 1 acquired it while process 0 had a hold count of 2",
+                Illegal("process 1 acquired it while process 0 had a hold count of 2"),
             ),
             (
                 "0+ 0+ 0- 0- 0-",
-                "process 0 released the lock three times, but acquired it at most twice",
+                Illegal("process 0 released the lock three times, but acquired it at most twice"),
             ),
-            ("0+ 1-", "process 1 released the lock without acquiring it"),
+            (
+                "0+ 1-",
+                Illegal("process 1 released the lock without acquiring it"),
+            ),
             (
                 "0+5 0- 1+5",
-                "process 1 received fencing token 5, but process 0 had already received 5",
+                Illegal("process 1 received fencing token 5, but process 0 had already received 5"),
             ),
-            ("0+5 0+4", "received fencing token 4"),
-            ("0+5 0- 0+5", "NOT LINEARIZABLE"),
+            ("0+5 0+4", Illegal("received fencing token 4")),
+            ("0+5 0- 0+5", Illegal("NOT LINEARIZABLE")),
         ],
     );
 }
@@ -69,12 +81,12 @@ fn a_reentrant_mutex_is_free_after_as_many_releases_as_acquires() {
 fn a_semaphore_never_exceeds_its_permits() {
     let exceeded = "at least 3 permits were held once the acquire of process 2 returned, but the semaphore has only 2";
     let common = [
-        ("0+ 1+ 0- 2+", ""),
-        ("0+ 0+ 0-2 1+2", ""),
-        ("0+ 1+ 0-? 2+", ""),
-        ("0+ 1+? 2+", ""),
-        ("0+ 1+ 2+", exceeded),
-        ("0+2 2+", exceeded),
+        ("0+ 1+ 0- 2+", Legal),
+        ("0+ 0+ 0-2 1+2", Legal),
+        ("0+ 1+ 0-? 2+", Legal),
+        ("0+ 1+? 2+", Legal),
+        ("0+ 1+ 2+", Illegal(exceeded)),
+        ("0+2 2+", Illegal(exceeded)),
     ];
     let (owned, ownerless) = (
         "--model semaphore --permits 2",
@@ -87,18 +99,21 @@ fn a_semaphore_never_exceeds_its_permits() {
         &[
             (
                 "0+ 1-",
-                "process 1 released 1 permit, but acquired at most 0",
+                Illegal("process 1 released 1 permit, but acquired at most 0"),
             ),
-            ("0+ 1-", "pass --model ownerless-semaphore --permits 2"),
+            (
+                "0+ 1-",
+                Illegal("pass --model ownerless-semaphore --permits 2"),
+            ),
         ],
     );
     assert_verdicts(
         ownerless,
         &[
-            ("0+ 1-", ""),
+            ("0+ 1-", Legal),
             (
                 "0+ 1- 2-",
-                "total released to 2 permits, but at most 1 had been acquired",
+                Illegal("total released to 2 permits, but at most 1 had been acquired"),
             ),
         ],
     );
@@ -109,11 +124,14 @@ fn a_history_rejected_as_a_mutex_gets_a_hint_for_an_accepting_model() {
     assert_verdicts(
         "--model mutex",
         &[
-            ("0+ 0+ 0- 0- 1+", "pass --model reentrant-mutex"),
-            ("0+ 1+ 2+ 0- 3+", "pass --model semaphore --permits 3"),
+            ("0+ 0+ 0- 0- 1+", Illegal("pass --model reentrant-mutex")),
+            (
+                "0+ 1+ 2+ 0- 3+",
+                Illegal("pass --model semaphore --permits 3"),
+            ),
             (
                 "0+ 1+ 2- 2-",
-                "pass --model ownerless-semaphore --permits 2",
+                Illegal("pass --model ownerless-semaphore --permits 2"),
             ),
         ],
     );

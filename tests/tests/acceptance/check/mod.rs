@@ -25,21 +25,21 @@ use zabsim_scenarios::command::{Output, run_with};
 use zabsim_tests::{Ran, zabsim};
 
 /// A history file in a temporary directory.
-struct History {
+struct HistoryFile {
     dir: TempDir,
     path: PathBuf,
 }
 
-fn history(bytes: impl AsRef<[u8]>) -> History {
+fn write_history(bytes: impl AsRef<[u8]>) -> HistoryFile {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join("history");
     fs::write(&path, bytes).expect("the file is writable");
-    History { dir, path }
+    HistoryFile { dir, path }
 }
 
 /// Runs `zabsim check` with `options` on a file that contains `bytes`.
 fn check(bytes: impl AsRef<[u8]>, options: &[&str]) -> Ran {
-    let history = history(bytes);
+    let history = write_history(bytes);
     let path = history.path.to_str().expect("a UTF-8 path");
     let ran = zabsim([&["check", path], options].concat());
     drop(history.dir);
@@ -87,12 +87,13 @@ fn stale_edn() -> String {
     )
 }
 
-/// A history entry: its process, type, operation name and value.
-type Line<'a> = (i64, &'a str, &'a str, &'a str);
+/// A history entry with Jepsen's fields in Jepsen's order: `process`, `type`, `f` and `value`. The
+/// field `f` is the operation's name.
+type Entry<'a> = (i64, &'a str, &'a str, &'a str);
 
 /// Formats entries as JSON Lines, adding indices and times.
-fn json_lines(entries: &[Line]) -> String {
-    let line = |(index, (process, kind, f, value)): (usize, &Line)| {
+fn json_lines(entries: &[Entry]) -> String {
+    let line = |(index, (process, kind, f, value)): (usize, &Entry)| {
         format!(
             "{{\"index\":{index},\"time\":{},\"process\":{process},\"type\":\"{kind}\",\"f\":\"{f}\",\"value\":{value}}}\n",
             index * 1_000_000
@@ -205,109 +206,90 @@ INFO  jepsen.util - 1\t:ok\t:read\t1
     }
 }
 
+/// Asserts that the result of one call decides whether a history is legal for `model`. The last of
+/// `entries` invokes that call.
+#[track_caller]
+fn assert_result_decides(model: &str, entries: &[Entry], legal_result: &str, illegal_result: &str) {
+    let &(process, _, operation, _) = entries.last().expect("the history has entries");
+    for (result, code) in [(legal_result, 0), (illegal_result, 1)] {
+        let mut entries = entries.to_vec();
+        entries.push((process, "ok", operation, result));
+        let ran = check(json_lines(&entries), &["--model", model]);
+        assert_eq!(ran.code, code, "{model}, {result}: {ran:?}");
+    }
+}
+
 #[test]
 fn every_model_accepts_a_legal_and_rejects_an_illegal_history() {
-    // Each case has a model, a history whose last call is still in flight, and a legal and an
-    // illegal result for that call. Empty results mark the lock without fencing tokens.
-    let cases: [(&str, &[Line], &str, &str); 7] = [
-        (
-            "register",
-            &[
-                (0, "invoke", "write", "7"),
-                (0, "ok", "write", "7"),
-                (0, "invoke", "read", "null"),
-            ],
-            "7",
-            "8",
-        ),
-        (
-            "cas",
-            &[
-                (0, "invoke", "cas", "[null, 7]"),
-                (0, "ok", "cas", "[null, 7]"),
-                (0, "invoke", "read", "null"),
-            ],
-            "7",
-            "null",
-        ),
-        (
-            "counter",
-            &[
-                (0, "invoke", "add", "2"),
-                (1, "invoke", "add", "3"),
-                (1, "ok", "add", "3"),
-                (0, "ok", "add", "2"),
-                (0, "invoke", "read", "null"),
-            ],
-            "5",
-            "3",
-        ),
-        (
-            "set",
-            &[
-                (0, "invoke", "add", "2"),
-                (0, "ok", "add", "2"),
-                (1, "invoke", "add", "3"),
-                (0, "invoke", "read", "null"),
-            ],
-            "[2, 3]",
-            "[3]",
-        ),
-        (
-            "queue",
-            &[
-                (0, "invoke", "enqueue", "1"),
-                (0, "ok", "enqueue", "1"),
-                (0, "invoke", "enqueue", "2"),
-                (0, "ok", "enqueue", "2"),
-                (1, "invoke", "dequeue", "null"),
-            ],
-            "1",
-            "2",
-        ),
-        (
-            "mutex",
-            &[
-                (0, "invoke", "acquire", "null"),
-                (0, "ok", "acquire", "null"),
-                (0, "invoke", "release", "null"),
-                (1, "invoke", "acquire", "null"),
-                (0, "ok", "release", "null"),
-            ],
-            "",
-            "",
-        ),
-        (
-            "mutex",
-            &[
-                (0, "invoke", "acquire", "null"),
-                (0, "ok", "acquire", "4"),
-                (0, "invoke", "release", "null"),
-                (0, "ok", "release", "null"),
-                (1, "invoke", "acquire", "null"),
-            ],
-            "5",
-            "4",
-        ),
+    let entries = [
+        (0, "invoke", "write", "7"),
+        (0, "ok", "write", "7"),
+        (0, "invoke", "read", "null"),
     ];
-    for (model, entries, right, wrong) in cases {
-        let last = entries.last().expect("the case has entries");
-        for (value, code) in [(right, 0), (wrong, 1)] {
-            let mut entries = entries.to_vec();
-            if value.is_empty() {
-                // For the plain lock, the illegal variant omits the release.
-                if code == 1 {
-                    entries.remove(2);
-                    entries.pop();
-                }
-                entries.push((1, "ok", "acquire", "null"));
-            } else {
-                entries.push((last.0, "ok", last.2, value));
-            }
-            let ran = check(json_lines(&entries), &["--model", model]);
-            assert_eq!(ran.code, code, "{model}, {value}: {ran:?}");
-        }
-    }
+    assert_result_decides("register", &entries, "7", "8");
+
+    let entries = [
+        (0, "invoke", "cas", "[null, 7]"),
+        (0, "ok", "cas", "[null, 7]"),
+        (0, "invoke", "read", "null"),
+    ];
+    assert_result_decides("cas", &entries, "7", "null");
+
+    let entries = [
+        (0, "invoke", "add", "2"),
+        (1, "invoke", "add", "3"),
+        (1, "ok", "add", "3"),
+        (0, "ok", "add", "2"),
+        (0, "invoke", "read", "null"),
+    ];
+    assert_result_decides("counter", &entries, "5", "3");
+
+    let entries = [
+        (0, "invoke", "add", "2"),
+        (0, "ok", "add", "2"),
+        (1, "invoke", "add", "3"),
+        (0, "invoke", "read", "null"),
+    ];
+    assert_result_decides("set", &entries, "[2, 3]", "[3]");
+
+    let entries = [
+        (0, "invoke", "enqueue", "1"),
+        (0, "ok", "enqueue", "1"),
+        (0, "invoke", "enqueue", "2"),
+        (0, "ok", "enqueue", "2"),
+        (1, "invoke", "dequeue", "null"),
+    ];
+    assert_result_decides("queue", &entries, "1", "2");
+
+    let entries = [
+        (0, "invoke", "acquire", "null"),
+        (0, "ok", "acquire", "4"),
+        (0, "invoke", "release", "null"),
+        (0, "ok", "release", "null"),
+        (1, "invoke", "acquire", "null"),
+    ];
+    assert_result_decides("mutex", &entries, "5", "4");
+}
+
+#[test]
+fn a_mutex_must_be_released_before_another_process_acquires_it() {
+    let with_release = [
+        (0, "invoke", "acquire", "null"),
+        (0, "ok", "acquire", "null"),
+        (0, "invoke", "release", "null"),
+        (1, "invoke", "acquire", "null"),
+        (0, "ok", "release", "null"),
+        (1, "ok", "acquire", "null"),
+    ];
+    let without_release = [
+        (0, "invoke", "acquire", "null"),
+        (0, "ok", "acquire", "null"),
+        (1, "invoke", "acquire", "null"),
+        (1, "ok", "acquire", "null"),
+    ];
+    let options = ["--model", "mutex"];
+    assert_output(&check(json_lines(&with_release), &options), 0, &[]);
+    assert_output(&check(json_lines(&without_release), &options), 1, &[]);
 }
 
 /// A write's result is ignored, and an empty result is shown as `nil`.
@@ -404,9 +386,10 @@ fn a_malformed_history_is_rejected_with_its_line() {
         "{:process 0, :type :ok, :f :read, :value 1}\n",
         &["history:1: ", "an operation that it did not invoke"],
     );
-    let two = "{:process 0, :type :invoke, :f :read}\n{:process 0, :type :invoke, :f :read}\n";
+    let overlapping_calls =
+        "{:process 0, :type :invoke, :f :read}\n{:process 0, :type :invoke, :f :read}\n";
     assert_rejected(
-        two,
+        overlapping_calls,
         &[
             "history:2: ",
             "process 0",
@@ -436,9 +419,9 @@ fn a_malformed_history_is_rejected_with_its_line() {
         b"\x1f\x8b\x08\x00\x00\x00\x00".as_slice(),
         &["cannot read further"],
     );
-    let twice = json_lines(&[(0, "invoke", "read", "null"), (0, "ok", "read", "null")]);
+    let one_read = json_lines(&[(0, "invoke", "read", "null"), (0, "ok", "read", "null")]);
     assert_rejected(
-        twice.replace("\"index\":0", "\"index\":1"),
+        one_read.replace("\"index\":0", "\"index\":1"),
         &["history:2: ", "index 1 follows index 1"],
     );
     let no_number = json_lines(&[(0, "invoke", "add", "\"x\""), (0, "ok", "add", "\"x\"")]);
@@ -471,14 +454,14 @@ fn a_malformed_history_is_rejected_with_its_line() {
 #[test]
 fn a_file_of_whitespace_is_rejected_early() {
     let blanks = "  \n".repeat(6 << 20);
-    let what = "no entry found within the limit of 16 MiB";
-    assert_rejected(&blanks, &[what]);
+    let expected_error = "no entry found within the limit of 16 MiB";
+    assert_rejected(&blanks, &[expected_error]);
     let ran = check(&blanks, &["--model", "znode"]);
     assert_eq!(ran.code, 2);
-    assert!(ran.err.contains(what), "{}", ran.err);
+    assert!(ran.err.contains(expected_error), "{}", ran.err);
     assert_rejected(
         format!("{LEGAL}; {}", "a ".repeat(9 << 20)),
-        &["history:10: ", what],
+        &["history:10: ", expected_error],
     );
 }
 
@@ -486,13 +469,13 @@ fn a_file_of_whitespace_is_rejected_early() {
 /// type.
 #[test]
 fn nemesis_entries_are_ignored() {
-    for note in [
+    for nemesis_entry in [
         "{:process :nemesis, :type :meteor, :f :start}",
         "{:process :nemesis, :type :invoke}",
         "{:process -1, :type :invoke, :f :kill, :value [\"n1\"]}",
         "{:process :nemesis}",
     ] {
-        let ran = check(format!("{note}\n{LEGAL}"), &[]);
+        let ran = check(format!("{nemesis_entry}\n{LEGAL}"), &[]);
         assert_output(&ran, 0, &["; 2 non-client entries ignored"]);
     }
     assert_rejected(
@@ -509,10 +492,13 @@ fn a_call_that_is_open_at_the_end_is_pointed_out() {
     let reported = "  1 still in flight at the last line; the format has no end marker";
     let ran = check(&open, &[]);
     assert_output(&ran, 0, &[reported]);
-    let place = |text: &str| ran.out.find(text).expect(text);
-    assert!(place("3 processes") < place(reported) && place(reported) < place("linearizable"));
-    for whole in [LEGAL.to_owned(), format!("[{open}]")] {
-        let ran = check(whole, &[]);
+    let offset_of = |text: &str| ran.out.find(text).expect(text);
+    assert!(
+        offset_of("3 processes") < offset_of(reported)
+            && offset_of(reported) < offset_of("linearizable")
+    );
+    for complete in [LEGAL.to_owned(), format!("[{open}]")] {
+        let ran = check(complete, &[]);
         assert_eq!(ran.code, 0);
         assert!(!ran.out.contains("in flight"), "{}", ran.out);
     }
@@ -541,7 +527,7 @@ fn the_summary_is_flushed_before_the_search() {
         env!("CARGO_MANIFEST_DIR"),
         "/../model/tests/data/histories/r01-seq-1c-1n.jsonl.gz"
     );
-    let register = history(LEGAL);
+    let register = write_history(LEGAL);
     for file in [znodes, register.path.to_str().expect("a valid string")] {
         let (mut out, mut err) = (WriteLog::default(), WriteLog::default());
         let arguments = ["zabsim", "check", file].map(Into::into);
@@ -562,7 +548,7 @@ fn the_summary_is_flushed_before_the_search() {
 /// `--initial` sets the value of a register before the first write.
 #[test]
 fn the_initial_value_of_a_register_can_be_specified() {
-    let read = |value: &str| {
+    let starting_with = |value: &str| {
         json_lines(&[
             (0, "invoke", "read", "null"),
             (0, "ok", "read", value),
@@ -573,32 +559,40 @@ fn the_initial_value_of_a_register_can_be_specified() {
         ])
     };
     assert_output(
-        &check(read("0"), &[]),
+        &check(starting_with("0"), &[]),
         1,
         &["which no process wrote", "--initial 0"],
     );
-    assert_output(&check(read("0"), &["--initial", "0"]), 0, &["linearizable"]);
-    assert_output(&check(read("-3"), &["--initial", "-3"]), 0, &[]);
-    assert_output(&check(read("\"a\""), &["--initial", "\"a\""]), 0, &[]);
-    assert_output(&check(read("null"), &["--initial", "nil"]), 0, &[]);
-    assert_output(&check(read("null"), &["--initial", "0"]), 1, &[]);
+    assert_output(
+        &check(starting_with("0"), &["--initial", "0"]),
+        0,
+        &["linearizable"],
+    );
+    assert_output(&check(starting_with("-3"), &["--initial", "-3"]), 0, &[]);
+    assert_output(
+        &check(starting_with("\"a\""), &["--initial", "\"a\""]),
+        0,
+        &[],
+    );
+    assert_output(&check(starting_with("null"), &["--initial", "nil"]), 0, &[]);
+    assert_output(&check(starting_with("null"), &["--initial", "0"]), 1, &[]);
     let add = json_lines(&[(0, "invoke", "add", "1"), (0, "ok", "add", "1")]);
-    for (history, options, what) in [
+    for (history, options, expected_error) in [
         (
             add,
             ["--initial", "0"],
             "only the register, cas, multi-register and bank models",
         ),
         (
-            read("0"),
+            starting_with("0"),
             ["--initial", "0 1"],
             "`0 1` for --initial: expected exactly one",
         ),
-        (read("0"), ["--initial", "]"], "unmatched `]`"),
+        (starting_with("0"), ["--initial", "]"], "unmatched `]`"),
     ] {
         let ran = check(history, &[&options[..], &["--model", "counter"]].concat());
         assert_eq!(ran.code, 2, "{ran:?}");
-        assert!(ran.err.contains(what), "{}", ran.err);
+        assert!(ran.err.contains(expected_error), "{}", ran.err);
     }
 }
 
@@ -616,10 +610,10 @@ fn client_ids_must_be_non_negative_integers() {
     assert_output(&check(history("\"0\""), &[]), 0, &["1 operation: 1 ok"]);
     for name in ["\"alice\"", "-1"] {
         let named = history(name);
-        let printed = format!(
+        let expected_error = format!(
             "no client operations found (JSON, 2 other entries); the process on line 1 is {name}\nhint: identify clients by non-negative integers"
         );
-        assert_rejected(named, &[&printed]);
+        assert_rejected(named, &[&expected_error]);
     }
 }
 
@@ -627,18 +621,18 @@ fn client_ids_must_be_non_negative_integers() {
 /// sample histories have no client operations.
 #[test]
 fn a_history_with_only_nemesis_entries_passes() {
-    let notes = "{:process :nemesis, :type :info, :f :start, :value nil}\n";
-    let ran = check(notes, &[]);
+    let nemesis_entry = "{:process :nemesis, :type :info, :f :start, :value nil}\n";
+    let ran = check(nemesis_entry, &[]);
     assert_output(&ran, 0, &["there are no client operations", "0 operations"]);
 }
 
 #[test]
 fn several_files_give_the_most_severe_exit_code() {
-    let (good, bad) = (history(LEGAL), history(stale_edn()));
-    let text = |history: &History| history.path.to_str().expect("a valid string").to_owned();
-    let ran = zabsim(["check", &text(&good), &text(&bad)]);
+    let (good, bad) = (write_history(LEGAL), write_history(stale_edn()));
+    let path_of = |history: &HistoryFile| history.path.to_str().expect("a valid string").to_owned();
+    let ran = zabsim(["check", &path_of(&good), &path_of(&bad)]);
     assert_output(&ran, 1, &["linearizable: an order", "NOT LINEARIZABLE"]);
-    let ran = zabsim(["check", "no-such-file", &text(&bad)]);
+    let ran = zabsim(["check", "no-such-file", &path_of(&bad)]);
     assert_output(&ran, 2, &["NOT LINEARIZABLE"]);
     assert!(
         ran.err.contains("no-such-file: cannot read the file"),
@@ -651,14 +645,14 @@ proptest! {
     /// Any corruption of a file gives a verdict or an error, never a panic.
     #[test]
     fn corrupted_input_never_panics(
-        cuts in proptest::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..6),
+        overwrites in proptest::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..6),
         end in any::<prop::sample::Index>(),
-        which in 0usize..3,
+        format_index in 0usize..3,
     ) {
         let json = json_lines(&[(0, "invoke", "write", "\"é\\u00e9\""), (0, "ok", "write", "[1, {\"a\": 2.5e3}]")]);
         let log = "INFO  jepsen.util - 0\t:invoke\t:cas\t[1 2]\nINFO  jepsen.util - 0\t:info\t:cas\t:timed-out\n";
-        let mut bytes = [LEGAL, &json, log][which].as_bytes().to_vec();
-        for (at, byte) in cuts {
+        let mut bytes = [LEGAL, &json, log][format_index].as_bytes().to_vec();
+        for (at, byte) in overwrites {
             let at = at.index(bytes.len());
             bytes[at] = byte;
         }

@@ -5,32 +5,83 @@
 
 use super::{assert_output, assert_rejected, check};
 
-/// Each case has an update, the update's argument, an operation that observes the update, and two
-/// results of that operation. The first result applies if the update failed, and the second if it
-/// took effect.
-const UPDATES: [(&str, &str, &str, [&str; 2]); 8] = [
-    ("write", "9", "read", ["null", "9"]),
-    ("cas", "[5,9]", "read", ["null", "9"]),
-    ("put", "9", "get", ["null", "9"]),
-    ("append", "9", "get", ["null", "9"]),
-    ("inc", "9", "read", ["0", "9"]),
-    ("offer", "9", "poll", ["null", "9"]),
-    (
-        "txn",
-        "[[\"w\",1,9]]",
-        "txn",
-        ["[[\"r\",1,null]]", "[[\"r\",1,9]]"],
-    ),
-    (
-        "txn",
-        "[[\"append\",1,9]]",
-        "txn",
-        ["[[\"r\",1,[]]]", "[[\"r\",1,[9]]]"],
-    ),
+/// An update, and a later operation that observes whether the update took effect. Arguments and
+/// results are in JSON.
+struct Update {
+    operation: &'static str,
+    argument: &'static str,
+    /// The name of the observing operation.
+    observer: &'static str,
+    /// The observer's result if the update failed.
+    result_if_failed: &'static str,
+    /// The observer's result if the update took effect.
+    result_if_applied: &'static str,
+}
+
+const UPDATES: [Update; 8] = [
+    Update {
+        operation: "write",
+        argument: "9",
+        observer: "read",
+        result_if_failed: "null",
+        result_if_applied: "9",
+    },
+    Update {
+        operation: "cas",
+        argument: "[5,9]",
+        observer: "read",
+        result_if_failed: "null",
+        result_if_applied: "9",
+    },
+    Update {
+        operation: "put",
+        argument: "9",
+        observer: "get",
+        result_if_failed: "null",
+        result_if_applied: "9",
+    },
+    Update {
+        operation: "append",
+        argument: "9",
+        observer: "get",
+        result_if_failed: "null",
+        result_if_applied: "9",
+    },
+    Update {
+        operation: "inc",
+        argument: "9",
+        observer: "read",
+        result_if_failed: "0",
+        result_if_applied: "9",
+    },
+    Update {
+        operation: "offer",
+        argument: "9",
+        observer: "poll",
+        result_if_failed: "null",
+        result_if_applied: "9",
+    },
+    Update {
+        operation: "txn",
+        argument: "[[\"w\",1,9]]",
+        observer: "txn",
+        result_if_failed: "[[\"r\",1,null]]",
+        result_if_applied: "[[\"r\",1,9]]",
+    },
+    Update {
+        operation: "txn",
+        argument: "[[\"append\",1,9]]",
+        observer: "txn",
+        result_if_failed: "[[\"r\",1,[]]]",
+        result_if_applied: "[[\"r\",1,[9]]]",
+    },
 ];
 
-/// The ways to record a failure: a field's name, and its value in JSON.
-const FAILURES: [(&str, &str); 8] = [
+/// A field of a history entry: its name, and its value in JSON.
+type Field = (&'static str, &'static str);
+
+/// The ways to record a failure.
+const FAILURES: [Field; 8] = [
     ("ok", "false"),
     ("Success", "0"),
     ("ok", "\"FALSE\""),
@@ -41,11 +92,21 @@ const FAILURES: [(&str, &str); 8] = [
     ("result", "{\"ok\":false}"),
 ];
 
-/// Formats two sequential operations in four ways: as JSON or CSV, and as invoke/ok pairs or single
-/// entries. Each tuple has the operation's name, its argument and one field of its completion.
-fn in_every_format(operations: [(&str, &str, (&str, &str)); 2]) -> [String; 4] {
+/// A completed operation.
+struct Call {
+    operation: &'static str,
+    /// The argument in JSON.
+    argument: &'static str,
+    /// The field that records how the operation ended.
+    outcome: Field,
+}
+
+/// Formats two sequential calls in four ways. The format is JSON or CSV, and each call is either an
+/// invoke/ok pair or a single entry.
+fn in_every_format(calls: [Call; 2]) -> [String; 4] {
     let (mut pairs, mut intervals) = (Vec::new(), Vec::new());
-    for (at, (f, argument, (name, value))) in operations.into_iter().enumerate() {
+    for (at, call) in calls.into_iter().enumerate() {
+        let (f, argument, (name, value)) = (call.operation, call.argument, call.outcome);
         let entry = |more: &[(&str, &str)]| {
             let (process, f) = (at.to_string(), format!("\"{f}\""));
             let fields = [
@@ -91,17 +152,25 @@ fn in_every_format(operations: [(&str, &str, (&str, &str)); 2]) -> [String; 4] {
 
 #[test]
 fn a_rejected_update_is_never_visible() {
-    for (f, argument, observer, results) in UPDATES {
+    for update in UPDATES {
         for failure in FAILURES {
-            for (result, code) in results.into_iter().zip([0, 1]) {
-                let observer_argument = if observer == "txn" {
+            for (result, code) in [(update.result_if_failed, 0), (update.result_if_applied, 1)] {
+                let observer_argument = if update.observer == "txn" {
                     "[[\"r\",1,null]]"
                 } else {
                     "null"
                 };
                 for text in in_every_format([
-                    (f, argument, failure),
-                    (observer, observer_argument, ("result", result)),
+                    Call {
+                        operation: update.operation,
+                        argument: update.argument,
+                        outcome: failure,
+                    },
+                    Call {
+                        operation: update.observer,
+                        argument: observer_argument,
+                        outcome: ("result", result),
+                    },
                 ]) {
                     let ran = check(&text, &[]);
                     assert_eq!(ran.code, code, "{text}{ran:?}");
@@ -114,12 +183,23 @@ fn a_rejected_update_is_never_visible() {
 #[test]
 fn a_try_lock_that_fails_holds_nothing() {
     let acquired = ("result", "true");
-    for (second, code) in FAILURES
+    for (try_lock_outcome, code) in FAILURES
         .map(|failure| (failure, 0))
         .into_iter()
         .chain([(("result", "\"f\""), 0), (acquired, 1)])
     {
-        for text in in_every_format([("lock", "null", acquired), ("try-lock", "null", second)]) {
+        for text in in_every_format([
+            Call {
+                operation: "lock",
+                argument: "null",
+                outcome: acquired,
+            },
+            Call {
+                operation: "try-lock",
+                argument: "null",
+                outcome: try_lock_outcome,
+            },
+        ]) {
             for model in ["mutex", "ownerless-mutex", "reentrant-mutex"] {
                 let ran = check(&text, &["--model", model]);
                 assert_eq!(ran.code, code, "{text}{ran:?}");

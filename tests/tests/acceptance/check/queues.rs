@@ -3,7 +3,7 @@
 //! A *drain* is one operation that dequeues many elements. `zabsim check` exits with 0 for a legal
 //! history, 1 for an illegal one and 2 for invalid input.
 
-use crate::check::{Line, assert_output, check, json_lines};
+use crate::check::{Entry, assert_output, check, json_lines};
 use serde_json::Value;
 
 /// Pairs of concurrent enqueues are dequeued much later, in either order. The dequeues determine
@@ -12,8 +12,8 @@ use serde_json::Value;
 fn a_long_queue_is_decided_by_its_dequeues() {
     const PAIRS: usize = 100;
     let numbers: Vec<String> = (0..2 * PAIRS).map(|number| number.to_string()).collect();
-    let queue = |taken: &[usize]| {
-        let mut entries: Vec<Line> = Vec::new();
+    let check_dequeue_order = |order: &[usize]| {
+        let mut entries: Vec<Entry> = Vec::new();
         for pair in numbers.chunks(2) {
             let [first, second] = [0, 1].map(|at| (at as i64, "enqueue", pair[at].as_str()));
             for kind in ["invoke", "ok"] {
@@ -21,22 +21,23 @@ fn a_long_queue_is_decided_by_its_dequeues() {
                     .extend([first, second].map(|(process, f, value)| (process, kind, f, value)));
             }
         }
-        for at in taken {
+        for at in order {
             entries.push((2, "invoke", "dequeue", "null"));
             entries.push((2, "ok", "dequeue", &numbers[*at]));
         }
         check(json_lines(&entries), &["--effort", "20000"])
     };
-    let mut taken: Vec<usize> = (0..2 * PAIRS).map(|at| at ^ 1).collect();
-    assert_output(&queue(&taken), 0, &["linearizable"]);
-    taken.swap(150, 152);
-    assert_output(&queue(&taken), 1, &["process 2: dequeue"]);
+    // Dequeue each pair in reverse: 1, 0, 3, 2 and so on.
+    let mut order: Vec<usize> = (0..2 * PAIRS).map(|at| at ^ 1).collect();
+    assert_output(&check_dequeue_order(&order), 0, &["linearizable"]);
+    order.swap(150, 152);
+    assert_output(&check_dequeue_order(&order), 1, &["process 2: dequeue"]);
     // One element is lost, and a later one is dequeued.
-    taken.swap(150, 152);
-    taken.remove(7);
-    assert_output(&queue(&taken), 1, &["process 2: dequeue"]);
-    taken.truncate(7);
-    assert_output(&queue(&taken), 0, &[]);
+    order.swap(150, 152);
+    order.remove(7);
+    assert_output(&check_dequeue_order(&order), 1, &["process 2: dequeue"]);
+    order.truncate(7);
+    assert_output(&check_dequeue_order(&order), 0, &[]);
 }
 
 /// Jepsen's set test: many additions, some of unknown outcome, and one final read.
@@ -44,8 +45,8 @@ fn a_long_queue_is_decided_by_its_dequeues() {
 fn the_final_read_of_a_set_resolves_unknown_additions() {
     const ADDED: i64 = 80;
     let numbers: Vec<String> = (0..ADDED).map(|number| number.to_string()).collect();
-    let set = |held: &dyn Fn(i64) -> bool| {
-        let mut entries: Vec<Line> = Vec::new();
+    let check_final_read = |held: &dyn Fn(i64) -> bool| {
+        let mut entries: Vec<Entry> = Vec::new();
         for (process, number) in (0..).zip(&numbers) {
             let kind = if process % 4 == 0 { "ok" } else { "info" };
             entries.push((process, "invoke", "add", number));
@@ -61,14 +62,14 @@ fn the_final_read_of_a_set_resolves_unknown_additions() {
         check(json_lines(&entries), &["--effort", "20000"])
     };
     assert_output(
-        &set(&|at| at % 4 < 2),
+        &check_final_read(&|at| at % 4 < 2),
         0,
         &["21 ok, 0 failed", "linearizable"],
     );
-    assert_output(&set(&|_| true), 0, &[]);
-    assert_output(&set(&|at| at % 4 == 0), 0, &[]);
+    assert_output(&check_final_read(&|_| true), 0, &[]);
+    assert_output(&check_final_read(&|at| at % 4 == 0), 0, &[]);
     assert_output(
-        &set(&|at| at % 4 < 2 && at != 40),
+        &check_final_read(&|at| at % 4 < 2 && at != 40),
         1,
         &["process 40: add 40"],
     );
@@ -78,7 +79,7 @@ fn the_final_read_of_a_set_resolves_unknown_additions() {
 /// number of elements.
 #[test]
 fn a_drain_dequeues_its_listed_elements() {
-    let queue = |rest: &[Line]| {
+    let check_after_enqueues = |rest: &[Entry]| {
         let mut entries = vec![
             (0, "invoke", "enqueue", "1"),
             (0, "ok", "enqueue", "1"),
@@ -92,19 +93,23 @@ fn a_drain_dequeues_its_listed_elements() {
     };
     let drained = |list| [(1, "invoke", "drain", "null"), (1, "ok", "drain", list)];
     assert_output(
-        &queue(&drained("[1, 2, 3]")),
+        &check_after_enqueues(&drained("[1, 2, 3]")),
         0,
         &["checked as a FIFO queue"],
     );
-    assert_output(&queue(&drained("[1]")), 0, &[]);
-    assert_output(&queue(&drained("[]")), 0, &[]);
-    assert_output(&queue(&drained("[2, 1]")), 1, &["process 1: drain → [2,1]"]);
-    assert_output(&queue(&drained("[1, 3]")), 1, &[]);
+    assert_output(&check_after_enqueues(&drained("[1]")), 0, &[]);
+    assert_output(&check_after_enqueues(&drained("[]")), 0, &[]);
+    assert_output(
+        &check_after_enqueues(&drained("[2, 1]")),
+        1,
+        &["process 1: drain → [2,1]"],
+    );
+    assert_output(&check_after_enqueues(&drained("[1, 3]")), 1, &[]);
     let codes_with_dequeue = |list, next: &'static str| {
-        let [call, ret] = drained(list);
-        let more = [(2, "invoke", "dequeue", "null"), (2, "ok", "dequeue", next)];
-        let after = queue(&[call, ret, more[0], more[1]]);
-        let within = queue(&[call, more[0], more[1], ret]);
+        let [invocation, completion] = drained(list);
+        let dequeue = [(2, "invoke", "dequeue", "null"), (2, "ok", "dequeue", next)];
+        let after = check_after_enqueues(&[invocation, completion, dequeue[0], dequeue[1]]);
+        let within = check_after_enqueues(&[invocation, dequeue[0], dequeue[1], completion]);
         (after.code, within.code)
     };
     assert_eq!(codes_with_dequeue("[1, 2]", "3"), (0, 0));
@@ -118,8 +123,8 @@ fn a_drain_dequeues_its_listed_elements() {
         (1, 0),
         "1 must be dequeued before the drain's elements"
     );
-    let crashed = |kind, next: &'static str| {
-        queue(&[
+    let code_after_unfinished_drain = |kind, next: &'static str| {
+        check_after_enqueues(&[
             (1, "invoke", "drain", "null"),
             (1, kind, "drain", "null"),
             (2, "invoke", "dequeue", "null"),
@@ -128,11 +133,14 @@ fn a_drain_dequeues_its_listed_elements() {
         .code
     };
     assert_eq!(
-        ["1", "2", "3", "null"].map(|next| crashed("info", next)),
+        ["1", "2", "3", "null"].map(|next| code_after_unfinished_drain("info", next)),
         [0; 4]
     );
-    assert_eq!(["1", "3"].map(|next| crashed("fail", next)), [0, 1]);
-    let ran = queue(&drained("7"));
+    assert_eq!(
+        ["1", "3"].map(|next| code_after_unfinished_drain("fail", next)),
+        [0, 1]
+    );
+    let ran = check_after_enqueues(&drained("7"));
     assert_eq!(ran.code, 2);
     assert!(
         ran.err
@@ -145,22 +153,23 @@ fn a_drain_dequeues_its_listed_elements() {
 /// A drain that stops early is linearizable, but the output notes the elements that it left.
 #[test]
 fn elements_left_by_a_drain_are_noted() {
-    let put = |element| {
+    let enqueue = |element| {
         [
             (0, "invoke", "enqueue", element),
             (0, "ok", "enqueue", element),
         ]
     };
     let drained = |list| [(1, "invoke", "drain", "null"), (1, "ok", "drain", list)];
-    let taken = |kind, element| {
+    let dequeue = |kind, element| {
         [
             (2, "invoke", "dequeue", "null"),
             (2, kind, "dequeue", element),
         ]
     };
-    let run =
-        |steps: &[[Line<'static>; 2]], more: &[&str]| check(json_lines(&steps.concat()), more);
-    let note = |steps: &[[Line<'static>; 2]]| {
+    let run = |steps: &[[Entry<'static>; 2]], options: &[&str]| {
+        check(json_lines(&steps.concat()), options)
+    };
+    let note = |steps: &[[Entry<'static>; 2]]| {
         let ran = run(steps, &[]);
         assert_output(&ran, 0, &["linearizable: an order"]);
         ran.out.lines().find_map(|line| {
@@ -168,8 +177,8 @@ fn elements_left_by_a_drain_are_noted() {
             Some(note.to_owned())
         })
     };
-    let enqueues = [put("1"), put("2"), put("3")];
-    let after_enqueues = |rest: &[[Line<'static>; 2]]| [&enqueues[..], rest].concat();
+    let enqueues = [enqueue("1"), enqueue("2"), enqueue("3")];
+    let after_enqueues = |rest: &[[Entry<'static>; 2]]| [&enqueues[..], rest].concat();
     assert_eq!(note(&after_enqueues(&[drained("[1, 2, 3]")])), None);
     assert_eq!(
         note(&after_enqueues(&[drained("[1]")])).as_deref(),
@@ -178,23 +187,24 @@ fn elements_left_by_a_drain_are_noted() {
              completed. This is data loss if the drain emptied the queue"
         )
     );
-    let none = note(&after_enqueues(&[drained("[]")])).expect("a note lists all three elements");
+    let empty_drain_note =
+        note(&after_enqueues(&[drained("[]")])).expect("a note lists all three elements");
     assert!(
-        none.starts_with("3 acknowledged elements were never dequeued (1, 2, 3), "),
-        "{none}"
+        empty_drain_note.starts_with("3 acknowledged elements were never dequeued (1, 2, 3), "),
+        "{empty_drain_note}"
     );
     // Another process may dequeue the remaining elements before or after the drain. Elements
     // enqueued after the drain are not counted.
     assert_eq!(
         note(&after_enqueues(&[
-            taken("ok", "1"),
+            dequeue("ok", "1"),
             drained("[2]"),
-            taken("ok", "3")
+            dequeue("ok", "3")
         ])),
         None
     );
     assert_eq!(
-        note(&after_enqueues(&[drained("[1, 2, 3]"), put("4")])),
+        note(&after_enqueues(&[drained("[1, 2, 3]"), enqueue("4")])),
         None
     );
     // An unacknowledged element is not reported as missing.
@@ -207,7 +217,10 @@ fn elements_left_by_a_drain_are_noted() {
         None
     );
     // A dequeue of unknown outcome may have taken the element.
-    let uncertain_note = note(&after_enqueues(&[taken("info", "null"), drained("[1, 2]")]));
+    let uncertain_note = note(&after_enqueues(&[
+        dequeue("info", "null"),
+        drained("[1, 2]"),
+    ]));
     let uncertain_note = uncertain_note.expect("a note reports the missing element 3");
     assert!(
         uncertain_note.starts_with("1 acknowledged element was never dequeued (3), ")
@@ -218,11 +231,12 @@ fn elements_left_by_a_drain_are_noted() {
     );
     // An element that is enqueued twice and dequeued once counts as one missing element. Without a
     // completed drain there is no note.
-    let twice = note(&[put("5"), put("5"), drained("[5]")]).expect("a note reports one element");
+    let twice =
+        note(&[enqueue("5"), enqueue("5"), drained("[5]")]).expect("a note reports one element");
     assert!(twice.starts_with("1 acknowledged element was"), "{twice}");
     let crashed = [(1, "invoke", "drain", "null"), (1, "info", "drain", "null")];
     assert_eq!(note(&after_enqueues(&[crashed])), None);
-    assert_eq!(note(&after_enqueues(&[taken("ok", "1")])), None);
+    assert_eq!(note(&after_enqueues(&[dequeue("ok", "1")])), None);
 
     let json = run(&after_enqueues(&[drained("[1]")]), &["--json"]);
     let json: Value = serde_json::from_str(&json.out).expect("the text is valid JSON");

@@ -18,17 +18,17 @@ fn with_colons() -> String {
 #[test]
 fn keywords_may_have_kept_their_colons() {
     let history = with_colons();
-    let names = history.replace("\":process\"", "\"process\"");
-    let names = names.replace("\":type\"", "\"type\"");
-    let names = names.replace("\":f\"", "\"f\"");
-    let names = names.replace("\":value\"", "\"value\"");
+    let colons_in_values = history.replace("\":process\"", "\"process\"");
+    let colons_in_values = colons_in_values.replace("\":type\"", "\"type\"");
+    let colons_in_values = colons_in_values.replace("\":f\"", "\"f\"");
+    let colons_in_values = colons_in_values.replace("\":value\"", "\"value\"");
     let vectors = "[0, \":invoke\", \":write\", 1]\n[0, \":ok\", \":write\", 1]\n\
         [1, \":invoke\", \":read\", null]\n[1, \":ok\", \":read\", null]\n";
     let transactions = "{\"process\": 0, \"type\": \":invoke\", \"f\": \":txn\", \"value\": [[\":w\", \"x\", 1]]}\n\
         {\"process\": 0, \"type\": \":ok\", \"f\": \":txn\", \"value\": [[\":w\", \"x\", 1]]}\n\
         {\"process\": 0, \"type\": \":invoke\", \"f\": \":txn\", \"value\": [[\":r\", \"x\", null]]}\n\
         {\"process\": 0, \"type\": \":ok\", \"f\": \":txn\", \"value\": [[\":r\", \"x\", 2]]}\n";
-    for text in [&history, &names, vectors, transactions] {
+    for text in [&history, &colons_in_values, vectors, transactions] {
         assert_output(
             &check(text, &[]),
             1,
@@ -105,7 +105,7 @@ fn json_lines_may_have_fences_and_comments() {
     ] {
         let lines = text.trim_end();
         let assert_accepted = |text: &str| {
-            let history = super::history(text);
+            let history = super::write_history(text);
             let path = history.path.to_str().expect("a valid string");
             let ran = zabsim_tests::zabsim([command, path]);
             assert_eq!((ran.code, &*ran.err), (0, ""), "{text}");
@@ -133,18 +133,18 @@ fn unsupported_archives_are_identified() {
 /// Releasing another process's lock is illegal unless the model is `ownerless-mutex`.
 #[test]
 fn a_lock_may_have_no_owner() {
-    let history = |by: u8, again: &str| {
+    let history = |releaser: u8, more_entries: &str| {
         format!(
             "[0 :invoke :acquire nil]\n[0 :ok :acquire nil]\n\
-             [{by} :invoke :release nil]\n[{by} :ok :release nil]\n\
-             [2 :invoke :acquire nil]\n[2 :ok :acquire nil]\n{again}"
+             [{releaser} :invoke :release nil]\n[{releaser} :ok :release nil]\n\
+             [2 :invoke :acquire nil]\n[2 :ok :acquire nil]\n{more_entries}"
         )
     };
     let ownerless = ["--model", "ownerless-mutex"];
     assert_output(&check(history(0, ""), &[]), 0, &["checked as a mutex"]);
-    for more in [&[][..], &["--model", "mutex"]] {
+    for options in [&[][..], &["--model", "mutex"]] {
         assert_output(
-            &check(history(1, ""), more),
+            &check(history(1, ""), options),
             1,
             &[
                 "process 1 released the lock, but process 0 held it",
@@ -158,22 +158,22 @@ fn a_lock_may_have_no_owner() {
         0,
         &["checked as a mutex that any process may release"],
     );
-    let twice = "[1 :invoke :acquire nil]\n[1 :ok :acquire nil]\n";
-    let ran = check(history(1, twice), &ownerless);
+    let second_acquire = "[1 :invoke :acquire nil]\n[1 :ok :acquire nil]\n";
+    let ran = check(history(1, second_acquire), &ownerless);
     assert_output(&ran, 1, &["acquired twice, by process 2 and by process 1"]);
-    let free = "[1 :invoke :release nil]\n[1 :ok :release nil]\n";
-    let ran = check(free, &ownerless);
+    let release_only = "[1 :invoke :release nil]\n[1 :ok :release nil]\n";
+    let ran = check(release_only, &ownerless);
     assert_output(
         &ran,
         1,
         &["process 1 released the lock before any process acquired it"],
     );
     // Fencing tokens must increase, regardless of which process releases the lock.
-    let tokens = |last: u8| {
+    let with_last_token = |last: u8| {
         let history = history(1, "").replace(":ok :acquire nil", ":ok :acquire 5");
         let at = history.rfind('5').expect("a token");
         format!("{}{last}{}", &history[..at], &history[at + 1..])
     };
-    assert_eq!(check(tokens(6), &ownerless).code, 0);
-    assert_eq!(check(tokens(4), &ownerless).code, 1);
+    assert_eq!(check(with_last_token(6), &ownerless).code, 0);
+    assert_eq!(check(with_last_token(4), &ownerless).code, 1);
 }

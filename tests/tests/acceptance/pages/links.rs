@@ -4,7 +4,7 @@ use super::texts::{HELP, MANUAL, ROOT, Text, load};
 use std::path::Path;
 
 /// Texts to check in addition to the manual. See [`load`] for the syntax.
-const COVERED: &[&str] = &[
+const OTHER_TEXTS: &[&str] = &[
     HELP,
     "model/**.md",
     "sim/**.md",
@@ -65,7 +65,7 @@ fn resolves(page: &str, link: &str) -> bool {
 }
 
 /// Returns each link in `text`, and whether it resolves.
-fn check(text: &Text) -> Vec<(&str, bool)> {
+fn check_links(text: &Text) -> Vec<(&str, bool)> {
     let (page, links) = match text.is_markdown() {
         true => (text.name.as_str(), markdown_links(text)),
         // Help and output name pages relative to the repository root, as the README does.
@@ -78,8 +78,8 @@ fn check(text: &Text) -> Vec<(&str, bool)> {
 #[test]
 fn links_and_anchors_resolve() {
     let (mut count, mut broken) = (0, Vec::new());
-    for text in load(&[MANUAL, COVERED].concat()) {
-        for (link, is_valid) in check(&text) {
+    for text in load(&[MANUAL, OTHER_TEXTS].concat()) {
+        for (link, is_valid) in check_links(&text) {
             count += 1;
             if !is_valid {
                 broken.push(format!("{}: broken link {link}", text.name));
@@ -107,7 +107,7 @@ fn broken_markdown_links_are_found() {
         ("../README.md#missing", false),
         ("../../sim#heading", false),
     ];
-    assert_eq!(check(&page), expected);
+    assert_eq!(check_links(&page), expected);
 }
 
 #[test]
@@ -121,5 +121,5 @@ fn broken_references_in_output_are_found() {
         ("docs/missing.md", false),
         ("docs/README.md#missing", false),
     ];
-    assert_eq!(check(&output), expected);
+    assert_eq!(check_links(&output), expected);
 }

@@ -5,7 +5,7 @@ use super::texts::{HELP, MANUAL, Text, load};
 use std::collections::BTreeMap;
 
 /// Texts to check in addition to the manual. See [`load`] for the syntax.
-const COVERED: &[&str] = &[
+const OTHER_TEXTS: &[&str] = &[
     "model/**.md",
     "sim/**.md",
     "tests/**.md",
@@ -23,7 +23,7 @@ const EXEMPT_PATHS: &[&str] = &["tests/data/released", "/stored"];
 /// Changing either would change recorded runs.
 const FROZEN_LITERALS: [&str; 2] = ["anew", "foreign server"];
 
-const LIST: &str = include_str!("../../../data/retired-phrases.txt");
+const RETIRED_PHRASES: &str = include_str!("../../../data/retired-phrases.txt");
 
 /// Splits text into lowercase words. Punctuation is a word of its own, so that a phrase does not
 /// match across sentences. Identifiers such as `client_cut` and `on-call` stay whole.
@@ -41,7 +41,7 @@ fn words(text: &str) -> Vec<String> {
 
 /// Returns each retired phrase with its replacement.
 fn retired() -> Vec<(&'static str, &'static str)> {
-    let entries = LIST.lines();
+    let entries = RETIRED_PHRASES.lines();
     let entries = entries.filter(|line| !line.is_empty() && !line.starts_with('#'));
     entries
         .map(|line| line.split_once(" => ").expect("PHRASE => REPLACEMENT"))
@@ -80,7 +80,7 @@ fn findings(text: &Text) -> Vec<String> {
 
 #[test]
 fn retired_phrases_are_not_used() {
-    let mut texts = load(&[MANUAL, COVERED].concat());
+    let mut texts = load(&[MANUAL, OTHER_TEXTS].concat());
     texts.retain(|text| !EXEMPT_PATHS.iter().any(|part| text.name.contains(part)));
     let found: Vec<String> = texts.iter().flat_map(findings).collect();
     assert!(found.is_empty(), "{}", found.join("\n"));

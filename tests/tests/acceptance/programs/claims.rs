@@ -1,7 +1,7 @@
 //! Tests how the claims of programs end, and claims that are never made. A program makes a claim by
 //! printing a line that shows that it holds a resource.
 
-use super::{run, text};
+use super::{path_str, run};
 use zabsim_tests::{Ran, zabsim};
 
 /// Runs two programs that claim the same resource. The first claims it immediately, with the
@@ -25,9 +25,9 @@ fn run_takeover(seconds: u32, claim_options: &str) -> Ran {
         "#
     );
     let saved = temp.path().join("saved");
-    let ran = run(temp.path(), &programs, &["--out", text(&saved)]);
+    let ran = run(temp.path(), &programs, &["--out", path_str(&saved)]);
     for command in ["replay", "explain"].into_iter().filter(|_| ran.code == 0) {
-        let again = zabsim([command, text(&saved)]);
+        let again = zabsim([command, path_str(&saved)]);
         assert_eq!((again.code, again.err.as_str()), (0, ""), "{again:?}");
     }
     ran

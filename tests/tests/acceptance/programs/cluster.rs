@@ -1,17 +1,17 @@
 //! Tests the network between the simulated hosts of programs, the hosts' disks, and the faults of
 //! both.
 
-use super::{run, text};
+use super::{path_str, run};
 use std::fs;
 use zabsim_tests::zabsim;
 use zabsim_types::run::RunReport;
 
-/// The result of running a scenario whose saved run could be replayed, explained and reported.
+/// The result of running a scenario.
 pub(super) struct Outcome {
     /// The exit code of `zabsim run`.
     pub(super) code: i32,
     /// The stdout of `zabsim run -v`.
-    pub(super) text: String,
+    pub(super) stdout: String,
     /// The contents of the saved `run.json`.
     pub(super) report: RunReport,
 }
@@ -21,10 +21,10 @@ impl Outcome {
     pub(super) fn of(scenario: &str) -> Outcome {
         let temp = tempfile::tempdir().unwrap();
         let saved = temp.path().join("saved");
-        let ran = run(temp.path(), scenario, &["-v", "--out", text(&saved)]);
+        let ran = run(temp.path(), scenario, &["-v", "--out", path_str(&saved)]);
         assert_eq!(ran.err, "");
         for command in ["replay", "explain", "report"] {
-            let again = zabsim([command, text(&saved)]);
+            let again = zabsim([command, path_str(&saved)]);
             assert_eq!(
                 (again.code, &*again.err),
                 (0, ""),
@@ -35,7 +35,7 @@ impl Outcome {
         let report = serde_json::from_slice(&fs::read(saved.join("run.json")).unwrap()).unwrap();
         Outcome {
             code: ran.code.into(),
-            text: ran.out,
+            stdout: ran.out,
             report,
         }
     }
@@ -43,7 +43,7 @@ impl Outcome {
     /// Like [`Outcome::of`], but also asserts exit code 0.
     pub(super) fn passing(scenario: &str) -> Outcome {
         let outcome = Outcome::of(scenario);
-        assert_eq!(outcome.code, 0, "{}", outcome.text);
+        assert_eq!(outcome.code, 0, "{}", outcome.stdout);
         outcome
     }
 
@@ -72,12 +72,11 @@ pub(super) fn python(name: &str, keys: &str, script: &str) -> String {
     format!("[[program]]\nname = '{name}'\nrun = ['python3', '-BSc', '''{script}''']\n{keys}\n")
 }
 
-/// Returns a `[[fault]]` table. If `duration` is empty, the table has no `for`.
-pub(super) fn fault(at: &str, action: &str, duration: &str) -> String {
-    let duration = if duration.is_empty() {
-        String::new()
-    } else {
-        format!("for = '{duration}'")
+/// Returns a `[[fault]]` table. `duration` is the value of its optional key `for`.
+pub(super) fn fault(at: &str, action: &str, duration: Option<&str>) -> String {
+    let duration = match duration {
+        Some(duration) => format!("for = '{duration}'"),
+        None => String::new(),
     };
     format!("[[fault]]\nat = '{at}'\ndo = {{ {action} }}\n{duration}\n")
 }
@@ -148,7 +147,10 @@ for _ in range(2):
         ("client_cut = 'all'", "web - -"),
         ("new_address = 'web'", "- s1 s2"),
     ] {
-        let outcome = Outcome::passing(&format!("{programs}{}", fault("1s", action, "2500ms")));
+        let outcome = Outcome::passing(&format!(
+            "{programs}{}",
+            fault("1s", action, Some("2500ms"))
+        ));
         assert_eq!(
             outcome.printed("caller"),
             format!("{reached}|web s1 s2"),
@@ -169,18 +171,23 @@ try: result = c.recv(1)
 except OSError as error: result = type(error).__name__
 print(round(time.time() - start), result)",
         );
+    // `caller` prints how many seconds its `recv` blocked, and the result of the `recv`.
     for (action, duration, seen) in [
-        ("crash = 'web', unsynced = 'kept'", "8s", "1 b''"),
-        ("reset = { between = 'web' }", "", "1 ConnectionResetError"),
-        ("pause = 'web'", "8s", ""),
-        ("crash = 'web'", "8s", "5 TimeoutError"),
-        ("crash = 'web'", "1s", "3 ConnectionResetError"),
+        ("crash = 'web', unsynced = 'kept'", Some("8s"), "1 b''"),
+        (
+            "reset = { between = 'web' }",
+            None,
+            "1 ConnectionResetError",
+        ),
+        ("pause = 'web'", Some("8s"), ""),
+        ("crash = 'web'", Some("8s"), "5 TimeoutError"),
+        ("crash = 'web'", Some("1s"), "3 ConnectionResetError"),
     ] {
         let outcome = Outcome::passing(&format!(
             "servers = 0\n{programs}{}",
             fault("1s", action, duration)
         ));
-        assert_eq!(outcome.printed("caller"), seen, "{action} for {duration}");
+        assert_eq!(outcome.printed("caller"), seen, "{action} for {duration:?}");
     }
 }
 
@@ -200,8 +207,16 @@ for _ in range(3):
         while s.recv(99): replies += 1
     except OSError: print(replies)",
     );
-    let lose = fault("1s", "datagram_loss = { lost_per_mille = 1000 }", "2s");
-    let repeat = fault("3s", "datagram_loss = { repeated_per_mille = 1000 }", "2s");
+    let lose = fault(
+        "1s",
+        "datagram_loss = { lost_per_mille = 1000 }",
+        Some("2s"),
+    );
+    let repeat = fault(
+        "3s",
+        "datagram_loss = { repeated_per_mille = 1000 }",
+        Some("2s"),
+    );
     let outcome = Outcome::passing(&format!("servers = 0\n{echo}{caller}{lose}{repeat}"));
     assert_eq!(outcome.printed("caller"), "1|0|4");
 }
@@ -223,7 +238,7 @@ fn only_a_power_loss_drops_unsynced_writes() {
         "setup = ['sh', '-c', 'echo new >log; echo setup >>shared/log']\nvolumes = ['shared']";
     let script = "echo $(cat log shared/*); echo synced >>log; sync log
 echo cached >>log; echo shared >shared/more; sleep 99";
-    for (action, after) in [
+    for (action, after_restart) in [
         (
             "crash = 'store', unsynced = 'kept'",
             "new synced cached setup shared",
@@ -234,10 +249,11 @@ echo cached >>log; echo shared >shared/more; sleep 99";
         ),
         ("wipe = 'store'", "new setup setup shared"),
     ] {
-        let outcome = Outcome::passing(&(shell("store", keys, script) + &fault("1s", action, "")));
+        let outcome =
+            Outcome::passing(&(shell("store", keys, script) + &fault("1s", action, None)));
         assert_eq!(
             outcome.printed("store"),
-            format!("new setup|{after}"),
+            format!("new setup|{after_restart}"),
             "{action}"
         );
     }
@@ -258,11 +274,21 @@ print(time.gmtime().tm_hour)",
     // The program prints each write's duration or errno (28 is ENOSPC, 5 is EIO), and then the
     // hour. `ends_s` is the virtual time in seconds at which the program ends.
     for (action, duration, printed, ends_s) in [
-        ("slow_disk = 'store', extra = '1s'", "4s", "1.1|0.0|0", 7),
-        ("disk_full = 'store'", "4s", "28|0.0|0", 6),
-        ("fsync_error = 'store'", "", "5|0.0|0", 6),
-        ("clock_jump = 'all', by = '1h'", "", "0.0|0.0|1", 6),
-        ("clock_drift = 'store', ppm = -500000", "4s", "0.0|0.0|0", 8),
+        (
+            "slow_disk = 'store', extra = '1s'",
+            Some("4s"),
+            "1.1|0.0|0",
+            7,
+        ),
+        ("disk_full = 'store'", Some("4s"), "28|0.0|0", 6),
+        ("fsync_error = 'store'", None, "5|0.0|0", 6),
+        ("clock_jump = 'all', by = '1h'", None, "0.0|0.0|1", 6),
+        (
+            "clock_drift = 'store', ppm = -500000",
+            Some("4s"),
+            "0.0|0.0|0",
+            8,
+        ),
     ] {
         let outcome = Outcome::passing(&format!(
             "servers = 0\n{store}{}",
@@ -296,7 +322,7 @@ fn targets_select_holders_and_spare_protected_hosts() {
     ] {
         let outcome = Outcome::passing(&format!(
             "{programs}{}",
-            fault("2s", &format!("pause = {target}"), "1s")
+            fault("2s", &format!("pause = {target}"), Some("1s"))
         ));
         assert_eq!(outcome.report.faults[0].what, paused);
     }
@@ -310,12 +336,12 @@ fn a_port_that_always_refuses_causes_a_warning() {
         "",
         "time.sleep(1); s = create_server(('', 80)); time.sleep(99)",
     );
-    let text = Outcome::passing(&(web + &shell("caller", "", script))).text;
+    let stdout = Outcome::passing(&(web + &shell("caller", "", script))).stdout;
     assert!(
-        text.contains("caller: every connection to web:81 was refused (2 in all)"),
-        "{text}"
+        stdout.contains("caller: every connection to web:81 was refused (2 in all)"),
+        "{stdout}"
     );
-    assert!(!text.contains("web:80 was refused"), "{text}");
+    assert!(!stdout.contains("web:80 was refused"), "{stdout}");
 }
 
 #[test]
@@ -326,8 +352,12 @@ fn a_clamped_session_timeout_causes_a_warning() {
             "import struct; c = create_connection(('s1', 2181))
 c.send(struct.pack('>iiqiqi17x', 45, 0, 0, {timeout_ms}, 0, 16)); c.recv(99)"
         );
-        let text = Outcome::passing(&python("caller", "", &script)).text;
-        assert_eq!(text.contains("was clamped to 10s"), is_clamped, "{text}");
+        let stdout = Outcome::passing(&python("caller", "", &script)).stdout;
+        assert_eq!(
+            stdout.contains("was clamped to 10s"),
+            is_clamped,
+            "{stdout}"
+        );
     }
 }
 
@@ -345,10 +375,19 @@ fn a_random_failure_shrinks_to_one_power_loss() {
     .unwrap();
     let mut runs = (1..=20).map(|seed: u32| (seed.to_string(), temp.path().join(seed.to_string())));
     let failed = runs.find(|(seed, saved)| {
-        zabsim(["run", text(&file), "--seed", seed, "--out", text(saved)]).code == 5
+        zabsim([
+            "run",
+            path_str(&file),
+            "--seed",
+            seed,
+            "--out",
+            path_str(saved),
+        ])
+        .code
+            == 5
     });
     let (_, saved) = failed.expect("a seed loses the data");
-    let shrunk = zabsim(["shrink", text(&saved)]);
+    let shrunk = zabsim(["shrink", path_str(&saved)]);
     assert_eq!(shrunk.code, 0, "{shrunk:?}");
     let minimal = fs::read_to_string(saved.join("minimal.toml")).unwrap();
     assert_eq!(minimal.matches("[[fault]]").count(), 1, "{minimal}");
@@ -365,7 +404,7 @@ fn a_sender_blocked_on_the_window_notices_a_reboot() {
 except ConnectionError: print('broken')",
     );
     let scenario =
-        web("c = s.accept(); time.sleep(99)") + &caller + &fault("1s", "crash = 'web'", "1s");
+        web("c = s.accept(); time.sleep(99)") + &caller + &fault("1s", "crash = 'web'", Some("1s"));
     assert_eq!(Outcome::passing(&scenario).printed("caller"), "broken");
 }
 
@@ -374,7 +413,7 @@ fn a_power_loss_restores_removed_directories_and_spares_volumes() {
     let keys = "files = { 'cur/f' = 'old', 'new/f' = 'new' }\nvolumes = ['shared']";
     let script = "cat cur/f new/f shared/f; echo; mv cur old; mv new cur; rm -r old
 printf kept >shared/f; sleep 99";
-    let crash = fault("1s", "crash = 'store', unsynced = 'lost'", "");
+    let crash = fault("1s", "crash = 'store', unsynced = 'lost'", None);
     assert_eq!(
         Outcome::passing(&(shell("store", keys, script) + &crash)).printed("store"),
         "oldnew|oldnewkept"

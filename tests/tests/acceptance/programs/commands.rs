@@ -5,15 +5,15 @@
     reason = "the environment is what is tested"
 )]
 
-use super::{run, text};
+use super::{path_str, run};
 use std::path::Path;
 use std::process::Command;
 use std::{env, fs};
 use zabsim_tests::zabsim;
 
-/// Writes an executable file. A child process does the writing. Otherwise a concurrent test could
-/// fork while this process has the file open, and executing the file would fail with ETXTBSY.
-fn script(path: &Path, contents: &str) {
+/// Writes the file from a child process. Otherwise a concurrent test could fork while this process
+/// has the file open, and executing the file would fail with ETXTBSY.
+fn write_executable(path: &Path, contents: &str) {
     fs::create_dir_all(path.parent().expect("the path has a parent"))
         .expect("the directory is writable");
     let written = Command::new("sh")
@@ -21,7 +21,7 @@ fn script(path: &Path, contents: &str) {
             "-c",
             r#"printf %s "$2" >"$1" && chmod +x "$1""#,
             "sh",
-            text(path),
+            path_str(path),
             contents,
         ])
         .status();
@@ -68,7 +68,7 @@ fn races_on_real_files_and_writes_to_the_real_tmp_cause_warnings() {
         ("{here}/{name}", false, false),
         ("{here}/log", true, false),
         (
-            format!("{}/{{name}}", text(other.path())).as_str(),
+            format!("{}/{{name}}", path_str(other.path())).as_str(),
             false,
             true,
         ),
@@ -117,7 +117,7 @@ fn project() -> tempfile::TempDir {
         let tool = temp
             .path()
             .join(format!(".pyenv/versions/{version}/bin/tool"));
-        script(
+        write_executable(
             &tool,
             &format!("#!/bin/sh\necho $1 {version} $JAVA_HOME$SECRET.\n"),
         );
@@ -159,12 +159,12 @@ fn the_users_path_is_used_recorded_and_reused_by_replay() {
 #[test]
 fn pyenv_selects_its_version_in_the_users_directory() {
     let temp = project();
-    script(
+    write_executable(
         &temp.path().join(".pyenv/shims/tool"),
         "#!/bin/sh\nexit 9\n",
     );
     let pyenv = "#!/bin/sh\nread version <.python-version\necho $PYENV_ROOT/versions/$version\n";
-    script(&temp.path().join(".pyenv/bin/pyenv"), pyenv);
+    write_executable(&temp.path().join(".pyenv/bin/pyenv"), pyenv);
     for version in ["old", "new"] {
         fs::write(temp.path().join(".python-version"), format!("{version}\n"))
             .expect("the directory is writable");
@@ -185,7 +185,7 @@ fn real_servers_use_the_java_of_the_path_or_else_of_java_home() {
     let temp = project();
     for jdk in ["first", "home"] {
         let java = format!("#!/bin/sh\necho this is the {jdk} java\nexit 1\n");
-        script(&temp.path().join(jdk).join("bin/java"), &java);
+        write_executable(&temp.path().join(jdk).join("bin/java"), &java);
     }
     fs::write(temp.path().join("zookeeper.jar"), "").expect("the directory is writable");
     let scenario = "name = 'real'\nservers = 1\nduration = '1s'\n";
@@ -194,7 +194,7 @@ fn real_servers_use_the_java_of_the_path_or_else_of_java_home() {
         let variables = [
             ("PATH", path),
             ("JAVA_HOME", "home"),
-            ("TMPDIR", text(temp.path())),
+            ("TMPDIR", path_str(temp.path())),
         ];
         let (_, out) = zabsim_with(
             temp.path(),
@@ -211,9 +211,9 @@ fn a_setup_error_exits_with_2_before_any_run() {
     let [plain, broken, unknown] =
         ["plain", "broken", "unknown"].map(|name| temp.path().join(name));
     fs::write(&plain, "").expect("the directory is writable");
-    script(&broken, "#!/no/such/shell\n");
-    script(&unknown, "#!/usr/bin/env no-such-interpreter\n");
-    for (keys, why) in [
+    write_executable(&broken, "#!/no/such/shell\n");
+    write_executable(&unknown, "#!/usr/bin/env no-such-interpreter\n");
+    for (keys, reason) in [
         (
             "run = ['no-such-program']".to_string(),
             "\"no-such-program\" is not found on PATH",
@@ -222,13 +222,13 @@ fn a_setup_error_exits_with_2_before_any_run() {
             "run = ['./no-such-file']".to_string(),
             "no-such-file is not found",
         ),
-        (format!("run = [{:?}]", text(&plain)), "chmod +x"),
+        (format!("run = [{:?}]", path_str(&plain)), "chmod +x"),
         (
-            format!("run = [{:?}]", text(&broken)),
+            format!("run = [{:?}]", path_str(&broken)),
             "/no/such/shell is not found",
         ),
         (
-            format!("run = [{:?}]", text(&unknown)),
+            format!("run = [{:?}]", path_str(&unknown)),
             "no-such-interpreter",
         ),
         (
@@ -251,7 +251,7 @@ fn a_setup_error_exits_with_2_before_any_run() {
         );
         assert_eq!((ran.code, ran.out.as_str()), (2, ""), "{keys}: {ran:?}");
         assert!(
-            ran.err.contains(why) && ran.err.contains("hint: "),
+            ran.err.contains(reason) && ran.err.contains("hint: "),
             "{keys}: {ran:?}"
         );
     }

@@ -1,9 +1,10 @@
-//! Tests that a hint (a warning about a likely misuse of ZooKeeper) fails the run if its level is
-//! `error`, both on the command line and in the Rust API. `sim/tests/ensemble/hints.rs` tests the
-//! detectors, and `cargo xtask hints` tests campaigns.
+//! Tests that a hint of level `error` fails the run, both on the command line and in the Rust API.
+//! A *hint* is a warning about a likely misuse of ZooKeeper.
+//!
+//! `sim/tests/ensemble/hints.rs` tests the detectors, and `cargo xtask hints` tests campaigns.
 
 use super::client::Client;
-use super::{run, text};
+use super::{path_str, run};
 use std::time::Duration;
 use std::{env, panic, thread};
 use zabsim::plan::{Hint, HintLevel};
@@ -30,11 +31,11 @@ fn register_once() {
 fn register_once_command() -> [String; 4] {
     let executable = env::current_exe().expect("the test executable has a path");
     let test = "programs::hints::register_once";
-    [text(&executable), test, "--exact", "--ignored"].map(String::from)
+    [path_str(&executable), test, "--exact", "--ignored"].map(String::from)
 }
 
 #[test]
-fn an_error_fails_a_run_and_survives_shrinking() {
+fn a_hint_of_level_error_fails_a_run_and_survives_shrinking() {
     let temp = tempfile::tempdir().expect("a temporary directory");
     let saved = temp.path().join("saved");
     let program = format!(
@@ -48,11 +49,11 @@ fn an_error_fails_a_run_and_survives_shrinking() {
     let failed = run(
         temp.path(),
         &(program + "hints = 'error'\n"),
-        &["--out", text(&saved)],
+        &["--out", path_str(&saved)],
     );
     assert!(failed.code == 1 && failed.out.contains(link), "{failed:?}");
-    assert_eq!(zabsim(["replay", text(&saved)]).code, 0);
-    let shrunk = zabsim(["shrink", text(&saved)]);
+    assert_eq!(zabsim(["replay", path_str(&saved)]).code, 0);
+    let shrunk = zabsim(["shrink", path_str(&saved)]);
     assert!(
         shrunk.code == 0 && shrunk.out.contains("lost-ephemeral"),
         "{shrunk:?}"
@@ -60,7 +61,7 @@ fn an_error_fails_a_run_and_survives_shrinking() {
 }
 
 #[test]
-fn an_error_fails_a_rust_test() {
+fn a_hint_of_level_error_fails_a_rust_test() {
     let run_at = |level| {
         let programs = zabsim::programs()
             .faults("calm", Duration::from_secs(5))

@@ -1,6 +1,6 @@
 //! Tests `zabsim init`, which writes a starter scenario for a given command.
 
-use super::text;
+use super::path_str;
 use std::fs;
 use zabsim_tests::zabsim;
 
@@ -12,7 +12,7 @@ fn the_starter_scenario_runs_and_is_not_overwritten() {
     let init = [
         "init",
         "--out",
-        text(&file),
+        path_str(&file),
         "--env",
         "ROLE=leader",
         "--",
@@ -26,14 +26,14 @@ fn the_starter_scenario_runs_and_is_not_overwritten() {
         starter.contains("\nservers = 0\n") && starter.contains("\nkind = \"service\"\n"),
         "{starter}"
     );
-    assert_eq!(zabsim(["run", text(&file)]).code, 0);
+    assert_eq!(zabsim(["run", path_str(&file)]).code, 0);
 
     let edited = starter
         .replace("# copies", "copies")
         .replace("# claims", "claims");
     fs::write(&file, edited).expect("the directory is writable");
     assert_eq!(zabsim(init).code, 2);
-    let ran = zabsim(["run", text(&file)]);
+    let ran = zabsim(["run", path_str(&file)]);
     assert!(ran.out.contains("Violation  one-holder"), "{ran:?}");
 }
 
@@ -42,13 +42,13 @@ fn a_failure_is_reported_and_its_output_stays_in_comments() {
     let temp = tempfile::tempdir().expect("a temporary directory");
     let file = temp.path().join("starter.toml");
     let script = r"printf 'no config\r\033[2Jservers = x\n'; exit 3";
-    let ran = zabsim(["init", "--out", text(&file), "--", "sh", "-c", script]);
+    let ran = zabsim(["init", "--out", path_str(&file), "--", "sh", "-c", script]);
     assert!(
         ran.code == 5 && ran.out.contains("printed: no config"),
         "{ran:?}"
     );
     assert!(!ran.out.contains(['\r', '\x1b']));
-    assert_eq!(zabsim(["run", text(&file)]).code, 5);
+    assert_eq!(zabsim(["run", path_str(&file)]).code, 5);
 }
 
 #[test]
@@ -58,13 +58,13 @@ fn quotes_and_braces_reach_the_program_unchanged() {
     let arguments = ["{print}", "/{id}/${id}/{x}", r#"{"it's":1}"#, "{name}"];
     let init = zabsim(
         [
-            &["init", "--out", text(&file), "--", "echo"],
+            &["init", "--out", path_str(&file), "--", "echo"],
             &arguments[..],
         ]
         .concat(),
     );
     assert_eq!(init.code, 0, "{init:?}");
-    let ran = zabsim(["run", text(&file), "-v"]);
+    let ran = zabsim(["run", path_str(&file), "-v"]);
     let line = r#"prints: {print} /{id}/${id}/{x} {"it's":1} echo"#;
     assert!(ran.code == 0 && ran.out.contains(line), "{ran:?}");
 }
@@ -78,7 +78,7 @@ fn an_invalid_command_writes_no_file() {
         ("no-such-program", "", "not found on PATH"),
         ("echo", "{server}", "unknown placeholder {server}"),
     ] {
-        let ran = zabsim(["init", "--out", text(&file), "--", executable, argument]);
+        let ran = zabsim(["init", "--out", path_str(&file), "--", executable, argument]);
         assert!(ran.code == 2 && ran.err.contains(error), "{ran:?}");
         assert!(!file.exists());
     }
@@ -89,7 +89,7 @@ fn a_correct_job_of_any_length_passes_its_starter_scenario() {
     let temp = tempfile::tempdir().expect("a temporary directory");
     for (seconds, must_finish) in [("0", true), ("20", true), ("33", false), ("50", false)] {
         let file = temp.path().join(format!("{seconds}.toml"));
-        let init = zabsim(["init", "--out", text(&file), "--", "sleep", seconds]);
+        let init = zabsim(["init", "--out", path_str(&file), "--", "sleep", seconds]);
         assert_eq!(init.code, 0, "{init:?}");
         let starter = fs::read_to_string(&file).expect("init wrote the scenario");
         assert_eq!(
@@ -97,7 +97,7 @@ fn a_correct_job_of_any_length_passes_its_starter_scenario() {
             must_finish,
             "{starter}"
         );
-        let ran = zabsim(["run", text(&file), "--seeds", "1..20"]);
+        let ran = zabsim(["run", path_str(&file), "--seeds", "1..20"]);
         assert_eq!(ran.code, 0, "{ran:?}");
     }
 }

@@ -11,19 +11,29 @@ fn a_failure_of_the_shim_leaves_the_run_undecided() {
     let fill_pipes = "import fcntl
 while True:
     _, pipe = os.pipe(); fcntl.fcntl(pipe, 1031, 1 << 20); os.write(pipe, bytes(1 << 20))";
-    let (in_first, in_child) = (
+    let (fail_in_main_process, fail_in_child_process) = (
         "ulimit -v 1000; exec true",
         "sleep 1; ulimit -v 1000; env; :",
     );
     for (scenario, reason) in [
         (python("app", "", fill_pipes), "socket data, is full"),
-        (shell("app", "", in_first), "ulimit -v"),
-        (shell("app", "ready = { port = 80 }", in_first), "ulimit -v"),
-        (shell("app", "restart = '1s'", in_child), "ulimit -v"),
+        (shell("app", "", fail_in_main_process), "ulimit -v"),
+        (
+            shell("app", "ready = { port = 80 }", fail_in_main_process),
+            "ulimit -v",
+        ),
+        (
+            shell("app", "restart = '1s'", fail_in_child_process),
+            "ulimit -v",
+        ),
     ] {
-        let Outcome { code, text, report } = Outcome::of(&scenario);
-        assert_eq!(code, 6, "{text}");
-        assert!(text.contains("a limitation of zabsim"), "{text}");
+        let Outcome {
+            code,
+            stdout,
+            report,
+        } = Outcome::of(&scenario);
+        assert_eq!(code, 6, "{stdout}");
+        assert!(stdout.contains("a limitation of zabsim"), "{stdout}");
         let message = report.violation.expect("the report has a reason").message;
         assert!(
             message.starts_with("zabsim cannot simulate app: ") && message.contains(reason),
@@ -40,12 +50,12 @@ fn a_limit_that_fails_a_system_call_is_named() {
         ("while True: os.fork() or time.sleep(99)", "processes"),
         ("open('f', 'w').truncate(2 << 30)", "the size of a file"),
     ] {
-        let Outcome { code, text, .. } = Outcome::of(&python("app", "", script));
+        let Outcome { code, stdout, .. } = Outcome::of(&python("app", "", script));
         // The scenario chooses the memory size, so exceeding it is the program's failure.
-        assert_eq!(code == 6, limit != "memory", "{text}");
+        assert_eq!(code == 6, limit != "memory", "{stdout}");
         assert!(
-            text.contains(&format!("zabsim's limit on {limit}")),
-            "{text}"
+            stdout.contains(&format!("zabsim's limit on {limit}")),
+            "{stdout}"
         );
     }
 }
@@ -53,8 +63,8 @@ fn a_limit_that_fails_a_system_call_is_named() {
 #[test]
 fn a_program_that_handles_a_limit_passes() {
     let script = "try: open('f', 'w').truncate(2 << 30)\nexcept OSError: pass";
-    let Outcome { code, text, .. } = Outcome::of(&python("app", "", script));
-    assert_eq!(code, 0, "{text}");
+    let Outcome { code, stdout, .. } = Outcome::of(&python("app", "", script));
+    assert_eq!(code, 0, "{stdout}");
 }
 
 #[test]

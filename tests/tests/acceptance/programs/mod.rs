@@ -25,17 +25,17 @@ use std::process::Command;
 use zabsim_tests::{Ran, zabsim};
 
 /// Converts a path to a command-line argument.
-fn text(path: &Path) -> &str {
+fn path_str(path: &Path) -> &str {
     path.to_str().expect("a UTF-8 path")
 }
 
-/// Writes a 10-second scenario with the TOML in `programs` to `dir`, and runs it. `more` contains
-/// additional arguments for `zabsim run`.
-fn run(dir: &Path, programs: &str, more: &[&str]) -> Ran {
+/// Writes a 10-second scenario with the TOML in `programs` to `dir`, and runs it. Appends
+/// `arguments` to the command line of `zabsim run`.
+fn run(dir: &Path, programs: &str, arguments: &[&str]) -> Ran {
     let file = dir.join("programs.toml");
     let scenario = format!("name = \"programs\"\nduration = \"10s\"\n{programs}");
     fs::write(&file, scenario).expect("the directory is writable");
-    zabsim([&["run", text(&file)], more].concat())
+    zabsim([&["run", path_str(&file)], arguments].concat())
 }
 
 #[test]
@@ -49,16 +49,20 @@ fn unmodified_programs_are_checked_and_reproduce() {
     let lines = "#!/usr/bin/env sh\necho $NAME runs on $(uname -n)\nexec \"$@\"\n";
     let written = Command::new("sh")
         .args(["-c", "printf %s \"$2\" >$1 && chmod +x $1", "sh"])
-        .args([text(&start), lines])
+        .args([path_str(&start), lines])
         .status();
     assert!(written.expect("sh starts").success());
     let programs = format!(
         "[[program]]\nname = \"maker\"\ncopies = 2\nrun = [{:?}, {:?}, \"programs::client::program\", \"--exact\", \"--ignored\", \"--nocapture\", \"--test-threads=1\"]\nenvironment = {{ NAME = \"{{name}}\", SERVERS = \"{{servers}}\" }}\n",
-        text(&start),
-        text(&program)
+        path_str(&start),
+        path_str(&program)
     );
     let dir = temp.path().join("saved");
-    let ran = run(temp.path(), &programs, &["--out", text(&dir), "--trace"]);
+    let ran = run(
+        temp.path(),
+        &programs,
+        &["--out", path_str(&dir), "--trace"],
+    );
     assert_eq!((ran.code, ran.err.as_str()), (0, ""), "{}", ran.out);
     for line in [
         "maker-2 runs on maker-2",
@@ -68,7 +72,7 @@ fn unmodified_programs_are_checked_and_reproduce() {
     ] {
         assert!(ran.out.contains(line), "{line}: {}", ran.out);
     }
-    let saved = text(&dir);
+    let saved = path_str(&dir);
     let again = zabsim(["replay", saved]);
     assert_eq!((again.code, again.err.as_str()), (0, ""), "{again:?}");
     // These commands need only the saved run, and do not start the programs.
@@ -105,7 +109,7 @@ fn a_server_with_a_new_address_is_reachable_by_name_but_not_at_the_old_address()
         for = "1s"
     "#;
     let dir = temp.path().join("saved");
-    let ran = run(temp.path(), programs, &["-v", "--out", text(&dir)]);
+    let ran = run(temp.path(), programs, &["-v", "--out", path_str(&dir)]);
     assert_eq!((ran.code, ran.err.as_str()), (0, ""), "{}", ran.out);
     for line in [
         "changes the address of s2",
@@ -115,7 +119,7 @@ fn a_server_with_a_new_address_is_reachable_by_name_but_not_at_the_old_address()
         assert!(ran.out.contains(line), "{line}: {}", ran.out);
     }
     for command in ["replay", "explain"] {
-        let again = zabsim([command, text(&dir)]);
+        let again = zabsim([command, path_str(&dir)]);
         assert_eq!((again.code, again.err.as_str()), (0, ""), "{again:?}");
     }
 }
@@ -150,22 +154,22 @@ fn a_missing_program_is_neither_a_divergence_nor_a_failure() {
     std::os::unix::fs::symlink("/bin/true", &program).expect("the directory is writable");
     let programs = format!(
         "[[program]]\nname = \"worker\"\nrun = [{:?}]\n",
-        text(&program)
+        path_str(&program)
     );
     assert_eq!(
-        run(temp.path(), &programs, &["--out", text(&saved)]).code,
+        run(temp.path(), &programs, &["--out", path_str(&saved)]).code,
         0
     );
     fs::remove_file(program).expect("the link exists");
     for ran in [
-        zabsim(["replay", text(&saved)]),
+        zabsim(["replay", path_str(&saved)]),
         zabsim([
             "campaign",
-            text(&scenario),
+            path_str(&scenario),
             "--seeds",
             "1..2",
             "--out",
-            text(&campaign_dir),
+            path_str(&campaign_dir),
         ]),
     ] {
         assert!(
@@ -190,7 +194,7 @@ fn a_remark_explains_that_only_programs_restart() {
 #[test]
 fn a_failed_program_determines_the_verdict() {
     let temp = tempfile::tempdir().expect("a temporary directory");
-    for (command_line, code, why) in [
+    for (command_line, code, reason) in [
         (
             "\"sh\", \"-c\", \"exit 3\"",
             5,
@@ -211,7 +215,7 @@ fn a_failed_program_determines_the_verdict() {
         let programs = format!("[[program]]\nname = \"worker\"\nrun = [{command_line}]\n");
         let ran = run(temp.path(), &programs, &[]);
         assert_eq!(ran.code, code, "{command_line}: {}", ran.out);
-        assert!(ran.out.contains(why), "{command_line}: {}", ran.out);
+        assert!(ran.out.contains(reason), "{command_line}: {}", ran.out);
     }
 }
 
@@ -250,6 +254,14 @@ fn runs_leave_nothing_behind() {
     assert_eq!(left.count(), 0, "the runs remove their directories");
 }
 
+/// The resources that this process holds.
+struct Usage {
+    open_files: usize,
+    /// The IDs of the child processes, separated by spaces.
+    children: String,
+    resident_kb: u32,
+}
+
 /// Executes many runs in an otherwise idle process, and asserts that they leak no file descriptors,
 /// child processes or memory. `ZABSIM_TEST_RUNS` sets the number of runs.
 #[test]
@@ -265,13 +277,11 @@ fn many_runs() {
     // One program leaves a child process behind, and the other ignores SIGTERM.
     let programs = "[[program]]\nname = \"leaver\"\nrun = [\"sh\", \"-c\", \"sleep 99 & sleep 1; echo done\"]\n\
         [[program]]\nname = \"stayer\"\nrun = [\"sh\", \"-c\", \"trap : TERM; while :; do sleep 9; done\"]\n";
-    // Runs these seeds. Returns the number of open file descriptors, the IDs of the child
-    // processes, and the resident memory in kB.
-    let run_and_measure = |first: u32, last: u32| {
+    let run_and_measure = |first_seed: u32, last_seed: u32| {
         let ran = run(
             temp.path(),
             programs,
-            &["--seeds", &format!("{first}..{last}")],
+            &["--seeds", &format!("{first_seed}..{last_seed}")],
         );
         assert_eq!((ran.code, ran.err.as_str()), (0, ""), "{}", ran.out);
         let count = |what: &str| {
@@ -288,24 +298,26 @@ fn many_runs() {
         let status = fs::read_to_string("/proc/self/status").expect("there is a /proc");
         let memory = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
         let kilobytes = memory.and_then(|line| line.split_whitespace().next()?.parse::<u32>().ok());
-        (
-            count("fd"),
+        Usage {
+            open_files: count("fd"),
             children,
-            kilobytes.expect("the status includes VmRSS"),
-        )
+            resident_kb: kilobytes.expect("the status includes VmRSS"),
+        }
     };
-    let tenth = (runs / 10).max(1);
-    let (files, children, before) = run_and_measure(1, tenth);
-    let after = run_and_measure(tenth + 1, runs);
+    let warm_up_runs = (runs / 10).max(1);
+    let before = run_and_measure(1, warm_up_runs);
+    let after = run_and_measure(warm_up_runs + 1, runs);
     println!(
-        "{tenth} runs: {files} files, {before} kB; {runs} runs: {} files, {} kB",
-        after.0, after.2
+        "{warm_up_runs} runs: {} files, {} kB; {runs} runs: {} files, {} kB",
+        before.open_files, before.resident_kb, after.open_files, after.resident_kb
     );
-    assert_eq!((after.0, &after.1), (files, &children));
+    assert_eq!(after.open_files, before.open_files);
+    assert_eq!(after.children, before.children);
     assert!(
-        after.2 < before + 16_384,
-        "memory grows from {before} to {} kB",
-        after.2
+        after.resident_kb < before.resident_kb + 16_384,
+        "memory grows from {} to {} kB",
+        before.resident_kb,
+        after.resident_kb
     );
 }
 
@@ -322,7 +334,7 @@ fn concurrent_claims_of_programs_are_detected() {
     );
     let two = master("two", "sleep 3; echo I am master now >&2; sleep 9");
     let dir = temp.path().join("saved");
-    let ran = run(temp.path(), &(one + &two), &["--out", text(&dir)]);
+    let ran = run(temp.path(), &(one + &two), &["--out", path_str(&dir)]);
     assert_eq!(ran.code, 1, "{}", ran.out);
     for part in [
         "one and two both hold \"office\" from ",
@@ -332,7 +344,7 @@ fn concurrent_claims_of_programs_are_detected() {
         assert!(ran.out.contains(part), "{part}: {}", ran.out);
     }
     // The saved run includes the claims.
-    let again = zabsim(["replay", text(&dir)]);
+    let again = zabsim(["replay", path_str(&dir)]);
     assert_eq!((again.code, again.err.as_str()), (0, ""), "{again:?}");
 
     // A program's claims end when it exits.
@@ -369,21 +381,21 @@ fn programs_run_through_the_fault_free_period() {
 #[test]
 fn faults_affect_programs() {
     let temp = tempfile::tempdir().expect("a temporary directory");
-    let fault = |what: &str, lasts: &str| {
-        format!("[[fault]]\nat = \"3500ms\"\ndo = {{ {what} }}\nfor = \"{lasts}\"\n")
+    let fault = |action: &str, duration: &str| {
+        format!("[[fault]]\nat = \"3500ms\"\ndo = {{ {action} }}\nfor = \"{duration}\"\n")
     };
     // The program counts its starts in its directory and prints its clock every second.
     let worker = "[[program]]\nname = \"worker\"\nrun = [\"sh\", \"-c\", \"echo >> starts; wc -l < starts; for i in 1 2 3 4 5 6 7; do sleep 1; date +%T; done\"]\n";
     // Runs the program under `faults`, and returns its output lines joined by spaces.
-    let times = |faults: &str| {
+    let output_under = |faults: &str| {
         let dir = temp.path().join("saved");
         let ran = run(
             temp.path(),
             &format!("{worker}{faults}"),
-            &["-v", "--out", text(&dir)],
+            &["-v", "--out", path_str(&dir)],
         );
         assert_eq!((ran.code, ran.err.as_str()), (0, ""), "{}", ran.out);
-        let again = zabsim(["replay", text(&dir)]);
+        let again = zabsim(["replay", path_str(&dir)]);
         assert_eq!((again.code, again.err.as_str()), (0, ""), "{again:?}");
         fs::remove_dir_all(&dir).expect("the output exists");
         let lines = ran.out.lines();
@@ -391,12 +403,12 @@ fn faults_affect_programs() {
         let printed = printed.map(|(_, line)| line.trim_start_matches("00:00:").to_string());
         printed.collect::<Vec<_>>().join(" ")
     };
-    let fault_free = times("");
+    let fault_free = output_under("");
     assert_eq!(fault_free.split(' ').count(), 8, "{fault_free}");
-    let paused = times(&fault("client_pause = \"worker\"", "2500ms"));
+    let paused = output_under(&fault("client_pause = \"worker\"", "2500ms"));
     assert_ne!(paused, fault_free);
     assert_eq!(paused.split(' ').count(), 8, "{paused}");
-    let killed = times(&fault("client_crash = \"worker\"", "2s"));
+    let killed = output_under(&fault("client_crash = \"worker\"", "2s"));
     let starts = killed.split(' ').filter(|word| word.len() == 1);
     assert_eq!(starts.collect::<Vec<_>>(), ["1", "2"], "{killed}");
     // `"any"` targets programs if the scenario has some.
@@ -411,7 +423,7 @@ fn faults_affect_programs() {
         );
         assert!(ran.out.contains(expected), "{}", ran.out);
     }
-    let jumped = times(&fault("client_clock_jump = \"worker\", by = \"1h\"", "2s"));
+    let jumped = output_under(&fault("client_clock_jump = \"worker\", by = \"1h\"", "2s"));
     assert_eq!(jumped.matches("01:00:").count(), 2, "{jumped}");
 }
 
@@ -421,8 +433,8 @@ fn a_supervisor_restarts_a_failed_program() {
     let programs = "[[program]]\nname = \"worker\"\nrun = [\"sh\", \"-c\", \"sleep 1; echo >> starts; test $(wc -l < starts) = 3\"]\nrestart = \"2s\"\n";
     let ran = run(temp.path(), programs, &["-v"]);
     assert_eq!(ran.code, 0, "{}", ran.out);
-    let again = "failed with exit code 1 and will restart";
-    assert_eq!(ran.out.matches(again).count(), 2, "{}", ran.out);
+    let restart_message = "failed with exit code 1 and will restart";
+    assert_eq!(ran.out.matches(restart_message).count(), 2, "{}", ran.out);
     assert!(ran.out.contains("has finished"), "{}", ran.out);
 }
 
@@ -431,9 +443,9 @@ fn a_failure_is_explained_with_the_programs_last_output() {
     let temp = tempfile::tempdir().expect("a temporary directory");
     let programs = "[[program]]\nname = \"worker\"\nrun = [\"sh\", \"-c\", \"echo no configuration >&2; exit 3\"]\n";
     let dir = temp.path().join("saved");
-    let ran = run(temp.path(), programs, &["--out", text(&dir)]);
+    let ran = run(temp.path(), programs, &["--out", path_str(&dir)]);
     assert!(ran.out.contains("CRASHED: a program failed"), "{}", ran.out);
-    let explained = zabsim(["explain", text(&dir)]).out;
+    let explained = zabsim(["explain", path_str(&dir)]).out;
     assert!(
         explained.contains("s, worker failed with exit code 3."),
         "{explained}"

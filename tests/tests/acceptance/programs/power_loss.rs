@@ -14,16 +14,16 @@ fn a_file_from_another_file_system_is_not_durable_without_fsync() {
         "echo new >/tmp/f; ln -s /tmp link; mv link/f f",
         "mkdir /tmp/d; echo new >/tmp/d/f; mv /tmp/d d/; ln -s d/f f; sync .",
     ] {
-        for (sync, after) in [("", ""), ("sync f;", "new")] {
+        for (sync, after_restart) in [("", ""), ("sync f;", "new")] {
             let script = format!("echo \"[$(cat f)]\"; {create_file}; {sync} sleep 99");
             let store = shell("store", "volumes = ['shared']", &script);
             let outcome = Outcome::passing(&format!(
                 "servers = 0\n{store}{}",
-                fault("1s", POWER_LOSS, "")
+                fault("1s", POWER_LOSS, None)
             ));
             assert_eq!(
                 outcome.printed("store"),
-                format!("[]|[{after}]"),
+                format!("[]|[{after_restart}]"),
                 "{script}"
             );
         }
@@ -32,15 +32,15 @@ fn a_file_from_another_file_system_is_not_durable_without_fsync() {
 
 #[test]
 fn an_unnamed_file_is_not_durable_without_fsync() {
-    for (synced, after) in [("directory", "b''"), ("file", "b'new'")] {
+    for (synced, after_restart) in [("directory", "b''"), ("file", "b'new'")] {
         let script = format!(
             "if os.path.exists('f'): print(open('f', 'rb').read()); time.sleep(99)
 directory, file = os.open('.', os.O_RDONLY), os.open('.', os.O_TMPFILE | os.O_WRONLY)
 os.write(file, b'new'); os.link(f'/proc/self/fd/{{file}}', 'f', dst_dir_fd=directory)
 os.fsync({synced}); time.sleep(99)"
         );
-        let scenario = python("store", "", &script) + &fault("1s", POWER_LOSS, "");
-        assert_eq!(Outcome::passing(&scenario).printed("store"), after);
+        let scenario = python("store", "", &script) + &fault("1s", POWER_LOSS, None);
+        assert_eq!(Outcome::passing(&scenario).printed("store"), after_restart);
     }
 }
 
@@ -49,14 +49,18 @@ fn machine_faults_reach_a_host_whose_process_is_killed() {
     let script =
         "echo $(date +%H:%S) $(cat log); echo synced >log; sync log; echo cached >>log; sleep 99";
     let killed =
-        shell("store", "", script) + &fault("1s", "crash = 'store', unsynced = 'kept'", "3s");
+        shell("store", "", script) + &fault("1s", "crash = 'store', unsynced = 'kept'", Some("3s"));
     // The host stays down until both faults have ended.
-    for (action, duration, after) in [
-        (POWER_LOSS, "1s", "00:04 synced"),
-        (POWER_LOSS, "5s", "00:07 synced"),
-        ("wipe = 'store'", "1s", "00:04"),
-        ("clock_jump = 'store', by = '1h'", "", "01:04 synced cached"),
-        ("restart = 'store'", "", "00:02 synced cached"),
+    for (action, duration, after_restart) in [
+        (POWER_LOSS, Some("1s"), "00:04 synced"),
+        (POWER_LOSS, Some("5s"), "00:07 synced"),
+        ("wipe = 'store'", Some("1s"), "00:04"),
+        (
+            "clock_jump = 'store', by = '1h'",
+            None,
+            "01:04 synced cached",
+        ),
+        ("restart = 'store'", None, "00:02 synced cached"),
     ] {
         let outcome = Outcome::passing(&format!(
             "servers = 0\n{killed}{}",
@@ -64,8 +68,8 @@ fn machine_faults_reach_a_host_whose_process_is_killed() {
         ));
         assert_eq!(
             outcome.printed("store"),
-            format!("00:00|{after}"),
-            "{action} for {duration}"
+            format!("00:00|{after_restart}"),
+            "{action} for {duration:?}"
         );
     }
 }
@@ -73,7 +77,7 @@ fn machine_faults_reach_a_host_whose_process_is_killed() {
 #[test]
 fn an_fsync_covers_only_its_own_directory_or_file_system() {
     let (strict, volume) = ("directory_sync = true", "volumes = ['shared']");
-    for (keys, steps, after) in [
+    for (keys, steps, after_restart) in [
         (strict, ": >a/f; sync a; mv a b", "./a/f"),
         (strict, ": >a/f; mv a b; sync b", "./a/f"),
         (strict, ": >a/f; mv a b; sync . b", "./b/f"),
@@ -83,10 +87,10 @@ fn an_fsync_covers_only_its_own_directory_or_file_system() {
     ] {
         let script =
             format!("if mkdir ran; then mkdir a; {steps}; else find . -name f; fi; sleep 99");
-        let scenario = shell("store", keys, &script) + &fault("1s", POWER_LOSS, "");
+        let scenario = shell("store", keys, &script) + &fault("1s", POWER_LOSS, None);
         assert_eq!(
             Outcome::passing(&scenario).printed("store"),
-            after,
+            after_restart,
             "{steps}"
         );
     }
@@ -96,9 +100,9 @@ fn an_fsync_covers_only_its_own_directory_or_file_system() {
 fn an_fsync_error_outlasts_a_restart_and_fires_once() {
     let scenario = [
         shell("store", "", "sleep 3; sync .; echo $?; sleep 99"),
-        fault("1s", "fsync_error = 'store'", ""),
-        fault("2s", "restart = 'store'", ""),
-        fault("6s", "restart = 'store'", ""),
+        fault("1s", "fsync_error = 'store'", None),
+        fault("2s", "restart = 'store'", None),
+        fault("6s", "restart = 'store'", None),
     ];
     assert_eq!(Outcome::passing(&scenario.concat()).printed("store"), "1|0");
 }
@@ -133,7 +137,7 @@ t = open(T, O_CREAT | O_WRONLY); write(t, b'new')
 
 #[test]
 fn a_file_renamed_or_linked_from_tmp_is_as_durable_as_its_fsyncs() {
-    for (steps, after) in [
+    for (steps, after_restart) in [
         ("replace(T, 'f')", "./f:old"),
         ("fsync(t); replace(T, 'f')", "./f:old"),
         ("replace(T, 'f'); fsync(home)", ""),
@@ -151,8 +155,8 @@ fn a_file_renamed_or_linked_from_tmp_is_as_durable_as_its_fsyncs() {
         ("replace('f', T); fsync(home)", ""),
     ] {
         assert_eq!(
-            files_after(steps, &fault("1s", POWER_LOSS, "")),
-            after,
+            files_after(steps, &fault("1s", POWER_LOSS, None)),
+            after_restart,
             "{steps}"
         );
     }
@@ -164,9 +168,9 @@ fn a_rename_from_tmp_is_undone_by_a_kill_at_an_earlier_virtual_time() {
     // host may therefore execute the rename at 1080 ms before the simulator injects the kill at
     // 1040 ms, in which case the rename must be undone.
     let steps = "time.sleep(1 - time.time() % 1); time.sleep(0.08); replace(T, 'f')";
-    for (at, after) in [("1040ms", "./f:old|/tmp/d/t:new"), ("2s", "./f:new")] {
-        let kill = fault(at, "crash = 'store', unsynced = 'kept'", "");
-        assert_eq!(files_after(steps, &kill), after);
+    for (at, after_restart) in [("1040ms", "./f:old|/tmp/d/t:new"), ("2s", "./f:new")] {
+        let kill = fault(at, "crash = 'store', unsynced = 'kept'", None);
+        assert_eq!(files_after(steps, &kill), after_restart);
     }
 }
 

@@ -7,7 +7,7 @@
 )]
 
 use super::client::Client;
-use super::{run, text};
+use super::{path_str, run};
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
@@ -23,7 +23,7 @@ pub(super) fn program(test: &str, copies: u32, argument: &str) -> String {
         "[[program]]\nname = 'app'\ncopies = {copies}\n\
          run = [{:?}, 'programs::{test}', '--exact', '--ignored', '--nocapture']\n\
          environment = {{ ARGUMENT = '{argument}' }}\n",
-        text(&executable)
+        path_str(&executable)
     )
 }
 
@@ -33,9 +33,13 @@ pub(super) fn program(test: &str, copies: u32, argument: &str) -> String {
 fn assert_passes(scenario: &str) {
     let temp = tempfile::tempdir().expect("a temporary directory");
     let saved = temp.path().join("saved");
-    let ran = run(temp.path(), scenario, &["--json", "--out", text(&saved)]);
+    let ran = run(
+        temp.path(),
+        scenario,
+        &["--json", "--out", path_str(&saved)],
+    );
     assert!(ran.code == 0 && ran.out.contains("prints: done"), "{ran:?}");
-    let checked = zabsim(["check", text(&saved.join("history.jsonl"))]);
+    let checked = zabsim(["check", path_str(&saved.join("history.jsonl"))]);
     assert_eq!(checked.code, 0, "{checked:?}");
 }
 

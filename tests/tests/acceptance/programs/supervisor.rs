@@ -49,8 +49,8 @@ fn programs_start_in_order_and_faults_wait_for_them() {
             "copies = 2\nready = { line = '^up' }",
             "sleep {host.index}0; echo up; sleep 999",
         ),
-        fault("0s", "mark = true", ""),
-        fault("9s", "pause = 'leader'", ""),
+        fault("0s", "mark = true", None),
+        fault("9s", "pause = 'leader'", None),
     ];
     let outcome = Outcome::passing(&scenario.concat());
     assert_eq!(outcome.printed(""), "up|up|migrated|app");
@@ -137,7 +137,7 @@ sleep {host.index}; echo up {host.index}; while :; do sleep 99 & wait; done";
         "copies = 2\nready = { line = '^up' }\nstop_timeout = '2s'",
         script,
     );
-    let outcome = Outcome::passing(&(node + &fault("1s", "restart = 'node'", "")));
+    let outcome = Outcome::passing(&(node + &fault("1s", "restart = 'node'", None)));
     assert_eq!(outcome.printed("node"), "up 1|up 2|term 1|up 1|term 2|up 2");
 }
 
@@ -155,8 +155,8 @@ fn rolling_restarts_do_not_wait_for_each_other() {
     let scenario = [
         slow_starters("db", 5),
         slow_starters("web", 1),
-        fault("1s", "restart = 'db'", ""),
-        fault("2s", "restart = 'web'", ""),
+        fault("1s", "restart = 'db'", None),
+        fault("2s", "restart = 'web'", None),
     ];
     assert_eq!(
         Outcome::passing(&scenario.concat()).printed(""),
@@ -168,8 +168,8 @@ fn rolling_restarts_do_not_wait_for_each_other() {
 fn a_loopback_port_shows_readiness() {
     for address in ["('127.0.0.1', 80)", "('::1', 80), family=AF_INET6"] {
         let script = format!("time.sleep(3); s = create_server({address}); time.sleep(999)");
-        let scenario =
-            python("node", "ready = { port = 80 }", &script) + &fault("0s", "pause = 'node'", "1s");
+        let scenario = python("node", "ready = { port = 80 }", &script)
+            + &fault("0s", "pause = 'node'", Some("1s"));
         assert_eq!(
             Outcome::passing(&scenario).report.faults[0].at_ms / 1_000,
             3
@@ -209,14 +209,17 @@ fn invalid_settings_are_refused_before_the_run() {
         ("setup = ['no-such-command']", "not found"),
         ("ready = {}", "either `port` or `line`"),
         ("restart_on = 'always'", "requires a restart delay"),
-        (&fault("1s", "crash = 'nod'", ""), "did you mean"),
-        (&fault("1s", "crash = 'holder:x'", ""), "no program claims"),
+        (&fault("1s", "crash = 'nod'", None), "did you mean"),
         (
-            &fault("1s", "bit_rot = 'node'", ""),
+            &fault("1s", "crash = 'holder:x'", None),
+            "no program claims",
+        ),
+        (
+            &fault("1s", "bit_rot = 'node'", None),
             "does not apply to programs",
         ),
         (
-            &format!("protected = true\n{}", fault("1s", "wipe = 'node'", "")),
+            &format!("protected = true\n{}", fault("1s", "wipe = 'node'", None)),
             "is protected",
         ),
     ] {
@@ -299,7 +302,7 @@ fn a_service_may_be_restarting_at_the_end_but_not_in_a_crash_loop() {
     ] {
         let keys = format!("kind = 'service'\nrestart = '{delay}'\nrestart_on = 'always'");
         let outcome = Outcome::of(&shell("node", &keys, script));
-        assert_eq!(outcome.code, code, "{}", outcome.text);
+        assert_eq!(outcome.code, code, "{}", outcome.stdout);
     }
 }
 
@@ -310,7 +313,7 @@ fn faults_that_must_wait_are_not_dropped_silently() {
         "restart = '3s'",
         "[ -e f ] || { : >f; exit 1; }; sync f || echo failed",
     );
-    let outcome = Outcome::passing(&(node + &fault("2s", "fsync_error = 'node'", "")));
+    let outcome = Outcome::passing(&(node + &fault("2s", "fsync_error = 'node'", None)));
     assert_eq!(outcome.printed("node"), "failed");
 
     let node = shell(
@@ -318,8 +321,8 @@ fn faults_that_must_wait_are_not_dropped_silently() {
         "copies = 2\nready = { line = 'up' }",
         "sleep 5; echo up; sleep 99",
     );
-    let text = Outcome::passing(&(node + &fault("9s", "restart = 'node'", ""))).text;
-    assert!(text.contains("node-2: not restarted"), "{text}");
+    let stdout = Outcome::passing(&(node + &fault("9s", "restart = 'node'", None))).stdout;
+    assert!(stdout.contains("node-2: not restarted"), "{stdout}");
 }
 
 #[test]
@@ -329,7 +332,7 @@ fn a_service_must_listen_on_its_ready_port_at_the_end() {
         let script = format!("{listen}; s.close(); time.sleep(2)\n{afterward}\ntime.sleep(999)");
         let node = python("node", "kind = 'service'\nready = { port = 80 }", &script);
         let outcome = Outcome::of(&format!("servers = 0\n{node}"));
-        assert_eq!(outcome.code, code, "{}", outcome.text);
+        assert_eq!(outcome.code, code, "{}", outcome.stdout);
     }
 }
 
@@ -343,7 +346,7 @@ fn a_failure_immediately_after_an_unsupported_call_is_undecided() {
         for (delay_s, verdict) in [(0, Verdict::Undecided), (2, Verdict::Crashed)] {
             let script = format!("try: {call}\nexcept OSError: time.sleep({delay_s}); os._exit(1)");
             let outcome = Outcome::of(&format!("servers = 0\n{}", python("node", "", &script)));
-            assert_eq!(outcome.report.verdict, verdict, "{}", outcome.text);
+            assert_eq!(outcome.report.verdict, verdict, "{}", outcome.stdout);
         }
     }
 }

@@ -1,6 +1,6 @@
-//! Compatibility tests. `tests/data/released/` has files that were written for commit 2759423 or
-//! saved by it, and those files never change. If one of these tests fails, add an alias for the old
-//! name or format.
+//! Tests compatibility with earlier releases. The files in `tests/data/released` come from commit
+//! 2759423, and those in `tests/data/released-4983420` from commit 4983420. Never change these
+//! files. If a test fails, add an alias for the old name or format.
 
 mod names;
 mod readme;

@@ -55,7 +55,7 @@ fn the_quick_commands_exit_as_expected() {
         zabsim(["run", "standard", "--seed", "2", "--out", other]).code,
         0
     );
-    let mut run = 0;
+    let mut executed_count = 0;
     for (index, command) in commands().into_iter().enumerate() {
         let is_quick = match command[..] {
             ["run", _] | ["run", _, "--seeds", ..] => false,
@@ -73,7 +73,7 @@ fn the_quick_commands_exit_as_expected() {
         if command.contains(&"--out") {
             saved = dir.path().join(format!("saved-{index}"));
         }
-        let word = |word: &&str| -> PathBuf {
+        let resolve = |word: &&str| -> PathBuf {
             match *word {
                 "saved" => saved.clone(),
                 "saved/history.jsonl" => saved.join("history.jsonl"),
@@ -83,15 +83,18 @@ fn the_quick_commands_exit_as_expected() {
                 word => word.into(),
             }
         };
-        let ran = zabsim(command.iter().map(word));
+        let ran = zabsim(command.iter().map(resolve));
         // `diff`, a run with an injected bug and `check` of that run's history exit with 1.
         let exits_with_one =
             command[0] == "diff" || command[0] == "check" || command.contains(&"--bug");
         let expected = u8::from(exits_with_one);
         assert_eq!(ran.code, expected, "{command:?}: {}{}", ran.out, ran.err);
-        run += 1;
+        executed_count += 1;
     }
-    assert!(run >= 15, "only {run} commands were run");
+    assert!(
+        executed_count >= 15,
+        "only {executed_count} commands were run"
+    );
 }
 
 #[test]

@@ -9,17 +9,20 @@ use zabsim_types::run::RunReport;
 
 const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/data/released");
 
-/// The saved runs, each with whether it violates a check.
-const RUNS: &[(&str, bool)] = &[
-    ("traced", false),
-    ("article", true),
-    ("application", false),
-    ("drawn", false),
-    (FAILURE, true),
+/// The directories of the saved runs. The README in `RELEASED` describes them.
+const RUNS: [&str; 5] = [
+    "traced",
+    "article",
+    "application",
+    "drawn",
+    CAMPAIGN_FAILURE,
 ];
 
-/// The failing run that the stored campaign `campaign` saved.
-const FAILURE: &str = "campaign/failures/ec0a13a85ddc5905-0x000000000000002a-f60c9afb";
+/// The saved runs that violate a check.
+const FAILING_RUNS: [&str; 2] = ["article", CAMPAIGN_FAILURE];
+
+/// A failing run that a campaign saved.
+const CAMPAIGN_FAILURE: &str = "campaign/failures/ec0a13a85ddc5905-0x000000000000002a-f60c9afb";
 
 /// A temporary copy of the released data.
 pub(super) struct SampleCopy(TempDir);
@@ -88,23 +91,23 @@ pub(super) fn report_of(file: &Path) -> RunReport {
 /// instead.
 #[test]
 fn saved_runs_reproduce_and_are_reported_explained_and_compared() {
-    let copy = SampleCopy::of(&RUNS.iter().map(|(run, _)| *run).collect::<Vec<_>>());
-    for (run, fails) in RUNS {
-        let same = copy.assert_succeeds(&format!("replay /{run}"));
-        assert!(same.starts_with("same: "), "{run}: {same}");
+    let copy = SampleCopy::of(&RUNS);
+    for run in RUNS {
+        let replayed = copy.assert_succeeds(&format!("replay /{run}"));
+        assert!(replayed.starts_with("same: "), "{run}: {replayed}");
         for format in ["html", "sqlite", "chrome", "shiviz"] {
             copy.assert_succeeds(&format!("report /{run} --format {format}"));
         }
         let explanation = copy.assert_succeeds(&format!("explain /{run}"));
         assert_eq!(
             explanation.contains("was violated"),
-            *fails,
+            FAILING_RUNS.contains(&run),
             "{run}: {explanation}"
         );
         let checked = copy.call(&format!("check /{run}/history.jsonl"));
         assert_eq!(
             checked.code,
-            u8::from(*run == "article"),
+            u8::from(run == "article"),
             "{run}: {checked:?}"
         );
     }
@@ -115,8 +118,8 @@ fn saved_runs_reproduce_and_are_reported_explained_and_compared() {
 
 #[test]
 fn histories_are_checked() {
-    let copy = SampleCopy::of(&["traced", "article", FAILURE]);
-    for run in ["traced", "article", FAILURE] {
+    let copy = SampleCopy::of(&["traced", "article", CAMPAIGN_FAILURE]);
+    for run in ["traced", "article", CAMPAIGN_FAILURE] {
         let checked = copy.call(&format!("check /{run}/history.jsonl"));
         // In `article`, two clients hold the lock.
         assert_eq!(
@@ -172,8 +175,12 @@ fn a_diverging_run_is_shown_from_its_files() {
     let ran = copy.call("report /article --format shiviz");
     assert_eq!(ran.code, 2, "{ran:?}");
     let other = SampleCopy::of(&["article"]);
-    let whole = other.path("article").display().to_string();
-    let ran = zabsim(["diff", &copy.path("article").display().to_string(), &whole]);
+    let unmodified_run = other.path("article").display().to_string();
+    let ran = zabsim([
+        "diff",
+        &copy.path("article").display().to_string(),
+        &unmodified_run,
+    ]);
     assert_eq!(ran.code, 0, "they have the same history: {ran:?}");
 }
 
@@ -185,7 +192,7 @@ fn campaigns_are_reported_and_merged() {
             copy.assert_succeeds(&format!("report /{campaign} --format {format}"));
         }
     }
-    assert!(copy.path(FAILURE).join("report.html").exists());
+    assert!(copy.path(CAMPAIGN_FAILURE).join("report.html").exists());
     copy.assert_succeeds("merge /night /night-2 --out /again");
     let read = |dir: &str, file: &str| {
         let text = fs::read_to_string(copy.path(dir).join(file)).expect("a campaign's file");
@@ -209,16 +216,16 @@ fn stored_corpora_and_scenarios_are_accepted() {
         "merged",
         "regressions",
         "drawn",
-        FAILURE,
+        CAMPAIGN_FAILURE,
         "small.toml",
     ]);
-    let frozen = "merged/corpus/ffba5bf1b8d080f2";
-    for corpus in ["corpus", frozen] {
+    let merged_corpus = "merged/corpus/ffba5bf1b8d080f2";
+    for corpus in ["corpus", merged_corpus] {
         copy.assert_succeeds(&format!("run swarm --seed 11 --corpus /{corpus}"));
     }
     copy.assert_succeeds("run /small.toml --seed 7");
     copy.assert_succeeds("run /drawn/scenario.toml --seed 11");
-    let ran = copy.call(&format!("adopt /{FAILURE} --into /regressions"));
+    let ran = copy.call(&format!("adopt /{CAMPAIGN_FAILURE} --into /regressions"));
     assert_eq!(
         ran.code, 0,
         "the scenario fails with its labeled fingerprint: {ran:?}"
@@ -231,8 +238,10 @@ fn stored_corpora_and_scenarios_are_accepted() {
 /// counts would mix two builds.
 #[test]
 fn old_failures_shrink_but_old_campaigns_do_not_resume() {
-    let copy = SampleCopy::of(&["campaign", FAILURE]);
-    let ran = copy.call(&format!("shrink /{FAILURE} --budget 5 --out /small.toml"));
+    let copy = SampleCopy::of(&["campaign", CAMPAIGN_FAILURE]);
+    let ran = copy.call(&format!(
+        "shrink /{CAMPAIGN_FAILURE} --budget 5 --out /small.toml"
+    ));
     assert_eq!(ran.code, 0, "{ran:?}");
     assert!(copy.path("small.toml").exists());
     let ran = copy.call("campaign --resume --out /campaign");

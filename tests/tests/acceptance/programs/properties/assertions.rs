@@ -11,11 +11,38 @@ fn write_record(record: &str) -> String {
     format!("echo '{record}' >>$ANTITHESIS_SDK_LOCAL_OUTPUT; ")
 }
 
+/// What the record of an assertion reports.
+enum Event {
+    /// The program declared the assertion, but has not reached it.
+    Declared,
+    /// The program reached the assertion, and the condition was true.
+    Held,
+    /// The program reached the assertion, and the condition was false.
+    Failed,
+}
+
+/// An assertion function of the SDK.
+enum Kind {
+    Always,
+    AlwaysOrUnreachable,
+    Sometimes,
+    Reachable,
+    Unreachable,
+}
+
 /// Returns a shell command that writes an assertion record in the Antithesis SDK's format.
-/// `must_hit`, `hit` and `condition` set the record's fields of the same names.
-fn assertion(kind: &str, message: &str, [must_hit, hit, condition]: [bool; 3]) -> String {
+fn assertion(kind: Kind, message: &str, event: Event) -> String {
+    let (assert_type, must_hit) = match kind {
+        Kind::Always => ("always", true),
+        Kind::AlwaysOrUnreachable => ("always", false),
+        Kind::Sometimes => ("sometimes", true),
+        Kind::Reachable => ("reachability", true),
+        Kind::Unreachable => ("reachability", false),
+    };
+    let hit = !matches!(event, Event::Declared);
+    let condition = matches!(event, Event::Held);
     let record = serde_json::json!({ "antithesis_assert": {
-        "assert_type": kind, "message": message, "id": message,
+        "assert_type": assert_type, "message": message, "id": message,
         "must_hit": must_hit, "hit": hit, "condition": condition,
         "location": { "file": "bank.py", "begin_line": 7 }, "details": { "balance": -5 },
     }});
@@ -23,26 +50,29 @@ fn assertion(kind: &str, message: &str, [must_hit, hit, condition]: [bool; 3]) -
 }
 
 #[test]
-fn only_a_false_always_or_a_reached_unreachable_fails() {
+fn only_always_and_unreachable_assertions_can_fail_a_run() {
     let failed = Err("assertion-failed");
     // This assertion describes how a Go program was built, so zabsim ignores it.
     let go_build_check = "Go application under test compiled with CGO enabled";
     for (script, expected) in [
         (
-            assertion("always", go_build_check, [true, true, false]),
+            assertion(Kind::Always, go_build_check, Event::Failed),
             Ok(0),
         ),
-        (assertion("always", "m", [true, true, true]), Ok(1)),
-        (assertion("always", "m", [true, false, false]), Ok(0)),
-        (assertion("always", "m", [false, true, false]), failed),
+        (assertion(Kind::Always, "m", Event::Held), Ok(1)),
+        (assertion(Kind::Always, "m", Event::Declared), Ok(0)),
         (
-            assertion("always", "m", [true, true, false]).replace("-5", "NaN"),
+            assertion(Kind::AlwaysOrUnreachable, "m", Event::Failed),
             failed,
         ),
-        (assertion("sometimes", "m", [true, true, false]), Ok(1)),
-        (assertion("reachability", "m", [true, true, true]), Ok(1)),
-        (assertion("reachability", "m", [false, false, false]), Ok(0)),
-        (assertion("reachability", "m", [false, true, false]), failed),
+        (
+            assertion(Kind::Always, "m", Event::Failed).replace("-5", "NaN"),
+            failed,
+        ),
+        (assertion(Kind::Sometimes, "m", Event::Failed), Ok(1)),
+        (assertion(Kind::Reachable, "m", Event::Held), Ok(1)),
+        (assertion(Kind::Unreachable, "m", Event::Declared), Ok(0)),
+        (assertion(Kind::Unreachable, "m", Event::Failed), failed),
         (write_record(r#"{"custom": {"a": 1}}"#), Ok(0)),
         (
             write_record(r#"{"antithesis_assert": {}}"#),
@@ -53,7 +83,7 @@ fn only_a_false_always_or_a_reached_unreachable_fails() {
         let outcome = run_without_servers(&shell("app", "", &script));
         assert_check(&outcome, "assertions", expected);
         assert_eq!(
-            outcome.text.contains("no program evaluated"),
+            outcome.stdout.contains("no program evaluated"),
             expected == Ok(0)
         );
     }
@@ -63,10 +93,11 @@ fn only_a_false_always_or_a_reached_unreachable_fails() {
 fn a_failure_survives_a_full_disk_and_explains_the_exit_that_follows() {
     let script = format!(
         "sleep 2; {} exit 3",
-        assertion("always", "solvent", [true, true, false])
+        assertion(Kind::Always, "solvent", Event::Failed)
     );
-    let outcome =
-        run_without_servers(&(shell("app", "", &script) + &fault("1s", "disk_full = 'app'", "5s")));
+    let outcome = run_without_servers(
+        &(shell("app", "", &script) + &fault("1s", "disk_full = 'app'", Some("5s"))),
+    );
     assert_eq!(
         outcome.report.violation.unwrap().message,
         r#"app failed the assertion always "solvent" at bank.py:7; details: {"balance":-5}"#
@@ -86,14 +117,14 @@ fn setup_complete_starts_the_dependent_programs() {
 
 #[test]
 fn an_unterminated_record_is_read_and_a_truncated_one_is_allowed_only_after_a_crash() {
-    let whole = assertion("always", "m", [true, true, false]).replace("echo", "echo -n");
-    let cut = whole.replace("}'", "'");
-    let crash = fault("2s", "crash = 'app'", "1s");
+    let unterminated = assertion(Kind::Always, "m", Event::Failed).replace("echo", "echo -n");
+    let truncated = unterminated.replace("}'", "'");
+    let crash = fault("2s", "crash = 'app'", Some("1s"));
     for (write, faults, expected) in [
-        (&whole, "", Err("assertion-failed")),
-        (&whole, &crash, Err("assertion-failed")),
-        (&cut, "", Err("unreadable")),
-        (&cut, &crash, Ok(0)),
+        (&unterminated, "", Err("assertion-failed")),
+        (&unterminated, &crash, Err("assertion-failed")),
+        (&truncated, "", Err("unreadable")),
+        (&truncated, &crash, Ok(0)),
     ] {
         let script = format!("[ -e ran ] && exit; : >ran; {write} sleep 99");
         assert_check(

@@ -31,7 +31,7 @@ fn holders_are_counted_unless_paused_or_expired() {
         "holders",
         Ok(3),
     );
-    let paused = pool("holders = 2") + &fault("1500ms", "pause = 'app-1'", "3s");
+    let paused = pool("holders = 2") + &fault("1500ms", "pause = 'app-1'", Some("3s"));
     assert_check(&run_without_servers(&paused), "holders", Ok(3));
 }
 
@@ -149,8 +149,8 @@ fn a_polled_handover_is_not_an_overlap() {
 fn a_claim_without_a_newline_causes_a_warning() {
     let outcome = run_without_servers(&holder("app", 2, "holders = 1", "printf in; sleep 2"));
     assert!(
-        outcome.text.contains("its line has no newline"),
+        outcome.stdout.contains("its line has no newline"),
         "{}",
-        outcome.text
+        outcome.stdout
     );
 }

@@ -51,7 +51,7 @@ fn required_and_forbidden_lines_match_output_and_logs() {
 fn a_full_disk_does_not_hide_a_logged_line() {
     let script = "sleep 2; echo corrupt >>log; sleep 99";
     let program = app("never_prints = '^corrupt'", "logs = ['log']", script);
-    let outcome = run_without_servers(&(program + &fault("1s", "disk_full = 'app'", "5s")));
+    let outcome = run_without_servers(&(program + &fault("1s", "disk_full = 'app'", Some("5s"))));
     assert_check(&outcome, "never-prints:app", Err("forbidden-line"));
 }
 
@@ -60,7 +60,7 @@ fn a_line_must_recur_only_without_faults() {
     let ticker = |script| app("prints = 'tick', every = '5s'", "", script);
     let steady = ticker("while sleep 4; do echo tick; done");
     assert_eq!(
-        run_without_servers(&(steady + &fault("1s", "pause = 'app'", "8s"))).code,
+        run_without_servers(&(steady + &fault("1s", "pause = 'app'", Some("8s")))).code,
         0
     );
     for script in ["while sleep 6; do echo tick; done", "sleep 1; echo tick"] {
@@ -145,8 +145,8 @@ fn a_check_command_sees_the_final_state() {
 
 #[test]
 fn an_unfinished_line_matches_unless_the_match_depends_on_a_crash() {
-    let crash = fault("2s", "crash = 'app'", "1s");
-    let restart = fault("2s", "restart = 'app'", "");
+    let crash = fault("2s", "crash = 'app'", Some("1s"));
+    let restart = fault("2s", "restart = 'app'", None);
     let forbidden = Err("forbidden-line");
     for (pattern, print, faults, expected) in [
         ("^FATAL$", "printf FATAL; exit", "", forbidden),
@@ -165,7 +165,7 @@ fn an_unfinished_line_matches_unless_the_match_depends_on_a_crash() {
         let outcome = run_without_servers(&(program + faults));
         assert_check(&outcome, "never-prints:app", expected);
         assert_eq!(
-            outcome.text.contains("wrote nothing to its log"),
+            outcome.stdout.contains("wrote nothing to its log"),
             !print.ends_with(">log")
         );
     }
@@ -203,6 +203,6 @@ fn a_silent_program_gets_a_warning_only_if_its_output_may_be_buffered() {
     for (script, is_warned) in [("sleep 99", true), ("true", false)] {
         let outcome = run_without_servers(&app("never_prints = 'a'", "", script));
         assert_check(&outcome, "never-prints:app", Ok(0));
-        assert_eq!(outcome.text.contains("not flushed"), is_warned);
+        assert_eq!(outcome.stdout.contains("not flushed"), is_warned);
     }
 }

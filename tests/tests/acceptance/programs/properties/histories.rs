@@ -3,7 +3,7 @@
 //! An expected `Ok(count)` means that the check passes after examining `count` items. `Err(code)`
 //! means that it fails with this violation code.
 
-use super::support::{assert_check, fault, run, run_without_servers, shell, text};
+use super::support::{assert_check, fault, path_str, run, run_without_servers, shell};
 use std::fs;
 use zabsim_tests::zabsim;
 
@@ -63,7 +63,7 @@ fn an_operation_of_a_crashed_client_is_indeterminate() {
             "if [ $(date +%S) = 00 ]; then log invoke write 1; sleep 9; else op read null {value}; fi"
         );
         let programs =
-            client("app", "register", JSON, &script) + &fault("1s", "crash = 'app'", "1s");
+            client("app", "register", JSON, &script) + &fault("1s", "crash = 'app'", Some("1s"));
         assert_check(
             &run_without_servers(&programs),
             "history:register",
@@ -74,14 +74,19 @@ fn an_operation_of_a_crashed_client_is_indeterminate() {
 
 #[test]
 fn each_model_accepts_a_legal_result_and_rejects_an_illegal_one() {
-    let wrong = "not-linearizable";
-    for (model, script, [good, bad], code) in [
-        ("set", "op add 1 1; op read null", ["[1]", "[]"], wrong),
+    let not_linearizable = "not-linearizable";
+    for (model, script, [legal, illegal], code) in [
+        (
+            "set",
+            "op add 1 1; op read null",
+            ["[1]", "[]"],
+            not_linearizable,
+        ),
         (
             "queue",
             "op enqueue 1 1; op dequeue null",
             ["1", "2"],
-            wrong,
+            not_linearizable,
         ),
         (
             "queue",
@@ -93,16 +98,16 @@ fn each_model_accepts_a_legal_result_and_rejects_an_illegal_one() {
             "bank",
             r#"op read null '{"a":5}'; op read null"#,
             [r#"{"a":5}"#, r#"{"a":4}"#],
-            wrong,
+            not_linearizable,
         ),
         (
             "multi-register",
             r#"w='[["w","x",1]]'; op txn $w $w; op txn '[["r","x",null]]'"#,
             [r#"[["r","x",1]]"#, r#"[["r","x",2]]"#],
-            wrong,
+            not_linearizable,
         ),
     ] {
-        for (result, expected) in [(good, Ok(2)), (bad, Err(code))] {
+        for (result, expected) in [(legal, Ok(2)), (illegal, Err(code))] {
             let outcome = run_without_servers(&client(
                 "app",
                 model,
@@ -134,7 +139,7 @@ fn an_invalid_or_uninformative_history_does_not_pass_silently() {
         client("app", "register", JSON, "op write 1 1"),
         "history:register examined nothing",
     );
-    assert!(run_without_servers(&only_writes).text.contains(complaint));
+    assert!(run_without_servers(&only_writes).stdout.contains(complaint));
 }
 
 #[test]
@@ -148,10 +153,10 @@ fn the_report_has_the_diagram_and_keeps_values_inert() {
         r#"op write 1 1; op read null '"<img>"';"#,
     );
     assert_eq!(
-        run(temp.path(), &programs, &["--out", text(&saved)]).code,
+        run(temp.path(), &programs, &["--out", path_str(&saved)]).code,
         1
     );
-    assert_eq!(zabsim(["report", text(&saved)]).code, 0);
+    assert_eq!(zabsim(["report", path_str(&saved)]).code, 0);
     let page = fs::read_to_string(saved.join("report.html")).unwrap();
     assert!(page.contains("<svg") && page.contains("app/0") && page.contains("&lt;img&gt;"));
     assert!(!page.contains("<img>"));
@@ -164,7 +169,7 @@ fn single_entry_operations_are_checked_unless_a_clock_is_faulty() {
         let script = format!("sleep {delay}; log {operation} $(date +%s%N; sleep 2; date +%s%N)");
         client(name, "register", format, &script)
     };
-    let jump = fault("1s", "clock_jump = 'reader', by = '1h'", "");
+    let jump = fault("1s", "clock_jump = 'reader', by = '1h'", None);
     for (delay, faults, expected) in [
         (1, "", Ok(2)),
         (3, "", Err("not-linearizable")),

@@ -1,8 +1,8 @@
-//! Helpers for testing application properties, which are the requirements that a scenario places on
-//! its programs: assertions, claims, expectations and consistent histories.
+//! Helpers for testing application properties. A *property* is a requirement that a scenario places
+//! on its programs: an assertion, a claim, an expectation or a consistent history.
 
 pub(super) use super::super::cluster::{Outcome, fault, shell};
-pub(super) use super::super::{run, text};
+pub(super) use super::super::{path_str, run};
 
 /// Runs a scenario that has no ZooKeeper servers. `toml` contains its `[[program]]` and `[[fault]]`
 /// tables. Like [`Outcome::of`], also asserts that the saved run can be replayed.
@@ -17,7 +17,7 @@ pub(super) fn run_without_servers(toml: &str) -> Outcome {
 /// - `Err(code)` expects that the check failed the run with this violation code.
 #[track_caller]
 pub(super) fn assert_check(outcome: &Outcome, check_name: &str, expected: Result<u64, &str>) {
-    let (report, stdout) = (&outcome.report, &outcome.text);
+    let (report, stdout) = (&outcome.report, &outcome.stdout);
     let check = report.checks.iter().find(|check| check.name == check_name);
     let check = check.unwrap_or_else(|| panic!("expected {check_name} in the report: {stdout}"));
 
