@@ -18,7 +18,7 @@ pub(super) trait Cache: Send {
 
 /// Implements [`Cache`] for each listed type. A row names the type, its method that waits for a
 /// change, and its method that refreshes it.
-macro_rules! follow {
+macro_rules! impl_cache {
     ($($cache:ident: $changed:ident, $refresh:ident;)+) => {
         $(impl Cache for $cache {
             async fn changed(&mut self) -> Result<(), ClientError> {
@@ -32,7 +32,7 @@ macro_rules! follow {
     };
 }
 
-follow! {
+impl_cache! {
     Config: next, newest;
     View: changed, refresh;
     Members: changed, refresh;

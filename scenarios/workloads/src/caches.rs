@@ -2,10 +2,10 @@
 //! keeps its cache across sessions, so it must cope with a new local session that connects to a
 //! lagging server.
 
-use super::applications::discovery::Memory;
+use super::applications::discovery::SharedProcessState;
 use super::applications::superset::Database;
 use super::cache_listener::Cache;
-use super::{Actor, SessionOver};
+use super::{ANY_VERSION, Actor, SessionOver};
 use std::sync::Mutex;
 use std::time::Duration;
 use zabsim_client::recipes::config::{self, Config};
@@ -23,7 +23,7 @@ pub(super) struct Caches {
     /// The `superset` database. The mutex is needed because a SQLite connection is not `Sync`.
     pub(super) database: Mutex<Option<Database>>,
     /// The state of the `discovery` process.
-    pub(super) services: Memory,
+    pub(super) discovery: SharedProcessState,
 }
 
 /// How long a client waits for a change before it refreshes its cache.
@@ -42,7 +42,7 @@ async fn wait_for_change(actor: &mut Actor, cache: &mut impl Cache) -> Result<()
 
 /// Follows changes until the stop signal, occasionally closing the session, and then refreshes once
 /// more.
-async fn follow(actor: &mut Actor, cache: &mut impl Cache) -> Result<(), SessionOver> {
+async fn follow_until_stop(actor: &mut Actor, cache: &mut impl Cache) -> Result<(), SessionOver> {
     while !actor.stopping.is_set() {
         wait_for_change(actor, cache).await?;
         if actor.stream.per_mille(100) {
@@ -59,11 +59,11 @@ async fn follow(actor: &mut Actor, cache: &mut impl Cache) -> Result<(), Session
 /// One client in three writes and occasionally deletes configurations. Each of the other clients
 /// watches one configuration.
 pub(super) async fn settings(actor: &mut Actor) -> Result<(), SessionOver> {
-    if !actor.process.is_multiple_of(3) {
-        let path = actor.numbered_path("/settings/s", actor.process % actor.workload.keys);
+    if !actor.client_number.is_multiple_of(3) {
+        let path = actor.numbered_path("/settings/s", actor.client_number % actor.workload.keys);
         let config = actor.caches.config.take();
         let mut config = config.unwrap_or_else(|| Config::new(&actor.client, path));
-        let outcome = follow(actor, &mut config).await;
+        let outcome = follow_until_stop(actor, &mut config).await;
         actor.caches.config = Some(config);
         return outcome;
     }
@@ -71,7 +71,7 @@ pub(super) async fn settings(actor: &mut Actor) -> Result<(), SessionOver> {
         let path = actor.random_path("/settings/s");
         let value = actor.unique_value();
         let outcome = match actor.stream.per_mille(100) {
-            true => actor.client.delete(path, -1).await,
+            true => actor.client.delete(path, ANY_VERSION).await,
             false => config::set(&actor.client, path, value).await,
         };
         actor.unless_session_over(outcome)?;
@@ -81,14 +81,14 @@ pub(super) async fn settings(actor: &mut Actor) -> Result<(), SessionOver> {
 }
 
 /// The depth of the cached tree.
-const LEVELS: u32 = 2;
+const MIRROR_DEPTH: u32 = 2;
 
 /// One client in three creates, changes and deletes nodes. The others cache the tree.
 pub(super) async fn mirror(actor: &mut Actor) -> Result<(), SessionOver> {
-    if !actor.process.is_multiple_of(3) {
+    if !actor.client_number.is_multiple_of(3) {
         let view = actor.caches.view.take();
-        let mut view = view.unwrap_or_else(|| View::new(&actor.client, "/mirrored", LEVELS));
-        let outcome = follow(actor, &mut view).await;
+        let mut view = view.unwrap_or_else(|| View::new(&actor.client, "/mirrored", MIRROR_DEPTH));
+        let outcome = follow_until_stop(actor, &mut view).await;
         actor.caches.view = Some(view);
         return outcome;
     }
@@ -101,8 +101,12 @@ pub(super) async fn mirror(actor: &mut Actor) -> Result<(), SessionOver> {
         }
         let value = actor.unique_value();
         let outcome = match actor.stream.below(4) {
-            0 => actor.client.delete(path, -1).await,
-            1 => actor.client.set_data(path, value, -1).await.map(drop),
+            0 => actor.client.delete(path, ANY_VERSION).await,
+            1 => actor
+                .client
+                .set_data(path, value, ANY_VERSION)
+                .await
+                .map(drop),
             2 => {
                 let created = actor.client.create(path, value, CreateMode::Ephemeral);
                 created.await.map(drop)
@@ -119,7 +123,7 @@ pub(super) async fn mirror(actor: &mut Actor) -> Result<(), SessionOver> {
 }
 
 /// The number of keys that are routed to the members of a group.
-const KEYS: u64 = 8;
+const ROUTING_KEY_COUNT: u64 = 8;
 
 /// Clients join and leave a group, and route keys to its members.
 pub(super) async fn group(actor: &mut Actor) -> Result<(), SessionOver> {
@@ -138,7 +142,7 @@ async fn join_and_route(
     group: &Group,
     members: &mut Members,
 ) -> Result<(), SessionOver> {
-    let name = format!("worker-{}", actor.process);
+    let name = format!("worker-{}", actor.client_number);
     while !actor.stopping.is_set() {
         let outcome = group.join(&name, "ready").await;
         let Some(member) = actor.unless_session_over(outcome)? else {
@@ -146,7 +150,7 @@ async fn join_and_route(
         };
         while !actor.stopping.is_set() && actor.stream.per_mille(800) {
             wait_for_change(actor, members).await?;
-            for key in 0..KEYS {
+            for key in 0..ROUTING_KEY_COUNT {
                 members.route(key);
             }
             if actor.stream.per_mille(200) {
@@ -161,5 +165,5 @@ async fn join_and_route(
         }
         actor.think().await;
     }
-    follow(actor, members).await
+    follow_until_stop(actor, members).await
 }

@@ -9,6 +9,7 @@
 //! - The `one-holder` check verifies the claims. `claim_checks.rs` in the runner verifies
 //!   `as_holder_of`.
 
+use super::ANY_VERSION;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -77,15 +78,29 @@ impl Until {
 /// The open claims of all scripted clients, and the clients that are queued for a claim. This state
 /// outlives the client programs, so that unreleased claims last until the end of the run.
 #[derive(Clone, Default)]
-pub struct ScriptedClaims(Arc<Mutex<Inner>>);
+pub struct ScriptedClaims(Arc<Mutex<ClaimTable>>);
 
 /// The state that all clones of a [`ScriptedClaims`] share.
 #[derive(Default)]
-struct Inner {
-    /// The open claims by client and resource, each with the index of the operation that began it.
-    held: BTreeMap<(u32, String), (usize, Claim)>,
+struct ClaimTable {
+    open: BTreeMap<ClaimId, OpenClaim>,
     /// The waiting clients, by the index of their operation.
     waiting: BTreeMap<usize, Waiting>,
+}
+
+/// Identifies an open claim. A client has at most one per resource.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ClaimId {
+    client_number: u32,
+    resource: String,
+}
+
+/// A claim that has begun and not yet ended.
+struct OpenClaim {
+    /// The index of the operation that began the claim.
+    begun_by: usize,
+    /// Ends the claim when it is dropped.
+    _guard: Claim,
 }
 
 /// A client that is waiting for its predecessor's node to be deleted.
@@ -102,7 +117,7 @@ pub struct Waiting {
 }
 
 impl ScriptedClaims {
-    fn lock(&self) -> MutexGuard<'_, Inner> {
+    fn lock(&self) -> MutexGuard<'_, ClaimTable> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -111,28 +126,40 @@ impl ScriptedClaims {
         self.lock().waiting.values().cloned().collect()
     }
 
-    /// Stores the claim on `what` that operation `op` began, replacing the client's earlier one.
-    fn begin(&self, process: u32, what: &str, op: usize, claim: Claim) {
+    /// Stores the claim that operation `op` began. Replaces the client's earlier claim on
+    /// `resource`, if any.
+    fn begin(&self, client_number: u32, resource: &str, op: usize, claim: Claim) {
+        let id = ClaimId {
+            client_number,
+            resource: resource.to_string(),
+        };
+        let claim = OpenClaim {
+            begun_by: op,
+            _guard: claim,
+        };
         // Dropping a claim locks the client's port, so drop the replaced claim only after releasing
         // this mutex.
-        let before = {
-            let mut inner = self.lock();
-            inner.held.insert((process, what.to_string()), (op, claim))
+        let replaced = {
+            let mut table = self.lock();
+            table.open.insert(id, claim)
         };
-        drop(before);
+        drop(replaced);
     }
 
-    /// Ends the client's claim on `what`. If `begun_by` is the index of an operation, ends the
+    /// Ends the client's claim on `resource`. If `begun_by` is the index of an operation, ends the
     /// claim only if that operation began it.
-    fn end(&self, process: u32, what: &str, begun_by: Option<usize>) {
-        let key = (process, what.to_string());
+    fn end(&self, client_number: u32, resource: &str, begun_by: Option<usize>) {
+        let id = ClaimId {
+            client_number,
+            resource: resource.to_string(),
+        };
         let ended = {
-            let mut inner = self.lock();
-            let should_end = inner
-                .held
-                .get(&key)
-                .is_some_and(|(op, _)| begun_by.is_none_or(|begun_by| begun_by == *op));
-            should_end.then(|| inner.held.remove(&key))
+            let mut table = self.lock();
+            let should_end = table
+                .open
+                .get(&id)
+                .is_some_and(|claim| begun_by.is_none_or(|op| op == claim.begun_by));
+            should_end.then(|| table.open.remove(&id))
         };
         drop(ended);
     }
@@ -142,50 +169,50 @@ impl ScriptedClaims {
 pub(super) struct ClaimingOp {
     /// The index of the operation in the plan.
     pub(super) op: usize,
-    /// The operation's claim keys.
-    pub(super) belief: ClaimKeys,
+    pub(super) keys: ClaimKeys,
     /// Reports when the operation is issued, and its outcome.
     pub(super) watch: ScriptedOpWatch,
 }
 
 /// Whether these keys begin or release a claim, which the client program must do during the run.
 /// `as_holder_of` needs no action, because it is checked after the run.
-fn begins_or_ends_claim(claim: &ClaimKeys) -> bool {
-    claim.claims.is_some() || claim.releases.is_some()
+fn begins_or_ends_claim(keys: &ClaimKeys) -> bool {
+    keys.claims.is_some() || keys.releases.is_some()
 }
 
 /// Begins and ends a client's scripted claims. Meanwhile, opens a new session whenever the current
 /// one expires.
 pub(super) async fn run_claims(
     client: &Client,
-    process: u32,
-    all: Vec<ClaimingOp>,
+    client_number: u32,
+    claiming_ops: Vec<ClaimingOp>,
     state: ScriptedClaims,
 ) {
-    let each = all.into_iter().map(|claiming| {
+    let tasks = claiming_ops.into_iter().map(|claiming_op| {
         let state = state.clone();
-        Box::pin(async move { run_claim(client, process, claiming, &state).await })
+        Box::pin(async move { run_claim(client, client_number, claiming_op, &state).await })
     });
     select(
-        join_all(each),
+        join_all(tasks),
         Box::pin(super::holds::keep_session_open(client)),
     )
     .await;
 }
 
 /// Applies the `releases` and `claims` keys of one operation as it is issued and completes.
-async fn run_claim(client: &Client, process: u32, claiming: ClaimingOp, state: &ScriptedClaims) {
-    let ClaimingOp {
-        op,
-        belief: op_claim,
-        watch,
-    } = claiming;
-    if let Some(what) = &op_claim.releases
+async fn run_claim(
+    client: &Client,
+    client_number: u32,
+    claiming_op: ClaimingOp,
+    state: &ScriptedClaims,
+) {
+    let ClaimingOp { op, keys, watch } = claiming_op;
+    if let Some(what) = &keys.releases
         && watch.asked().await
     {
-        state.end(process, what, None);
+        state.end(client_number, what, None);
     }
-    let Some(claimed) = &op_claim.claims else {
+    let Some(claimed) = &keys.claims else {
         return;
     };
     let Some(Outcome::Replied {
@@ -201,9 +228,9 @@ async fn run_claim(client: &Client, process: u32, claiming: ClaimingOp, state: &
         (Reply::Created { path, .. }, true) => {
             let queued = QueuedClaim {
                 client,
-                process,
+                client_number,
                 op,
-                own: path,
+                own_path: path,
                 token: zxid,
                 claimed,
                 state,
@@ -217,10 +244,10 @@ async fn run_claim(client: &Client, process: u32, claiming: ClaimingOp, state: &
                 Some(us) => client.claim_for(&claimed.what, Duration::from_micros(us)),
                 None => client.claim(&claimed.what),
             };
-            state.begin(process, &claimed.what, op, claim);
+            state.begin(client_number, &claimed.what, op, claim);
             let lost = claimed.until.wait_for(client);
             if let Either::First(()) = select(lost, watch.script_ends()).await {
-                state.end(process, &claimed.what, Some(op));
+                state.end(client_number, &claimed.what, Some(op));
             }
         }
     }
@@ -229,11 +256,10 @@ async fn run_claim(client: &Client, process: u32, claiming: ClaimingOp, state: &
 /// A sequential node in a lock queue, and the claim that begins when it is first.
 struct QueuedClaim<'a> {
     client: &'a Client,
-    process: u32,
+    client_number: u32,
     /// The index of the operation that created the node.
     op: usize,
-    /// The path of the client's node.
-    own: &'a ZPath,
+    own_path: &'a ZPath,
     /// The fencing token, which is the zxid that created the node.
     token: Zxid,
     claimed: &'a Claimed,
@@ -244,7 +270,7 @@ impl QueuedClaim<'_> {
     /// Waits until the node is first, holds the claim and then deletes the node.
     async fn acquire_and_hold(&self, watch: &ScriptedOpWatch) -> Result<(), ClientError> {
         let (client, what) = (self.client, &*self.claimed.what);
-        let object: ZPath = parent_of(self.own).unwrap_or("/").into();
+        let object: ZPath = parent_of(self.own_path).unwrap_or("/").into();
         let record_step = |step| {
             let object = object.clone();
             client.record(RecipeEvent { object, step });
@@ -260,19 +286,19 @@ impl QueuedClaim<'_> {
             most: max_holders,
         });
         self.state
-            .begin(self.process, what, self.op, client.claim(what));
+            .begin(self.client_number, what, self.op, client.claim(what));
         let lost = self.claimed.until.wait_for(client);
-        let time = async {
+        let duration_over = async {
             match self.claimed.for_us {
                 Some(us) => client.sleep(Duration::from_micros(us)).await,
                 None => std::future::pending().await,
             }
         };
-        select(select(lost, time), watch.script_ends()).await;
-        self.state.end(self.process, what, Some(self.op));
+        select(select(lost, duration_over), watch.script_ends()).await;
+        self.state.end(self.client_number, what, Some(self.op));
         record_step(RecipeStep::ShareEnded { token });
         loop {
-            match client.delete(self.own.clone(), -1).await {
+            match client.delete(self.own_path.clone(), ANY_VERSION).await {
                 Err(ClientError::ConnectionLoss { .. }) => {}
                 outcome => return outcome,
             }
@@ -286,11 +312,13 @@ impl QueuedClaim<'_> {
                 Err(ClientError::ConnectionLoss { .. }) => continue,
                 names => names?,
             };
-            let own = sequence_number(self.own);
+            let own_sequence = sequence_number(self.own_path);
             let others = names
                 .iter()
                 .filter_map(|name| Some((sequence_number(name)?, name)));
-            let before = others.filter(|(sequence, _)| Some(*sequence) < own).max();
+            let before = others
+                .filter(|(sequence, _)| Some(*sequence) < own_sequence)
+                .max();
             let Some((_, before)) = before else {
                 return Ok(());
             };
@@ -311,8 +339,8 @@ impl QueuedClaim<'_> {
 
     fn record_waiting_for(&self, before: &ZPath) {
         let waiting = Waiting {
-            client: self.process,
-            own: self.own.clone(),
+            client: self.client_number,
+            own: self.own_path.clone(),
             before: before.clone(),
             since: self.client.now(),
         };
@@ -338,9 +366,9 @@ pub(super) fn claiming_ops_of_client<'a>(
     op_claims: &'a BTreeMap<usize, ClaimKeys>,
     client: u32,
 ) -> impl Iterator<Item = (usize, ClaimKeys)> + 'a {
-    let own = op_claims.iter().filter(move |(op, claim)| {
+    let own = op_claims.iter().filter(move |(op, keys)| {
         let client_of = |op: &usize| plan.ops.get(*op).map(|op| op.client);
-        client_of(op) == Some(client) && begins_or_ends_claim(claim)
+        client_of(op) == Some(client) && begins_or_ends_claim(keys)
     });
-    own.map(|(op, claim)| (*op, claim.clone()))
+    own.map(|(op, keys)| (*op, keys.clone()))
 }

@@ -59,8 +59,8 @@ pub(super) async fn multi_lock(actor: &mut Actor) -> Result<(), SessionOver> {
         if let Either::First(outcome) = outcome
             && let Some(held) = actor.unless_session_over(outcome)?
         {
-            let hold = Duration::from_micros(actor.stream.range(actor.workload.hold_us));
-            actor.client.sleep(hold).await;
+            let hold_time = Duration::from_micros(actor.stream.range(actor.workload.hold_us));
+            actor.client.sleep(hold_time).await;
             let outcome = held.release().await;
             actor.unless_session_over(outcome)?;
         }
@@ -115,9 +115,9 @@ pub(super) async fn reentrant(actor: &mut Actor) -> Result<(), SessionOver> {
 
 /// Waits for a random hold time, or until the lock is lost or demanded.
 async fn wait_while_holding(actor: &mut Actor, held: &Held) {
-    let hold = Duration::from_micros(actor.stream.range(actor.workload.hold_us));
+    let hold_time = Duration::from_micros(actor.stream.range(actor.workload.hold_us));
     let early = select(held.lost(), held.asked_back());
-    select(early, actor.client.sleep(hold)).await;
+    select(early, actor.client.sleep(hold_time)).await;
 }
 
 /// The number of clients that pass a barrier together.
@@ -203,24 +203,24 @@ async fn use_gates(actor: &mut Actor) -> Result<(), SessionOver> {
     Ok(())
 }
 
-/// Waits for the future `hold` to acquire a lock, keeps the lock for a while and releases it.
-/// `resource_index` selects the fenced resource to write to, if any.
+/// Acquires a lock by awaiting `acquire`, keeps it for a while and releases it. `resource_index`
+/// selects the fenced resource to write to, if any.
 async fn acquire_and_release(
     actor: &mut Actor,
-    hold: impl Future<Output = Result<Guard, ClientError>>,
+    acquire: impl Future<Output = Result<Guard, ClientError>>,
     resource_index: Option<u32>,
 ) -> Result<(), SessionOver> {
     let outcome = match actor.stream.per_mille(500) {
-        true => match select(hold, actor.client.sleep(WAIT_TIMEOUT)).await {
+        true => match select(acquire, actor.client.sleep(WAIT_TIMEOUT)).await {
             Either::First(guard) => guard.map(Some),
             Either::Second(()) => Ok(None),
         },
-        false => hold.await.map(Some),
+        false => acquire.await.map(Some),
     };
     if let Some(Some(guard)) = actor.unless_session_over(outcome)? {
         write_under_lock(actor, resource_index, guard.token(), || guard.is_certain());
-        let hold = Duration::from_micros(actor.stream.range(actor.workload.hold_us));
-        select(guard.lost(), actor.client.sleep(hold)).await;
+        let hold_time = Duration::from_micros(actor.stream.range(actor.workload.hold_us));
+        select(guard.lost(), actor.client.sleep(hold_time)).await;
         write_under_lock(actor, resource_index, guard.token(), || guard.is_certain());
         let token = guard.token();
         let outcome = guard.release().await;
@@ -244,7 +244,7 @@ fn write_under_lock(
     let skips_check = actor.stream.per_mille(250);
     if skips_check || is_still_holder() {
         // Rejection is the expected result for a stale token, and the history records it.
-        let _ = actor.external_resources.resources[key as usize].write(&actor.client, token);
+        let _ = actor.external_resources.fenced[key as usize].write(&actor.client, token);
     }
 }
 
@@ -255,7 +255,7 @@ async fn write_late(actor: &mut Actor, resource_index: Option<u32>, token: Zxid)
     if actor.stream.per_mille(100) {
         actor.think().await;
         // Rejection is the expected result for a stale token, and the history records it.
-        let _ = actor.external_resources.resources[key as usize].write(&actor.client, token);
+        let _ = actor.external_resources.fenced[key as usize].write(&actor.client, token);
     }
 }
 
@@ -264,7 +264,11 @@ pub(super) async fn election(actor: &mut Actor) -> Result<(), SessionOver> {
     while !actor.stopping.is_set() {
         let key = actor.random_key();
         let path = actor.numbered_path("/elections/e", key);
-        let election = Election::new(&actor.client, path, format!("candidate {}", actor.process));
+        let election = Election::new(
+            &actor.client,
+            path,
+            format!("candidate {}", actor.client_number),
+        );
         let outcome = match actor.stream.per_mille(500) {
             true => match select(election.campaign(), actor.client.sleep(WAIT_TIMEOUT)).await {
                 Either::First(leadership) => leadership.map(Some),
@@ -276,8 +280,8 @@ pub(super) async fn election(actor: &mut Actor) -> Result<(), SessionOver> {
             write_under_lock(actor, Some(key), leadership.term(), || {
                 leadership.is_certain()
             });
-            let term = Duration::from_micros(actor.stream.range(actor.workload.hold_us));
-            select(leadership.lost(), actor.client.sleep(term)).await;
+            let hold_time = Duration::from_micros(actor.stream.range(actor.workload.hold_us));
+            select(leadership.lost(), actor.client.sleep(hold_time)).await;
             let token = leadership.term();
             let outcome = leadership.resign().await;
             write_late(actor, Some(key), token).await;
@@ -296,7 +300,7 @@ pub(super) async fn sessions(actor: &mut Actor) -> Result<(), SessionOver> {
     let outcome = actor.client.ensure_path("/sessions").await;
     actor.unless_session_over(outcome)?;
     while !actor.stopping.is_set() {
-        let path = format!("/sessions/of-{}-", actor.process);
+        let path = format!("/sessions/of-{}-", actor.client_number);
         let value = actor.unique_value();
         let outcome = actor
             .client

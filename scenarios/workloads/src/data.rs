@@ -1,6 +1,6 @@
 //! Data workloads: registers, a watched configuration, queues, counters and transactions.
 
-use super::{Actor, SessionOver};
+use super::{ANY_VERSION, Actor, SessionOver};
 use std::time::Duration;
 use zabsim_client::recipes::commitment::Transaction;
 use zabsim_client::recipes::counter::Counter;
@@ -19,7 +19,7 @@ pub(super) async fn registers(actor: &mut Actor) -> Result<(), SessionOver> {
         match actor.stream.below(10) {
             0..=2 => {
                 let value = actor.unique_value();
-                let outcome = actor.client.set_data(path, value, -1).await;
+                let outcome = actor.client.set_data(path, value, ANY_VERSION).await;
                 actor.unless_session_over(outcome)?;
             }
             3..=4 => compare_and_set(actor, path).await?,
@@ -74,12 +74,12 @@ const WAIT_TIMEOUT: Duration = Duration::from_secs(2);
 /// One client in three writes configuration nodes, and the others watch them.
 pub(super) async fn config(actor: &mut Actor) -> Result<(), SessionOver> {
     create_nodes(actor, "/config", "/config/c").await?;
-    let is_writer = actor.process.is_multiple_of(3);
+    let is_writer = actor.client_number.is_multiple_of(3);
     while !actor.stopping.is_set() {
         let path = actor.random_path("/config/c");
         if is_writer {
             let value = actor.unique_value();
-            let outcome = actor.client.set_data(path, value, -1).await;
+            let outcome = actor.client.set_data(path, value, ANY_VERSION).await;
             actor.unless_session_over(outcome)?;
         } else {
             let outcome = actor.client.get_data_watch(path).await;
@@ -202,17 +202,15 @@ pub(super) async fn numbers(actor: &mut Actor) -> Result<(), SessionOver> {
 pub(super) async fn commitment(actor: &mut Actor) -> Result<(), SessionOver> {
     const VOTERS: [&str; 3] = ["one", "two", "three"];
     while !actor.stopping.is_set() {
-        // This workload uses `writes` as the number of the current transaction, because that
-        // counter outlives sessions.
-        let number = actor.writes;
+        let number = actor.transaction_number;
         let path = format!("/transactions/t{number}");
         let transaction = Transaction::new(&actor.client, path, VOTERS);
         let outcome = transaction.begin().await;
         actor.unless_session_over(outcome)?;
-        if let Some(voter) = VOTERS.get(actor.process as usize - 1) {
+        if let Some(voter) = VOTERS.get(actor.client_number as usize - 1) {
             // The vote is deterministic, so that a client that repeats this transaction in a new
             // session casts the same vote.
-            let yes = !(number + u64::from(actor.process)).is_multiple_of(10);
+            let yes = !(number + u64::from(actor.client_number)).is_multiple_of(10);
             let outcome = transaction.vote(voter, yes).await;
             actor.unless_session_over(outcome)?;
         }
@@ -221,7 +219,7 @@ pub(super) async fn commitment(actor: &mut Actor) -> Result<(), SessionOver> {
             Either::Second(()) => transaction.give_up().await,
         };
         actor.unless_session_over(outcome)?;
-        actor.writes += 1;
+        actor.transaction_number += 1;
         actor.think().await;
     }
     Ok(())

@@ -4,7 +4,7 @@
 //! Clients record each acquisition and release in the history, so the check that verifies the
 //! correct recipes applies to these too.
 
-use super::{Actor, SessionOver};
+use super::{ANY_VERSION, Actor, SessionOver};
 use std::time::Duration;
 use zabsim_client::{Client, ClientError, select};
 use zabsim_types::{CreateMode, ErrorCode, RecipeEvent, RecipeStep, ZPath, Zxid};
@@ -153,7 +153,7 @@ async fn lock_by_version(client: &Client, path: &ZPath) -> Result<Zxid, ClientEr
 /// Deletes the node, retrying after connection loss and in a new session if necessary.
 async fn unlock(client: &Client, article: Article, path: &ZPath) {
     loop {
-        match client.delete(path.clone(), -1).await {
+        match client.delete(path.clone(), ANY_VERSION).await {
             Err(ClientError::ConnectionLoss { .. }) => {}
             Err(error) if error.ends_session() => {
                 client.open().await;

@@ -1,7 +1,7 @@
 //! Scripted holds (`[[hold]]`). At a given time, a client requests a lock or enters an election.
 //! The client keeps the lock or leadership for a set duration, and writes to an external resource
-//! with its fencing token at the start and at the end. The shrinker, which minimizes failing
-//! scenarios, converts the `lock` and `election` workloads to holds.
+//! with its fencing token at the start and at the end. To minimize a failing scenario, the shrinker
+//! converts the `lock` and `election` workloads to holds.
 //!
 //! A hold can also be a plain *claim*, which sends no request. The client only records that it
 //! holds the resource, regardless of its session. Together with explicit operations, this lets a
@@ -56,12 +56,12 @@ impl Recipe {
 }
 
 /// A client's pending holds. A slot becomes `None` when its hold starts.
-pub(super) type Holds = Vec<Option<ScriptedHold>>;
+pub(super) type HoldSlots = Vec<Option<ScriptedHold>>;
 
-/// A hold, the fenced resource that its client writes to, and the record of when the client held
-/// it.
+/// A hold with the state that its client needs to execute it.
 pub(super) struct ScriptedHold {
     pub(super) hold: Hold,
+    /// The external resource that the client writes to.
     pub(super) resource: FencedResource,
     pub(super) record: HoldRecord,
 }
@@ -90,9 +90,9 @@ impl HoldRecord {
         self.lock().clone()
     }
 
-    /// Opens a period in which the client is the holder. `term` is its fencing token.
-    fn begin_period(&self, now: Time, term: Zxid) {
-        self.lock().held.push((now, None, term));
+    /// Opens a period in which the client is the holder.
+    fn begin_period(&self, now: Time, token: Zxid) {
+        self.lock().held.push((now, None, token));
     }
 
     /// Closes the open period, if any. `is_complete` is true if the client was still the holder
@@ -109,38 +109,40 @@ impl HoldRecord {
 /// Waits for the hold's start time and then executes the hold. A brief disconnection does not end
 /// the hold, because the client is the holder again once it reconnects. If the session ends, the
 /// hold goes back into `slot` with its remaining duration, for the next session.
-pub(super) async fn run(client: &Client, process: u32, slot: &mut Option<ScriptedHold>) {
+pub(super) async fn run(client: &Client, client_number: u32, slot: &mut Option<ScriptedHold>) {
     let Some(ScriptedHold { hold, .. }) = slot else {
         return;
     };
     let wait_us = hold.at_us.saturating_sub(client.now().0);
     let over = client.until(|state| state.is_over());
     let waited = select(client.sleep(Duration::from_micros(wait_us)), over).await;
-    if let (Either::First(()), Some(mut held)) = (waited, slot.take()) {
+    if let (Either::First(()), Some(mut scripted)) = (waited, slot.take()) {
         // The outcome needs no reporting here, because the recipes record their steps in the
         // history.
-        let outcome = match held.hold.recipe {
-            Recipe::Lock => run_lock_hold(client, &mut held).await,
-            Recipe::Election => run_election_hold(client, process, &mut held).await,
+        let outcome = match scripted.hold.recipe {
+            Recipe::Lock => run_lock_hold(client, &mut scripted).await,
+            Recipe::Election => run_election_hold(client, client_number, &mut scripted).await,
             Recipe::Claim => unreachable!("claims run independently of sessions"),
         };
-        held.record.end_period(client.now(), false);
-        if outcome.is_err_and(|error| error.ends_session()) && held.hold.for_us > 0 {
-            *slot = Some(held);
+        scripted.record.end_period(client.now(), false);
+        if outcome.is_err_and(|error| error.ends_session()) && scripted.hold.for_us > 0 {
+            *slot = Some(scripted);
         }
     }
 }
 
 /// Makes each claim at its time, independently of sessions.
-pub(super) async fn claim_all(client: &Client, claims: Vec<(Hold, HoldRecord)>) {
-    let claims = claims.into_iter().map(|(claim, hold_record)| {
+pub(super) async fn claim_all(client: &Client, claim_holds: Vec<ScriptedHold>) {
+    let claims = claim_holds.into_iter().map(|scripted| {
+        let ScriptedHold { hold, record, .. } = scripted;
         Box::pin(async move {
-            sleep_until(client, Time(claim.at_us)).await;
-            let held = client.claim(&claim.path);
-            hold_record.begin_period(client.now(), Zxid::ZERO);
-            client.sleep(Duration::from_micros(claim.for_us)).await;
-            drop(held);
-            hold_record.end_period(client.now(), true);
+            sleep_until(client, Time(hold.at_us)).await;
+            let claim = client.claim(&hold.path);
+            // A claim has no fencing token.
+            record.begin_period(client.now(), Zxid::ZERO);
+            client.sleep(Duration::from_micros(hold.for_us)).await;
+            drop(claim);
+            record.end_period(client.now(), true);
         })
     });
     select(join_all(claims), Box::pin(keep_session_open(client))).await;
@@ -156,55 +158,59 @@ pub(super) async fn keep_session_open(client: &Client) {
 }
 
 /// Acquires the lock, keeps it for the hold's duration and releases it.
-async fn run_lock_hold(client: &Client, held: &mut ScriptedHold) -> Result<(), ClientError> {
-    let (resource, path) = (held.resource.clone(), held.hold.path.as_str());
+async fn run_lock_hold(client: &Client, scripted: &mut ScriptedHold) -> Result<(), ClientError> {
+    let (resource, path) = (scripted.resource.clone(), scripted.hold.path.as_str());
     let guard = Lock::new(client, path).acquire().await?;
     let token = guard.token();
     let write = || resource.write(client, token);
     let is_certain = || guard.is_certain();
-    hold_for_duration(client, held, token, write, is_certain, || guard.lost()).await?;
+    hold_for_duration(client, scripted, token, write, is_certain, || guard.lost()).await?;
     guard.release().await
 }
 
 /// Wins the election, leads for the hold's duration and resigns.
 async fn run_election_hold(
     client: &Client,
-    process: u32,
-    held: &mut ScriptedHold,
+    client_number: u32,
+    scripted: &mut ScriptedHold,
 ) -> Result<(), ClientError> {
-    let (resource, path) = (held.resource.clone(), held.hold.path.as_str());
-    let election = Election::new(client, path, format!("candidate {process}"));
+    let (resource, path) = (scripted.resource.clone(), scripted.hold.path.as_str());
+    let election = Election::new(client, path, format!("candidate {client_number}"));
     let leadership = election.campaign().await?;
-    let term = leadership.term();
-    let write = || resource.write(client, term);
+    let token = leadership.term();
+    let write = || resource.write(client, token);
     let is_certain = || leadership.is_certain();
-    hold_for_duration(client, held, term, write, is_certain, || leadership.lost()).await?;
+    hold_for_duration(client, scripted, token, write, is_certain, || {
+        leadership.lost()
+    })
+    .await?;
     leadership.resign().await
 }
 
 /// Keeps a granted hold for its duration. Calls `write` at the start, after each reconnection and
 /// at the end. Fails if the session ends first.
 ///
-/// `term` is the fencing token. `is_certain` reports whether the client is still sure that it is
-/// the holder, and `lost` completes when the client stops being sure.
+/// `is_certain` reports whether the client is still sure that it is the holder. `lost` completes
+/// when the client stops being sure.
 async fn hold_for_duration<W, L: Future>(
     client: &Client,
-    held: &mut ScriptedHold,
-    term: Zxid,
+    scripted: &mut ScriptedHold,
+    token: Zxid,
     write: impl Fn() -> W,
     is_certain: impl Fn() -> bool,
     lost: impl Fn() -> L,
 ) -> Result<(), ClientError> {
-    let until = client.now().plus(held.hold.for_us);
+    let until = client.now().plus(scripted.hold.for_us);
     loop {
-        held.record.begin_period(client.now(), term);
+        scripted.record.begin_period(client.now(), token);
         // Rejection is the expected result for a stale token, and the history records it.
         let _ = write();
         select(lost(), sleep_until(client, until)).await;
         let is_over = client.now() >= until;
-        held.record
+        scripted
+            .record
             .end_period(client.now(), is_over && is_certain());
-        if !wait_until_regained(client, &mut held.hold, until, &is_certain).await? {
+        if !wait_until_regained(client, &mut scripted.hold, until, &is_certain).await? {
             break;
         }
     }

@@ -40,7 +40,7 @@ pub use mixed::MIXED;
 
 use caches::Caches;
 use claims::ClaimingOp;
-use holds::{Holds, ScriptedHold};
+use holds::{HoldSlots, ScriptedHold};
 use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -219,8 +219,8 @@ workloads! {
 }
 
 impl WorkloadKind {
-    /// The kinds that `swarm`, the scenario that is generated entirely from its seed, samples from.
-    /// Changing this list changes the run of every seed.
+    /// The kinds that the `swarm` scenario samples from. That scenario is generated entirely from
+    /// its seed, so changing this list changes the run of every seed.
     pub const DRAWN: &[WorkloadKind] = &[
         WorkloadKind::Registers,
         WorkloadKind::Mixed,
@@ -308,8 +308,8 @@ pub struct Script {
     pub beliefs: ScriptedClaims,
 }
 
-/// Like [`programs`], but the programs also begin and release the claims in `op_claims`, which is
-/// keyed by the index of an explicit operation in the plan.
+/// Like [`programs`], but the programs also begin and release the claims in `op_claims`. That map
+/// is keyed by the index of an explicit operation in the plan.
 pub fn scripted_programs(
     workloads: &[Workload],
     holds: &[Hold],
@@ -320,7 +320,6 @@ pub fn scripted_programs(
         holds: holds.iter().map(|_| HoldRecord::default()).collect(),
         ..Script::default()
     };
-    let left = &script.left;
     // Keyed by path, so that all holders of a lock write to the same resource.
     let mut resources: BTreeMap<String, FencedResource> = BTreeMap::new();
     let mut resource = |path: String| {
@@ -328,11 +327,11 @@ pub fn scripted_programs(
         resources.entry(path.clone()).or_insert_with(new).clone()
     };
     let external = workloads.iter().map(|workload| ExternalResources {
-        left: left.clone(),
+        output_files: script.left.clone(),
         ..ExternalResources::of(workload, &mut resource)
     });
     let external: Vec<ExternalResources> = external.collect();
-    let held = holds
+    let scripted_holds = holds
         .iter()
         .zip(&script.holds)
         .map(|(hold, hold_record)| ScriptedHold {
@@ -340,22 +339,18 @@ pub fn scripted_programs(
             resource: resource(hold.path.clone()),
             record: hold_record.clone(),
         });
-    let mut held: Vec<ScriptedHold> = held.collect();
+    let mut scripted_holds: Vec<ScriptedHold> = scripted_holds.collect();
     let (servers, bugs) = (plan.ensemble.servers(), plan.bugs);
     let programs = (1..=plan.clients)
         .map(|client| {
-            let client_holds = held.extract_if(.., |held| held.hold.client == client);
-            let (claims, client_holds): (Vec<_>, Vec<_>) =
-                client_holds.partition(|held| held.hold.recipe == Recipe::Claim);
-            let claims: Vec<(Hold, HoldRecord)> = claims
-                .into_iter()
-                .map(|held| (held.hold, held.record))
-                .collect();
-            let client_holds: Holds = client_holds.into_iter().map(Some).collect();
-            let claiming: Vec<_> =
+            let client_holds = scripted_holds.extract_if(.., |next| next.hold.client == client);
+            let (claim_holds, recipe_holds): (Vec<_>, Vec<_>) =
+                client_holds.partition(|next| next.hold.recipe == Recipe::Claim);
+            let hold_slots: HoldSlots = recipe_holds.into_iter().map(Some).collect();
+            let claiming_ops: Vec<_> =
                 claims::claiming_ops_of_client(plan, op_claims, client).collect();
-            let state = script.beliefs.clone();
-            let parts: Vec<_> = workloads
+            let scripted_claims = script.beliefs.clone();
+            let client_workloads: Vec<_> = workloads
                 .iter()
                 .zip(&external)
                 .filter(|(workload, _)| {
@@ -364,21 +359,22 @@ pub fn scripted_programs(
                 .map(|(workload, external)| (workload.clone(), external.clone()))
                 .collect();
             let program: Program = Box::new(move |context| {
-                let (client, process) = (context.client.clone(), context.process.0);
-                let claiming = claiming.into_iter().map(|(op, claim)| ClaimingOp {
+                let (client, client_number) = (context.client.clone(), context.process.0);
+                let claiming_ops = claiming_ops.into_iter().map(|(op, keys)| ClaimingOp {
                     op,
-                    belief: claim,
+                    keys,
                     watch: context.scripted_op(op),
                 });
-                let claiming: Vec<ClaimingOp> = claiming.collect();
-                let others = run_client(context, parts, (servers, bugs), client_holds);
-                if claims.is_empty() && claiming.is_empty() {
-                    return Box::pin(others);
+                let claiming_ops: Vec<ClaimingOp> = claiming_ops.collect();
+                let sessions = run_client(context, client_workloads, servers, bugs, hold_slots);
+                if claim_holds.is_empty() && claiming_ops.is_empty() {
+                    return Box::pin(sessions);
                 }
                 Box::pin(async move {
-                    let claims = holds::claim_all(&client, claims);
-                    let claiming = claims::run_claims(&client, process, claiming, state);
-                    join(others, join(claims, claiming)).await;
+                    let claim_holds = holds::claim_all(&client, claim_holds);
+                    let claiming_ops =
+                        claims::run_claims(&client, client_number, claiming_ops, scripted_claims);
+                    join(sessions, join(claim_holds, claiming_ops)).await;
                 })
             });
             program
@@ -391,13 +387,12 @@ pub fn scripted_programs(
 #[derive(Clone, Default)]
 struct ExternalResources {
     /// One fenced resource per lock or election.
-    resources: Vec<FencedResource>,
+    fenced: Vec<FencedResource>,
     /// The resource in which `airflow` tasks take effect.
     warehouse: applications::airflow::Warehouse,
     /// The document store of `elasticsearch`.
     store: applications::elasticsearch::Store,
-    /// The programs' output files.
-    left: Left,
+    output_files: Left,
 }
 
 impl ExternalResources {
@@ -415,7 +410,7 @@ impl ExternalResources {
         };
         let keys = 0..workload.keys;
         ExternalResources {
-            resources: keys.map(|key| resource(format!("{object}{key}"))).collect(),
+            fenced: keys.map(|key| resource(format!("{object}{key}"))).collect(),
             ..ExternalResources::default()
         }
     }
@@ -434,22 +429,26 @@ struct Actor {
     configuration: applications::airflow::Configuration,
     /// The injected bugs.
     bugs: InjectedBugs,
-    /// Interned paths, by prefix and number.
+    /// Interned paths, by prefix and numeric suffix. A path without a suffix has `None`.
     paths: BTreeMap<(&'static str, Option<u32>), ZPath>,
     /// The caches that outlive a session.
     caches: Caches,
-    /// A counter that makes each value that this actor writes unique. The `commitment` workload
-    /// uses it to number its transactions instead.
-    writes: u64,
+    /// A counter that makes each value that this actor writes unique.
+    unique_counter: u64,
+    /// The number of the `commitment` workload's current transaction.
+    transaction_number: u64,
     /// When the next step is scheduled to start.
     next_step_at: Time,
     /// The 1-based client number.
-    process: u32,
+    client_number: u32,
     /// The number of servers, including those that are not members.
     servers: u32,
     /// Whether the workload has finished after the stop signal.
     is_done: bool,
 }
+
+/// The expected version that makes a write unconditional.
+const ANY_VERSION: i32 = -1;
 
 /// The minimum pause of an open-loop client that is catching up, in microseconds.
 const CATCH_UP_PAUSE_US: u64 = 1_000;
@@ -509,10 +508,10 @@ impl Actor {
         self.numbered_path(prefix, key)
     }
 
-    /// Returns a new value, made of the client number and this actor's `writes` counter.
+    /// Returns a new value, made of the client number and `unique_counter`.
     fn unique_value(&mut self) -> String {
-        self.writes += 1;
-        format!("{}.{}", self.process, self.writes)
+        self.unique_counter += 1;
+        format!("{}.{}", self.client_number, self.unique_counter)
     }
 
     fn unless_session_over<T>(
@@ -535,20 +534,31 @@ fn unless_session_over<T>(outcome: Result<T, ClientError>) -> Result<Option<T>, 
 
 /// Boxes a future, so that futures of different types can be joined in one list.
 fn boxed<'a>(
-    part: impl Future<Output = ()> + Send + 'a,
+    future: impl Future<Output = ()> + Send + 'a,
 ) -> Pin<Box<dyn Future<Output = ()> + Send + 'a>> {
-    Box::pin(part)
+    Box::pin(future)
+}
+
+/// Boxes one concurrent part of an application, and discards its error. The only possible error is
+/// the end of the session, which the application's other parts detect too.
+fn boxed_part<'a>(
+    part: impl Future<Output = Result<(), SessionOver>> + Send + 'a,
+) -> Pin<Box<dyn Future<Output = ()> + Send + 'a>> {
+    boxed(async move {
+        let _: Result<(), SessionOver> = part.await;
+    })
 }
 
 /// Runs a client's workloads and holds concurrently, opening a new session whenever one ends.
-/// `parts` has each workload with its resources, and `servers` is the number of servers.
+/// `servers` is the number of servers.
 async fn run_client(
     mut context: ProgramContext,
-    parts: Vec<(Workload, ExternalResources)>,
-    (servers, bugs): (u32, InjectedBugs),
-    mut holds: Holds,
+    client_workloads: Vec<(Workload, ExternalResources)>,
+    servers: u32,
+    bugs: InjectedBugs,
+    mut holds: HoldSlots,
 ) {
-    let mut actors: Vec<Actor> = parts
+    let mut actors: Vec<Actor> = client_workloads
         .into_iter()
         .enumerate()
         .map(|(index, (workload, external))| Actor {
@@ -561,9 +571,10 @@ async fn run_client(
             bugs,
             paths: BTreeMap::new(),
             caches: Caches::default(),
-            writes: 0,
+            unique_counter: 0,
+            transaction_number: 0,
             next_step_at: context.client.now(),
-            process: context.process.0,
+            client_number: context.process.0,
             servers,
             is_done: false,
         })
@@ -577,11 +588,11 @@ async fn run_client(
         if actors.is_empty() && holds.is_empty() {
             return;
         }
-        let (client, process) = (&context.client, context.process.0);
+        let (client, client_number) = (&context.client, context.process.0);
         let loops = actors.iter_mut().map(|actor| boxed(actor.run()));
-        let uses = holds.iter_mut();
-        let uses = uses.map(|hold| boxed(holds::run(client, process, hold)));
-        join_all(loops.chain(uses)).await;
+        let hold_runs = holds.iter_mut();
+        let hold_runs = hold_runs.map(|hold| boxed(holds::run(client, client_number, hold)));
+        join_all(loops.chain(hold_runs)).await;
         // Keep the session open, because explicit operations may follow the holds.
         if actors.is_empty() && holds.iter().all(Option::is_none) {
             return;

@@ -3,7 +3,7 @@
 //! Under `/mixed`, `k…` are plain nodes, `c…` are containers that sometimes have a child, `t…` have
 //! a TTL, `a…` have access control lists, and `seq` holds sequential nodes.
 
-use super::{Actor, SessionOver};
+use super::{ANY_VERSION, Actor, SessionOver};
 use zabsim_client::{Multi, MultiRead, Outcome, join_all};
 use zabsim_types::{
     Acl, AclEntry, AddWatchMode, CreateMode, ErrorCode, Id, Op, OpKind, Perms, SyncMode,
@@ -36,7 +36,7 @@ pub const MIXED: &[(&str, OpKind)] = &[
 /// The number of children of `/mixed/seq` that remain after it is trimmed.
 const SEQUENCE_LENGTH: usize = 8;
 /// The number of distinct identities. It is small so that clients share them.
-const USERS: u64 = 3;
+const USER_COUNT: u64 = 3;
 
 /// Issues random operations until the stop signal.
 pub(super) async fn mixed(actor: &mut Actor) -> Result<(), SessionOver> {
@@ -85,7 +85,7 @@ async fn authenticate(actor: &mut Actor) -> Result<(), SessionOver> {
         true => "bogus",
         false => "digest",
     };
-    let user = actor.stream.below(USERS);
+    let user = actor.stream.below(USER_COUNT);
     let outcome = actor
         .client
         .add_auth(scheme, format!("u{user}:secret"))
@@ -134,7 +134,7 @@ fn random_op(actor: &mut Actor) -> Op {
 
 /// Returns a standalone `check`, which servers normally accept only inside a multi.
 fn standalone_check(actor: &mut Actor) -> Op {
-    let path = actor.random_path(PLAIN);
+    let path = actor.random_path(PLAIN_PREFIX);
     Op::Check {
         path,
         version: random_version(actor),
@@ -142,25 +142,25 @@ fn standalone_check(actor: &mut Actor) -> Op {
 }
 
 /// The path prefix of plain nodes.
-const PLAIN: &str = "/mixed/k";
+const PLAIN_PREFIX: &str = "/mixed/k";
 /// The path prefix of nodes with restrictive ACLs.
-const GUARDED: &str = "/mixed/a";
+const ACL_PREFIX: &str = "/mixed/a";
 /// The path prefix of container nodes.
-const CONTAINER: &str = "/mixed/c";
+const CONTAINER_PREFIX: &str = "/mixed/c";
 /// The path prefix of TTL nodes.
-const TTL: &str = "/mixed/t";
+const TTL_PREFIX: &str = "/mixed/t";
 
-/// Samples an expected version. It is usually -1, which matches any version.
+/// Samples an expected version. It is usually [`ANY_VERSION`].
 fn random_version(actor: &mut Actor) -> i32 {
     match actor.stream.per_mille(800) {
-        true => -1,
+        true => ANY_VERSION,
         false => actor.stream.below(4) as i32,
     }
 }
 
 /// Samples an operation on plain or sequential nodes.
 fn plain_op(actor: &mut Actor) -> Op {
-    let path = actor.random_path(PLAIN);
+    let path = actor.random_path(PLAIN_PREFIX);
     let watch = actor.stream.per_mille(300);
     let version = random_version(actor);
     let with_stat = actor.stream.per_mille(200);
@@ -229,30 +229,30 @@ fn set_data_op(actor: &mut Actor, path: ZPath, version: i32) -> Op {
 
 /// Samples a multi that involves `path`. Some of these multis require the node to have `version`.
 fn random_multi(actor: &mut Actor, path: ZPath, version: i32) -> Op {
-    let other = actor.random_path(PLAIN);
-    let names = actor.path("/mixed/seq/m-");
-    let (value, another) = (actor.unique_value(), actor.unique_value());
+    let other = actor.random_path(PLAIN_PREFIX);
+    let sequential_prefix = actor.path("/mixed/seq/m-");
+    let (value, other_value) = (actor.unique_value(), actor.unique_value());
     let multi = match actor.stream.below(4) {
         0 => Multi::new()
             .check(path.clone(), version)
-            .set_data(path, value, -1)
-            .set_data(other, another, -1),
+            .set_data(path, value, ANY_VERSION)
+            .set_data(other, other_value, ANY_VERSION),
         1 => Multi::new()
             .create(path, value, CreateMode::Persistent)
-            .set_data(other, another, -1),
+            .set_data(other, other_value, ANY_VERSION),
         2 => Multi::new()
             .delete(path.clone(), version)
             .create(path, value, CreateMode::Persistent),
         _ => Multi::new()
-            .create(names, value, CreateMode::PersistentSequential)
-            .set_data(path, another, version),
+            .create(sequential_prefix, value, CreateMode::PersistentSequential)
+            .set_data(path, other_value, version),
     };
     multi.into()
 }
 
 /// Samples an operation on containers and TTL nodes, which servers delete automatically.
 fn container_or_ttl_op(actor: &mut Actor) -> Op {
-    let container = actor.random_path(CONTAINER);
+    let container = actor.random_path(CONTAINER_PREFIX);
     let child: ZPath = format!("{container}/x").into();
     match actor.stream.below(7) {
         0 => create_op(actor, container, CreateMode::Container),
@@ -260,7 +260,7 @@ fn container_or_ttl_op(actor: &mut Actor) -> Op {
         2 => create_op(actor, child, CreateMode::Ephemeral),
         3 => Op::Delete {
             path: child,
-            version: -1,
+            version: ANY_VERSION,
         },
         4 => {
             // Sometimes use a TTL of 0, which servers reject.
@@ -268,7 +268,7 @@ fn container_or_ttl_op(actor: &mut Actor) -> Op {
                 true => 0,
                 false => actor.stream.range((500, 5_000)) as i64,
             };
-            let path = actor.random_path(TTL);
+            let path = actor.random_path(TTL_PREFIX);
             create_op(actor, path, CreateMode::PersistentWithTtl { ttl_ms })
         }
         5 => Op::GetChildren {
@@ -277,8 +277,8 @@ fn container_or_ttl_op(actor: &mut Actor) -> Op {
             with_stat: false,
         },
         _ => {
-            let path = actor.random_path(TTL);
-            set_data_op(actor, path, -1)
+            let path = actor.random_path(TTL_PREFIX);
+            set_data_op(actor, path, ANY_VERSION)
         }
     }
 }
@@ -286,7 +286,7 @@ fn container_or_ttl_op(actor: &mut Actor) -> Op {
 /// Samples an operation on nodes with restrictive ACLs. Any client can delete them, because
 /// deletion needs permission only on the parent.
 fn acl_op(actor: &mut Actor) -> Op {
-    let path = actor.random_path(GUARDED);
+    let path = actor.random_path(ACL_PREFIX);
     let version = random_version(actor);
     match actor.stream.below(8) {
         0..=1 => {
@@ -324,9 +324,9 @@ fn random_acl(actor: &mut Actor) -> Acl {
 /// Returns a unique ACL that still allows everything. This models deployments that have as many
 /// distinct ACLs as nodes.
 fn unique_acl(actor: &mut Actor) -> Acl {
-    actor.writes += 1;
-    let [.., high, low] = actor.writes.to_be_bytes();
-    let host = format!("10.{}.{high}.{low}", actor.process % 256);
+    actor.unique_counter += 1;
+    let [.., high, low] = actor.unique_counter.to_be_bytes();
+    let host = format!("10.{}.{high}.{low}", actor.client_number % 256);
     let entry = |perms, scheme, id| AclEntry {
         perms,
         id: Id::new(scheme, id),
@@ -342,8 +342,8 @@ fn watch_op(actor: &mut Actor) -> Op {
     let path = match actor.stream.below(4) {
         0 => actor.path("/mixed"),
         1 => actor.path("/mixed/seq"),
-        2 => actor.random_path(GUARDED),
-        _ => actor.random_path(PLAIN),
+        2 => actor.random_path(ACL_PREFIX),
+        _ => actor.random_path(PLAIN_PREFIX),
     };
     let kind = [
         WatcherType::Any,
@@ -368,13 +368,13 @@ fn watch_op(actor: &mut Actor) -> Op {
 
 /// Samples a read that covers several nodes.
 fn aggregate_read_op(actor: &mut Actor) -> Op {
-    let path = actor.random_path(PLAIN);
+    let path = actor.random_path(PLAIN_PREFIX);
     match actor.stream.below(6) {
         0..=1 => {
-            let guarded = actor.random_path(GUARDED);
+            let acl_path = actor.random_path(ACL_PREFIX);
             let reads = MultiRead::new()
                 .get_data(path)
-                .get_data(guarded)
+                .get_data(acl_path)
                 .get_children(actor.path("/mixed"));
             reads.into()
         }
@@ -400,7 +400,10 @@ async fn shorten_sequence(actor: &mut Actor) -> Result<(), SessionOver> {
     let surplus = names.len().saturating_sub(SEQUENCE_LENGTH);
     actor.stream.shuffle(&mut names);
     for name in names.iter().take(surplus) {
-        let outcome = actor.client.delete(format!("/mixed/seq/{name}"), -1).await;
+        let outcome = actor
+            .client
+            .delete(format!("/mixed/seq/{name}"), ANY_VERSION)
+            .await;
         actor.unless_session_over(outcome)?;
     }
     Ok(())

@@ -2,7 +2,7 @@
 //! requests.
 
 use super::mixed::require_session;
-use super::{Actor, SessionOver};
+use super::{ANY_VERSION, Actor, SessionOver};
 use std::time::Duration;
 use zabsim_client::{Multi, join_all};
 use zabsim_types::{Acl, CreateMode, Op, ZPath};
@@ -37,7 +37,10 @@ fn random_directory_op(actor: &mut Actor) -> Op {
         with_stat: false,
         acl: Acl::OPEN,
     };
-    let delete = |path| Op::Delete { path, version: -1 };
+    let delete = |path| Op::Delete {
+        path,
+        version: ANY_VERSION,
+    };
     match actor.stream.below(14) {
         0..=1 => create(directory, value, CreateMode::Persistent),
         2..=3 => create(child, value, CreateMode::Persistent),
@@ -61,8 +64,14 @@ fn random_directory_op(actor: &mut Actor) -> Op {
             .create(child, value.clone(), CreateMode::Persistent)
             .create(other, value, CreateMode::Ephemeral)
             .into(),
-        12 => Multi::new().delete(child, -1).delete(other, -1).into(),
-        _ => Multi::new().delete(child, -1).delete(directory, -1).into(),
+        12 => Multi::new()
+            .delete(child, ANY_VERSION)
+            .delete(other, ANY_VERSION)
+            .into(),
+        _ => Multi::new()
+            .delete(child, ANY_VERSION)
+            .delete(directory, ANY_VERSION)
+            .into(),
     }
 }
 
@@ -74,16 +83,16 @@ const BURST_LENGTH: (u64, u64) = (2, 8);
 pub(super) async fn pipelined(actor: &mut Actor) -> Result<(), SessionOver> {
     super::data::create_nodes(actor, "/pipelined", "/pipelined/r").await?;
     while !actor.stopping.is_set() {
-        let mut after = Duration::ZERO;
+        let mut send_delay = Duration::ZERO;
         let mut responses = Vec::new();
         for _ in 0..actor.stream.range(BURST_LENGTH) {
             let request = read_or_write(actor);
             let client = actor.client.clone();
             responses.push(async move {
-                client.sleep(after).await;
+                client.sleep(send_delay).await;
                 client.submit(request).await
             });
-            after += Duration::from_micros(actor.stream.range(actor.workload.think_us));
+            send_delay += Duration::from_micros(actor.stream.range(actor.workload.think_us));
         }
         join_all(responses)
             .await
@@ -103,7 +112,7 @@ fn read_or_write(actor: &mut Actor) -> Op {
         2..=3 => Op::SetData {
             path,
             data: Some(actor.unique_value().into_bytes().into()),
-            version: -1,
+            version: ANY_VERSION,
         },
         _ => Op::GetData { path, watch: false },
     }

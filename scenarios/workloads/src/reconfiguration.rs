@@ -20,10 +20,10 @@ pub(super) async fn members(actor: &mut Actor) -> Result<(), SessionOver> {
         let outcome = actor.client.get_config().await;
         if let Some((data, stat)) = actor.unless_session_over(outcome)? {
             let mut change = match actor.stream.per_mille(200)
-                || !Membership::read(&data).uses_majority_quorums
+                || !Membership::parse(&data).uses_majority_quorums
             {
                 true => bulk_reconfig(actor),
-                false => incremental_reconfig(actor, &Membership::read(&data)),
+                false => incremental_reconfig(actor, &Membership::parse(&data)),
             };
             if actor.stream.per_mille(300) {
                 change = change.from_config(stat.mzxid.0 as i64);
@@ -44,7 +44,7 @@ struct Membership {
 }
 
 impl Membership {
-    fn read(data: &Data) -> Membership {
+    fn parse(data: &Data) -> Membership {
         let text = String::from_utf8_lossy(data.as_deref().unwrap_or_default());
         let mut current = Membership {
             voters: Vec::new(),
@@ -66,10 +66,19 @@ impl Membership {
     }
 }
 
-/// Formats the configuration line of server `id`, as a voter if `is_voter` is set and otherwise as
-/// an observer.
-fn server_line(id: u32, is_voter: bool) -> String {
-    let role = if is_voter { "participant" } else { "observer" };
+/// The role of a member of the ensemble.
+#[derive(Clone, Copy)]
+enum Role {
+    Voter,
+    Observer,
+}
+
+/// Formats the configuration line of server `id`.
+fn server_line(id: u32, role: Role) -> String {
+    let role = match role {
+        Role::Voter => "participant",
+        Role::Observer => "observer",
+    };
     format!("server.{id}=s{id}:2888:3888:{role};2181")
 }
 
@@ -81,7 +90,10 @@ fn incremental_reconfig(actor: &mut Actor, current: &Membership) -> Reconfig {
         .collect();
     let members: Vec<u32> = members().copied().collect();
     let stream = &mut actor.stream;
-    let is_voter = stream.per_mille(750);
+    let new_role = match stream.per_mille(750) {
+        true => Role::Voter,
+        false => Role::Observer,
+    };
     let change = Reconfig::new();
     // Whether a voter can be removed or demoted.
     let has_spare_voter =
@@ -95,19 +107,21 @@ fn incremental_reconfig(actor: &mut Actor, current: &Membership) -> Reconfig {
     );
     let (non_member, member) = (pick_one(stream, &non_members), pick_one(stream, &members));
     match (stream.below(6), non_member, voter, observer) {
-        (0 | 1, Some(non_member), _, _) => change.join(&server_line(non_member, is_voter)),
+        (0 | 1, Some(non_member), _, _) => change.join(&server_line(non_member, new_role)),
         (2, Some(non_member), Some(voter), _) => change
             .leave(&voter.to_string())
-            .join(&server_line(non_member, true)),
-        (3, _, _, Some(observer)) => change.join(&server_line(observer, true)),
-        (4, _, Some(voter), _) if has_spare_voter => change.join(&server_line(voter, false)),
+            .join(&server_line(non_member, Role::Voter)),
+        (3, _, _, Some(observer)) => change.join(&server_line(observer, Role::Voter)),
+        (4, _, Some(voter), _) if has_spare_voter => {
+            change.join(&server_line(voter, Role::Observer))
+        }
         (_, _, Some(voter), _) if has_spare_voter => change.leave(&voter.to_string()),
         (5, _, _, Some(observer)) => change.leave(&observer.to_string()),
         // Fall back to a change with no effect on the membership: re-add a member, or remove a
         // non-member (server 127).
         _ => match member {
             Some(member) if stream.per_mille(500) && observer != Some(member) => {
-                change.join(&server_line(member, true))
+                change.join(&server_line(member, Role::Voter))
             }
             _ => change.leave("127"),
         },
@@ -121,15 +135,15 @@ fn bulk_reconfig(actor: &mut Actor) -> Reconfig {
     let stream = &mut actor.stream;
     stream.shuffle(&mut servers);
     let max_count = servers.len() as u64;
-    let voters = stream.range((max_count.min(3), max_count)) as usize;
-    let (voters, rest) = servers.split_at(voters);
+    let voter_count = stream.range((max_count.min(3), max_count)) as usize;
+    let (voters, rest) = servers.split_at(voter_count);
     let mut change = Reconfig::new();
     for id in voters {
-        change = change.member(&server_line(*id, true));
+        change = change.member(&server_line(*id, Role::Voter));
     }
     for id in rest {
         if stream.per_mille(300) {
-            change = change.member(&server_line(*id, false));
+            change = change.member(&server_line(*id, Role::Observer));
         }
     }
     if voters.len() > 2 && stream.per_mille(300) {

@@ -1,5 +1,5 @@
-//! A data pipeline modeled on Apache Beam. Sources write elements to the tree, workers aggregate
-//! them in time windows, and the sink writes the results together with a checkpoint.
+//! A data pipeline modeled on Apache Beam. Sources write elements to the tree, and workers
+//! aggregate them in time windows. A worker writes its results together with a checkpoint.
 //!
 //! | node | purpose |
 //! | --- | --- |
@@ -30,7 +30,7 @@ use zabsim_types::{CreateMode, Data, ErrorCode, OpResult, Reply, Stat, SyncMode}
 const WINDOW_MS: u64 = 2_000;
 
 /// The maximum number of elements that a worker processes in one transaction.
-const BATCH: usize = 8;
+const BATCH_SIZE_MAX: usize = 8;
 
 /// The timeout when waiting for the lock or for new elements.
 const WAIT_TIMEOUT: Duration = Duration::from_millis(500);
@@ -40,10 +40,10 @@ const WAIT_TIMEOUT: Duration = Duration::from_millis(500);
 pub(crate) async fn beam(actor: &mut Actor) -> Result<(), SessionOver> {
     // After the stop signal, this client writes no more elements. It is done once it has found
     // every pipeline fully processed, one after another.
-    let mut flow = actor.random_key();
-    let mut done = 0;
-    while done < actor.workload.keys {
-        let root = format!("/beam/flow-{flow}");
+    let mut pipeline = actor.random_key();
+    let mut drained_in_a_row = 0;
+    while drained_in_a_row < actor.workload.keys {
+        let root = format!("/beam/flow-{pipeline}");
         if !actor.stopping.is_set() {
             produce_element(actor, &root).await?;
             actor.think().await;
@@ -56,12 +56,12 @@ pub(crate) async fn beam(actor: &mut Actor) -> Result<(), SessionOver> {
             Either::First(guard) => actor.unless_session_over(guard)?,
             Either::Second(()) => None,
         };
-        let is_done = match guard {
+        let is_drained = match guard {
             Some(guard) => process_pipeline(actor, &root, guard).await?,
             None => false,
         };
-        done = if is_done { done + 1 } else { 0 };
-        flow = (flow + 1) % actor.workload.keys;
+        drained_in_a_row = if is_drained { drained_in_a_row + 1 } else { 0 };
+        pipeline = (pipeline + 1) % actor.workload.keys;
     }
     Ok(())
 }
@@ -97,12 +97,12 @@ async fn process_pipeline(
 ) -> Result<bool, SessionOver> {
     let hold_time = Duration::from_micros(actor.stream.range(actor.workload.hold_us));
     let until = actor.client.now().plus(hold_time.as_micros() as u64);
-    let mut is_done = false;
-    let mut sink = Sink::default();
-    while guard.is_certain() && !is_done && actor.client.now() < until {
-        is_done = match sink.step(actor, root).await? {
-            Progress::Some => false,
-            Progress::None => actor.stopping.is_set(),
+    let mut is_drained = false;
+    let mut worker = Worker::default();
+    while guard.is_certain() && !is_drained && actor.client.now() < until {
+        is_drained = match worker.step(actor, root).await? {
+            Progress::Advanced => false,
+            Progress::CaughtUp => actor.stopping.is_set(),
             Progress::Unknown => {
                 actor.think().await;
                 false
@@ -111,29 +111,29 @@ async fn process_pipeline(
     }
     let released = guard.release().await;
     actor.unless_session_over(released)?;
-    Ok(is_done)
+    Ok(is_drained)
 }
 
 /// The outcome of one step of a worker.
 enum Progress {
     /// New elements were added to the results.
-    Some,
+    Advanced,
     /// All elements are already in the results.
-    None,
+    CaughtUp,
     /// The step failed or its outcome is unknown.
     Unknown,
 }
 
 /// A worker's state between steps. Only injected bugs use it.
 #[derive(Default)]
-struct Sink {
+struct Worker {
     /// A batch whose response was lost, which an injected bug writes again unconditionally.
     retry_batch: Option<Vec<Element>>,
     /// Whether the worker has listed the elements since it acquired the lock.
     has_listed_elements: bool,
 }
 
-impl Sink {
+impl Worker {
     /// Adds the next batch of elements to the results.
     async fn step(&mut self, actor: &mut Actor, root: &str) -> Result<Progress, SessionOver> {
         // Sync first. A lagging server could show a stale checkpoint, which would make the
@@ -145,12 +145,12 @@ impl Sink {
         let path = format!("{root}/checkpoint");
         let read = actor.client.get_data(&*path).await;
         let Some((data, stat)) = actor.unless_session_over(read)? else {
-            let begin = Checkpoint {
+            let initial = Checkpoint {
                 next: 0,
                 window_ms: WINDOW_MS,
             };
             let mode = CreateMode::Persistent;
-            let created = actor.client.create(path, begin.to_string(), mode).await;
+            let created = actor.client.create(path, initial.to_string(), mode).await;
             actor.unless_session_over(created)?;
             return Ok(Progress::Unknown);
         };
@@ -161,7 +161,7 @@ impl Sink {
         let listed = actor.client.get_children_watch(&*source).await;
         if let Err(ClientError::Service(ErrorCode::NoNode)) = listed {
             // No element has been written yet, so there is nothing to process.
-            return Ok(Progress::None);
+            return Ok(Progress::CaughtUp);
         }
         let Some((mut names, new_elements)) = actor.unless_session_over(listed)? else {
             return Ok(Progress::Unknown);
@@ -172,28 +172,30 @@ impl Sink {
         }
         self.has_listed_elements = true;
         let names = names.get(checkpoint.next as usize..).unwrap_or_default();
-        let names = &names[..names.len().min(BATCH)];
+        let names = &names[..names.len().min(BATCH_SIZE_MAX)];
         if names.is_empty() && self.retry_batch.is_none() {
             if !actor.stopping.is_set() {
                 select(new_elements, actor.client.sleep(WAIT_TIMEOUT)).await;
             }
-            return Ok(Progress::None);
+            return Ok(Progress::CaughtUp);
         }
         let Some(mut elements) = read_elements(actor, &source, names).await? else {
             return Ok(Progress::Unknown);
         };
         checkpoint.next += elements.len() as u64;
         elements.extend(self.retry_batch.take().into_iter().flatten());
-        self.write(actor, root, (checkpoint, stat), elements).await
+        self.write_batch(actor, root, checkpoint, stat.version, elements)
+            .await
     }
 
     /// Adds `elements` to the results of their windows and stores `checkpoint`, in one transaction.
-    /// The write is conditional on the checkpoint node's version in `stat`.
-    async fn write(
+    /// The transaction fails unless the checkpoint node still has `checkpoint_version`.
+    async fn write_batch(
         &mut self,
         actor: &mut Actor,
         root: &str,
-        (checkpoint, stat): (Checkpoint, Stat),
+        checkpoint: Checkpoint,
+        checkpoint_version: i32,
         elements: Vec<Element>,
     ) -> Result<Progress, SessionOver> {
         let mut changes: BTreeMap<u64, Aggregate> = BTreeMap::new();
@@ -217,11 +219,11 @@ impl Sink {
                 Some((data, stat)) => {
                     let before = Aggregate::parse(data.as_deref().unwrap_or_default());
                     let before = before.unwrap_or_default();
-                    let now = Aggregate {
+                    let after = Aggregate {
                         sum: before.sum + change.sum,
                         count: before.count + change.count,
                     };
-                    multi.set_data(&**path, now.to_string(), stat.version)
+                    multi.set_data(&**path, after.to_string(), stat.version)
                 }
                 None => multi.create(&**path, change.to_string(), CreateMode::Persistent),
             };
@@ -234,9 +236,9 @@ impl Sink {
             }
             multi = Multi::new();
         }
-        let multi = multi.set_data(path, text, stat.version);
+        let multi = multi.set_data(path, text, checkpoint_version);
         match actor.client.multi(multi).await {
-            Ok(_) => Ok(Progress::Some),
+            Ok(_) => Ok(Progress::Advanced),
             Err(error) => {
                 if error.is_ambiguous() && !actor.bugs.rereads_after_lost_answer() {
                     self.retry_batch = Some(elements);

@@ -1,7 +1,8 @@
 //! A workflow scheduler modeled on Apache Airflow. Hosts plan workflow runs when they are due and
 //! execute their tasks.
 //!
-//! Each host runs a scheduler and workers in one session. They coordinate through these nodes:
+//! Each client is one *host*. A host consists of several concurrent *parts*, which share its
+//! session. The main parts are a scheduler and the workers. Hosts coordinate through these nodes:
 //!
 //! | node | purpose |
 //! | --- | --- |
@@ -35,7 +36,7 @@ mod worker;
 pub(crate) use configuration::Configuration;
 pub(crate) use warehouse::Warehouse;
 
-use crate::{Actor, SessionOver, boxed, unless_session_over};
+use crate::{Actor, SessionOver, boxed_part, unless_session_over};
 use std::time::Duration;
 use zab::InjectedBugs;
 use zabsim_client::{Client, Either, join_all, select};
@@ -58,95 +59,90 @@ const TASKS: [(&str, &[&str]); 5] = [
     ("clean", &["extract"]),
     ("enrich", &["extract"]),
     ("load", &["clean", "enrich"]),
-    (TUNE, &["load"]),
+    (TUNE_TASK, &["load"]),
 ];
 
 /// The name of the task that rewrites the configuration.
-const TUNE: &str = "tune";
+const TUNE_TASK: &str = "tune";
 
 /// The maximum number of tasks that a host processes concurrently.
-const WORKERS: u32 = 2;
+const WORKERS_MAX: u32 = 2;
 
 /// Runs a host for one session, or until all workflows have finished after the stop signal.
 pub(crate) async fn airflow(actor: &mut Actor) -> Result<(), SessionOver> {
-    let mut part = || Host::for_actor(actor);
-    let (mut end, mut scheduler, mut member) = (part(), part(), part());
-    let workers: Vec<Host> = (0..WORKERS).map(|_| part()).collect();
-    let workers = workers.into_iter().zip(0..).map(|(mut host, number)| {
-        boxed(async move {
-            // Ignore the error. It means that the session has ended, which the host's other
-            // concurrent parts detect too.
-            let _: Result<(), SessionOver> = worker::work(&mut host, number).await;
-        })
-    });
-    let scheduler = boxed(async {
-        let _: Result<(), SessionOver> = scheduler::schedule(&mut scheduler).await;
-    });
-    let member = boxed(async {
-        let _: Result<(), SessionOver> = configuration::follow(&mut member).await;
-    });
-    let service = join_all(workers.chain([scheduler, member]));
-    match select(wait_until_done(&mut end), service).await {
+    let mut new_part = || HostPart::for_actor(actor);
+    let (mut shutdown, mut scheduler, mut config_watcher) = (new_part(), new_part(), new_part());
+    let workers: Vec<HostPart> = (0..WORKERS_MAX).map(|_| new_part()).collect();
+    let workers = workers
+        .into_iter()
+        .zip(0..)
+        .map(|(mut part, number)| boxed_part(async move { worker::work(&mut part, number).await }));
+    let scheduler = boxed_part(scheduler::schedule(&mut scheduler));
+    let config_watcher = boxed_part(configuration::follow(&mut config_watcher));
+    let service = join_all(workers.chain([scheduler, config_watcher]));
+    match select(wait_until_done(&mut shutdown), service).await {
         Either::First(outcome) => outcome,
         Either::Second(_) => Err(SessionOver),
     }
 }
 
-/// The state of one concurrent part of a host, such as its scheduler or a worker.
-struct Host {
+/// A workflow that every host knows of from the start.
+struct WorkflowSpec {
+    path: ZPath,
+    /// The schedule with which a host creates the workflow if it does not exist yet.
+    schedule: &'static str,
+}
+
+/// One part of a host, such as its scheduler or a worker.
+struct HostPart {
     client: Client,
     stream: Stream,
     stopping: Stopping,
-    /// The 1-based client number.
-    process: u32,
+    /// The 1-based number of the host, which equals its client number.
+    host_number: u32,
     /// The pause between two steps, as a range in microseconds.
     think_us: (u64, u64),
     /// The duration of a task, as a range in microseconds.
     work_us: (u64, u64),
     warehouse: Warehouse,
     configuration: Configuration,
-    /// The path and initial schedule of each workflow.
-    workflows: Vec<(ZPath, &'static str)>,
+    workflows: Vec<WorkflowSpec>,
     bugs: InjectedBugs,
 }
 
-impl Host {
-    /// Creates the state for one part of the host that `actor` runs, with its own random stream.
-    fn for_actor(actor: &mut Actor) -> Host {
+impl HostPart {
+    /// Creates one part of the host that `actor` runs, with its own random stream.
+    fn for_actor(actor: &mut Actor) -> HostPart {
         let workflows = 0..actor.workload.keys;
-        Host {
+        HostPart {
             client: actor.client.clone(),
             stream: Stream::new(actor.stream.next_u64(), streams::AIRFLOW, 0),
             stopping: actor.stopping.clone(),
-            process: actor.process,
+            host_number: actor.client_number,
             think_us: actor.workload.think_us,
             work_us: actor.workload.hold_us,
             warehouse: actor.external_resources.warehouse.clone(),
             configuration: actor.configuration.clone(),
             workflows: workflows
-                .map(|number| format!("{ROOT}/flow-{number}").into())
+                .map(|number| ZPath::from(format!("{ROOT}/flow-{number}")))
                 .zip(SCHEDULES.into_iter().cycle())
+                .map(|(path, schedule)| WorkflowSpec { path, schedule })
                 .collect(),
             bugs: actor.bugs,
         }
     }
 
-    /// Sleeps for a random time in the given range of microseconds.
-    async fn pause(&mut self, (min_us, max_us): (u64, u64)) {
-        let micros = self.stream.range((min_us, max_us));
-        self.client.sleep(Duration::from_micros(micros)).await;
-    }
-
     /// Sleeps for the workload's random pause between two steps.
     async fn think(&mut self) {
-        self.pause(self.think_us).await;
+        let micros = self.stream.range(self.think_us);
+        self.client.sleep(Duration::from_micros(micros)).await;
     }
 
     /// Reads and parses the workflow at `path`. If the read fails, tries to create the workflow
     /// with `schedule` and returns `None`.
     async fn read_workflow(
         &self,
-        (path, schedule): &(ZPath, &str),
+        WorkflowSpec { path, schedule }: &WorkflowSpec,
     ) -> Result<Option<(Workflow, Stat)>, SessionOver> {
         let read = self.client.get_data(path.clone()).await;
         if let Some((data, stat)) = unless_session_over(read)? {
@@ -176,19 +172,19 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Waits for the stop signal, sets an end time on every workflow and waits until all runs due by
 /// then are done.
-async fn wait_until_done(host: &mut Host) -> Result<(), SessionOver> {
-    while !host.stopping.is_set() {
-        host.client.sleep(POLL_INTERVAL).await;
+async fn wait_until_done(part: &mut HostPart) -> Result<(), SessionOver> {
+    while !part.stopping.is_set() {
+        part.client.sleep(POLL_INTERVAL).await;
     }
     loop {
         let mut unfinished = 0;
-        for flow in &host.workflows {
-            match host.read_workflow(flow).await? {
+        for spec in &part.workflows {
+            match part.read_workflow(spec).await? {
                 Some((workflow, _)) if workflow.over => continue,
                 Some((mut workflow, stat)) if workflow.until_ms.is_none() => {
-                    workflow.until_ms = Some(host.client.now().as_ms());
-                    let (path, text) = (flow.0.clone(), workflow.to_string());
-                    unless_session_over(host.client.set_data(path, text, stat.version).await)?;
+                    workflow.until_ms = Some(part.client.now().as_ms());
+                    let (path, text) = (spec.path.clone(), workflow.to_string());
+                    unless_session_over(part.client.set_data(path, text, stat.version).await)?;
                 }
                 _ => {}
             }
@@ -197,6 +193,6 @@ async fn wait_until_done(host: &mut Host) -> Result<(), SessionOver> {
         if unfinished == 0 {
             return Ok(());
         }
-        host.client.sleep(POLL_INTERVAL).await;
+        part.client.sleep(POLL_INTERVAL).await;
     }
 }

@@ -3,7 +3,7 @@
 //! All of its state is in the tree, apart from a cache of finished runs. Each pass finds and does
 //! the missing work, so a new scheduler continues wherever its predecessor crashed.
 
-use super::{CONFIG, Host, ROOT, TASKS, unless_session_over};
+use super::{CONFIG, HostPart, ROOT, TASKS, WorkflowSpec, unless_session_over};
 use crate::SessionOver;
 use crate::applications::bugs::BreakableRules;
 use std::collections::BTreeSet;
@@ -12,7 +12,7 @@ use zabsim_client::recipes::election::Election;
 use zabsim_client::recipes::queue::Queue;
 use zabsim_client::{Multi, MultiRead};
 use zabsim_types::workflow::Workflow;
-use zabsim_types::{CreateMode, OpResult, Reply, Stat, ZPath, Zxid};
+use zabsim_types::{CreateMode, OpResult, Reply, ZPath};
 
 /// The queue of tasks that are ready to run.
 pub(super) const QUEUE: &str = "/airflow/queue";
@@ -29,108 +29,106 @@ const ELECTION_START: Duration = Duration::from_secs(1);
 const ELECTION_STAGGER: Duration = Duration::from_millis(100);
 
 /// Enters the election and schedules while this host is the leader.
-pub(super) async fn schedule(host: &mut Host) -> Result<(), SessionOver> {
-    let name = format!("host {}", host.process);
-    let election = Election::new(&host.client, format!("{ROOT}/scheduler"), name);
+pub(super) async fn schedule(part: &mut HostPart) -> Result<(), SessionOver> {
+    let name = format!("host {}", part.host_number);
+    let election = Election::new(&part.client, format!("{ROOT}/scheduler"), name);
     // Stagger the hosts, so that a scenario's author can predict which host leads first.
-    let start = ELECTION_START + ELECTION_STAGGER * host.process;
-    let now = Duration::from_micros(host.client.now().0);
-    host.client.sleep(start.saturating_sub(now)).await;
+    let start = ELECTION_START + ELECTION_STAGGER * part.host_number;
+    let now = Duration::from_micros(part.client.now().0);
+    part.client.sleep(start.saturating_sub(now)).await;
     loop {
         let Some(leadership) = unless_session_over(election.campaign().await)? else {
-            host.think().await;
+            part.think().await;
             continue;
         };
-        let since_ms = host.client.now().as_ms();
-        let mut done = BTreeSet::new();
+        let elected_at_ms = part.client.now().as_ms();
+        let mut finished_runs = BTreeSet::new();
         while !leadership.is_over() {
             // A disconnected leader may regain its leadership, so it stays in this loop but does no
             // work until it reconnects.
             if leadership.is_certain() {
-                for flow in &host.workflows {
-                    scheduling_pass(host, flow, since_ms, &mut done).await?;
+                for spec in &part.workflows {
+                    scheduling_pass(part, spec, elected_at_ms, &mut finished_runs).await?;
                 }
             }
-            host.think().await;
+            part.think().await;
         }
     }
 }
 
 /// Plans the due runs of one workflow, queues their ready tasks, and marks the workflow as over
-/// when its last run is done. `since_ms` is the time at which this host was elected, and `done`
-/// caches the paths of finished runs.
+/// when its last run is done. Skips the runs in `finished_runs`, and adds newly finished ones.
 async fn scheduling_pass(
-    host: &Host,
-    flow: &(ZPath, &str),
-    since_ms: u64,
-    done: &mut BTreeSet<ZPath>,
+    part: &HostPart,
+    spec: &WorkflowSpec,
+    elected_at_ms: u64,
+    finished_runs: &mut BTreeSet<ZPath>,
 ) -> Result<(), SessionOver> {
-    let Some((mut workflow, stat)) = host.read_workflow(flow).await? else {
+    let Some((mut workflow, stat)) = part.read_workflow(spec).await? else {
         return Ok(());
     };
-    let (path, _) = flow;
-    let Some(names) = unless_session_over(host.client.get_children(path.clone()).await)? else {
+    let path = &spec.path;
+    let Some(names) = unless_session_over(part.client.get_children(path.clone()).await)? else {
         return Ok(());
     };
     if workflow.over {
         return Ok(());
     }
-    let mut dates: Vec<u64> = workflow.due_times(host.client.now().as_ms()).collect();
-    if !host.bugs.catches_up_on_due_runs() {
-        dates.retain(|date| *date >= since_ms / 1_000);
+    let mut due_times_s: Vec<u64> = workflow.due_times(part.client.now().as_ms()).collect();
+    if !part.bugs.catches_up_on_due_runs() {
+        due_times_s.retain(|due_s| *due_s >= elected_at_ms / 1_000);
     }
-    if !host.bugs.follows_schedules() {
-        dates = (0..=host.client.now().as_ms() / 1_000).collect();
+    if !part.bugs.follows_schedules() {
+        due_times_s = (0..=part.client.now().as_ms() / 1_000).collect();
     }
     let mut has_unfinished_run = false;
-    for date in dates {
-        let run: ZPath = format!("{path}/{date}").into();
-        if done.contains(&run) {
+    for due_s in due_times_s {
+        let run: ZPath = format!("{path}/{due_s}").into();
+        if finished_runs.contains(&run) {
             continue;
         }
-        let is_planned = names.iter().any(|name| **name == *date.to_string());
-        let is_done = match is_planned {
-            true => queue_ready_tasks(host, &run, &workflow).await?,
-            false => plan_run(host, &run).await?,
-        };
-        match is_done {
-            true => drop(done.insert(run)),
-            false => has_unfinished_run = true,
+        let is_planned = names.iter().any(|name| **name == *due_s.to_string());
+        if !is_planned {
+            plan_run(part, &run).await?;
+            has_unfinished_run = true;
+        } else if queue_ready_tasks(part, &run, &workflow).await? {
+            finished_runs.insert(run);
+        } else {
+            has_unfinished_run = true;
         }
     }
     if !has_unfinished_run && workflow.until_ms.is_some() {
         workflow.over = true;
         let text = workflow.to_string();
-        unless_session_over(host.client.set_data(path.clone(), text, stat.version).await)?;
+        unless_session_over(part.client.set_data(path.clone(), text, stat.version).await)?;
     }
     Ok(())
 }
 
-/// Atomically creates a run with all of its tasks, provided that the known configuration is
-/// current. Always returns false, because a new run is not done.
-async fn plan_run(host: &Host, run: &ZPath) -> Result<bool, SessionOver> {
-    let config = host.configuration.known();
-    if config.change == Zxid::ZERO {
-        return Ok(false); // The host has not read a configuration yet.
-    }
+/// Atomically creates a run with all of its tasks, provided that the host's configuration is
+/// current. Does nothing if the host has not read a configuration yet.
+async fn plan_run(part: &HostPart, run: &ZPath) -> Result<(), SessionOver> {
+    let Some(config) = part.configuration.newest() else {
+        return Ok(());
+    };
     let mode = CreateMode::Persistent;
-    let mut multi = match host.bugs.plans_by_current_configuration() {
+    let mut multi = match part.bugs.plans_by_current_configuration() {
         true => Multi::new().check(CONFIG, config.version),
         false => Multi::new(),
     };
-    multi = multi.create(run.clone(), config.change.0.to_string(), mode);
+    multi = multi.create(run.clone(), config.zxid.0.to_string(), mode);
     for (task, _) in TASKS {
         multi = multi.create(format!("{run}/{task}"), WAITING, mode);
     }
     // This fails if another scheduler planned the run or the configuration changed. The next pass
     // handles both.
-    unless_session_over(host.client.multi(multi).await)?;
-    Ok(false)
+    unless_session_over(part.client.multi(multi).await)?;
+    Ok(())
 }
 
 /// Queues the ready tasks of a run. Returns whether all of its tasks are done.
 async fn queue_ready_tasks(
-    host: &Host,
+    part: &HostPart,
     run: &ZPath,
     workflow: &Workflow,
 ) -> Result<bool, SessionOver> {
@@ -141,53 +139,62 @@ async fn queue_ready_tasks(
     let paths: Vec<ZPath> = paths.map(ZPath::from).collect();
     let reads = paths.iter().cloned();
     let reads = reads.fold(MultiRead::new(), MultiRead::get_data);
-    let Some(responses) = unless_session_over(host.client.multi_read(reads).await)? else {
+    let Some(responses) = unless_session_over(part.client.multi_read(reads).await)? else {
         return Ok(false);
     };
-    let states: Vec<(&[u8], Stat)> = responses.iter().filter_map(task_state).collect();
-    if states.len() < paths.len() {
+    let nodes: Vec<TaskNode<'_>> = responses.iter().filter_map(task_node).collect();
+    if nodes.len() < paths.len() {
         return Ok(false); // The server is lagging and lacks some of the tasks.
     }
-    let has_state = |at: usize, state: &str| states[at].0 == state.as_bytes();
+    let has_state = |index: usize, state: &str| nodes[index].state == state.as_bytes();
     let is_done = |name: &String| {
         let mut names = workflow.tasks.iter().map(|task| &task.name);
         names
             .position(|other| other == name)
-            .is_some_and(|at| has_state(at, DONE))
+            .is_some_and(|index| has_state(index, DONE))
     };
-    for (at, task) in workflow.tasks.iter().enumerate() {
-        let may_run = match host.bugs.waits_for_all_dependencies() {
+    for (index, task) in workflow.tasks.iter().enumerate() {
+        let may_run = match part.bugs.waits_for_all_dependencies() {
             true => task.after.iter().all(is_done),
             false => task.after.is_empty() || task.after.iter().any(is_done),
         };
-        if has_state(at, WAITING) && may_run {
-            enqueue_task(host, &paths[at], states[at].1.version).await?;
+        if has_state(index, WAITING) && may_run {
+            enqueue_task(part, &paths[index], nodes[index].version).await?;
         }
     }
-    Ok((0..paths.len()).all(|at| has_state(at, DONE)))
+    Ok((0..paths.len()).all(|index| has_state(index, DONE)))
 }
 
 /// Queues a task and then marks it as queued. After a crash between the two steps, the task is
 /// queued a second time, which is harmless. In the opposite order, a crash would lose the task.
-async fn enqueue_task(host: &Host, task: &ZPath, version: i32) -> Result<(), SessionOver> {
-    let queue = Queue::new(&host.client, QUEUE);
-    let marks_first = !host.bugs.queues_before_marking();
+async fn enqueue_task(part: &HostPart, task: &ZPath, version: i32) -> Result<(), SessionOver> {
+    let queue = Queue::new(&part.client, QUEUE);
+    let marks_first = !part.bugs.queues_before_marking();
     if marks_first {
-        unless_session_over(host.client.set_data(task.clone(), QUEUED, version).await)?;
+        unless_session_over(part.client.set_data(task.clone(), QUEUED, version).await)?;
     }
     let is_queued = unless_session_over(queue.put(task.as_bytes()).await)?.is_some();
     if is_queued && !marks_first {
         // A version conflict means that a worker has already finished the task.
-        unless_session_over(host.client.set_data(task.clone(), QUEUED, version).await)?;
+        unless_session_over(part.client.set_data(task.clone(), QUEUED, version).await)?;
     }
     Ok(())
 }
 
-/// Extracts a task's state and `Stat` from the result of reading its node. Returns `None` if the
-/// read failed.
-fn task_state(response: &OpResult) -> Option<(&[u8], Stat)> {
+/// The contents of a task's node.
+struct TaskNode<'a> {
+    /// [`WAITING`], [`QUEUED`] or [`DONE`], as bytes.
+    state: &'a [u8],
+    version: i32,
+}
+
+/// Decodes the result of reading a task's node. Returns `None` if the read failed.
+fn task_node(response: &OpResult) -> Option<TaskNode<'_>> {
     match response {
-        Ok(Reply::Data { data, stat }) => Some((data.as_deref().unwrap_or_default(), *stat)),
+        Ok(Reply::Data { data, stat }) => Some(TaskNode {
+            state: data.as_deref().unwrap_or_default(),
+            version: stat.version,
+        }),
         _ => None,
     }
 }

@@ -15,14 +15,14 @@ use zabsim_client::Client;
 use zabsim_client::recipes::fenced::{FencedResource, StaleToken};
 use zabsim_types::{RecipeEvent, RecipeStep, ZPath, Zxid};
 
-/// The warehouse shared by all hosts of a run. Clones share their state.
+/// The warehouse shared by all hosts. Clones share their state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Warehouse(Arc<Mutex<BTreeMap<ZPath, TaskState>>>);
 
 #[derive(Debug)]
 struct TaskState {
     /// Rejects the fencing tokens of superseded attempts.
-    guard: FencedResource,
+    fence: FencedResource,
     /// Whether the task has taken effect.
     is_effective: bool,
 }
@@ -38,10 +38,10 @@ impl Warehouse {
     ) -> Result<bool, StaleToken> {
         let mut records = self.lock();
         let record = records.entry(task.clone()).or_insert_with(|| TaskState {
-            guard: FencedResource::new(task.clone()),
+            fence: FencedResource::new(task.clone()),
             is_effective: false,
         });
-        record.guard.write(client, token)?;
+        record.fence.write(client, token)?;
         Ok(record.is_effective)
     }
 
@@ -54,7 +54,7 @@ impl Warehouse {
     ) -> Result<(), StaleToken> {
         let mut records = self.lock();
         if let Some(record) = records.get_mut(task) {
-            record.guard.write(client, token)?;
+            record.fence.write(client, token)?;
             record.is_effective = true;
             client.record(RecipeEvent {
                 object: task.clone(),

@@ -1,59 +1,62 @@
 //! The master. It assigns shards to the live nodes and publishes the cluster's health.
 
-use super::{NODES, Node, ROOT, ROUTING, count_with_children, unless_session_over};
-use crate::SessionOver;
+use super::{NODES, NodePart, ROOT, ROUTING, count_with_children, unless_session_over};
 use crate::applications::bugs::BreakableRules;
+use crate::{ANY_VERSION, SessionOver};
 use zabsim_client::recipes::election::Election;
 use zabsim_client::recipes::group::{Group, Members};
 use zabsim_client::recipes::ring::Ring;
 use zabsim_types::CreateMode;
 use zabsim_types::routing::Routing;
 
+/// The routing entry of a shard that has no node yet. Node numbers start at 1.
+const UNASSIGNED: u32 = 0;
+
 /// Enters the election and assigns shards while this node is the leader.
-pub(super) async fn run_master(node: &mut Node) -> Result<(), SessionOver> {
-    let name = format!("node {}", node.number);
-    let election = Election::new(&node.client, format!("{ROOT}/master"), name);
-    let mut members = Group::new(&node.client, NODES).members();
+pub(super) async fn run_master(part: &mut NodePart) -> Result<(), SessionOver> {
+    let name = format!("node {}", part.node_number);
+    let election = Election::new(&part.client, format!("{ROOT}/master"), name);
+    let mut members = Group::new(&part.client, NODES).members();
     loop {
         let Some(leadership) = unless_session_over(election.campaign().await)? else {
-            node.think().await;
+            part.think().await;
             continue;
         };
-        let mut unserved = None;
+        let mut published_count = None;
         while !leadership.is_over() {
             // A disconnected leader may regain its leadership, so it stays in this loop but does no
             // work until it reconnects.
             if leadership.is_certain() {
-                update_routing(node, &mut members).await?;
-                publish_health(node, &mut unserved).await?;
+                update_routing(part, &mut members).await?;
+                publish_health(part, &mut published_count).await?;
             }
-            node.think().await;
+            part.think().await;
         }
     }
 }
 
 /// Writes a new routing table if the membership has changed, conditional on the version that was
 /// read.
-async fn update_routing(node: &Node, members: &mut Members) -> Result<(), SessionOver> {
+async fn update_routing(part: &NodePart, members: &mut Members) -> Result<(), SessionOver> {
     if unless_session_over(members.refresh().await)?.is_none() {
         return Ok(());
     }
     let mut nodes: Vec<u32> = members.names().filter_map(|n| n.parse().ok()).collect();
     nodes.sort_unstable();
-    let Some((data, stat)) = unless_session_over(node.client.get_data(ROUTING).await)? else {
+    let Some((data, stat)) = unless_session_over(part.client.get_data(ROUTING).await)? else {
         let (empty, mode) = (Routing::default().to_string(), CreateMode::Persistent);
-        unless_session_over(node.client.create(ROUTING, empty, mode).await)?;
+        unless_session_over(part.client.create(ROUTING, empty, mode).await)?;
         return Ok(());
     };
     let before = Routing::parse(data.as_deref().unwrap_or_default()).unwrap_or_default();
-    let has_new_node = || nodes.iter().any(|node| !before.nodes.contains(node));
-    if before.nodes != nodes && (node.bugs.reassigns_lost_shards() || has_new_node()) {
-        let table = match node.bugs.moves_few_shards() {
-            true => rebalanced(&before, nodes, node.shards),
-            false => round_robin(nodes, node.shards),
+    let has_new_node = || nodes.iter().any(|id| !before.nodes.contains(id));
+    if before.nodes != nodes && (part.bugs.reassigns_lost_shards() || has_new_node()) {
+        let table = match part.bugs.moves_few_shards() {
+            true => rebalanced(&before, nodes, part.shard_count),
+            false => round_robin(nodes, part.shard_count),
         };
         let table = table.to_string();
-        unless_session_over(node.client.set_data(ROUTING, table, stat.version).await)?;
+        unless_session_over(part.client.set_data(ROUTING, table, stat.version).await)?;
     }
     Ok(())
 }
@@ -76,28 +79,26 @@ fn rebalanced(before: &Routing, nodes: Vec<u32>, shards: u32) -> Routing {
         let nodes = nodes.filter_map(|node| node.parse().ok());
         nodes.min_by_key(|node| table.load(*node))
     };
-    // Node numbers start at 1, so 0 marks a shard without a node.
-    let unassigned = 0;
-    table.shards.resize(shards as usize, unassigned);
+    table.shards.resize(shards as usize, UNASSIGNED);
     for shard in 0..table.shards.len() {
         if !table.nodes.contains(&table.shards[shard]) {
-            table.shards[shard] = unassigned;
+            table.shards[shard] = UNASSIGNED;
         }
     }
     for shard in 0..table.shards.len() {
-        if table.shards[shard] == unassigned {
-            table.shards[shard] = least_loaded(&table, shard).unwrap_or(unassigned);
+        if table.shards[shard] == UNASSIGNED {
+            table.shards[shard] = least_loaded(&table, shard).unwrap_or(UNASSIGNED);
         }
     }
     loop {
         // Move one shard from the most loaded node to the least loaded, until their loads differ by
         // at most one.
         let loads = table.nodes.iter().map(|node| (table.load(*node), *node));
-        let max_load = loads.max().unwrap_or_default();
-        let shard = table.shards.iter().position(|node| *node == max_load.1);
+        let (max_load, most_loaded) = loads.max().unwrap_or_default();
+        let shard = table.shards.iter().position(|node| *node == most_loaded);
         let Some(shard) = shard else { return table };
         match least_loaded(&table, shard) {
-            Some(to) if table.load(to) + 1 < max_load.0 => table.shards[shard] = to,
+            Some(to) if table.load(to) + 1 < max_load => table.shards[shard] = to,
             _ => return table,
         }
     }
@@ -114,23 +115,26 @@ fn round_robin(nodes: Vec<u32>, shards: u32) -> Routing {
     }
 }
 
-/// Publishes the number of shards without a primary if it differs from `unserved`, the number that
-/// was last published.
-async fn publish_health(node: &Node, unserved: &mut Option<usize>) -> Result<(), SessionOver> {
-    let locks = (0..node.shards).map(|shard| format!("{ROOT}/primary-{shard}"));
-    let Some(served) = count_with_children(node, locks).await? else {
+/// Publishes the number of shards without a primary, unless it equals `published_count`. Then
+/// updates `published_count`.
+async fn publish_health(
+    part: &NodePart,
+    published_count: &mut Option<usize>,
+) -> Result<(), SessionOver> {
+    let locks = (0..part.shard_count).map(|shard| format!("{ROOT}/primary-{shard}"));
+    let Some(with_primary) = count_with_children(part, locks).await? else {
         return Ok(());
     };
-    let now = node.shards as usize - served;
-    if *unserved != Some(now) {
+    let without_primary = part.shard_count as usize - with_primary;
+    if *published_count != Some(without_primary) {
         let health = format!("{ROOT}/health");
-        let text = format!("{now} shards without a primary");
-        let set = node.client.set_data(&*health, &text, -1).await;
+        let text = format!("{without_primary} shards without a primary");
+        let set = part.client.set_data(&*health, &text, ANY_VERSION).await;
         if unless_session_over(set)?.is_none() {
             let mode = CreateMode::Persistent;
-            unless_session_over(node.client.create(health, text, mode).await)?;
+            unless_session_over(part.client.create(health, text, mode).await)?;
         }
-        *unserved = Some(now);
+        *published_count = Some(without_primary);
     }
     Ok(())
 }

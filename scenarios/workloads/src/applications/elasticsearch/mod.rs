@@ -1,7 +1,10 @@
 //! A search cluster modeled on Elasticsearch, coordinated through ZooKeeper. Nodes discover each
 //! other, a master assigns the shards of an index, and primaries apply document changes.
 //!
-//! | node | purpose |
+//! Each client is one *node* of the cluster. A node consists of several concurrent *parts*, which
+//! share its session. Nodes coordinate through these znodes:
+//!
+//! | znode | purpose |
 //! | --- | --- |
 //! | `/elasticsearch/nodes` | the group of cluster nodes |
 //! | `/elasticsearch/master` | the election of the master |
@@ -31,7 +34,7 @@ mod store;
 
 pub(crate) use store::Store;
 
-use crate::{Actor, SessionOver, boxed, unless_session_over};
+use crate::{Actor, SessionOver, boxed_part, unless_session_over};
 use std::future::pending;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -65,22 +68,15 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Runs a cluster node for one session, or until all changes are applied after the stop signal.
 pub(crate) async fn elasticsearch(actor: &mut Actor) -> Result<(), SessionOver> {
     let routing = Arc::default();
-    let mut node = || Node::for_actor(actor, &routing);
-    let (mut writer, mut master, mut member) = (node(), node(), node());
-    let primaries: Vec<Node> = (0..writer.shards).map(|_| node()).collect();
-    let primaries = primaries.into_iter().zip(0..).map(|(mut node, shard)| {
-        boxed(async move {
-            // Ignore the error. It means that the session has ended, which the node's other
-            // concurrent parts detect too.
-            let _: Result<(), SessionOver> = primary::serve(&mut node, shard).await;
-        })
-    });
-    let master = boxed(async {
-        let _: Result<(), SessionOver> = master::run_master(&mut master).await;
-    });
-    let member = boxed(async {
-        let _: Result<(), SessionOver> = join(&mut member).await;
-    });
+    let mut new_part = || NodePart::for_actor(actor, &routing);
+    let (mut writer, mut master, mut member) = (new_part(), new_part(), new_part());
+    let primaries: Vec<NodePart> = (0..writer.shard_count).map(|_| new_part()).collect();
+    let primaries = primaries
+        .into_iter()
+        .zip(0..)
+        .map(|(mut part, shard)| boxed_part(async move { primary::serve(&mut part, shard).await }));
+    let master = boxed_part(master::run_master(&mut master));
+    let member = boxed_part(join_cluster(&mut member));
     let service = join_all(primaries.chain([master, member]));
     match select(submit_changes(&mut writer), service).await {
         Either::First(outcome) => outcome,
@@ -88,15 +84,15 @@ pub(crate) async fn elasticsearch(actor: &mut Actor) -> Result<(), SessionOver> 
     }
 }
 
-/// The state of one concurrent part of a cluster node, such as its master or a primary.
-struct Node {
+/// One part of a node, such as its master or a primary.
+struct NodePart {
     client: Client,
     stream: Stream,
     stopping: Stopping,
     /// The 1-based client number, which identifies the node in the routing table.
-    number: u32,
+    node_number: u32,
     /// The number of shards in the index.
-    shards: u32,
+    shard_count: u32,
     /// The pause between two steps, as a range in microseconds.
     think_us: (u64, u64),
     /// The time to apply one change, as a range in microseconds.
@@ -107,16 +103,15 @@ struct Node {
     bugs: InjectedBugs,
 }
 
-impl Node {
-    /// Creates the state for one part of the cluster node that `actor` runs, with its own random
-    /// stream.
-    fn for_actor(actor: &mut Actor, routing: &Arc<Mutex<Routing>>) -> Node {
-        Node {
+impl NodePart {
+    /// Creates one part of the node that `actor` runs, with its own random stream.
+    fn for_actor(actor: &mut Actor, routing: &Arc<Mutex<Routing>>) -> NodePart {
+        NodePart {
             client: actor.client.clone(),
             stream: Stream::new(actor.stream.next_u64(), streams::ELASTICSEARCH, 0),
             stopping: actor.stopping.clone(),
-            number: actor.process,
-            shards: actor.workload.keys,
+            node_number: actor.client_number,
+            shard_count: actor.workload.keys,
             think_us: actor.workload.think_us,
             work_us: actor.workload.hold_us,
             store: actor.external_resources.store.clone(),
@@ -134,23 +129,26 @@ impl Node {
     /// Whether the last known routing table assigns `shard` to this node.
     fn owns_shard(&self, shard: u32) -> bool {
         let routing = self.routing.lock().unwrap_or_else(PoisonError::into_inner);
-        routing.shards.get(shard as usize) == Some(&self.number)
+        routing.shards.get(shard as usize) == Some(&self.node_number)
     }
 }
 
 /// Joins the cluster and follows the routing table.
-async fn join(node: &mut Node) -> Result<(), SessionOver> {
-    let (nodes, name) = (Group::new(&node.client, NODES), node.number.to_string());
+async fn join_cluster(part: &mut NodePart) -> Result<(), SessionOver> {
+    let (nodes, name) = (
+        Group::new(&part.client, NODES),
+        part.node_number.to_string(),
+    );
     // The node is a member until this value is dropped.
     let member = loop {
         match unless_session_over(nodes.join(&name, "").await)? {
             Some(member) => break member,
-            None => node.think().await,
+            None => part.think().await,
         }
     };
-    let leave = mark_leaving(node.client.clone(), node.stopping.clone(), &member);
+    let leave = mark_leaving(part.client.clone(), part.stopping.clone(), &member);
     let (Either::First(outcome) | Either::Second(outcome)) =
-        select(leave, follow_routing(node)).await;
+        select(leave, follow_routing(part)).await;
     outcome
 }
 
@@ -167,44 +165,44 @@ async fn mark_leaving(
 }
 
 /// Keeps the node's copy of the routing table up to date.
-async fn follow_routing(node: &mut Node) -> Result<(), SessionOver> {
-    let mut table = Config::new(&node.client, ROUTING);
+async fn follow_routing(part: &mut NodePart) -> Result<(), SessionOver> {
+    let mut table = Config::new(&part.client, ROUTING);
     loop {
         let Some(data) = unless_session_over(table.next().await)? else {
-            node.think().await;
+            part.think().await;
             continue;
         };
         let table = Routing::parse(data.as_deref().unwrap_or_default());
-        *node.routing.lock().unwrap_or_else(PoisonError::into_inner) = table.unwrap_or_default();
+        *part.routing.lock().unwrap_or_else(PoisonError::into_inner) = table.unwrap_or_default();
     }
 }
 
 /// Submits document changes until the stop signal. Then waits until all changes are applied and
 /// each shard has a primary.
-async fn submit_changes(node: &mut Node) -> Result<(), SessionOver> {
-    while !node.stopping.is_set() {
-        let shard = node.stream.below(u64::from(node.shards));
-        let document = node.stream.below(DOCUMENTS_PER_SHARD);
-        let operation = if node.stream.per_mille(300) {
+async fn submit_changes(part: &mut NodePart) -> Result<(), SessionOver> {
+    while !part.stopping.is_set() {
+        let shard = part.stream.below(u64::from(part.shard_count));
+        let document = part.stream.below(DOCUMENTS_PER_SHARD);
+        let operation = if part.stream.per_mille(300) {
             DELETE
         } else {
             "put"
         };
         let queue = format!("{ROOT}/shard-{shard}");
         let change = format!("{queue}/document-{document} {operation}");
-        unless_session_over(LockingQueue::new(&node.client, queue).put(change).await)?;
-        node.think().await;
+        unless_session_over(LockingQueue::new(&part.client, queue).put(change).await)?;
+        part.think().await;
     }
     // This node submits nothing more. Other nodes wait for their own remaining changes.
-    let mut members = Group::new(&node.client, NODES).members();
-    while !is_drained(node, &mut members).await? {
-        node.client.sleep(POLL_INTERVAL).await;
+    let mut members = Group::new(&part.client, NODES).members();
+    while !is_drained(part, &mut members).await? {
+        part.client.sleep(POLL_INTERVAL).await;
     }
     Ok(())
 }
 
 /// Whether all queues are empty and each shard has a live primary.
-async fn is_drained(node: &Node, members: &mut Members) -> Result<bool, SessionOver> {
+async fn is_drained(part: &NodePart, members: &mut Members) -> Result<bool, SessionOver> {
     if unless_session_over(members.refresh().await)?.is_none() {
         return Ok(false);
     }
@@ -215,21 +213,21 @@ async fn is_drained(node: &Node, members: &mut Members) -> Result<bool, SessionO
     if !status.all(|status| status == Some(LEAVING.as_bytes())) {
         return Ok(false);
     }
-    let shards = 0..node.shards;
+    let shards = 0..part.shard_count;
     let queues = shards.clone().map(|shard| format!("{ROOT}/shard-{shard}"));
     let locks = shards.map(|shard| format!("{ROOT}/primary-{shard}"));
-    let changes = count_with_children(node, queues).await?;
-    let served = count_with_children(node, locks).await?;
-    Ok(changes == Some(0) && served == Some(node.shards as usize))
+    let nonempty_queues = count_with_children(part, queues).await?;
+    let held_locks = count_with_children(part, locks).await?;
+    Ok(nonempty_queues == Some(0) && held_locks == Some(part.shard_count as usize))
 }
 
 /// Counts the `paths` that have children, in one atomic read. Returns `None` if the read fails.
 async fn count_with_children(
-    node: &Node,
+    part: &NodePart,
     paths: impl Iterator<Item = String>,
 ) -> Result<Option<usize>, SessionOver> {
     let reads = paths.fold(MultiRead::new(), MultiRead::get_children);
-    let responses = unless_session_over(node.client.multi_read(reads).await)?;
+    let responses = unless_session_over(part.client.multi_read(reads).await)?;
     let has_children = |response: &&OpResult| matches!(response, Ok(Reply::Children { names, .. }) if !names.is_empty());
     Ok(responses.map(|responses| responses.iter().filter(has_children).count()))
 }

@@ -19,20 +19,28 @@ struct Contents {
     versions: BTreeMap<ZPath, Zxid>,
 }
 
+/// A write or deletion of one document.
+pub(super) struct DocumentChange {
+    pub(super) document: ZPath,
+    /// The document's version after the change.
+    pub(super) version: Zxid,
+}
+
 impl Store {
     /// Applies a change if it is newer than the stored version, or regardless if `ignore_version`
-    /// is set. `lock` is the path of the shard's lock, and `term` is the primary's fencing token.
-    /// Fails if the store has seen a newer term for that shard.
-    pub(super) fn change(
+    /// is set. `lock_path` identifies the shard, and `term` is the primary's fencing token. Fails
+    /// if the store has seen a newer term for that shard.
+    pub(super) fn apply(
         &self,
         client: &Client,
-        (lock, term): (&ZPath, Zxid),
-        (document, version): (ZPath, Zxid),
+        lock_path: &ZPath,
+        term: Zxid,
+        DocumentChange { document, version }: DocumentChange,
         ignore_version: bool,
     ) -> Result<(), StaleToken> {
         let mut contents = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let shard = contents.shards.entry(lock.clone());
-        let shard = shard.or_insert_with(|| FencedResource::new(lock.clone()));
+        let shard = contents.shards.entry(lock_path.clone());
+        let shard = shard.or_insert_with(|| FencedResource::new(lock_path.clone()));
         shard.write(client, term)?;
         let newest = contents.versions.entry(document.clone()).or_default();
         if version > *newest || ignore_version {

@@ -11,7 +11,7 @@
 //! | `SELECT * FROM writes` | the outcomes of those writes |
 //! | `SELECT * FROM events` | every change seen |
 //!
-//! The tree has one node per chart, which stores the chart's view count.
+//! The tree has one node per chart, which stores how often users have visited the chart.
 //!
 //! # Guarantees
 //!
@@ -26,34 +26,35 @@ mod tables;
 
 use crate::applications::bugs::BreakableRules;
 use crate::cache_listener::listen;
-use crate::{Actor, SessionOver, unless_session_over};
+use crate::{ANY_VERSION, Actor, SessionOver, unless_session_over};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
-use tables::{Tables, Write, WriteOp};
+use tables::{NodeChange, Tables, Write, WriteOp};
 use zabsim_client::recipes::view::View;
 use zabsim_client::{Client, ClientError};
 use zabsim_types::{CreateMode, RecipeEvent, RecipeStep, ZPath};
 
 const ROOT: &str = "/superset";
 
-/// The view ID of the tables in the history. A client's other views are numbered from 1.
+/// The ID under which the history records the tables, so that they are checked like a [`View`]. A
+/// client's actual views are numbered from 1.
 const TABLES_VIEW_ID: u64 = 0;
 
 /// The number of attempts at an update that conflicts with other writers.
 const ATTEMPTS_MAX: u32 = 5;
 
-/// Increments the view count of a chart.
-const COUNT_VIEW: &str = "UPDATE znodes SET data = data + 1 WHERE path = ?1";
+/// Increments the visit count of a chart.
+const COUNT_VISIT: &str = "UPDATE znodes SET data = data + 1 WHERE path = ?1";
 /// Creates a chart.
 const CREATE_CHART: &str = "INSERT INTO znodes (path, data) VALUES (?1, '0')";
 /// Deletes a chart.
 const DELETE_CHART: &str = "DELETE FROM znodes WHERE path = ?1";
 
-/// A process's database, and the view from which its tables are copied. The view is a cache of the
-/// tree, kept current by watches.
+/// The database of one process.
 pub(crate) struct Database {
     client: Client,
     tables: Tables,
+    /// A cache of the tree, kept current by watches. The tables are copied from it.
     view: View,
     /// Whether the rows of deleted nodes are removed. It is false only with an injected bug.
     drops_deleted: bool,
@@ -72,10 +73,10 @@ pub(crate) async fn superset(actor: &mut Actor) -> Result<(), SessionOver> {
         outcome = database.refresh().await;
     }
     if outcome.is_ok() {
-        let name = format!("superset-{}.sqlite", actor.process);
+        let name = format!("superset-{}.sqlite", actor.client_number);
         actor
             .external_resources
-            .left
+            .output_files
             .put(name, unwrap_sqlite(database.tables.serialize()));
     }
     actor.caches.database = Mutex::new(Some(database));
@@ -91,11 +92,11 @@ async fn serve(actor: &mut Actor, database: &mut Database) -> Result<(), Session
             0 => database.execute(actor, DELETE_CHART, &chart).await?,
             1..=2 => database.execute(actor, CREATE_CHART, &chart).await?,
             3 => database.refresh().await?,
-            _ => database.count_view(actor, &chart).await?,
+            _ => database.count_visit(actor, &chart).await?,
         }
         let pause = Duration::from_micros(actor.stream.range(actor.workload.think_us));
         listen(&actor.client, &mut database.view, pause).await?;
-        database.follow();
+        database.copy_view_to_tables();
     }
     Ok(())
 }
@@ -113,11 +114,11 @@ impl Database {
         database
     }
 
-    /// Increments a chart's view count, retrying on version conflicts.
-    async fn count_view(&mut self, actor: &Actor, chart: &ZPath) -> Result<(), SessionOver> {
+    /// Increments a chart's visit count, retrying on version conflicts.
+    async fn count_visit(&mut self, actor: &Actor, chart: &ZPath) -> Result<(), SessionOver> {
         for _ in 0..ATTEMPTS_MAX {
             self.record(chart.clone(), RecipeStep::AddWanted { by: 1 });
-            if unwrap_sqlite(self.tables.execute(COUNT_VIEW, chart)) == 0 {
+            if unwrap_sqlite(self.tables.execute(COUNT_VISIT, chart)) == 0 {
                 break; // The chart does not exist.
             }
             if !self.flush_writes(actor).await? {
@@ -146,7 +147,7 @@ impl Database {
     async fn flush_writes(&mut self, actor: &Actor) -> Result<bool, SessionOver> {
         let mut had_conflict = false;
         while let Some(write) = unwrap_sqlite(self.tables.next_write()) {
-            let outcome = self.write(actor, &write).await;
+            let outcome = self.send_write(actor, &write).await;
             let outcome_text = match &outcome {
                 Ok(()) => "done".to_owned(),
                 Err(ClientError::Service(error)) => format!("{error:?}"),
@@ -161,7 +162,7 @@ impl Database {
     }
 
     /// Sends one SQL write to ZooKeeper.
-    async fn write(&mut self, actor: &Actor, write: &Write) -> Result<(), ClientError> {
+    async fn send_write(&mut self, actor: &Actor, write: &Write) -> Result<(), ClientError> {
         let path = write.path.clone();
         match &write.op {
             WriteOp::Create { data } => {
@@ -172,10 +173,10 @@ impl Database {
             WriteOp::Set { data, version } => {
                 let version = match actor.bugs.updates_by_version() {
                     true => *version,
-                    false => -1,
+                    false => ANY_VERSION,
                 };
                 if !actor.bugs.shows_only_answered_writes() {
-                    unwrap_sqlite(self.tables.put(&path, data));
+                    unwrap_sqlite(self.tables.overwrite_row(&path, data));
                 }
                 self.client.set_data(path.clone(), data, version).await?;
                 let to = data.parse().unwrap_or_default();
@@ -190,18 +191,18 @@ impl Database {
         let view = TABLES_VIEW_ID;
         self.record(ROOT.into(), RecipeStep::ViewAsked { view });
         if unless_session_over(self.view.refresh().await)?.is_some() {
-            self.follow();
+            self.copy_view_to_tables();
             self.record(ROOT.into(), RecipeStep::ViewFresh { view });
         }
         Ok(())
     }
 
     /// Copies the view's state to the tables and records the changes in the history.
-    fn follow(&mut self) {
+    fn copy_view_to_tables(&mut self) {
         let (nodes, now) = (self.view.iter(), self.client.now().as_ms());
-        let changes = self.tables.follow(nodes, now, self.drops_deleted);
-        for (path, version) in unwrap_sqlite(changes) {
-            let view = TABLES_VIEW_ID;
+        let changes = self.tables.update_rows(nodes, now, self.drops_deleted);
+        for NodeChange { path, mzxid } in unwrap_sqlite(changes) {
+            let (view, version) = (TABLES_VIEW_ID, mzxid);
             self.record(path, RecipeStep::ViewShown { view, version });
         }
     }

@@ -8,7 +8,7 @@ use zabsim_types::{ZPath, Zxid, parent_of};
 /// An in-memory database with the schema in `tables.sql`.
 pub(super) struct Tables {
     connection: Connection,
-    /// The number of the last event that [`Tables::follow`] returned.
+    /// The number of the last event that [`Tables::update_rows`] returned.
     last_event: i64,
 }
 
@@ -29,8 +29,12 @@ pub(super) enum WriteOp {
     Delete { version: i32 },
 }
 
-/// A changed path and its new `mzxid`, which is 0 if the node was deleted.
-pub(super) type NodeChange = (ZPath, Zxid);
+/// A node that was created, changed or deleted.
+pub(super) struct NodeChange {
+    pub(super) path: ZPath,
+    /// The node's new `mzxid`. A deletion has [`Zxid::ZERO`], as it does in the history.
+    pub(super) mzxid: Zxid,
+}
 
 impl Tables {
     pub(super) fn new() -> Result<Tables> {
@@ -92,7 +96,7 @@ impl Tables {
     }
 
     /// Overwrites a row's data locally, regardless of the state in ZooKeeper.
-    pub(super) fn put(&mut self, path: &str, data: &str) -> Result<()> {
+    pub(super) fn overwrite_row(&mut self, path: &str, data: &str) -> Result<()> {
         let put = "UPDATE mirror SET data = ?2, version = version + 1 WHERE path = ?1";
         self.connection.execute(put, params![path, data])?;
         Ok(())
@@ -100,7 +104,7 @@ impl Tables {
 
     /// Updates the rows to match `nodes` in one transaction. If `drops_deleted` is set, deletes the
     /// rows whose nodes are not in `nodes`. Returns the changes since the last call, in order.
-    pub(super) fn follow<'a>(
+    pub(super) fn update_rows<'a>(
         &mut self,
         nodes: impl Iterator<Item = (&'a ZPath, &'a Node)>,
         now_ms: u64,
@@ -138,7 +142,8 @@ impl Tables {
             )?
             .query_map([self.last_event], |row| {
                 let (path, mzxid): (String, i64) = (row.get(1)?, row.get(2)?);
-                Ok((row.get(0)?, (path.into(), Zxid(mzxid as u64))))
+                let (path, mzxid) = (path.into(), Zxid(mzxid as u64));
+                Ok((row.get(0)?, NodeChange { path, mzxid }))
             })?
             .collect::<Result<_>>()?;
         transaction.commit()?;
@@ -175,20 +180,20 @@ mod tests {
     }
 
     /// Updates the tables and returns the changed paths with their zxids.
-    fn follow(tables: &mut Tables, nodes: &[(&str, Node)]) -> Vec<(String, u64)> {
+    fn update_rows(tables: &mut Tables, nodes: &[(&str, Node)]) -> Vec<(String, u64)> {
         let nodes: Vec<(ZPath, &Node)> = nodes.iter().map(|(p, n)| ((*p).into(), n)).collect();
         let nodes = nodes.iter().map(|(path, node)| (path, *node));
-        let changes = tables.follow(nodes, 0, true).expect("valid SQL");
+        let changes = tables.update_rows(nodes, 0, true).expect("valid SQL");
         let changes = changes.into_iter();
         changes
-            .map(|(path, zxid)| (path.to_string(), zxid.0))
+            .map(|change| (change.path.to_string(), change.mzxid.0))
             .collect()
     }
 
     #[test]
     fn a_statement_queues_a_write_with_the_version_of_its_row() {
         let mut tables = Tables::new().expect("a valid schema");
-        follow(&mut tables, &[("/a", node("5", 3, 9))]);
+        update_rows(&mut tables, &[("/a", node("5", 3, 9))]);
         let set = "UPDATE znodes SET data = data + 1 WHERE path = ?1";
         assert_eq!(tables.execute(set, "/a").expect("valid SQL"), 1);
         assert_eq!(tables.execute(set, "/b").expect("valid SQL"), 0);
@@ -216,19 +221,19 @@ mod tests {
     #[test]
     fn rows_follow_the_nodes_and_each_change_is_an_event() {
         let mut tables = Tables::new().expect("a valid schema");
-        let changes = follow(
+        let changes = update_rows(
             &mut tables,
             &[("/a", node("1", 0, 1)), ("/b", node("1", 0, 2))],
         );
         assert_eq!(changes, [("/a".to_owned(), 1), ("/b".to_owned(), 2)]);
         assert!(
-            follow(
+            update_rows(
                 &mut tables,
                 &[("/a", node("1", 0, 1)), ("/b", node("1", 0, 2))]
             )
             .is_empty()
         );
-        let changes = follow(&mut tables, &[("/b", node("2", 1, 3))]);
+        let changes = update_rows(&mut tables, &[("/b", node("2", 1, 3))]);
         assert_eq!(changes, [("/b".to_owned(), 3), ("/a".to_owned(), 0)]);
     }
 }
