@@ -106,15 +106,15 @@ pub fn render_campaign(summary: &Summary) -> String {
             some => line!(out, "New since the earlier campaigns: {some}, marked NEW."),
         }
     }
-    for (at, failure) in summary.failures.iter().enumerate() {
+    for (index, failure) in summary.failures.iter().enumerate() {
         let new = summary.new_failures.as_ref();
         // If all failures are new, the line above already reports that.
         let is_new = new.is_some_and(|new| {
             new.len() < summary.failures.len() && new.contains(&failure.fingerprint)
         });
-        let new_marker = if is_new { "NEW: " } else { "" };
         render_failure(
-            (at + 1, new_marker),
+            index + 1,
+            is_new,
             failure,
             summary.commit.contains(','),
             &mut out,
@@ -123,20 +123,22 @@ pub fn render_campaign(summary: &Summary) -> String {
     shown(&out)
 }
 
-/// The note printed under a failure whose fingerprint comes from an older version of zabsim and may
-/// group unrelated failures. See [`Failure::is_coarse`].
+/// The note printed under a failure with a coarse fingerprint. Such a fingerprint comes from an
+/// older version of zabsim, and may group unrelated failures. See [`Failure::is_coarse`].
 const COARSE_NOTE: &str =
     "Coarse fingerprint from an older version: these runs may have failed in different ways.";
 
 /// Appends one failure's description and the commands that reproduce it. The heading starts with
-/// `number`, then `new_marker` (`NEW: ` or empty). If `shows_commits` is set, each command also
+/// `number`, followed by `NEW:` if `is_new` is set. If `shows_commits` is set, each command also
 /// shows its run's commit.
 fn render_failure(
-    (number, new_marker): (usize, &str),
+    number: usize,
+    is_new: bool,
     failure: &Failure,
     shows_commits: bool,
     out: &mut String,
 ) {
+    let new_marker = if is_new { "NEW: " } else { "" };
     let runs = match failure.runs {
         1 => "one run".to_string(),
         n => format!("{} runs", grouped(n)),
@@ -155,22 +157,22 @@ fn render_failure(
     if failure.is_coarse() {
         line!(out, "   {COARSE_NOTE}");
     }
-    for (at, run) in failure.seeds.iter().enumerate() {
-        let label = if at == 0 { "Reproduce" } else { "Also     " };
-        let at = match shows_commits {
+    for (index, run) in failure.seeds.iter().enumerate() {
+        let label = if index == 0 { "Reproduce" } else { "Also     " };
+        let commit_note = match shows_commits {
             true => format!("   # at commit {}", run.commit),
             false => String::new(),
         };
-        line!(out, "   {label} {}{at}", typed(&run.reproduce));
+        line!(out, "   {label} {}{commit_note}", typed(&run.reproduce));
     }
     if let Some(minimal) = &failure.minimal {
-        let state = match failure.is_minimal {
+        let caveat = match failure.is_minimal {
             true => "",
             false => "; may not be minimal",
         };
         line!(
             out,
-            "   Shrunk    {minimal}, in the campaign directory{state}"
+            "   Shrunk    {minimal}, in the campaign directory{caveat}"
         );
     }
     if let Some(saved) = &failure.saved {

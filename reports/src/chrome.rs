@@ -20,20 +20,25 @@ struct TraceFile {
     trace_events: Vec<Event>,
 }
 
-/// The event types that the export uses. `pid` is the process and `tid` the track. The start time
-/// `ts` and the duration `dur` are in microseconds.
+/// The event types that the export uses. The format defines the field names:
+///
+/// - `pid` and `tid` are the IDs of the process and of the track.
+/// - `ts` and `dur` are the start time and the duration, in microseconds.
+/// - `cat` is a category for filtering.
 #[derive(Serialize)]
 #[serde(tag = "ph")]
 enum Event {
-    /// Metadata: the name or sort index of a process or track.
-    M {
+    /// The name or sort index of a process or track.
+    #[serde(rename = "M")]
+    Metadata {
         name: &'static str,
         pid: u32,
         tid: u32,
         args: BTreeMap<&'static str, Value>,
     },
-    /// A complete event, which is a slice with a duration.
-    X {
+    /// A slice with a start time and a duration.
+    #[serde(rename = "X")]
+    Complete {
         name: String,
         cat: &'static str,
         pid: u32,
@@ -56,15 +61,15 @@ enum Event {
     },
     /// The start of a flow arrow, in the enclosing slice.
     #[serde(rename = "s")]
-    Start(Arrow),
+    Start(ArrowEnd),
     /// The end of a flow arrow.
     #[serde(rename = "f")]
-    Finish(Arrow),
+    Finish(ArrowEnd),
 }
 
 /// One end of a flow arrow. Both ends have the same `id`.
 #[derive(Serialize)]
-struct Arrow {
+struct ArrowEnd {
     name: String,
     cat: &'static str,
     id: usize,
@@ -86,15 +91,15 @@ enum Value {
 
 /// Serializes the recording as a JSON trace.
 pub fn chrome_trace(recording: &Recording) -> Result<String, String> {
-    let mut tracks = Tracks::default();
-    tracks.add_processes(recording);
-    tracks.add_steps(recording);
-    tracks.add_servers(recording);
-    tracks.add_clients(recording);
-    tracks.add_faults(recording);
+    let mut builder = TraceBuilder::default();
+    builder.add_processes(recording);
+    builder.add_steps(recording);
+    builder.add_servers(recording);
+    builder.add_clients(recording);
+    builder.add_faults(recording);
     let file = TraceFile {
         display_time_unit: "ms",
-        trace_events: tracks.events,
+        trace_events: builder.events,
     };
     serde_json::to_string(&file).map_err(|error| format!("cannot serialize the trace: {error}"))
 }
@@ -110,7 +115,15 @@ fn pid(lane: Lane) -> u32 {
     }
 }
 
-/// The ID of the steps track. A process's tracks are sorted by ID, so this one is last.
+// The ID of the first track of each kind. A process's tracks are sorted by ID. The gaps leave room
+// for the additional tracks that overlapping slices need.
+const FAULTS_TRACK: u32 = 100;
+const ROLES_TRACK: u32 = 100;
+const OUTAGES_TRACK: u32 = 200;
+const DISK_TRACK: u32 = 300;
+const CONNECTIONS_TRACK: u32 = 100;
+const HOLDS_TRACK: u32 = 200;
+const OPERATIONS_TRACK: u32 = 300;
 const STEPS_TRACK: u32 = 900;
 
 /// A time span that has not been assigned to a track yet.
@@ -123,37 +136,39 @@ struct Slice {
 
 /// A builder that collects the trace's events and assigns them to tracks.
 #[derive(Default)]
-struct Tracks {
+struct TraceBuilder {
     events: Vec<Event>,
 }
 
-impl Tracks {
-    /// Sets the display name `value` and the sort index `order` of a process or a track. `name`
-    /// selects which: `process_name` or `thread_name`.
+impl TraceBuilder {
+    /// Sets the display name of `lane`'s process, and sorts the process by its ID.
+    fn name_process(&mut self, lane: Lane, name: String) {
+        let order = Value::Number(pid(lane).into());
+        self.add_metadata("process_name", lane, 0, "name", Value::Text(name));
+        self.add_metadata("process_sort_index", lane, 0, "sort_index", order);
+    }
+
+    /// Sets the display name of `lane`'s track `tid`, and sorts the track by its ID.
+    fn name_track(&mut self, lane: Lane, tid: u32, name: &str) {
+        let (name, order) = (Value::Text(name.to_string()), Value::Number(tid.into()));
+        self.add_metadata("thread_name", lane, tid, "name", name);
+        self.add_metadata("thread_sort_index", lane, tid, "sort_index", order);
+    }
+
+    /// Adds a metadata event whose only argument is `key`, set to `value`.
     fn add_metadata(
         &mut self,
         name: &'static str,
-        (pid, tid): (u32, u32),
+        lane: Lane,
+        tid: u32,
+        key: &'static str,
         value: Value,
-        order: u32,
     ) {
-        let (key, sort) = match name {
-            "process_name" => ("name", "process_sort_index"),
-            _ => ("name", "thread_sort_index"),
-        };
-        let args = BTreeMap::from([(key, value)]);
-        self.events.push(Event::M {
+        self.events.push(Event::Metadata {
             name,
-            pid,
+            pid: pid(lane),
             tid,
-            args,
-        });
-        let args = BTreeMap::from([("sort_index", Value::Number(order.into()))]);
-        self.events.push(Event::M {
-            name: sort,
-            pid,
-            tid,
-            args,
+            args: BTreeMap::from([(key, value)]),
         });
     }
 
@@ -168,7 +183,7 @@ impl Tracks {
             programs.map(|(id, program)| (Lane::Program(id), format!("program {}", program.name)));
         let processes = processes.chain(clients.map(|lane| (lane, format!("client {lane}"))));
         for (lane, name) in processes.chain(programs) {
-            self.add_metadata("process_name", (pid(lane), 0), Value::Text(name), pid(lane));
+            self.name_process(lane, name);
         }
     }
 
@@ -177,8 +192,7 @@ impl Tracks {
     fn add_steps(&mut self, recording: &Recording) {
         let lanes: BTreeSet<Lane> = recording.steps.iter().map(|step| step.lane).collect();
         for lane in lanes {
-            let name = Value::Text("steps".to_string());
-            self.add_metadata("thread_name", (pid(lane), STEPS_TRACK), name, STEPS_TRACK);
+            self.name_track(lane, STEPS_TRACK, "steps");
         }
         for step in &recording.steps {
             let (name, cat, text) = match &step.input {
@@ -204,7 +218,7 @@ impl Tracks {
                 StepInput::Program(what) => (what.to_string(), "program", None),
                 StepInput::Process(what) => (what.to_string(), "process", None),
             };
-            self.events.push(Event::X {
+            self.events.push(Event::Complete {
                 name,
                 cat,
                 pid: pid(step.lane),
@@ -220,7 +234,7 @@ impl Tracks {
         for (id, message) in recording.messages.iter().enumerate() {
             let step = |index: Option<u32>| recording.steps.get(index? as usize);
             if let (Some(sent), Some(received)) = (step(message.sent), step(message.received)) {
-                let arrow = |step: &Step, bp| Arrow {
+                let arrow = |step: &Step, bp| ArrowEnd {
                     name: message.kind.to_string(),
                     cat: "message",
                     id,
@@ -256,8 +270,8 @@ impl Tracks {
                 until: first_time_after(&ends, role.at, recording.end),
                 args: BTreeMap::from([("phase", Value::Text(role.phase.to_string()))]),
             });
-            self.add_slices(lane, "role", 100, roles.collect());
-            self.add_slices(lane, "process", 200, outages(recording, lane));
+            self.add_slices(lane, "role", ROLES_TRACK, roles.collect());
+            self.add_slices(lane, "process", OUTAGES_TRACK, outages(recording, lane));
             let disk = recording
                 .disk
                 .iter()
@@ -268,7 +282,7 @@ impl Tracks {
                 until: disk_operation.until.unwrap_or(disk_operation.since),
                 args: BTreeMap::from([("file", Value::Text(disk_operation.file.clone()))]),
             });
-            self.add_slices(lane, "disk", 300, disk.collect());
+            self.add_slices(lane, "disk", DISK_TRACK, disk.collect());
         }
     }
 
@@ -286,7 +300,7 @@ impl Tracks {
                 until: connection.until.unwrap_or(end),
                 args: BTreeMap::from([("session", Value::Text(connection.session.to_string()))]),
             });
-            self.add_slices(lane, "connection", 100, connections.collect());
+            self.add_slices(lane, "connection", CONNECTIONS_TRACK, connections.collect());
             let holds = recording.holds.iter().filter(|hold| hold.client == id);
             let holds = holds.map(|hold| Slice {
                 name: format!(
@@ -298,7 +312,7 @@ impl Tracks {
                 until: hold.until.unwrap_or(end),
                 args: BTreeMap::from([("token", Value::Text(hold.token.to_string()))]),
             });
-            self.add_slices(lane, "locks and leadership", 200, holds.collect());
+            self.add_slices(lane, "locks and leadership", HOLDS_TRACK, holds.collect());
             let operations = recording
                 .operations
                 .iter()
@@ -320,7 +334,7 @@ impl Tracks {
                     args,
                 }
             });
-            self.add_slices(lane, "operations", 300, operations.collect());
+            self.add_slices(lane, "operations", OPERATIONS_TRACK, operations.collect());
         }
     }
 
@@ -332,13 +346,13 @@ impl Tracks {
             until: fault.until,
             args: BTreeMap::from([("label", Value::Text(fault.label.clone()))]),
         });
-        self.add_slices(Lane::World, "faults", 100, faults.collect());
+        self.add_slices(Lane::World, "faults", FAULTS_TRACK, faults.collect());
         if let Some(violation) = &recording.violation {
             self.events.push(Event::Instant {
                 name: format!("{}: {}", violation.check, violation.message),
                 cat: "violation",
                 pid: pid(Lane::World),
-                tid: 100,
+                tid: FAULTS_TRACK,
                 ts: violation.at_ms * 1_000,
                 s: "g",
             });
@@ -346,27 +360,26 @@ impl Tracks {
     }
 
     /// Adds each slice to the first of `lane`'s tracks on which it overlaps no other slice. Creates
-    /// tracks called `name` as needed, with IDs that count up from `first`.
-    fn add_slices(&mut self, lane: Lane, name: &str, first: u32, mut slices: Vec<Slice>) {
+    /// tracks called `name` as needed, with IDs that count up from `first_tid`.
+    fn add_slices(&mut self, lane: Lane, name: &str, first_tid: u32, mut slices: Vec<Slice>) {
         slices.sort_by_key(|slice| (slice.since, slice.until));
         let mut free_from: Vec<Time> = Vec::new();
         for slice in slices {
             let index = free_from.iter().position(|free| *free <= slice.since);
             let index = index.unwrap_or_else(|| {
                 free_from.push(Time(0));
-                let tid = first + free_from.len() as u32 - 1;
-                let name = Value::Text(name.to_string());
-                self.add_metadata("thread_name", (pid(lane), tid), name, tid);
+                let tid = first_tid + free_from.len() as u32 - 1;
+                self.name_track(lane, tid, name);
                 free_from.len() - 1
             });
             // Give an instantaneous slice 1 µs, so that it is visible.
             let until = slice.until.max(slice.since.plus(1));
             free_from[index] = until;
-            self.events.push(Event::X {
+            self.events.push(Event::Complete {
                 name: slice.name,
                 cat: "span",
                 pid: pid(lane),
-                tid: first + index as u32,
+                tid: first_tid + index as u32,
                 ts: slice.since.0,
                 dur: until.since(slice.since),
                 args: slice.args,

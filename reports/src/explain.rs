@@ -20,12 +20,12 @@ const FAULTS_MAX: usize = 3;
 /// The maximum length of a list of events, faults or program output lines.
 const LINES_MAX: usize = 12;
 
-/// Renders the explanation. `promise` is the guarantee of the violated check, and `writes`
+/// Renders the explanation. `guarantee` states what the violated check verifies, and `writes`
 /// describes the transactions that the violation mentions.
 pub fn explain(
     report: &RunReport,
     recording: &Recording,
-    promise: Option<&str>,
+    guarantee: Option<&str>,
     writes: &[String],
 ) -> String {
     let mut out = String::new();
@@ -40,8 +40,8 @@ pub fn explain(
         }
         Some(violation) => {
             describe_violation(report, violation, &mut out);
-            if let Some(promise) = promise {
-                push_line(&mut out, &format!("Guarantee: {promise}"));
+            if let Some(guarantee) = guarantee {
+                push_line(&mut out, &format!("Guarantee: {guarantee}"));
             }
             for write in writes {
                 push_line(&mut out, &visible(write));
@@ -85,7 +85,7 @@ pub fn explain(
 fn explain_first_zxid(text: &str) -> Option<String> {
     text.match_indices('⟨').find_map(|(at, _)| {
         let zxid = &text[at..=at + text[at..].find('⟩')? + '⟩'.len_utf8() - 1];
-        let (epoch, number) = zxid[3..zxid.len() - 3].split_once(',')?;
+        let (epoch, number) = zxid['⟨'.len_utf8()..zxid.len() - '⟩'.len_utf8()].split_once(',')?;
         let (epoch, number): (u32, u32) = (epoch.parse().ok()?, number.parse().ok()?);
         Some(format!(
             "A zxid identifies a transaction: {zxid} is transaction {number} of epoch {epoch}."
@@ -335,13 +335,13 @@ fn cut_links(recording: &Recording, at: Time) -> Option<String> {
     links.sort_unstable();
     links.dedup();
     // Show a link that is cut in both directions only once.
-    let is_cut_both_ways = |link: &(Lane, Lane)| links.contains(&(link.1, link.0));
+    let is_cut_both_ways = |from: Lane, to: Lane| links.contains(&(to, from));
     let text: Vec<String> = links
         .iter()
-        .filter(|link| !is_cut_both_ways(link) || link.0 < link.1)
-        .map(|link| match is_cut_both_ways(link) {
-            true => format!("{} ↔ {}", link.0, link.1),
-            false => format!("{} → {}", link.0, link.1),
+        .filter(|(from, to)| !is_cut_both_ways(*from, *to) || from < to)
+        .map(|(from, to)| match is_cut_both_ways(*from, *to) {
+            true => format!("{from} ↔ {to}"),
+            false => format!("{from} → {to}"),
         })
         .collect();
     (!text.is_empty()).then(|| format!("Links cut: {}.", text.join(", ")))

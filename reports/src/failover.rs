@@ -80,11 +80,11 @@ const SYNC_MESSAGES: &[&str] = &[
 /// Renders one phase of the first failover. Fails if the run has no failover or lacks that phase.
 pub fn render_failover(recording: &Recording, scene: Scene) -> Result<String, String> {
     let terms = terms(recording);
-    let change = terms.windows(2).find_map(|pair| match pair {
+    let failover = terms.windows(2).find_map(|pair| match pair {
         [old, new] if old.server != new.server => Some((old, new, old.until?)),
         _ => None,
     });
-    let (old, new, lost_at) = change.ok_or("this run has no failover")?;
+    let (old, new, lost_at) = failover.ok_or("this run has no failover")?;
     let diagram = match scene {
         Scene::Write => last_write_diagram(recording, old, lost_at),
         Scene::Election | Scene::Discovery | Scene::Synchronization => {
@@ -96,11 +96,11 @@ pub fn render_failover(recording: &Recording, scene: Scene) -> Result<String, St
                 Scene::Election => (lost_at, elected),
                 _ => (elected, new.since),
             };
-            Some(Diagram::new(recording, scene, (from, until), None))
+            Some(Diagram::new(recording, scene, from, until, None))
         }
         Scene::Return => rejoin_diagram(recording, old, new, lost_at),
     };
-    let diagram = diagram.filter(|diagram| !diagram.messages.is_empty());
+    let diagram = diagram.filter(|diagram| !diagram.arrows.is_empty());
     let diagram = diagram.ok_or_else(|| format!("this run has no {} to show", scene.name()))?;
     Ok(diagram.svg().into_string())
 }
@@ -130,7 +130,8 @@ fn last_write_diagram<'a>(
     Some(Diagram::new(
         recording,
         Scene::Write,
-        (write.since, until),
+        write.since,
+        until,
         Some(client),
     ))
 }
@@ -157,10 +158,11 @@ fn rejoin_diagram<'a>(
     let mut diagram = Diagram::new(
         recording,
         Scene::Return,
-        (follower_info.sent_at, follows.at),
+        follower_info.sent_at,
+        follows.at,
         None,
     );
-    (diagram.messages).retain(|arrow| [arrow.message.from, arrow.message.to].contains(&old));
+    (diagram.arrows).retain(|arrow| [arrow.message.from, arrow.message.to].contains(&old));
     Some(diagram)
 }
 
@@ -183,7 +185,7 @@ struct Diagram<'a> {
     lanes: Vec<Lane>,
     from: Time,
     until: Time,
-    messages: Vec<Arrow<'a>>,
+    arrows: Vec<Arrow<'a>>,
 }
 
 /// A message with its displayed send and receive times.
@@ -196,14 +198,14 @@ struct Arrow<'a> {
 /// Returns an arrow for each delivered message. Messages that a process sends or receives at the
 /// same time are offset by 1 µs each, so that their arrows do not overlap.
 fn staggered<'a>(messages: impl Iterator<Item = &'a Message>) -> Vec<Arrow<'a>> {
-    let mut all: Vec<Arrow<'a>> = Vec::new();
+    let mut arrows: Vec<Arrow<'a>> = Vec::new();
     for message in messages {
         // Omit messages that never arrived.
         let Some(received) = message.received_at else {
             continue;
         };
         let simultaneous = |time: fn(&Message) -> Option<Time>, lane_of: fn(&Message) -> Lane| {
-            let others = all.iter().filter(|other| {
+            let others = arrows.iter().filter(|other| {
                 time(other.message) == time(message) && lane_of(other.message) == lane_of(message)
             });
             others.count() as u64
@@ -212,18 +214,29 @@ fn staggered<'a>(messages: impl Iterator<Item = &'a Message>) -> Vec<Arrow<'a>> 
             .sent_at
             .plus(simultaneous(|m| Some(m.sent_at), |m| m.from));
         let received = received.plus(simultaneous(|m| m.received_at, |m| m.to));
-        all.push(Arrow {
+        arrows.push(Arrow {
             message,
             sent,
             received,
         });
     }
-    all
+    arrows
 }
 
-/// The area that a label occupies, in pixels: (x of its center, y of its baseline, half of its
-/// width).
-type Label = (f64, f64, f64);
+/// The area that a label occupies, in pixels.
+#[derive(Clone, Copy)]
+struct LabelBox {
+    center_x: f64,
+    baseline_y: f64,
+    half_width: f64,
+}
+
+/// A stretch of a server's lane in which the server stays in one state.
+struct StateBar {
+    state_name: String,
+    epoch: u32,
+    start_x: f64,
+}
 
 impl<'a> Diagram<'a> {
     /// Builds a diagram of the messages of `scene` that were sent between `from` and `until`. If
@@ -231,7 +244,8 @@ impl<'a> Diagram<'a> {
     fn new(
         recording: &'a Recording,
         scene: Scene,
-        (from, until): (Time, Time),
+        from: Time,
+        until: Time,
         client: Option<Lane>,
     ) -> Diagram<'a> {
         let servers = (1..=recording.servers).map(|id| Lane::Server(ServerId(id)));
@@ -244,9 +258,9 @@ impl<'a> Diagram<'a> {
                 // Omit the old vote that a follower repeats until it detects the leader's failure.
                 && !message.text.ends_with("Following")
         });
-        let messages = staggered(messages);
+        let arrows = staggered(messages);
         // An election starts at the loss of the leader, and other phases at their first message.
-        let first = messages.iter().map(|arrow| arrow.sent).min();
+        let first = arrows.iter().map(|arrow| arrow.sent).min();
         let from = match scene {
             Scene::Election => from,
             _ => first.unwrap_or(from),
@@ -255,7 +269,7 @@ impl<'a> Diagram<'a> {
             recording,
             from,
             until,
-            messages,
+            arrows,
             lanes,
         }
     }
@@ -266,7 +280,7 @@ impl<'a> Diagram<'a> {
         let liveness_spans = self.recording.lives.iter();
         let liveness_spans = liveness_spans.filter(|liveness| self.lanes.contains(&liveness.lane));
         let roles = self.recording.roles.iter().map(|role| role.at);
-        let arrow = self.messages.iter();
+        let arrow = self.arrows.iter();
         let arrow = arrow.flat_map(|arrow| [arrow.sent, arrow.received]);
         let mut times: Vec<Time> = (liveness_spans
             .map(|liveness| liveness.at)
@@ -280,11 +294,13 @@ impl<'a> Diagram<'a> {
         // Gaps grow logarithmically with the time between events.
         let gap = |since: Time, until: Time| 1.0 + (1.0 + until.since(since) as f64 / 50.0).ln();
         let gaps = times.windows(2).map(|pair| gap(pair[0], pair[1]));
-        let all: f64 = gaps.clone().sum::<f64>().max(1.0);
+        let total_gap: f64 = gaps.clone().sum::<f64>().max(1.0);
         let available_width = WIDTH - LEFT_MARGIN - RIGHT_MARGIN - 40.0;
         let mut x = LEFT_MARGIN + 12.0;
         let mut positions = BTreeMap::new();
-        let gaps = gaps.map(|gap| gap / all * available_width).chain([0.0]);
+        let gaps = gaps
+            .map(|gap| gap / total_gap * available_width)
+            .chain([0.0]);
         for (at, gap) in times.iter().zip(gaps) {
             positions.insert(*at, x);
             x += gap;
@@ -309,7 +325,7 @@ impl<'a> Diagram<'a> {
         let lanes: Vec<Markup> = (self.lanes.iter())
             .map(|lane| self.render_lane(*lane, &positions, &mut labels))
             .collect();
-        let arrows: Vec<Markup> = (self.messages.iter())
+        let arrows: Vec<Markup> = (self.arrows.iter())
             .map(|arrow| self.render_arrow(arrow, &x, &mut labels))
             .collect();
         html! {
@@ -317,9 +333,9 @@ impl<'a> Diagram<'a> {
                 style { (PreEscaped(STYLE)) }
                 rect.sheet x="0" y="0" width=(WIDTH) height=(height) rx="6" {}
                 (self.render_time_axis(&positions, height))
-                @for (lane, render_lane) in self.lanes.iter().zip(&lanes) {
+                @for (lane, rendered_lane) in self.lanes.iter().zip(&lanes) {
                     text.name x="12" y=(coordinate(self.lane_y(*lane) + 4.0)) { (lane) }
-                    (render_lane)
+                    (rendered_lane)
                 }
                 @for arrow in &arrows { (arrow) }
             }
@@ -352,35 +368,43 @@ impl<'a> Diagram<'a> {
         &self,
         lane: Lane,
         positions: &BTreeMap<Time, f64>,
-        labels: &mut Vec<Label>,
+        labels: &mut Vec<LabelBox>,
     ) -> Markup {
         let (y, end) = (self.lane_y(lane), WIDTH - RIGHT_MARGIN);
         let Lane::Server(server) = lane else {
             return html! { line.client x1=(coordinate(LEFT_MARGIN)) x2=(coordinate(end)) y1=(coordinate(y)) y2=(coordinate(y)) {} };
         };
         let mut cursor = StateCursor::new(self.recording);
-        // The server's successive states, each as (state name, epoch, x coordinate of its start).
-        let mut parts: Vec<(String, u32, f64)> = Vec::new();
+        let mut bars: Vec<StateBar> = Vec::new();
         for (at, x) in positions {
             cursor.advance_to(*at);
             let Some(status) = cursor.servers.get(&server) else {
                 continue;
             };
             let epoch = status.role.map_or(0, |role| role.epoch);
-            let state_label = status.state_name();
-            let is_same = parts.last().is_some_and(|(last, last_epoch, _)| {
-                last == state_label && (*last_epoch == epoch || state_label != "leading")
+            let state_name = status.state_name();
+            let is_same = bars.last().is_some_and(|last| {
+                last.state_name == state_name && (last.epoch == epoch || state_name != "leading")
             });
             if !is_same {
-                parts.push((state_label.to_string(), epoch, *x));
+                bars.push(StateBar {
+                    state_name: state_name.to_string(),
+                    epoch,
+                    start_x: *x,
+                });
             }
         }
-        let ends = parts.iter().skip(1).map(|(_, _, x)| *x).chain([end]);
+        let ends = bars.iter().skip(1).map(|bar| bar.start_x).chain([end]);
         let ends: Vec<f64> = ends.collect();
-        let mut diagram = Vec::new();
-        for (index, ((state_label, epoch, x), end)) in parts.iter().zip(ends).enumerate() {
-            let from = if index == 0 { LEFT_MARGIN } else { *x };
-            let caption = match state_label.as_str() {
+        let mut rendered_bars = Vec::new();
+        for (index, (bar, end)) in bars.iter().zip(ends).enumerate() {
+            let StateBar {
+                state_name,
+                epoch,
+                start_x,
+            } = bar;
+            let from = if index == 0 { LEFT_MARGIN } else { *start_x };
+            let caption = match state_name.as_str() {
                 "leading" => format!("leads epoch {epoch}"),
                 "elected" => "is elected".to_string(),
                 "following" => "follows".to_string(),
@@ -390,27 +414,31 @@ impl<'a> Diagram<'a> {
                 other => format!("is {other}"),
             };
             // The label goes inside a leader's bar, and below any other bar.
-            let below = match state_label.as_str() {
+            let caption_offset = match state_name.as_str() {
                 "leading" => 4.0,
                 "elected" => 24.0,
                 _ => 18.0,
             };
-            let wide = text_width(&caption);
-            let fits = wide < end - from - 8.0;
+            let caption_width = text_width(&caption);
+            let fits = caption_width < end - from - 8.0;
             if fits {
-                labels.push((from + 8.0 + wide / 2.0, y + below, wide / 2.0));
+                labels.push(LabelBox {
+                    center_x: from + 8.0 + caption_width / 2.0,
+                    baseline_y: y + caption_offset,
+                    half_width: caption_width / 2.0,
+                });
             }
-            diagram.push(html! {
-                line class=(state_label) x1=(coordinate(from)) x2=(coordinate(end)) y1=(coordinate(y)) y2=(coordinate(y)) {}
-                @if state_label == "down" && index > 0 {
-                    path.death d=(format!("M{0} {1}l10 10m0 -10l-10 10", coordinate(x - 5.0), coordinate(y - 5.0))) {}
+            rendered_bars.push(html! {
+                line class=(state_name) x1=(coordinate(from)) x2=(coordinate(end)) y1=(coordinate(y)) y2=(coordinate(y)) {}
+                @if state_name == "down" && index > 0 {
+                    path.death d=(format!("M{0} {1}l10 10m0 -10l-10 10", coordinate(start_x - 5.0), coordinate(y - 5.0))) {}
                 }
                 @if fits {
-                    text class=(format!("does {state_label}-word")) x=(coordinate(from + 8.0)) y=(coordinate(y + below)) { (caption) }
+                    text class=(format!("does {state_name}-word")) x=(coordinate(from + 8.0)) y=(coordinate(y + caption_offset)) { (caption) }
                 }
             });
         }
-        html! { @for part in &diagram { (part) } }
+        html! { @for bar in &rendered_bars { (bar) } }
     }
 
     /// Renders a message arrow. Places its label where it overlaps the lanes and the existing
@@ -419,7 +447,7 @@ impl<'a> Diagram<'a> {
         &self,
         arrow: &Arrow<'_>,
         x: &dyn Fn(Time) -> f64,
-        labels: &mut Vec<Label>,
+        labels: &mut Vec<LabelBox>,
     ) -> Markup {
         let message = arrow.message;
         let (from, to) = (self.lane_y(message.from), self.lane_y(message.to));
@@ -427,42 +455,45 @@ impl<'a> Diagram<'a> {
         let (x1, y1) = (x(arrow.sent), from + direction * 11.0);
         let (x2, y2) = (x(arrow.received), to - direction * 11.0);
         let name = message_label(message);
-        let half = text_width(&name) / 2.0;
-        let at = |fraction: f64| {
+        let half_width = text_width(&name) / 2.0;
+        let label_at = |fraction: f64| {
             let (x, y) = (x1 + (x2 - x1) * fraction, y1 + (y2 - y1) * fraction);
-            (
-                x.clamp(LEFT_MARGIN + half, WIDTH - RIGHT_MARGIN - half),
-                y + 4.0,
-                half,
-            )
+            LabelBox {
+                center_x: x.clamp(LEFT_MARGIN + half_width, WIDTH - RIGHT_MARGIN - half_width),
+                baseline_y: y + 4.0,
+                half_width,
+            }
         };
-        let overlap_cost = |(x, y, half): &Label| {
-            let others = labels.iter().filter(|(other, at, wide)| {
-                (y - at).abs() < 13.0 && (x - other).abs() < half + wide + 4.0
+        let overlap_cost = |label: &LabelBox| {
+            let others = labels.iter().filter(|other| {
+                let min_distance = label.half_width + other.half_width + 4.0;
+                (label.baseline_y - other.baseline_y).abs() < 13.0
+                    && (label.center_x - other.center_x).abs() < min_distance
             });
+            let center_y = label.baseline_y - 4.0;
             let lanes = self.lanes.iter();
-            let lanes = lanes.filter(|lane| (self.lane_y(**lane) - (y - 4.0)).abs() < 16.0);
+            let lanes = lanes.filter(|lane| (self.lane_y(**lane) - center_y).abs() < 16.0);
             others.count() * 3 + lanes.count() * 2
         };
         // The candidate positions are fractions of the arrow's length, from its middle outward.
-        let candidates = [0.5, 0.38, 0.62, 0.26, 0.74, 0.16, 0.84].map(at);
+        let candidates = [0.5, 0.38, 0.62, 0.26, 0.74, 0.16, 0.84].map(label_at);
         let label = candidates
             .into_iter()
             .min_by_key(overlap_cost)
-            .unwrap_or(at(0.5));
+            .unwrap_or(label_at(0.5));
         labels.push(label);
-        let (angle, head) = ((y2 - y1).atan2(x2 - x1), 8.0);
+        let (angle, head_length) = ((y2 - y1).atan2(x2 - x1), 8.0);
         let arrowhead_corner = |side: f64| {
             let corner_angle = angle + side;
             format!(
                 "L{} {}",
-                coordinate(x2 - head * corner_angle.cos()),
-                coordinate(y2 - head * corner_angle.sin())
+                coordinate(x2 - head_length * corner_angle.cos()),
+                coordinate(y2 - head_length * corner_angle.sin())
             )
         };
         html! {
             path.said d=(format!("M{0} {1}L{2} {3}{4}M{2} {3}{5}", coordinate(x1), coordinate(y1), coordinate(x2), coordinate(y2), arrowhead_corner(0.4), arrowhead_corner(-0.4))) {}
-            text.label x=(coordinate(label.0)) y=(coordinate(label.1)) { (visible(&name)) }
+            text.label x=(coordinate(label.center_x)) y=(coordinate(label.baseline_y)) { (visible(&name)) }
         }
     }
 }

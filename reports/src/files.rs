@@ -76,7 +76,7 @@ pub fn overwrite_error(dir: &Path, scenario: &str, seed: &str) -> Option<String>
         None => Some(format!(
             "{first} already exists and is not part of a saved run"
         )),
-        Some(earlier) if earlier.has_clients => Some(format!(
+        Some(earlier) if earlier.has_external_clients => Some(format!(
             "{dir} contains a recording of external clients, which cannot be recreated"
         )),
         Some(earlier) if earlier.scenario == scenario && earlier.seed == seed => None,
@@ -91,8 +91,8 @@ pub fn overwrite_error(dir: &Path, scenario: &str, seed: &str) -> Option<String>
 struct EarlierRun {
     scenario: String,
     seed: String,
-    /// Whether the run had external clients, which its scenario alone cannot reproduce.
-    has_clients: bool,
+    /// If this is set, the scenario alone cannot reproduce the run.
+    has_external_clients: bool,
 }
 
 /// Reads the identity of the run in `file`. Returns `None` if `file` is not a readable `run.json`.
@@ -105,7 +105,7 @@ fn read_earlier_run(file: &Path) -> Option<EarlierRun> {
     Some(EarlierRun {
         scenario: text("scenario")?,
         seed: text("seed")?,
-        has_clients: inputs.is_some_and(|inputs| inputs > 0) && !has_programs,
+        has_external_clients: inputs.is_some_and(|inputs| inputs > 0) && !has_programs,
     })
 }
 
@@ -123,16 +123,16 @@ pub type ExtraFile<'a> = (&'a str, &'a dyn Fn(&mut dyn Write) -> io::Result<()>)
 pub fn save_with(
     dir: &Path,
     run: &Saved<'_>,
-    more: &[ExtraFile<'_>],
+    extra_files: &[ExtraFile<'_>],
 ) -> Result<Vec<PathBuf>, SaveError> {
-    save_bounded(dir, run, more, RUN_BYTES_MAX)
+    save_bounded(dir, run, extra_files, RUN_BYTES_MAX)
 }
 
 /// Like [`save_with`], with an explicit size limit for `run.json`.
 fn save_bounded(
     dir: &Path,
     run: &Saved<'_>,
-    more: &[ExtraFile<'_>],
+    extra_files: &[ExtraFile<'_>],
     run_bytes_max: u64,
 ) -> Result<Vec<PathBuf>, SaveError> {
     let created = missing_directories(dir);
@@ -142,7 +142,7 @@ fn save_bounded(
             path: dir.into(),
             source,
         })
-        .and_then(|()| stage_all_files(dir, run, more, run_bytes_max, &mut staged))
+        .and_then(|()| stage_all_files(dir, run, extra_files, run_bytes_max, &mut staged))
         .and_then(|()| staged.put_in_place());
     match saved {
         Ok(()) => {
@@ -266,7 +266,7 @@ impl StagedFiles {
 fn stage_all_files(
     dir: &Path,
     run: &Saved<'_>,
-    more: &[ExtraFile<'_>],
+    extra_files: &[ExtraFile<'_>],
     run_bytes_max: u64,
     staged: &mut StagedFiles,
 ) -> Result<(), SaveError> {
@@ -288,7 +288,7 @@ fn stage_all_files(
     for (name, bytes) in run.left {
         stage_file(dir, name, staged, |out| out.write_all(bytes))?;
     }
-    for (name, write) in more {
+    for (name, write) in extra_files {
         stage_file(dir, name, staged, |out| write(out))?;
     }
     match run.trace {
@@ -350,9 +350,15 @@ mod tests {
     fn the_scenario_appears_only_after_all_other_files() {
         let temp = tempfile::tempdir().expect("a temporary directory");
         let (report, mut staged) = (report(), StagedFiles::default());
-        let more: [ExtraFile<'_>; 1] = [("inputs.jsonl", &|_| Ok(()))];
-        stage_all_files(temp.path(), &saved(&report), &more, u64::MAX, &mut staged)
-            .expect("a writable directory");
+        let extra_files: [ExtraFile<'_>; 1] = [("inputs.jsonl", &|_| Ok(()))];
+        stage_all_files(
+            temp.path(),
+            &saved(&report),
+            &extra_files,
+            u64::MAX,
+            &mut staged,
+        )
+        .expect("a writable directory");
         // Stop the renames at the last staged file, as a kill would.
         fs::remove_file(temp.path().join(".inputs.jsonl.part")).expect("the file was staged");
         staged.put_in_place().expect_err("a staged file is missing");

@@ -60,24 +60,30 @@ pub(crate) fn terms(recording: &Recording) -> Vec<Term> {
     terms
 }
 
+/// The end of a server's term.
+#[derive(Clone, Copy)]
+struct TermEnd {
+    server: ServerId,
+    until: Time,
+}
+
 /// Describes each term in one line: the leader, the period and why it ended.
 pub(crate) fn describe(report: &RunReport, recording: &Recording) -> Vec<String> {
     let terms = terms(recording);
     let mut lines = Vec::new();
-    // The previous leader and the end of its term.
-    let mut last: Option<(ServerId, Time)> = None;
+    let mut previous: Option<TermEnd> = None;
     let mut epoch = terms.first().map_or(0, |term| term.epoch);
     for term in &terms {
         lines.extend(skipped_epochs(epoch, term.epoch, recording));
         epoch = epoch.max(term.epoch);
-        let after = match last {
-            Some((_, until)) if until.as_ms() < term.since.as_ms() => {
+        let after = match previous {
+            Some(TermEnd { until, .. }) if until.as_ms() < term.since.as_ms() => {
                 format!(
                     ", after {} without a leader",
                     rounded_duration(term.since.since(until))
                 )
             }
-            Some((server, until)) if until > term.since => {
+            Some(TermEnd { server, until }) if until > term.since => {
                 format!(", while {server} still acted as leader")
             }
             _ => String::new(),
@@ -90,11 +96,14 @@ pub(crate) fn describe(report: &RunReport, recording: &Recording) -> Vec<String>
             "epoch {}: {} led from {}{after}, {end}",
             term.epoch, term.server, term.since
         ));
-        let ended = term.until.map(|until| (term.server, until));
-        last = [last, ended]
+        let ended = term.until.map(|until| TermEnd {
+            server: term.server,
+            until,
+        });
+        previous = [previous, ended]
             .into_iter()
             .flatten()
-            .max_by_key(|last| last.1);
+            .max_by_key(|end| end.until);
     }
     lines
 }

@@ -10,7 +10,7 @@ use zabsim_types::{ServerId, Time};
 /// applied yet.
 pub(crate) struct StateCursor<'a> {
     roles: &'a [RoleChange],
-    lives: &'a [Life],
+    liveness_changes: &'a [Life],
     states: &'a [StateChange],
     /// The status of each server at the cursor's time.
     pub(crate) servers: BTreeMap<ServerId, ServerStatus<'a>>,
@@ -22,7 +22,7 @@ pub(crate) struct ServerStatus<'a> {
     /// The latest role change, or `None` before the first.
     pub(crate) role: Option<&'a RoleChange>,
     /// The latest start, pause or crash, or `None` before the first.
-    pub(crate) life: Option<&'a Life>,
+    pub(crate) liveness_change: Option<&'a Life>,
     /// The server's epochs and log positions.
     pub(crate) state: ServerState,
 }
@@ -32,7 +32,7 @@ impl<'a> StateCursor<'a> {
     pub(crate) fn new(recording: &'a Recording) -> StateCursor<'a> {
         StateCursor {
             roles: &recording.roles,
-            lives: &recording.lives,
+            liveness_changes: &recording.lives,
             states: &recording.states,
             servers: BTreeMap::new(),
         }
@@ -45,13 +45,15 @@ impl<'a> StateCursor<'a> {
             self.servers.entry(change.server).or_default().role = Some(change);
             self.roles = rest;
         }
-        while let Some((liveness, rest)) =
-            self.lives.split_first().filter(|(next, _)| next.at <= at)
+        while let Some((liveness, rest)) = self
+            .liveness_changes
+            .split_first()
+            .filter(|(next, _)| next.at <= at)
         {
             if let Lane::Server(id) = liveness.lane {
-                self.servers.entry(id).or_default().life = Some(liveness);
+                self.servers.entry(id).or_default().liveness_change = Some(liveness);
             }
-            self.lives = rest;
+            self.liveness_changes = rest;
         }
         while let Some((change, rest)) = self.states.split_first().filter(|(next, _)| next.at <= at)
         {
@@ -65,7 +67,10 @@ impl ServerStatus<'_> {
     /// Returns the name of the state. A leader is `elected` until a quorum acknowledges it, and a
     /// learner is `joining` until it is synchronized.
     pub(crate) fn state_name(&self) -> &str {
-        match (self.life.map(|liveness| liveness.state), self.role) {
+        match (
+            self.liveness_change.map(|liveness| liveness.state),
+            self.role,
+        ) {
             (Some(Liveness::Down), _) => "down",
             (Some(Liveness::Paused), _) => "paused",
             (_, None) => "starting",

@@ -25,9 +25,10 @@ struct Event {
     at: Time,
     lane: Lane,
     what: String,
-    /// The index of the event's step and, if that step received a message, the index of the sending
-    /// step. `None` for role changes, faults and other events without a step.
-    step: Option<(usize, Option<usize>)>,
+    /// The index of the event's step. `None` for role changes, faults and other events without one.
+    step: Option<usize>,
+    /// If the event receives a message, the index of the step that sent it.
+    sending_step: Option<usize>,
 }
 
 /// Renders the recording as a ShiViz log.
@@ -49,16 +50,16 @@ pub fn shiviz(recording: &Recording) -> String {
     let mut step_clocks: BTreeMap<usize, BTreeMap<Lane, u64>> = BTreeMap::new();
     for event in &events {
         let clock = clocks.entry(event.lane).or_default();
-        if let Some((_, Some(sent))) = event.step
-            && let Some(known) = step_clocks.get(&sent)
+        if let Some(sent) = event.sending_step
+            && let Some(sender_clock) = step_clocks.get(&sent)
         {
-            for (lane, time) in known {
+            for (lane, time) in sender_clock {
                 let counter = clock.entry(*lane).or_default();
                 *counter = (*counter).max(*time);
             }
         }
         *clock.entry(event.lane).or_default() += 1;
-        if let Some((step, _)) = event.step {
+        if let Some(step) = event.step {
             step_clocks.insert(step, clock.clone());
         }
         let times: Vec<String> = clock
@@ -80,6 +81,7 @@ fn server_events(recording: &Recording) -> Vec<Event> {
         lane,
         what,
         step: None,
+        sending_step: None,
     };
     events.extend(recording.roles.iter().map(|role| {
         let suffix = if role.established {
@@ -136,12 +138,12 @@ fn message_events(recording: &Recording) -> Vec<Event> {
     let event = |(index, sent): (usize, Vec<String>)| {
         let step = recording.steps.get(index)?;
         let mut what = Vec::new();
-        let mut cause = None;
+        let mut sending_step = None;
         if let StepInput::Message(message) = &step.input
             && let Some(message) = recording.messages.get(*message as usize)
             && is_server(message.from)
         {
-            cause = message.sent.map(|step| step as usize);
+            sending_step = message.sent.map(|step| step as usize);
             what.push(format!(
                 "receives {} from {}: {}",
                 message.kind,
@@ -156,7 +158,8 @@ fn message_events(recording: &Recording) -> Vec<Event> {
             at: step.at,
             lane: step.lane,
             what: what.join("; "),
-            step: Some((index, cause)),
+            step: Some(index),
+            sending_step,
         })
     };
     sends.into_iter().filter_map(event).collect()

@@ -11,8 +11,8 @@ use zabsim_types::run::{
 };
 use zabsim_types::{Time, phrases};
 
-/// The value of `Violation::check` for a `zabsim serve` run whose recording was incomplete, so that
-/// only part of the run was checked.
+/// The value of `Violation::check` for a `zabsim serve` run with an incomplete recording. Only part
+/// of such a run was checked.
 pub const RECORD: &str = "record";
 
 /// The value of `Violation::check` for a run in which a user's program failed.
@@ -22,8 +22,8 @@ pub(crate) const PROGRAM: &str = "program";
 /// scenario.
 const EXPECTATION: &str = "expectation";
 
-/// The name of the check that reports a part of a scenario that a run did not exercise or could not
-/// evaluate.
+/// The name of a check on the scenario itself. It reports the parts that the run did not exercise
+/// or could not evaluate.
 const NOT_EXERCISED: &str = "not-exercised";
 
 /// Maximum number of a failed program's output lines shown with the verdict.
@@ -39,19 +39,19 @@ pub fn render_without_hints(report: &RunReport) -> String {
     render_with(report, Detail::Short, false)
 }
 
-/// Renders the report. If `hints` is set, it mentions `-v` where it omits something.
-fn render_with(report: &RunReport, detail: Detail<'_>, hints: bool) -> String {
+/// Renders the report. If `shows_hints` is set, it mentions `-v` where it omits something.
+fn render_with(report: &RunReport, detail: Detail<'_>, shows_hints: bool) -> String {
     let mut out = String::new();
     write_heading(report, &mut out);
     write_outcome(report, &mut out);
-    write_timeline(report, detail, hints, &mut out);
+    write_timeline(report, detail, shows_hints, &mut out);
     if matches!(detail, Detail::Full(_)) {
         if !report.reached.is_empty() {
             write_coverage(report, &mut out);
         }
         write_checks(report, &mut out);
     }
-    write_summary(report, detail, hints, &mut out);
+    write_summary(report, detail, shows_hints, &mut out);
     visible(&out)
 }
 
@@ -76,12 +76,12 @@ fn write_heading(report: &RunReport, out: &mut String) {
     line!(out);
 }
 
-fn write_timeline(report: &RunReport, detail: Detail<'_>, hints: bool, out: &mut String) {
+fn write_timeline(report: &RunReport, detail: Detail<'_>, shows_hints: bool, out: &mut String) {
     if report.timeline.is_empty() {
         return;
     }
     line!(out, "Timeline");
-    for text in timeline::lines(report, detail, hints) {
+    for text in timeline::lines(report, detail, shows_hints) {
         line!(out, "{text}");
     }
     line!(out);
@@ -110,12 +110,12 @@ fn write_checks(report: &RunReport, out: &mut String) {
         (true, 0) => "idle",
         (true, _) => "ok",
     };
-    for mark in ["FAILED", "ok", "idle"] {
-        for check in all.iter().filter(|check| status_of(check) == mark) {
+    for status in ["FAILED", "ok", "idle"] {
+        for check in all.iter().filter(|check| status_of(check) == status) {
             let examined = grouped(check.examined);
             line!(
                 out,
-                "  {mark:<6}  {:<width$}  {examined:>9}  {}",
+                "  {status:<6}  {:<width$}  {examined:>9}  {}",
                 check.name,
                 check.display_detail()
             );
@@ -127,12 +127,12 @@ fn write_checks(report: &RunReport, out: &mut String) {
 /// The column at which lists wrap.
 const WIDTH: usize = 100;
 
-/// Appends the label `mark` and a comma-separated list, wrapped with a hanging indent.
-pub(crate) fn wrapped_list(mark: &str, items: impl Iterator<Item = String>, out: &mut String) {
+/// Appends `label` and a comma-separated list, wrapped with a hanging indent.
+pub(crate) fn wrapped_list(label: &str, items: impl Iterator<Item = String>, out: &mut String) {
     let mut line = String::new();
-    let mut mark = mark;
-    let width = mark.len().max(6);
-    let mut push_line = |line: &str| line!(out, "  {:<width$}  {line}", std::mem::take(&mut mark));
+    let mut label = label;
+    let width = label.len().max(6);
+    let mut push_line = |line: &str| line!(out, "  {:<width$}  {line}", std::mem::take(&mut label));
     for item in items {
         // Reserve 12 columns for the indentation, a short label and the separators.
         if !line.is_empty() && line.len() + item.len() + 12 > WIDTH {
@@ -151,8 +151,8 @@ pub(crate) fn wrapped_list(mark: &str, items: impl Iterator<Item = String>, out:
 
 /// Appends the closing lines: what was checked, the skipped faults and the reproduction command.
 /// The full report adds the ensemble's statistics, the trace hash and the speed.
-fn write_summary(report: &RunReport, detail: Detail<'_>, hints: bool, out: &mut String) {
-    line!(out, "Checked    {}", check_summary(report, hints));
+fn write_summary(report: &RunReport, detail: Detail<'_>, shows_hints: bool, out: &mut String) {
+    line!(out, "Checked    {}", check_summary(report, shows_hints));
     for refused in skipped_faults(report) {
         line!(out, "Skipped    {refused}");
     }
@@ -186,7 +186,7 @@ fn write_summary(report: &RunReport, detail: Detail<'_>, hints: bool, out: &mut 
 }
 
 /// Summarizes the client operations and the number of checks that examined anything.
-fn check_summary(report: &RunReport, hints: bool) -> String {
+fn check_summary(report: &RunReport, shows_hints: bool) -> String {
     let ops = report.client_ops;
     let breakdown: Vec<String> = [(ops.failed, "failed"), (ops.unknown, "without a response")]
         .into_iter()
@@ -198,7 +198,7 @@ fn check_summary(report: &RunReport, hints: bool) -> String {
         false => format!(" ({})", breakdown.join(", ")),
     };
     let examined = report.checks.iter().filter(|check| check.examined > 0);
-    let hint = if hints { "; -v lists them" } else { "" };
+    let hint = if shows_hints { "; -v lists them" } else { "" };
     format!(
         "{} of {}{breakdown}, by {}{hint}",
         counted(ops.ok + ops.failed + ops.unknown, "operation"),
@@ -232,7 +232,7 @@ fn write_outcome(report: &RunReport, out: &mut String) {
         None => {}
     }
     let mut label = "Output";
-    for entry in last_output(report) {
+    for entry in failed_program_output(report) {
         line!(
             out,
             "{:<9}  {} {}",
@@ -276,7 +276,7 @@ fn notes(report: &RunReport) -> impl Iterator<Item = &String> {
 }
 
 /// Returns the last lines that a failed program wrote to stderr, or to stdout if there are none.
-fn last_output(report: &RunReport) -> Vec<&TimelineEntry> {
+fn failed_program_output(report: &RunReport) -> Vec<&TimelineEntry> {
     let Some(violation) = report.violation.as_ref().filter(|v| v.check == PROGRAM) else {
         return Vec::new();
     };
@@ -367,26 +367,27 @@ fn unmet(report: &RunReport) -> impl Iterator<Item = &String> {
 /// Returns the text of the `Verdict` line, including whether the scenario expects that verdict.
 fn describe_verdict(report: &RunReport) -> String {
     let liveness = report.checks.iter().find(|check| check.name == "liveness");
-    let unchecked = liveness.filter(|check| report.verdict == Verdict::Pass && check.examined == 0);
-    let is_program =
+    let unchecked_liveness =
+        liveness.filter(|check| report.verdict == Verdict::Pass && check.examined == 0);
+    let is_program_failure =
         (report.violation.as_ref()).is_some_and(|violation| violation.check == PROGRAM);
     let is_vacant = cause(report).code == "vacant";
-    let is_unrecorded =
+    let is_recording_incomplete =
         (report.violation.as_ref()).is_some_and(|violation| violation.check == RECORD);
     if fails_by_expectation(report) {
         return "FAIL: the run is not what this scenario expects".to_string();
     }
     let headline = match report.verdict {
-        Verdict::Crashed if is_program => "CRASHED: a program failed",
-        Verdict::Stuck if is_program => "STUCK: a program stopped making progress",
+        Verdict::Crashed if is_program_failure => "CRASHED: a program failed",
+        Verdict::Stuck if is_program_failure => "STUCK: a program stopped making progress",
         Verdict::Stuck if is_vacant => "STUCK: a required claim has no holder",
-        Verdict::Pass if unchecked.is_some() => "pass: nothing was violated",
+        Verdict::Pass if unchecked_liveness.is_some() => "pass: nothing was violated",
         Verdict::Pass => "pass: nothing was violated, and every client finished",
         Verdict::Fail => "FAIL: a guarantee was violated",
         Verdict::Stuck => "STUCK: the run did not finish",
         Verdict::Diverged => "DIVERGED: the same seed produced a different run",
         Verdict::Crashed => "CRASHED: the system under test panicked",
-        Verdict::Undecided if is_unrecorded => {
+        Verdict::Undecided if is_recording_incomplete => {
             "undecided: the recorded part passed, and the rest was not checked"
         }
         Verdict::Undecided
@@ -404,7 +405,7 @@ fn describe_verdict(report: &RunReport) -> String {
     } else {
         headline.to_string()
     };
-    if let Some(liveness) = unchecked {
+    if let Some(liveness) = unchecked_liveness {
         text += &format!("; liveness was {}", liveness.detail);
     }
     text
@@ -543,7 +544,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn the_full_text_elides_nothing() {
+    fn the_full_report_omits_nothing() {
         let text = render(&report(), Detail::Full(&Recording::default()));
         for i in 0..60 {
             assert!(

@@ -25,27 +25,27 @@ const LINES_MAX: usize = 40;
 /// Similar events within this interval, in microseconds, share a line.
 const MERGE_WINDOW_US: u64 = 500_000;
 
-/// The maximum number of fenced writes that are listed individually. A fenced write is one that was
-/// rejected because its fencing token was stale.
+/// The maximum number of fenced writes that are listed individually. A write is *fenced* if a
+/// resource rejects it for its stale fencing token.
 const FENCED_WRITES_MAX: usize = 3;
 
 /// Renders the timeline without its title. The short form ends at the violation, if there is one.
-/// If `hints` is set, it mentions `-v` where it omits something.
-pub(crate) fn lines(report: &RunReport, detail: Detail<'_>, hints: bool) -> Vec<String> {
-    let Brief {
+/// If `shows_hints` is set, it mentions `-v` where it omits something.
+pub(crate) fn lines(report: &RunReport, detail: Detail<'_>, shows_hints: bool) -> Vec<String> {
+    let ShortTimeline {
         lines,
         remarks,
-        hidden,
+        omitted_counts,
     } = match detail {
         Detail::Full(recording) => return full_timeline(&report.timeline, recording),
-        Detail::Short => brief(report),
+        Detail::Short => short_timeline(report),
     };
     let mut lines = align_columns(&lines);
     lines.extend(remarks.iter().map(|remark| format!("  {remark}")));
-    if !hidden.is_empty() {
-        let hint = if hints { "; -v shows all" } else { "" };
-        lines.push(format!("  not shown: {hidden}{hint}"));
-    } else if hints
+    if !omitted_counts.is_empty() {
+        let hint = if shows_hints { "; -v shows all" } else { "" };
+        lines.push(format!("  not shown: {omitted_counts}{hint}"));
+    } else if shows_hints
         && !remarks.is_empty()
         && let Some(last) = lines.last_mut()
     {
@@ -55,24 +55,24 @@ pub(crate) fn lines(report: &RunReport, detail: Detail<'_>, hints: bool) -> Vec<
 }
 
 /// The short timeline.
-pub(crate) struct Brief {
-    pub(crate) lines: Vec<BriefLine>,
+pub(crate) struct ShortTimeline {
+    pub(crate) lines: Vec<ShortLine>,
     /// Notes about omitted events.
     pub(crate) remarks: Vec<String>,
     /// Counts of omitted events, such as `2 sessions, 6 acquisitions`. Empty if none were omitted.
-    pub(crate) hidden: String,
+    pub(crate) omitted_counts: String,
 }
 
 /// A rendered line of the short timeline.
-pub(crate) struct BriefLine {
+pub(crate) struct ShortLine {
     pub(crate) at: Time,
     pub(crate) who: String,
     pub(crate) topic: Topic,
     pub(crate) what: String,
 }
 
-/// A timeline entry with its decoded event.
-struct Item<'a> {
+/// A timeline entry with its decoded event and its rank.
+struct RankedEntry<'a> {
     entry: &'a TimelineEntry,
     event: TimelineEvent,
     /// The entry's importance, from 0 (highest) to [`RANK_MAX`]. `None` if the entry is never shown
@@ -80,12 +80,12 @@ struct Item<'a> {
     rank: Option<u8>,
     /// The text to display. `None` uses the event's default text.
     text: Option<String>,
-    /// Whether the entry reports one of several new sessions that follow the same expiry.
-    is_reconnect: bool,
+    /// Whether the entry is part of a mass reopen. See [`promote_mass_reopens`].
+    is_mass_reopen: bool,
 }
 
 /// Summarizes the timeline up to the violation.
-pub(crate) fn brief(report: &RunReport) -> Brief {
+pub(crate) fn short_timeline(report: &RunReport) -> ShortTimeline {
     let (entries, violation) = (&*report.timeline, report.violation.as_ref());
     let end = violation.and_then(|violation| {
         let at = Time::from_ms(violation.at_ms);
@@ -97,7 +97,7 @@ pub(crate) fn brief(report: &RunReport) -> Brief {
     let fenced_writes = hide_frequent_fenced_writes(&mut items);
     hide_quick_elections(&mut items);
     rank_connection_losses(&mut items);
-    promote_reconnects(&mut items);
+    promote_mass_reopens(&mut items);
     mention_skipped_epochs(&mut items);
     // If some lock acquisitions or operations relate to the violation, omit the unrelated
     // acquisitions, which have the rank `RANK_MAX`.
@@ -119,25 +119,25 @@ pub(crate) fn brief(report: &RunReport) -> Brief {
         let more = counted(later.len() as u64, "event");
         builder.remarks.push(format!("{more} after the violation"));
     }
-    builder.into_brief(report)
+    builder.into_short_timeline(report)
 }
 
 /// Decodes each entry's event and assigns its initial rank.
-fn rank_entries(entries: &[TimelineEntry]) -> Vec<Item<'_>> {
+fn rank_entries(entries: &[TimelineEntry]) -> Vec<RankedEntry<'_>> {
     let item = |index: usize| {
         let entry = &entries[index];
         let event = entry.event();
         let rank = match event {
-            TimelineEvent::Restarted => rank(Topic::Death),
-            _ => rank(entry.topic),
+            TimelineEvent::Restarted => topic_rank(Topic::Death),
+            _ => topic_rank(entry.topic),
         };
         let is_fault_end = entry.topic == Topic::FaultOver;
-        Item {
+        RankedEntry {
             entry,
             event,
             rank: (entry.topic != Topic::Recovery).then_some(rank),
             text: is_fault_end.then(|| fault_description(entry, &entries[..index])),
-            is_reconnect: false,
+            is_mass_reopen: false,
         }
     };
     (0..entries.len()).map(item).collect()
@@ -145,7 +145,7 @@ fn rank_entries(entries: &[TimelineEntry]) -> Vec<Item<'_>> {
 
 /// Hides the fenced writes if there are too many to list, because they are routine under faults.
 /// Returns their number, or `None` if they stay visible.
-fn hide_frequent_fenced_writes(items: &mut [Item<'_>]) -> Option<usize> {
+fn hide_frequent_fenced_writes(items: &mut [RankedEntry<'_>]) -> Option<usize> {
     let fenced = items
         .iter_mut()
         .filter(|item| matches!(item.event, TimelineEvent::WriteFenced { .. }));
@@ -157,7 +157,7 @@ fn hide_frequent_fenced_writes(items: &mut [Item<'_>]) -> Option<usize> {
 }
 
 /// Hides an election win if the winner is established as leader right afterwards.
-fn hide_quick_elections(items: &mut [Item<'_>]) {
+fn hide_quick_elections(items: &mut [RankedEntry<'_>]) {
     let mut leads_at: BTreeMap<&str, Time> = BTreeMap::new();
     for item in items.iter_mut().rev() {
         let TimelineEntry { at, who, topic, .. } = item.entry;
@@ -177,7 +177,7 @@ fn hide_quick_elections(items: &mut [Item<'_>]) {
 ///
 /// Hides a temporary loss if a `check` request outside a multi caused it. Workloads send those
 /// requests on purpose, and the loss could be mistaken for the cause of a violation.
-fn rank_connection_losses(items: &mut [Item<'_>]) {
+fn rank_connection_losses(items: &mut [RankedEntry<'_>]) {
     let mut disconnected: BTreeMap<&str, usize> = BTreeMap::new();
     for index in 0..items.len() {
         let TimelineEntry { who, topic, .. } = items[index].entry;
@@ -207,15 +207,15 @@ fn rank_connection_losses(items: &mut [Item<'_>]) {
         }
     }
     for index in disconnected.into_values() {
-        items[index].rank = Some(rank(Topic::Expiry));
+        items[index].rank = Some(topic_rank(Topic::Expiry));
     }
 }
 
-/// Raises the importance of new sessions that several clients open together after their sessions
-/// expired.
-fn promote_reconnects(items: &mut [Item<'_>]) {
+/// Raises the importance of mass reopens. In a *mass reopen*, several clients replace their expired
+/// sessions at about the same time.
+fn promote_mass_reopens(items: &mut [RankedEntry<'_>]) {
     let mut expired = BTreeSet::new();
-    let mut reconnects = Vec::new();
+    let mut reopens = Vec::new();
     for item in items {
         let entry = item.entry;
         let is_new = matches!(
@@ -225,17 +225,17 @@ fn promote_reconnects(items: &mut [Item<'_>]) {
         if entry.topic == Topic::Expiry {
             expired.insert(&entry.who);
         } else if is_new && expired.remove(&entry.who) {
-            reconnects.push(item);
+            reopens.push(item);
         }
     }
-    let groups = reconnects.chunk_by_mut(|a, b| b.entry.at.since(a.entry.at) <= MERGE_WINDOW_US);
+    let groups = reopens.chunk_by_mut(|a, b| b.entry.at.since(a.entry.at) <= MERGE_WINDOW_US);
     for item in groups.filter(|group| group.len() > 1).flatten() {
-        (item.rank, item.is_reconnect) = (Some(rank(Topic::Expiry)), true);
+        (item.rank, item.is_mass_reopen) = (Some(topic_rank(Topic::Expiry)), true);
     }
 }
 
 /// Adds a note to a new leader's entry if epochs were skipped since the previous leader.
-fn mention_skipped_epochs(items: &mut [Item<'_>]) {
+fn mention_skipped_epochs(items: &mut [RankedEntry<'_>]) {
     let mut last = None;
     for item in items {
         let TimelineEvent::LeaderEstablished { epoch } = item.event else {
@@ -249,7 +249,7 @@ fn mention_skipped_epochs(items: &mut [Item<'_>]) {
 
 /// Gives the highest importance to the last acquisitions and operations whose path or claim occurs
 /// in the violation's message. Returns whether there are any.
-fn promote_related(items: &mut [Item<'_>], message: &str) -> bool {
+fn promote_related(items: &mut [RankedEntry<'_>], message: &str) -> bool {
     let is_named = |name: &String| name.len() > 1 && message.contains(name);
     let related = items.iter_mut().rev().filter(|item| match &item.event {
         TimelineEvent::Held {
@@ -281,7 +281,7 @@ pub(crate) fn epochs_between(last: u32, next: u32) -> Option<String> {
 const RELATED_MAX: usize = 6;
 
 /// The importance of a topic, from 0 (highest) to [`RANK_MAX`].
-fn rank(topic: Topic) -> u8 {
+fn topic_rank(topic: Topic) -> u8 {
     match topic {
         Topic::Phase
         | Topic::Fault
@@ -332,19 +332,19 @@ fn format_omitted_count(topic: Topic, count: usize) -> String {
 struct Builder {
     lines: Vec<Line>,
     /// The number of omitted events, by topic.
-    hidden: BTreeMap<Topic, usize>,
+    omitted_counts: BTreeMap<Topic, usize>,
     /// Notes about omitted events.
     remarks: Vec<String>,
 }
 
 impl Builder {
     /// Includes the items up to `rank_max`, and only counts the others.
-    fn build(items: &[Item<'_>], rank_max: u8) -> Builder {
+    fn build(items: &[RankedEntry<'_>], rank_max: u8) -> Builder {
         let mut builder = Builder::default();
         for item in items {
             match item.rank {
                 Some(rank) if rank <= rank_max => builder.add(Line::from_item(item)),
-                Some(_) => *builder.hidden.entry(item.entry.topic).or_default() += 1,
+                Some(_) => *builder.omitted_counts.entry(item.entry.topic).or_default() += 1,
                 None => {}
             }
         }
@@ -396,40 +396,40 @@ impl Builder {
     }
 
     /// Renders the lines. If there are still too many, omits those in the middle.
-    fn into_brief(mut self, report: &RunReport) -> Brief {
+    fn into_short_timeline(mut self, report: &RunReport) -> ShortTimeline {
         if self.lines.len() > LINES_MAX {
             let middle = LINES_MAX / 2..self.lines.len() - LINES_MAX / 2;
             for line in self.lines.drain(middle) {
-                *self.hidden.entry(line.topic).or_default() += line.who.len();
+                *self.omitted_counts.entry(line.topic).or_default() += line.who.len();
             }
         }
-        let hidden: Vec<String> = self
-            .hidden
+        let omitted_counts: Vec<String> = self
+            .omitted_counts
             .iter()
             .map(|(&topic, &count)| format_omitted_count(topic, count))
             .collect();
-        let lines = self.lines.iter().map(|line| BriefLine {
+        let lines = self.lines.iter().map(|line| ShortLine {
             at: line.at,
             who: line.subject(report),
             topic: line.topic,
             what: line.description(report),
         });
-        Brief {
+        ShortTimeline {
             lines: lines.collect(),
             remarks: self.remarks,
-            hidden: hidden.join(", "),
+            omitted_counts: omitted_counts.join(", "),
         }
     }
 }
 
 /// Formats each line as three aligned columns: time, subject and event.
-fn align_columns(lines: &[BriefLine]) -> Vec<String> {
+fn align_columns(lines: &[ShortLine]) -> Vec<String> {
     let width = lines.iter().map(|line| line.who.chars().count());
     let width = width.max().unwrap_or(0).min(SUBJECT_MAX);
     lines
         .iter()
         .map(|line| {
-            let BriefLine { at, who, what, .. } = line;
+            let ShortLine { at, who, what, .. } = line;
             format!("  {:>10}  {who:<width$}  {what}", at.to_string())
         })
         .collect()

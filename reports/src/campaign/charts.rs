@@ -38,10 +38,10 @@ const EDGES_PER_DECADE: [u64; 6] = [10, 15, 20, 30, 50, 70];
 /// Returns the edges of the bins that cover `first..=last`.
 fn bin_edges(first: u64, last: u64) -> Vec<u64> {
     let mut edges = vec![0, 1, 2, 3, 5, 7];
-    let mut unit = 1;
+    let mut magnitude = 1;
     while edges.last().is_some_and(|edge| *edge <= last) {
-        edges.extend(EDGES_PER_DECADE.map(|step| step * unit));
-        unit *= 10;
+        edges.extend(EDGES_PER_DECADE.map(|step| step * magnitude));
+        magnitude *= 10;
     }
     let from = edges.partition_point(|edge| *edge <= first) - 1;
     let to = edges.partition_point(|edge| *edge <= last);
@@ -68,23 +68,23 @@ pub(super) fn histogram(spread: &Spread, unit: Unit) -> Markup {
     let max_count = counts.iter().copied().max().unwrap_or(1).max(1) as f64;
     let bar_width = WIDTH / counts.len() as f64;
     let median = spread.percentile(50).unwrap_or(0);
-    let middle = edges.partition_point(|edge| *edge <= median) as f64 - 0.5;
+    let median_bin = edges.partition_point(|edge| *edge <= median) as f64 - 0.5;
     // Show at most eight labels, so that they do not overlap.
     let label_interval = edges.len().div_ceil(8);
     html! {
         svg viewBox=(format!("0 -16 {WIDTH} {}", HEIGHT + 36.0)) role="img" aria-label=(describe(spread, unit)) {
-            @for (at, (count, pair)) in counts.iter().zip(edges.windows(2)).enumerate() {
+            @for (index, (count, pair)) in counts.iter().zip(edges.windows(2)).enumerate() {
                 @let bar_height = (*count as f64 / max_count * HEIGHT).max(if *count > 0 { 1.5 } else { 0.0 });
-                rect.bar x=(coordinate(at as f64 * bar_width + 1.0)) y=(coordinate(HEIGHT - bar_height)) width=(coordinate((bar_width - 2.0).max(1.0)))
+                rect.bar x=(coordinate(index as f64 * bar_width + 1.0)) y=(coordinate(HEIGHT - bar_height)) width=(coordinate((bar_width - 2.0).max(1.0)))
                     height=(coordinate(bar_height)) rx="1.5" {
                     title { (unit.format(pair[0])) " to " (unit.format(pair[1])) ": " (grouped(*count)) }
                 }
             }
             line.axis x1="0" x2=(WIDTH) y1=(HEIGHT + 0.5) y2=(HEIGHT + 0.5) {}
-            line.middle x1=(coordinate(middle * bar_width)) x2=(coordinate(middle * bar_width)) y1="0" y2=(HEIGHT) {}
-            text x=(coordinate((middle * bar_width).clamp(45.0, WIDTH - 45.0))) y="-5" text-anchor="middle" { "median " (unit.format(median)) }
-            @for (at, edge) in edges.iter().enumerate().step_by(label_interval) {
-                text x=(coordinate(at as f64 * bar_width)) y=(HEIGHT + 15.0) text-anchor="middle" { (unit.format(*edge)) }
+            line.middle x1=(coordinate(median_bin * bar_width)) x2=(coordinate(median_bin * bar_width)) y1="0" y2=(HEIGHT) {}
+            text x=(coordinate((median_bin * bar_width).clamp(45.0, WIDTH - 45.0))) y="-5" text-anchor="middle" { "median " (unit.format(median)) }
+            @for (index, edge) in edges.iter().enumerate().step_by(label_interval) {
+                text x=(coordinate(index as f64 * bar_width)) y=(HEIGHT + 15.0) text-anchor="middle" { (unit.format(*edge)) }
             }
         }
     }
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn durations_are_rounded() {
+    fn durations_are_rounded_down_to_a_readable_unit() {
         let labels = [7, 999, 1_000, 1_250, 59_000, 180_000].map(|ms| Unit::Ms.format(ms));
         assert_eq!(labels, ["7 ms", "999 ms", "1 s", "1.2 s", "59 s", "3 min"]);
     }

@@ -274,38 +274,56 @@ fn slowest_seeds_section(summary: &Summary) -> Markup {
     }
 }
 
-/// A metric that is compared across campaigns: its name, accessor and formatter.
-type Metric = (&'static str, fn(&Summary) -> Option<f64>, fn(f64) -> String);
+/// A quantity that is compared across campaigns.
+struct Metric {
+    /// The heading of the metric's column.
+    label: &'static str,
+    /// Returns a campaign's value, or `None` if the campaign has no measurements.
+    value: fn(&Summary) -> Option<f64>,
+    /// Formats a value for display.
+    format: fn(f64) -> String,
+}
 
 /// The columns of the table that compares campaigns.
 const METRICS: [Metric; 6] = [
-    ("runs", |s| Some(s.runs as f64), |n| grouped(n as u64)),
-    (
-        "runs per second",
-        |s| Some(runs_per_second(s)),
-        |n| format!("{n:.1}"),
-    ),
-    (
-        "failures",
-        |s| Some(s.failures.len() as f64),
-        |n| grouped(n as u64),
-    ),
-    (
-        "marks reached",
-        |s| Some((s.probes.len() - s.never_reached.len()) as f64),
-        |n| grouped(n as u64),
-    ),
-    (
-        "median time without a leader",
-        |s| s.election_ms.percentile(50).map(|ms| ms as f64),
-        |ms| Unit::Ms.format(ms as u64),
-    ),
-    (
-        "median operations per second",
-        |s| s.ops_per_second.percentile(50).map(|n| n as f64),
-        |n| grouped(n as u64),
-    ),
+    Metric {
+        label: "runs",
+        value: |s| Some(s.runs as f64),
+        format: |n| grouped(n as u64),
+    },
+    Metric {
+        label: "runs per second",
+        value: |s| Some(runs_per_second(s)),
+        format: |n| format!("{n:.1}"),
+    },
+    Metric {
+        label: "failures",
+        value: |s| Some(s.failures.len() as f64),
+        format: |n| grouped(n as u64),
+    },
+    Metric {
+        label: "marks reached",
+        value: |s| Some((s.probes.len() - s.never_reached.len()) as f64),
+        format: |n| grouped(n as u64),
+    },
+    Metric {
+        label: "median time without a leader",
+        value: |s| s.election_ms.percentile(50).map(|ms| ms as f64),
+        format: |ms| Unit::Ms.format(ms as u64),
+    },
+    Metric {
+        label: "median operations per second",
+        value: |s| s.ops_per_second.percentile(50).map(|n| n as f64),
+        format: |n| grouped(n as u64),
+    },
 ];
+
+impl Metric {
+    /// Returns the text of the table cell for the campaign `summary`.
+    fn cell(&self, summary: &Summary) -> String {
+        (self.value)(summary).map_or("–".to_string(), self.format)
+    }
+}
 
 /// Lists the bugs that a campaign injected, or returns `None` if there are none. The table that
 /// compares campaigns shows this list, because injected bugs affect a campaign's results.
@@ -323,22 +341,25 @@ fn campaign_comparison(page: &CampaignPage<'_>) -> Markup {
         .earlier
         .iter()
         .map(|(name, summary)| (name.as_str(), summary));
-    let all: Vec<(&str, &Summary)> = earlier.chain([(page.name, page.summary)]).collect();
+    let campaigns: Vec<(&str, &Summary)> = earlier.chain([(page.name, page.summary)]).collect();
     let values = |accessor: fn(&Summary) -> Option<f64>| {
-        all.iter().map(|(_, s)| accessor(s)).collect::<Vec<_>>()
+        campaigns
+            .iter()
+            .map(|(_, s)| accessor(s))
+            .collect::<Vec<_>>()
     };
     html! {
-        @if all.len() > 1 {
+        @if campaigns.len() > 1 {
             h2 { "Comparison with earlier campaigns" }
             div.wide { table {
                 thead {
-                    tr { th { "campaign" } @for (label, ..) in METRICS { th.number { (label) } } }
-                    tr { th {} @for (_, accessor, _) in METRICS { th { (trend(&values(accessor))) } } }
+                    tr { th { "campaign" } @for metric in METRICS { th.number { (metric.label) } } }
+                    tr { th {} @for metric in METRICS { th { (trend(&values(metric.value))) } } }
                 }
-                tbody { @for (at, (name, summary)) in all.iter().enumerate().rev() {
-                    tr.here[at + 1 == all.len()] {
+                tbody { @for (index, (name, summary)) in campaigns.iter().enumerate().rev() {
+                    tr.here[index + 1 == campaigns.len()] {
                         td.theirs { (visible(name)) @if let Some(injected) = injected_bugs(summary) { small.soft { " with " (visible(&injected)) } } }
-                        @for (_, accessor, format) in METRICS { td.number { (accessor(summary).map_or("–".to_string(), format)) } }
+                        @for metric in METRICS { td.number { (metric.cell(summary)) } }
                     }
                 } }
             } }

@@ -144,36 +144,36 @@ const TOP_MARGIN: usize = 30;
 const CHAR_WIDTH: usize = 8;
 
 /// The dimensions of a diagram for one screen size, in pixels.
-struct Size {
+struct Layout {
     /// The CSS class that shows the diagram only at this screen size.
     class: &'static str,
     /// The width of the column of client names.
-    left: usize,
+    names_width: usize,
     /// The total width available without scrolling.
     width: usize,
     /// The minimum distance between two consecutive bar endpoints.
-    gap: usize,
+    gap_min: usize,
     /// The label width that a bar must always have room for, even if the diagram then needs
     /// scrolling.
-    label: usize,
+    label_width_min: usize,
 }
 
 /// The desktop layout and the phone layout.
-const SIZES: [Size; 2] = [
-    Size {
+const LAYOUTS: [Layout; 2] = [
+    Layout {
         class: "wide",
-        left: 110,
+        names_width: 110,
         width: 1_110,
-        gap: 18,
-        label: 130,
+        gap_min: 18,
+        label_width_min: 130,
     },
     // On a phone, most bars show only their number.
-    Size {
+    Layout {
         class: "narrow",
-        left: 76,
+        names_width: 76,
         width: 326,
-        gap: 9,
-        label: 20,
+        gap_min: 9,
+        label_width_min: 20,
     },
 ];
 
@@ -182,7 +182,7 @@ fn diagrams(bars: &[Bar], hidden: usize) -> Markup {
     html! {
         @if !bars.is_empty() {
             figure {
-                @for size in &SIZES { div.scroll.(size.class) { (diagram(bars, size)) } }
+                @for layout in &LAYOUTS { div.scroll.(layout.class) { (diagram(bars, layout)) } }
                 figcaption.soft {
                     "Each bar spans an operation from invocation to response. The diagram \
                      shows order, not duration."
@@ -222,48 +222,50 @@ struct Scale {
 
 impl Scale {
     /// Returns the scale with the widest labels that needs no scrolling. If every scale needs
-    /// scrolling, limits the labels to `size.label`.
-    fn new(bars: &[Bar], size: &Size) -> Scale {
-        let widths = (size.label..size.width).step_by(40).rev();
+    /// scrolling, limits the labels to `layout.label_width_min`.
+    fn new(bars: &[Bar], layout: &Layout) -> Scale {
+        let widths = (layout.label_width_min..layout.width).step_by(40).rev();
         let mut scales =
-            widths.map(|label_width_max| Scale::with_labels(bars, size, label_width_max));
+            widths.map(|label_width_max| Scale::with_labels(bars, layout, label_width_max));
         scales
-            .find(|scale| scale.total_width <= size.width)
-            .unwrap_or_else(|| Scale::with_labels(bars, size, size.label))
+            .find(|scale| scale.total_width <= layout.width)
+            .unwrap_or_else(|| Scale::with_labels(bars, layout, layout.label_width_min))
     }
 
     /// Spaces the endpoints so that each bar fits its label, up to `label_width_max` pixels.
-    fn with_labels(bars: &[Bar], size: &Size, label_width_max: usize) -> Scale {
+    fn with_labels(bars: &[Bar], layout: &Layout, label_width_max: usize) -> Scale {
         let endpoints: BTreeSet<u64> = (bars.iter())
             .flat_map(|bar| [Some(bar.call), bar.end])
             .flatten()
             .collect();
         let endpoints: Vec<u64> = endpoints.into_iter().collect();
-        let place = |at: u64| endpoints.partition_point(|end| *end < at);
+        let endpoint_index = |at: u64| endpoints.partition_point(|end| *end < at);
         let mut positions: Vec<usize> = Vec::with_capacity(endpoints.len());
         let label_width =
             |bar: &Bar| (label(bar, 1).chars().count() * CHAR_WIDTH + 8).min(label_width_max);
         // The smallest x coordinate for `end` that leaves room for the label of every bar that ends
         // there.
-        let room = |positions: &[usize], end: Option<u64>| {
+        let x_min = |positions: &[usize], end: Option<u64>| {
             let ending = bars.iter().filter(|bar| bar.end == end);
-            let right =
-                ending.map(|bar| positions.get(place(bar.call)).unwrap_or(&0) + label_width(bar));
+            let right = ending.map(|bar| {
+                positions.get(endpoint_index(bar.call)).unwrap_or(&0) + label_width(bar)
+            });
             right.max().unwrap_or(0)
         };
         for end in &endpoints {
-            let next = positions.last().map_or(0, |last| last + size.gap);
-            positions.push(next.max(room(&positions, Some(*end))));
+            let next = positions.last().map_or(0, |last| last + layout.gap_min);
+            positions.push(next.max(x_min(&positions, Some(*end))));
         }
-        let after_last = positions.last().map_or(0, |last| last + size.gap);
-        let natural_width = after_last.max(room(&positions, None)).max(1);
+        let after_last = positions.last().map_or(0, |last| last + layout.gap_min);
+        let natural_width = after_last.max(x_min(&positions, None)).max(1);
         // Stretch a short diagram to the available width, but at most by a factor of two.
-        let stretched_width = (size.width - size.left).clamp(natural_width, 2 * natural_width);
+        let stretched_width =
+            (layout.width - layout.names_width).clamp(natural_width, 2 * natural_width);
         Scale {
             positions: (positions.into_iter())
-                .map(|place| size.left + place * stretched_width / natural_width)
+                .map(|x| layout.names_width + x * stretched_width / natural_width)
                 .collect(),
-            total_width: size.left + stretched_width,
+            total_width: layout.names_width + stretched_width,
             endpoints,
         }
     }
@@ -275,9 +277,9 @@ impl Scale {
 }
 
 /// Renders one lane per client, with time running from left to right.
-fn diagram(bars: &[Bar], size: &Size) -> Markup {
-    let left = size.left;
-    let scale = Scale::new(bars, size);
+fn diagram(bars: &[Bar], layout: &Layout) -> Markup {
+    let left = layout.names_width;
+    let scale = Scale::new(bars, layout);
     let mut clients: Vec<&str> = Vec::new();
     for bar in bars {
         if !clients.contains(&bar.client.as_str()) {
@@ -294,13 +296,13 @@ fn diagram(bars: &[Bar], size: &Size) -> Markup {
         let y = TOP_MARGIN + lane * LANE_HEIGHT + 8;
         number += usize::from(bar.is_marked);
         let label = label(bar, number);
-        let room = (to.max(from + 6) - from - 6) / CHAR_WIDTH;
+        let chars_max = (to.max(from + 6) - from - 6) / CHAR_WIDTH;
         // A conflicting operation needs only its number, because the list has its full text.
-        let short: String = match (label.chars().count() > room, bar.is_marked) {
+        let fitted_label: String = match (label.chars().count() > chars_max, bar.is_marked) {
             (false, _) => label,
-            (true, true) if room < 10 => number.to_string(),
-            (true, false) if room < 3 => String::new(),
-            (true, _) => label.chars().take(room - 1).chain(['…']).collect(),
+            (true, true) if chars_max < 10 => number.to_string(),
+            (true, false) if chars_max < 3 => String::new(),
+            (true, _) => label.chars().take(chars_max - 1).chain(['…']).collect(),
         };
         let class = match (bar.is_marked, bar.end) {
             (true, _) => "marked",
@@ -313,7 +315,7 @@ fn diagram(bars: &[Bar], size: &Size) -> Markup {
             g class=(class) {
                 title { (visible(&bar.client)) ": " (visible(&bar.text)) " (" (visible(&bar.place)) ")" }
                 rect x=(from) y=(y) width=((to - from).max(6)) height="26" rx="4" {}
-                text x=(from + 4) y=(y + 18) { (short) }
+                text x=(from + 4) y=(y + 18) { (fitted_label) }
             }
         }
     });
@@ -356,7 +358,7 @@ mod tests {
             bar("process 0", text, 1, Some(2), true),
             bar("process 1", text, 3, Some(4), true),
         ];
-        let rendered = diagram(&bars, &SIZES[0]).into_string();
+        let rendered = diagram(&bars, &LAYOUTS[0]).into_string();
         for label in [format!("1  {text}"), format!("2  {text}")] {
             assert!(rendered.contains(&label), "{rendered}");
         }

@@ -12,6 +12,9 @@ use zabsim_types::recording::{
 };
 use zabsim_types::{ServerId, Time, Zxid, text};
 
+/// The value that encodes a missing duration or step index.
+const ABSENT: i64 = -1;
+
 /// Returns the recording's columns and string table as JSON.
 pub(super) fn encode_recording(recording: &Recording) -> Value {
     let numbering = ZxidNumbering::for_states(&recording.states);
@@ -195,9 +198,9 @@ impl Deltas {
     }
 }
 
-/// Returns a duration in microseconds, or −1 if it has no end.
+/// Returns a duration in microseconds, or [`ABSENT`] if it has no end.
 fn duration_us(since: Time, until: Option<Time>) -> i64 {
-    until.map_or(-1, |until| until.since(since) as i64)
+    until.map_or(ABSENT, |until| until.since(since) as i64)
 }
 
 /// Encodes the index of an earlier `step` as its distance from the index `from`, plus one. Returns
@@ -236,13 +239,13 @@ fn encode_messages(messages: &[Message], encoder: &mut Encoder) -> Value {
     let (mut kinds, mut zxids, mut texts) = (Vec::new(), Deltas::default(), Vec::new());
     for message in messages {
         at.push_time(message.sent_at);
-        sent.push(message.sent.map_or(-1, i64::from));
+        sent.push(message.sent.map_or(ABSENT, i64::from));
         took_us.push(duration_us(message.sent_at, message.received_at));
         let since = message.sent.unwrap_or(0);
         received.push(
             message
                 .received
-                .map_or(-1, |step| i64::from(step) - i64::from(since)),
+                .map_or(ABSENT, |step| i64::from(step) - i64::from(since)),
         );
         from.push(encoder.lane(message.from));
         to.push(encoder.lane(message.to));
@@ -305,8 +308,8 @@ fn encode_operations(operations: &[Operation], encoder: &mut Encoder) -> Value {
                 .zxid
                 .map_or(0, |zxid| encoder.numbering.number(zxid)),
         );
-        requested.push(operation.asked.map_or(-1, i64::from));
-        ended.push(operation.ended.map_or(-1, i64::from));
+        requested.push(operation.asked.map_or(ABSENT, i64::from));
+        ended.push(operation.ended.map_or(ABSENT, i64::from));
     }
     json!({
         "at": at.list, "client": clients, "took": took_us, "outcome": outcomes, "text": texts, "answer": responses,

@@ -13,7 +13,7 @@ use crate::causes::likely_cause;
 use crate::history::embedded_diagram;
 use crate::reproduce::{seed, typed};
 use crate::text::unexercised_parts;
-use crate::timeline::{Brief, brief};
+use crate::timeline::{ShortTimeline, short_timeline};
 use crate::violation::{cause, is_self_explanatory, sentence, timed_out, waits};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -72,7 +72,7 @@ pub fn partial_run_page(
         "minimal": page.minimal,
     });
     // Assign these large values separately, because `json!` would copy them.
-    data["run"] = report_metadata(page.report, window);
+    data["run"] = encode_report(page.report, window);
     data["run"]["notice"] = json!(notice);
     data["picture"] = columns::encode_recording(page.picture);
     let mut compressed = ZlibEncoder::new(Vec::new(), Compression::best());
@@ -125,9 +125,9 @@ fn csp_hash(text: &str) -> String {
     format!("sha256-{}", STANDARD.encode(Sha256::digest(text)))
 }
 
-/// Returns the JSON for the page's data that comes from `report` instead of the recording, such as
-/// the verdict, timeline and checks. Omits frequent timeline entries outside `window`.
-fn report_metadata(report: &RunReport, window: &RangeInclusive<Time>) -> Value {
+/// Encodes `report` as JSON for the page's scripts, including the verdict, the timeline and the
+/// checks. Omits frequent timeline entries outside `window`.
+fn encode_report(report: &RunReport, window: &RangeInclusive<Time>) -> Value {
     let timeline = report.timeline.iter().filter(|line| {
         let is_frequent = matches!(
             line.topic,
@@ -137,11 +137,11 @@ fn report_metadata(report: &RunReport, window: &RangeInclusive<Time>) -> Value {
     });
     let timeline =
         timeline.map(|line| json!([line.at, line.who, line.topic, line.text(), line.event()]));
-    let Brief {
+    let ShortTimeline {
         lines,
         remarks,
-        hidden,
-    } = brief(report);
+        omitted_counts,
+    } = short_timeline(report);
     let timeline_lines = lines.iter();
     let timeline_lines =
         timeline_lines.map(|line| json!([line.at, line.who, line.topic, line.what]));
@@ -187,7 +187,7 @@ fn report_metadata(report: &RunReport, window: &RangeInclusive<Time>) -> Value {
         "timeline": timeline.collect::<Vec<_>>(),
         "story": timeline_lines.collect::<Vec<_>>(),
         "remarks": remarks,
-        "hidden": hidden,
+        "hidden": omitted_counts,
         "checks": checks.collect::<Vec<_>>(),
     })
 }

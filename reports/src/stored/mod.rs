@@ -21,7 +21,7 @@ pub(crate) fn cause(report: &RunReport) -> Cause {
         "vacant"
     } else if message.starts_with("the test panicked: ") {
         "test-panicked"
-    } else if stuck::own_node(message).is_some() {
+    } else if stuck::self_deadlock(message).is_some() {
         "waits-for-own-node"
     } else {
         "unknown"

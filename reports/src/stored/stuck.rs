@@ -4,12 +4,27 @@ use crate::simplify::simplify;
 use zabsim_types::Time;
 use zabsim_types::presentation::WaitingClient;
 
+/// The client that the word "it" refers to in the following clauses of a message.
+struct Subject {
+    /// The client's name.
+    who: String,
+    /// The text that completes a clause ending in "since", such as ` all faults ended at 20.000s`.
+    since: String,
+}
+
 /// Returns the lines that explain a stuck run. Omits the servers if all of them are serving.
 pub(crate) fn waits(message: &str) -> Vec<String> {
-    let (mut lines, servers) = split_clauses(message);
+    let Clauses {
+        general: mut lines,
+        servers,
+    } = split_clauses(message);
     let mut output = Vec::new();
-    if let Some((client, reason)) = own_node(message) {
-        output.extend(reason);
+    if let Some(SelfDeadlock {
+        client,
+        explanation,
+    }) = self_deadlock(message)
+    {
+        output.extend(explanation);
         lines.remove(0);
         // The client's other details add nothing to this explanation.
         if lines
@@ -19,13 +34,14 @@ pub(crate) fn waits(message: &str) -> Vec<String> {
             lines.clear();
         }
     }
-    // The name of the client that the following lines refer to, and the phrase that states when the
-    // faults ended.
-    let mut subject: Option<(String, String)> = None;
+    let mut subject: Option<Subject> = None;
     for line in lines {
         if let Some((who, since)) = line.split_once(NOT_DONE) {
             let (since, what) = since.split_once(':').unwrap_or((since, ""));
-            subject = Some((who.to_string(), since.replacen("since", "", 1)));
+            subject = Some(Subject {
+                who: who.to_string(),
+                since: since.replacen("since", "", 1),
+            });
             // The reason for the wait is usually on the next line.
             if !what.is_empty() {
                 output.push(format!("{who}:{what}"));
@@ -33,10 +49,10 @@ pub(crate) fn waits(message: &str) -> Vec<String> {
             continue;
         }
         output.push(match (&subject, line.strip_prefix("it ")) {
-            (Some((who, since)), Some(predicate)) if predicate.ends_with(" since") => {
+            (Some(Subject { who, since }), Some(predicate)) if predicate.ends_with(" since") => {
                 format!("{who} {predicate}{since}")
             }
-            (Some((who, _)), Some(predicate)) => format!("{who} {predicate}"),
+            (Some(Subject { who, .. }), Some(predicate)) => format!("{who} {predicate}"),
             _ if line.contains(": it has ") => line.replacen(": it has ", " has ", 1),
             _ => line,
         });
@@ -71,13 +87,19 @@ fn normalized(message: &str) -> String {
 /// The phrase for the end of the fault period, from which a stuck run's deadline is measured.
 const FAULTS_ENDED: &str = "all faults ended";
 
-/// The phrase for a client that is queued for a lock after another of its own znodes, and so waits
-/// forever.
+/// The phrase that reports a [`SelfDeadlock`].
 const WAITS_FOR_ITSELF: &str = " has been waiting for itself since ";
 
-/// If the message reports a client that waits for its own znode to be deleted, returns the client's
-/// name and a two-line explanation.
-pub(crate) fn own_node(message: &str) -> Option<(String, [String; 2])> {
+/// A client that waits for its own znode to be deleted.
+pub(crate) struct SelfDeadlock {
+    /// The client's name.
+    client: String,
+    /// One line about what the client waits for, and one about the reason.
+    explanation: [String; 2],
+}
+
+/// Returns the self-deadlock that `message` reports, if any.
+pub(crate) fn self_deadlock(message: &str) -> Option<SelfDeadlock> {
     let message = normalized(message);
     let clause = message.split("; ").next()?;
     let (client, rest) = clause
@@ -98,12 +120,22 @@ pub(crate) fn own_node(message: &str) -> Option<(String, [String; 2])> {
     };
     let waits =
         format!("c{client} has waited since {since} for its own node {before} to be deleted");
-    Some((format!("c{client}"), [waits, reason]))
+    Some(SelfDeadlock {
+        client: format!("c{client}"),
+        explanation: [waits, reason],
+    })
 }
 
-/// Splits a message into two lists: the clauses about the run and its clients, and the clauses
-/// about servers. The second list is empty if all servers are serving.
-fn split_clauses(message: &str) -> (Vec<String>, Vec<String>) {
+/// The clauses of a liveness message.
+struct Clauses {
+    /// The clauses about the run and its clients.
+    general: Vec<String>,
+    /// The clauses about servers. Empty if all servers are serving.
+    servers: Vec<String>,
+}
+
+/// Splits a message into its clauses, in the current wording.
+fn split_clauses(message: &str) -> Clauses {
     let message = normalized(message);
     let (what, servers) = split_at_servers(&message);
     let what = without_duration(what);
@@ -114,14 +146,17 @@ fn split_clauses(message: &str) -> (Vec<String>, Vec<String>) {
     // A test's message lists clients after servers, but the clients are more informative.
     let (clients, servers): (Vec<&str>, Vec<&str>) = servers
         .into_iter()
-        .partition(|who| split_client(who).is_some());
+        .partition(|clause| split_client(clause).is_some());
     lines.extend(clients.into_iter().map(String::from));
     let is_idle = |server: &&str| server.contains(" waits for nothing: it serves");
     let servers = match servers.iter().all(is_idle) {
         true => Vec::new(),
         false => servers.into_iter().map(without_idle_queues).collect(),
     };
-    (lines, servers)
+    Clauses {
+        general: lines,
+        servers,
+    }
 }
 
 /// Removes the duration from a "no leader" clause, because reports show it separately.
@@ -159,9 +194,9 @@ fn split_at_servers(message: &str) -> (&str, Vec<&str>) {
 }
 
 /// Removes the empty queues from a clause such as `s1 waits … (apply queue 0, clients 2)`.
-fn without_idle_queues(who: &str) -> String {
-    let Some((waits, queues)) = who.rsplit_once(" (") else {
-        return who.to_string();
+fn without_idle_queues(clause: &str) -> String {
+    let Some((waits, queues)) = clause.rsplit_once(" (") else {
+        return clause.to_string();
     };
     let queues = queues.trim_end_matches(')').split(", ");
     let busy: Vec<&str> = queues.filter(|queue| !queue.ends_with(" 0")).collect();
@@ -187,7 +222,10 @@ const NOT_CONVERGED: &str = "the servers did not converge";
 
 /// Returns the waiting clients that `message` mentions.
 pub(crate) fn clients(message: &str) -> Vec<WaitingClient> {
-    let (mut lines, servers) = split_clauses(message);
+    let Clauses {
+        general: mut lines,
+        servers,
+    } = split_clauses(message);
     lines.extend(servers);
     let mut found = Vec::new();
     let mut subject = None;

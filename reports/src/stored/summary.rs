@@ -8,21 +8,13 @@ pub(crate) fn summary(message: &str) -> Option<String> {
     too_many_holders(message).or_else(|| stale_write(&without_call_ids(message)))
 }
 
-/// Returns the client numbers, the resource and the limit in a `k-exclusion` message.
-fn holders_and_limit(message: &str) -> Option<(&str, &str, &str)> {
-    let (what, client_list) = message.split_once("; clients ")?;
-    let (clients, _) = client_list.split_once(", whose sessions all live at ")?;
-    let (what, limit) = what.rsplit_once(" at once, and ")?;
-    Some((
-        clients,
-        what.split_once(" hold ")?.1,
-        limit.strip_suffix(" may")?,
-    ))
-}
-
 /// Simplifies a `k-exclusion` message.
 fn too_many_holders(message: &str) -> Option<String> {
-    let (clients, object, limit) = holders_and_limit(message)?;
+    let (headline, client_list) = message.split_once("; clients ")?;
+    let (clients, _) = client_list.split_once(", whose sessions all live at ")?;
+    let (holders, limit) = headline.rsplit_once(" at once, and ")?;
+    let (_, object) = holders.split_once(" hold ")?;
+    let limit = limit.strip_suffix(" may")?;
     let names: Vec<String> = clients.split(", ").map(|id| format!("c{id}")).collect();
     let (last, others) = names.split_last()?;
     let sessions = match others {

@@ -1,7 +1,7 @@
 //! A line of the short timeline. A line's *subjects* are the processes that it describes, and
 //! several subjects share a line if they did the same thing.
 
-use super::Item;
+use super::RankedEntry;
 use std::fmt;
 use zabsim_types::run::{RunReport, Topic};
 use zabsim_types::timeline::TimelineEvent;
@@ -17,12 +17,12 @@ pub(super) struct Line {
     pub(super) events: Vec<TimelineEvent>,
     /// The text to display. `None` uses the event's default text.
     text: Option<String>,
-    /// Whether the line is about new sessions that follow a mass expiry.
-    is_reconnect: bool,
+    /// Whether the line is about several clients that replace their expired sessions together.
+    is_mass_reopen: bool,
 }
 
 impl Line {
-    pub(super) fn from_item(item: &Item<'_>) -> Line {
+    pub(super) fn from_item(item: &RankedEntry<'_>) -> Line {
         let note = || (item.event == TimelineEvent::Other).then(|| item.entry.text());
         Line {
             at: item.entry.at,
@@ -30,7 +30,7 @@ impl Line {
             who: vec![item.entry.who.clone()],
             events: vec![item.event.clone()],
             text: item.text.clone().or_else(note),
-            is_reconnect: item.is_reconnect,
+            is_mass_reopen: item.is_mass_reopen,
         }
     }
 
@@ -48,14 +48,16 @@ impl Line {
     pub(super) fn can_absorb(&self, new: &Line) -> bool {
         let is_same_subject = self.who.contains(&new.who[0]);
         match (
-            expired_owner(&self.events[0]),
-            expired_owner(&new.events[0]),
+            session_expiry(&self.events[0]),
+            session_expiry(&new.events[0]),
         ) {
-            (Some((_, is_superseded)), Some((_, is_new_superseded))) => {
-                is_same_subject && is_superseded == is_new_superseded
+            (Some(expiry), Some(new_expiry)) => {
+                is_same_subject && expiry.is_superseded == new_expiry.is_superseded
             }
             _ if is_same_subject || !self.can_merge() => false,
-            _ if self.is_reconnect || new.is_reconnect => self.is_reconnect == new.is_reconnect,
+            _ if self.is_mass_reopen || new.is_mass_reopen => {
+                self.is_mass_reopen == new.is_mass_reopen
+            }
             _ => common_part(&self.events[0]) == common_part(&new.events[0]),
         }
     }
@@ -75,17 +77,17 @@ impl Line {
         if self.events.len() == 1 {
             return self.text.clone().unwrap_or_else(|| first.short_text());
         }
-        let owners = self.events.iter().filter_map(expired_owner);
-        let owners: Vec<String> = owners.map(|(owner, _)| owner.to_string()).collect();
+        let expiries = self.events.iter().filter_map(session_expiry);
+        let owners: Vec<String> = expiries.map(|expiry| expiry.owner.to_string()).collect();
         if !owners.is_empty() {
-            let (owners, names) = format_subjects(&owners, report);
-            return first.expiry_of(&owners, true) + &in_parentheses(names);
+            let owners = format_subjects(&owners, report);
+            return first.expiry_of(&owners.column, true) + &in_parentheses(owners.overflow);
         }
-        let description = match self.is_reconnect {
+        let description = match self.is_mass_reopen {
             true => "open new sessions".to_string(),
             false => first.headline(true) + &self.shared_details(),
         };
-        description + &in_parentheses(format_subjects(&self.who, report).1)
+        description + &in_parentheses(format_subjects(&self.who, report).overflow)
     }
 
     /// Returns the details of a merged line, with the total of in-flight requests. Returns an empty
@@ -111,83 +113,100 @@ impl Line {
         match self.topic {
             Topic::Fault | Topic::FaultOver | Topic::Refused => "fault".to_string(),
             Topic::Mark => "script".to_string(),
-            _ => format_subjects(&self.who, report).0,
+            _ => format_subjects(&self.who, report).column,
         }
     }
 }
 
-/// Formats the subjects `who` for the subject column, as in `c1 c2`, `c1 to c7` or `all but c5`. If
-/// none of those forms fits, returns a count such as `7 clients` instead. The second value then
-/// lists the names for display after the event, unless that list is also too long.
-fn format_subjects(who: &[String], report: &RunReport) -> (String, Option<String>) {
+/// The displayed form of a line's subjects.
+struct Subjects {
+    /// The text of the subject column, such as `c1 c2`, `c1 to c7` or `all but c5`. If the names do
+    /// not fit, it is a count, such as `7 clients`.
+    column: String,
+    /// The names that did not fit, for display after the event. `None` if the column identifies the
+    /// subjects, or if the names exceed [`NAMES_MAX`].
+    overflow: Option<String>,
+}
+
+impl Subjects {
+    fn in_column(column: String) -> Subjects {
+        Subjects {
+            column,
+            overflow: None,
+        }
+    }
+}
+
+/// Formats the subjects `who`, and abbreviates them if they do not fit the subject column.
+fn format_subjects(who: &[String], report: &RunReport) -> Subjects {
     let mut names: Vec<Name<'_>> = who.iter().map(|name| Name::parse(name)).collect();
     names.sort_unstable();
     let all = names.iter().map(Name::to_string).collect::<Vec<_>>();
     let all = all.join(" ");
     let fits = |text: &String| text.chars().count() <= SUBJECT_MAX;
     if names.len() <= ALWAYS_NAMED_MAX || fits(&all) {
-        return (all, None);
+        return Subjects::in_column(all);
     }
     let all_have_prefix =
-        |kind| (names.iter()).all(|name| name.kind == kind && name.number.is_some());
-    let (what, kind, total) = match (all_have_prefix("s"), all_have_prefix("c")) {
+        |prefix| (names.iter()).all(|name| name.prefix == prefix && name.number.is_some());
+    let (what, prefix, total) = match (all_have_prefix("s"), all_have_prefix("c")) {
         (true, _) => ("servers", "s", report.servers),
         (_, true) => ("clients", "c", report.clients),
         _ => ("programs", "", 0),
     };
     let count = format!("{} {what}", names.len());
     let numbers = (1..=total).map(Some);
-    let others = numbers.map(|number| Name { kind, number });
+    let others = numbers.map(|number| Name { prefix, number });
     let others: Vec<Name<'_>> = others.filter(|other| !names.contains(other)).collect();
     let mut candidates = vec![join_as_ranges(&names)];
     if total > 0 {
         match others.is_empty() {
-            true => return (format!("all {count}"), None),
+            true => return Subjects::in_column(format!("all {count}")),
             false => candidates.push(format!("all but {}", join_as_ranges(&others))),
         }
     }
     candidates.sort_by_key(String::len);
     let shortest = candidates.swap_remove(0);
     match fits(&shortest) {
-        true => (shortest, None),
-        false => (
-            count,
-            Some(shortest).filter(|names| names.len() <= NAMES_MAX),
-        ),
+        true => Subjects::in_column(shortest),
+        false => Subjects {
+            column: count,
+            overflow: Some(shortest).filter(|names| names.len() <= NAMES_MAX),
+        },
     }
 }
 
 /// A process name split into prefix and number, such as `c` and 12.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Name<'a> {
-    /// The prefix, or the whole name if `number` is `None`.
-    kind: &'a str,
+    /// The part before `number`. It is the whole name if `number` is `None`.
+    prefix: &'a str,
     /// The trailing number, or `None` if there is none or it starts with a zero.
     number: Option<u32>,
 }
 
 impl Name<'_> {
     fn parse(name: &str) -> Name<'_> {
-        let kind = name.trim_end_matches(|c: char| c.is_ascii_digit());
-        let number = Some(&name[kind.len()..]).filter(|number| !number.starts_with('0'));
+        let prefix = name.trim_end_matches(|c: char| c.is_ascii_digit());
+        let number = Some(&name[prefix.len()..]).filter(|number| !number.starts_with('0'));
         match number.and_then(|number| number.parse().ok()) {
             None => Name {
-                kind: name,
+                prefix: name,
                 number: None,
             },
-            number => Name { kind, number },
+            number => Name { prefix, number },
         }
     }
 
     fn directly_precedes(&self, next: &Name<'_>) -> bool {
         let number = self.number.map(|number| number + 1);
-        self.kind == next.kind && number.is_some() && number == next.number
+        self.prefix == next.prefix && number.is_some() && number == next.number
     }
 }
 
 impl fmt::Display for Name<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.kind)?;
+        f.write_str(self.prefix)?;
         self.number.map_or(Ok(()), |number| write!(f, "{number}"))
     }
 }
@@ -218,13 +237,24 @@ const ALWAYS_NAMED_MAX: usize = 3;
 /// The maximum length of the names that follow an event.
 const NAMES_MAX: usize = 60;
 
-/// If a leader expires a session in `event`, returns the session's client and whether that client
-/// already had a newer session.
-fn expired_owner(event: &TimelineEvent) -> Option<(&str, bool)> {
+/// A client's session that a leader expired.
+struct SessionExpiry<'a> {
+    /// The name of the client.
+    owner: &'a str,
+    /// Whether the client already had a newer session.
+    is_superseded: bool,
+}
+
+/// Returns the expiry that `event` reports. Returns `None` for other events, and if the session's
+/// client is unknown.
+fn session_expiry(event: &TimelineEvent) -> Option<SessionExpiry<'_>> {
     match event {
         TimelineEvent::LeaderExpiredSession {
             owner, superseded, ..
-        } => Some((owner.as_deref()?, *superseded)),
+        } => Some(SessionExpiry {
+            owner: owner.as_deref()?,
+            is_superseded: *superseded,
+        }),
         _ => None,
     }
 }

@@ -136,7 +136,7 @@ fn a_line_for_many_clients_still_identifies_them() {
 }
 
 #[test]
-fn restarts_are_shown() {
+fn restarts_of_two_servers_share_a_line() {
     let mut entries = sample_timeline();
     entries.push(entry(1_500, "s1", Topic::Process, STARTS_AGAIN));
     entries.push(entry(1_600, "s2", Topic::Process, STARTS_AGAIN));
@@ -288,7 +288,7 @@ fn merged_crashes_use_the_plural() {
 }
 
 #[test]
-fn the_full_form_has_every_line() {
+fn the_full_timeline_has_one_line_per_entry() {
     let entries = sample_timeline();
     let full = lines(&entries, Detail::Full(&Recording::default()), None);
     assert_eq!(full.len(), entries.len() + 1, "one line is the header");
