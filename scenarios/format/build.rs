@@ -1,5 +1,7 @@
-//! Embeds the scenario files in `library`, `situations` (templates for generated scenarios) and
-//! `bugs` (scripts that expose injected bugs), so that `zabsim run NAME` works from any directory.
+//! Embeds scenario files in the binary, so that `zabsim run NAME` works from any directory.
+//!
+//! The files come from three directories. `library` has the named scenarios, `situations` has
+//! templates for generated scenarios, and `bugs` has scripts that expose injected bugs.
 
 use std::path::Path;
 use std::{env, fs};

@@ -130,7 +130,7 @@ fn faults_that_repeat_too_often_are_refused() {
 }
 
 #[test]
-fn long_fault_lists_run() {
+fn all_of_thirty_thousand_chained_faults_fire() {
     let fault = |n| match n % 3 {
         0 => format!("{{ label = 'f{n}', at = '1s', do = {{ mark = true }} }}"),
         _ => format!(

@@ -27,7 +27,7 @@ pub(super) struct CpuWait {
 
 impl CpuWait {
     /// Starts tracking the process with this PID.
-    pub(super) fn since_now(process: u32) -> CpuWait {
+    pub(super) fn start(process: u32) -> CpuWait {
         CpuWait {
             process,
             sampled_at: clock::now(),
@@ -176,7 +176,7 @@ mod tests {
 
     #[test]
     fn a_process_that_is_not_runnable_has_no_wait_time() {
-        let mut missing = CpuWait::since_now(u32::MAX);
+        let mut missing = CpuWait::start(u32::MAX);
         missing.update();
         assert_eq!(missing.waited(), Duration::ZERO);
     }

@@ -1,5 +1,5 @@
-//! Saves and shrinks one run of each distinct failure at the end of a campaign. It selects the
-//! *fastest* run, which is the one with the fewest events.
+//! Saves and shrinks one run of each distinct failure at the end of a campaign. The selected run is
+//! the one with the fewest events, called the *smallest* run.
 
 use super::files::{Directory, WHY, is_saved, write_summary};
 use super::pool;
@@ -22,7 +22,7 @@ use zabsim_types::visible::shown;
 const SHUTDOWN_SAVE_LIMIT: Duration = Duration::from_secs(10);
 
 impl Campaign {
-    /// Saves the fastest run of each failure unless it is already saved. For a run that hung or
+    /// Saves the smallest run of each failure unless it is already saved. For a run that hung or
     /// aborted, saves only the scenario and the reason. Returns a remark for each run that could
     /// not be saved.
     pub(super) fn save_failures(
@@ -44,7 +44,7 @@ impl Campaign {
             if is_saved(&path) {
                 continue;
             }
-            let (index, generated) = self.scenario(&scenario)?;
+            let (index, parsed) = self.scenario(&scenario)?;
             match abort_reason {
                 None => runs.push((
                     Item {
@@ -54,7 +54,7 @@ impl Campaign {
                     path,
                 )),
                 Some(reason) => {
-                    let generated = self.draw(&generated, seed).to_toml();
+                    let generated = self.generate(&parsed, seed).to_toml();
                     let reason = shown(&format!("{reason}\n"));
                     let saved = fs::create_dir_all(&path)
                         .map_err(|error| format!("cannot create {}: {error}", path.display()))
@@ -72,7 +72,7 @@ impl Campaign {
         Ok(remarks)
     }
 
-    /// Shrinks the fastest run of each failure within `time`, most frequent failure first. Skips
+    /// Shrinks the smallest run of each failure within `time`, most frequent failure first. Skips
     /// failures that are already shrunk, and then updates the summary.
     pub(super) fn shrink_failures(
         &self,
@@ -112,7 +112,7 @@ impl Campaign {
             let until = clock::now() + time_left / (total - at) as u32;
             let shrink_runs = ShrinkRuns::new(config, stop, Some(until));
             let (_, scenario) = self.scenario(&named)?;
-            let scenario = self.draw(&scenario, seed);
+            let scenario = self.generate(&scenario, seed);
             let request = Request {
                 scenario: &scenario,
                 named: &named,

@@ -1,6 +1,8 @@
-//! Manages a campaign's directory. It contains the journal, the summaries derived from it
-//! (`summary.json`, `summary.txt` and `junit.xml`), one saved run per distinct failure in
-//! `failures/`, and `campaign.lock`, which the running process holds.
+//! Manages a campaign's directory.
+//!
+//! The directory contains the journal and three summaries that are derived from it: `summary.json`,
+//! `summary.txt` and `junit.xml`. `failures/` has one saved run per distinct failure. The running
+//! process holds a lock on `campaign.lock`.
 
 use super::journal::JOURNAL;
 use std::fs::{self, File, TryLockError};
@@ -32,8 +34,10 @@ pub struct Directory {
     /// The path of the directory.
     pub path: PathBuf,
     lock: File,
-    /// Whether [`Directory::open`] created the directory, and whether it created the lock file.
-    is_new: (bool, bool),
+    /// Whether [`Directory::open`] created the directory.
+    created_directory: bool,
+    /// Whether [`Directory::open`] created the lock file.
+    created_lock_file: bool,
 }
 
 impl Directory {
@@ -49,7 +53,8 @@ impl Directory {
                  hint: choose another directory with --out"
             ));
         }
-        let is_new = (!path.exists(), !path.join(LOCK).exists());
+        let created_directory = !path.exists();
+        let created_lock_file = !path.join(LOCK).exists();
         fs::create_dir_all(path).map_err(|error| {
             format!("cannot create {name}: {error}\nhint: choose another directory with --out")
         })?;
@@ -60,7 +65,8 @@ impl Directory {
             Ok(()) => Ok(Directory {
                 path: path.to_path_buf(),
                 lock,
-                is_new,
+                created_directory,
+                created_lock_file,
             }),
             Err(TryLockError::WouldBlock) => Err(format!(
                 "{name} is in use by another campaign\nhint: choose another directory with --out"
@@ -120,13 +126,12 @@ impl Directory {
 
     /// Removes what [`Directory::open`] created, for a campaign that failed to start.
     pub fn remove_if_new(self) {
-        // `remove_dir` fails if the directory contains other files, which is intended.
-        let (is_new, is_new_lock) = self.is_new;
-        if is_new_lock {
+        if self.created_lock_file {
             let _ = fs::remove_file(self.path.join(LOCK));
         }
         drop(self.lock);
-        if is_new {
+        if self.created_directory {
+            // `remove_dir` fails if the directory contains other files, which is intended.
             let _ = fs::remove_dir(&self.path);
         }
     }

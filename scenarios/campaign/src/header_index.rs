@@ -20,11 +20,11 @@ pub struct HeaderIndex {
     pub scenarios: Vec<String>,
     /// The names of the marks.
     pub marks: Vec<Arc<str>>,
-    /// The hash of the corpus (stored scenarios that reached rare coverage), if any. Only fully
-    /// generated scenarios use the corpus.
+    /// The hash of the corpus, if the campaign has one. A corpus stores scenarios that reached rare
+    /// coverage.
     pub(super) corpus: Option<String>,
-    /// Whether each scenario is *fully generated*, which means that the seed also determines its
-    /// ensemble and workloads. `swarm` is such a scenario.
+    /// Whether each scenario is fully generated, as `swarm` is. The seed of such a scenario also
+    /// determines its ensemble and workloads. Only these scenarios use the corpus.
     pub(super) is_fully_generated: Vec<bool>,
     /// The bugs that are injected in each scenario.
     pub(super) injected_bugs: Vec<Vec<String>>,

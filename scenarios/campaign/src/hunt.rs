@@ -1,9 +1,9 @@
 //! Measures how many seeds of a scenario it takes to detect an injected bug.
 //!
-//! A hunt splits the seeds into nine consecutive ranges. It searches each range until a run detects
-//! the bug, which is called a *catch*. The bug counts as detected if five ranges have a catch. The
-//! hunt reports the *median* over the nine ranges of the number of seeds needed, where a range
-//! without a catch ranks last.
+//! A hunt splits the seeds into nine consecutive ranges. A *catch* is the first run in a range that
+//! detects the bug. The hunt succeeds if five ranges have a catch. Each range needs some number of
+//! seeds to reach its catch, and the hunt reports the median of those numbers. A range without a
+//! catch ranks last.
 //!
 //! The ranges advance in lockstep, so catches occur in order of the number of seeds that they
 //! needed. The fifth catch of nine is therefore the median, and the hunt can stop there.
@@ -73,7 +73,7 @@ pub struct Catch {
 /// The progress of a hunt.
 struct State {
     /// The number of the next run.
-    next: u64,
+    next_run: u64,
     /// The first catch of each range that has one, keyed by the range's index.
     caught: BTreeMap<u64, Catch>,
 }
@@ -96,13 +96,13 @@ impl Hunt {
         on_progress: &mut dyn FnMut(u64, usize),
     ) -> Result<Option<Vec<Catch>>, String> {
         let state = Mutex::new(State {
-            next: 0,
+            next_run: 0,
             caught: BTreeMap::new(),
         });
         let locked = || state.lock().unwrap_or_else(PoisonError::into_inner);
         let next = || {
             let mut state = locked();
-            let seed = state.next(self)?;
+            let seed = state.next_seed(self)?;
             let item = Item { scenario: 0, seed };
             Some(Job {
                 item,
@@ -123,7 +123,7 @@ impl Hunt {
             if reported_at.elapsed() >= PROGRESS_INTERVAL {
                 reported_at = clock::now();
                 let state = locked();
-                on_progress(state.next / RANGES, state.caught.len());
+                on_progress(state.next_run / RANGES, state.caught.len());
             }
             Ok(())
         })?;
@@ -137,10 +137,10 @@ impl Hunt {
 
 impl State {
     /// Returns the next seed to try, or `None` if the hunt is complete.
-    fn next(&mut self, hunt: &Hunt) -> Option<u64> {
+    fn next_seed(&mut self, hunt: &Hunt) -> Option<u64> {
         while self.caught.len() < hunt.enough {
-            let (range, seed) = hunt.range_and_seed(self.next)?;
-            self.next += 1;
+            let (range, seed) = hunt.range_and_seed(self.next_run)?;
+            self.next_run += 1;
             if !self.caught.contains_key(&range) {
                 return Some(seed);
             }
@@ -222,14 +222,14 @@ mod tests {
     fn simulate_hunt(seeds: u64, workers: usize, detecting: &[u64]) -> (Vec<Catch>, u64) {
         let hunt = hunt(seeds);
         let mut state = State {
-            next: 0,
+            next_run: 0,
             caught: BTreeMap::new(),
         };
         let mut in_flight: Vec<u64> = Vec::new();
         let mut runs = 0;
         loop {
             while in_flight.len() < workers
-                && let Some(seed) = state.next(&hunt)
+                && let Some(seed) = state.next_seed(&hunt)
             {
                 in_flight.push(seed);
                 runs += 1;
@@ -276,10 +276,13 @@ mod tests {
             ..hunt(10)
         };
         let mut state = State {
-            next: 0,
+            next_run: 0,
             caught: BTreeMap::new(),
         };
-        assert_eq!([state.next(&hunt), state.next(&hunt)], [501, 511].map(Some));
+        assert_eq!(
+            [state.next_seed(&hunt), state.next_seed(&hunt)],
+            [501, 511].map(Some)
+        );
         state.record_run(&hunt, &line(513, "fail"));
         assert_eq!(state.caught[&1].after, 3);
     }
@@ -288,7 +291,7 @@ mod tests {
     fn a_hung_run_is_not_a_detection() {
         let hunt = hunt(10);
         let mut state = State {
-            next: 0,
+            next_run: 0,
             caught: BTreeMap::new(),
         };
         for verdict in ["hung", "undecided", "diverged", "pass"] {

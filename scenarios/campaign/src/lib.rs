@@ -1,10 +1,10 @@
 //! Campaigns: unattended runs of many seeds in worker processes.
 //!
-//! A [`CampaignSpec`] defines a campaign: its scenarios, seeds, shard (its share of the seeds) and
-//! build. Each finished run is immediately appended to the *journal*, the file `campaign.jsonl`.
-//! Both the remaining work and the summary are derived from the journal. A campaign that is killed
-//! at any point can therefore resume without losing or double-counting a run, and produces the same
-//! summary.
+//! A [`CampaignSpec`] defines a campaign: its scenarios, seeds, shard and build. A *shard* is the
+//! share of the seeds that the campaign runs. Each finished run is immediately appended to the
+//! *journal*, the file `campaign.jsonl`. Both the remaining work and the summary are derived from
+//! the journal. A campaign that is killed at any point can therefore resume without losing or
+//! double-counting a run, and produces the same summary.
 //!
 //! Runs execute in separate processes because a run may spin, overflow its stack or exhaust memory.
 //! Apart from wall-clock times, the summary does not depend on workers, run order or sharding.
@@ -72,7 +72,7 @@ pub use test_failure::TestFailure as Plant;
 use files::{Directory, write_summary};
 use journal::Journal;
 use pool::Job;
-use progress::{Goal, Progress};
+use progress::{Goal, Progress, ResumePoint};
 use seeds::{Intervals, Item, Items};
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -98,9 +98,9 @@ pub struct CampaignOptions {
     pub shard: Option<Shard>,
     /// The number of runs per 1,000 that are executed twice. Defaults to 0.
     pub recheck_per_mille: Option<u32>,
-    /// The directory of the corpus: stored scenarios that reached rare coverage, which fully
-    /// generated scenarios such as `swarm` mutate. The campaign adds the scenarios that reach new
-    /// coverage.
+    /// The directory of the corpus, which stores scenarios that reached rare coverage. Fully
+    /// generated scenarios, such as `swarm`, mutate its entries. The campaign adds the scenarios
+    /// that reach new coverage.
     pub corpus: Option<PathBuf>,
     /// The time limit, including time before a resume. Defaults to no limit, or to 60 seconds if
     /// the range of seeds is unbounded.
@@ -231,7 +231,7 @@ struct Campaign {
     totals: Totals,
     header_index: HeaderIndex,
     /// The campaign time that elapsed before this process resumed it.
-    before_ms: u64,
+    resumed_at_ms: u64,
     /// When this process started or resumed the campaign.
     started: Instant,
     /// The distinct warnings of the runs that this process executed. They are not journaled.
@@ -309,7 +309,7 @@ impl Campaign {
             totals,
             spec,
             journal,
-            before_ms: 0,
+            resumed_at_ms: 0,
             warnings: Vec::new(),
             started: clock::now(),
         })
@@ -318,7 +318,7 @@ impl Campaign {
     /// Returns the campaign time, which is the wall-clock time that the campaign has run, including
     /// the time before a resume.
     fn elapsed_ms(&self) -> u64 {
-        self.before_ms + self.started.elapsed().as_millis() as u64
+        self.resumed_at_ms + self.started.elapsed().as_millis() as u64
     }
 
     /// Returns the time limit from `options`, or else the stored one. Returns `None` if there is no
@@ -337,7 +337,7 @@ impl Campaign {
                 "the campaign has already finished all {} runs",
                 self.totals.runs()
             )),
-            Some(limit_ms) if self.before_ms >= limit_ms => Some(format!(
+            Some(limit_ms) if self.resumed_at_ms >= limit_ms => Some(format!(
                 "the campaign has already finished: its time limit was {}\n\
                  hint: extend it by passing a longer total time with --for",
                 duration_text(limit_ms * 1_000)
@@ -384,10 +384,13 @@ impl Campaign {
             runs: self.items.count(),
             for_ms,
         };
-        let before = (self.totals.runs(), self.before_ms);
-        let mut progress = Progress::new(goal, before, log);
-        let time_left =
-            for_ms.map(|limit_ms| Duration::from_millis(limit_ms.saturating_sub(self.before_ms)));
+        let resume_point = ResumePoint {
+            runs: self.totals.runs(),
+            elapsed_ms: self.resumed_at_ms,
+        };
+        let mut progress = Progress::new(goal, resume_point, log);
+        let time_left = for_ms
+            .map(|limit_ms| Duration::from_millis(limit_ms.saturating_sub(self.resumed_at_ms)));
         let fail_fast_stop = Stop::default();
         if options.fail_fast && self.totals.failures() > 0 {
             fail_fast_stop.set();
@@ -488,7 +491,7 @@ impl Campaign {
     }
 
     /// Generates the concrete scenario for `seed`, using the corpus if there is one.
-    fn draw(&self, scenario: &Scenario, seed: u64) -> Scenario {
+    fn generate(&self, scenario: &Scenario, seed: u64) -> Scenario {
         match &self.corpus {
             Some(corpus) => corpus.draw(scenario, seed),
             None => scenario.draw(seed),
@@ -504,7 +507,7 @@ impl Campaign {
         };
         for found in self.totals.discoveries() {
             let (_, scenario) = self.scenario(&found.scenario)?;
-            let generated = self.draw(&scenario, found.seed);
+            let generated = self.generate(&scenario, found.seed);
             let reached: Vec<String> = found.reached.iter().map(|mark| mark.to_string()).collect();
             corpus::add(&dir.path.join(DISCOVERIES), &generated, reached.clone())?;
             corpus::add(&stored_corpus.dir, &generated, reached)?;

@@ -40,7 +40,7 @@ pub struct Merged {
 /// there as a campaign that can be merged again. A failed merge leaves no campaign in `out`.
 pub fn merge(inputs: &[PathBuf], out: Option<&Path>) -> Result<Merged, String> {
     let journals = in_canonical_order(inputs)?;
-    let (resolved, remarks) = Resolved::of(&journals)?;
+    let (resolved, remarks) = ResolvedConflicts::of(&journals)?;
     if let Some(out) = out
         && out.join(JOURNAL).exists()
     {
@@ -55,7 +55,7 @@ pub fn merge(inputs: &[PathBuf], out: Option<&Path>) -> Result<Merged, String> {
         return Ok(Merged { summary, remarks });
     };
     let dir = Directory::open(out)?;
-    match write(&journals, &resolved, &dir) {
+    match write_campaign(&journals, &resolved, &dir) {
         Ok(summary) => Ok(Merged { summary, remarks }),
         Err(reason) => {
             let _ = fs::remove_file(temporary_journal(&dir));
@@ -66,7 +66,11 @@ pub fn merge(inputs: &[PathBuf], out: Option<&Path>) -> Result<Merged, String> {
 }
 
 /// Writes the merged campaign to `dir`: its saved runs, corpora, summary and journal.
-fn write(journals: &[PathBuf], resolved: &Resolved, dir: &Directory) -> Result<Summary, String> {
+fn write_campaign(
+    journals: &[PathBuf],
+    resolved: &ResolvedConflicts,
+    dir: &Directory,
+) -> Result<Summary, String> {
     let merger = Merger::read(journals, resolved, Some(temporary_journal(dir)))?;
     for ToSave { dir: saved, .. } in merger.totals.to_save() {
         let campaign_dirs = journals.iter().filter_map(|journal| journal.parent());
@@ -75,7 +79,7 @@ fn write(journals: &[PathBuf], resolved: &Resolved, dir: &Directory) -> Result<S
             .find(|dir| is_saved(dir));
         // A campaign older than schema 3 named the run's directory after the old fingerprint, so
         // also look the run up by its seed and identity.
-        let renamed = || merger.saved.same_as(Path::new(&saved));
+        let renamed = || merger.saved_runs.find_same_run(Path::new(&saved));
         if let Some(from) = source.as_deref().or_else(renamed) {
             copy_files(from, &dir.path.join(&saved))?;
         }
@@ -118,7 +122,7 @@ fn in_canonical_order(inputs: &[PathBuf]) -> Result<Vec<PathBuf>, String> {
             true => journal_in(path),
             false => path.clone(),
         };
-        journals.push((hash_of(&path)?, path));
+        journals.push((hash_file(&path)?, path));
     }
     journals.sort();
     // Read identical journals only once.
@@ -127,7 +131,7 @@ fn in_canonical_order(inputs: &[PathBuf]) -> Result<Vec<PathBuf>, String> {
 }
 
 /// Hashes the contents of the file at `path`.
-fn hash_of(path: &Path) -> Result<u128, String> {
+fn hash_file(path: &Path) -> Result<u128, String> {
     let describe_error = |error| {
         format!(
             "cannot read {}: {error}\nhint: pass a campaign's directory or its campaign.jsonl",
@@ -144,27 +148,32 @@ fn hash_of(path: &Path) -> Result<u128, String> {
     }
 }
 
-/// Identifies a run by its [`CampaignSpec::identity`] and its seed.
-type Key = (u64, u64);
+/// Identifies a run across campaigns.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct RunKey {
+    /// The hash of the build, the scenario and the corpus. See [`CampaignSpec::identity`].
+    identity: u64,
+    seed: u64,
+}
 
 /// The resolved result of each run on which the journals disagree.
 #[derive(Default)]
-struct Resolved(BTreeMap<Key, RunLine>);
+struct ResolvedConflicts(BTreeMap<RunKey, RunLine>);
 
-impl Resolved {
+impl ResolvedConflicts {
     /// Validates the journals and resolves their disagreements. Also returns warnings.
     ///
     /// Separate passes find the duplicate runs and then the conflicting ones, so that full lines
     /// are kept in memory only for the few conflicts.
-    fn of(journals: &[PathBuf]) -> Result<(Resolved, Vec<String>), String> {
+    fn of(journals: &[PathBuf]) -> Result<(ResolvedConflicts, Vec<String>), String> {
         let mut seen: BTreeMap<u64, Intervals> = BTreeMap::new();
         let mut duplicates: BTreeMap<u64, Intervals> = BTreeMap::new();
         let (mut remarks, mut runs) = (Vec::new(), 0_u64);
         for path in journals {
-            let extent = each_run(path, |(of, seed), _| {
+            let extent = each_run(path, |RunKey { identity, seed }, _| {
                 runs += 1;
-                if !seen.entry(of).or_default().insert(seed) {
-                    duplicates.entry(of).or_default().insert(seed);
+                if !seen.entry(identity).or_default().insert(seed) {
+                    duplicates.entry(identity).or_default().insert(seed);
                 }
             })?;
             let name = path.display();
@@ -193,10 +202,13 @@ impl Resolved {
             let reason = "the journals contain no runs to merge";
             return Err(journal::without_runs(reason, &remarks));
         }
-        let is_duplicate =
-            |(of, seed): Key| duplicates.get(&of).is_some_and(|seeds| seeds.has(seed));
+        let is_duplicate = |key: RunKey| {
+            duplicates
+                .get(&key.identity)
+                .is_some_and(|seeds| seeds.has(key.seed))
+        };
         let (mut hashes, mut conflicting) = (BTreeMap::new(), BTreeSet::new());
-        let for_each_duplicate = |visit: &mut dyn FnMut(Key, RunLine)| -> Result<(), String> {
+        let for_each_duplicate = |visit: &mut dyn FnMut(RunKey, RunLine)| -> Result<(), String> {
             for path in journals.iter().filter(|_| !duplicates.is_empty()) {
                 each_run(path, |key, run| {
                     if is_duplicate(key) {
@@ -212,7 +224,7 @@ impl Resolved {
                 conflicting.insert(key);
             }
         })?;
-        let mut resolved: BTreeMap<Key, RunLine> = BTreeMap::new();
+        let mut resolved: BTreeMap<RunKey, RunLine> = BTreeMap::new();
         if !conflicting.is_empty() {
             for_each_duplicate(&mut |key, run| {
                 if conflicting.contains(&key) {
@@ -224,20 +236,25 @@ impl Resolved {
                 }
             })?;
         }
-        Ok((Resolved(resolved), remarks))
+        Ok((ResolvedConflicts(resolved), remarks))
     }
 }
 
 /// Calls `visit` with each run in the journal at `path`.
-fn each_run(path: &Path, mut visit: impl FnMut(Key, RunLine)) -> Result<journal::Extent, String> {
+fn each_run(
+    path: &Path,
+    mut visit: impl FnMut(RunKey, RunLine),
+) -> Result<journal::Extent, String> {
     let mut spec: Option<CampaignSpec> = None;
     journal::read(path, |line| {
         match line {
             Line::Charter(next) => spec = Some(next),
             Line::Run(run) => {
-                let of = spec.as_ref().and_then(|spec| spec.identity(run.scenario));
-                let of = of.ok_or("the run's scenario is not in the journal's header")?;
-                visit((of, run.seed), run);
+                let identity = spec.as_ref().and_then(|spec| spec.identity(run.scenario));
+                let identity =
+                    identity.ok_or("the run's scenario is not in the journal's header")?;
+                let seed = run.seed;
+                visit(RunKey { identity, seed }, run);
             }
         }
         Ok(())
@@ -323,9 +340,9 @@ fn severity(run: &RunLine) -> usize {
 /// Adds up the runs of several journals, counting each run once.
 struct Merger<'a> {
     totals: Totals,
-    resolved: &'a Resolved,
+    resolved: &'a ResolvedConflicts,
     /// The runs that the input campaigns saved, which help to recompute outdated fingerprints.
-    saved: SavedRuns,
+    saved_runs: SavedRuns,
     /// The seeds merged so far, by [`CampaignSpec::identity`].
     seen: BTreeMap<u64, Intervals>,
     /// The total duration of the sections merged so far.
@@ -343,14 +360,14 @@ struct Section {
     /// The campaign time at which the section's last merged run finished.
     last_ms: u64,
     /// Whether the header has been written to the merged journal.
-    is_written: bool,
+    is_header_written: bool,
 }
 
 impl<'a> Merger<'a> {
     /// Merges `journals`, and writes the merged journal to `path` if one is given.
     fn read(
         journals: &[PathBuf],
-        resolved: &'a Resolved,
+        resolved: &'a ResolvedConflicts,
         path: Option<PathBuf>,
     ) -> Result<Merger<'a>, String> {
         let campaign_dir = path.as_deref().and_then(Path::parent);
@@ -363,7 +380,7 @@ impl<'a> Merger<'a> {
         let mut merger = Merger {
             totals,
             resolved,
-            saved: SavedRuns::of(journals.iter().filter_map(|journal| journal.parent())),
+            saved_runs: SavedRuns::of(journals.iter().filter_map(|journal| journal.parent())),
             seen: BTreeMap::new(),
             wall_ms: 0,
             output: None,
@@ -392,7 +409,7 @@ impl<'a> Merger<'a> {
                     header_index: self.totals.begin(&spec),
                     spec,
                     last_ms: 0,
-                    is_written: false,
+                    is_header_written: false,
                 };
                 self.end_section(section.replace(next));
                 Ok(())
@@ -412,7 +429,11 @@ impl<'a> Merger<'a> {
         if !self.seen.entry(identity).or_default().insert(run.seed) {
             return Ok(());
         }
-        if let Some(resolved) = self.resolved.0.get(&(identity, run.seed)) {
+        let key = RunKey {
+            identity,
+            seed: run.seed,
+        };
+        if let Some(resolved) = self.resolved.0.get(&key) {
             run = RunLine {
                 scenario: run.scenario,
                 at_ms: run.at_ms,
@@ -422,30 +443,30 @@ impl<'a> Merger<'a> {
         if let Some(failure) = &run.failure {
             let (seed, identity) = (seed_text(run.seed), format!("{identity:016x}"));
             run.failure = self
-                .saved
+                .saved_runs
                 .upgrade(failure, &seed, &identity)
                 .or(run.failure);
         }
         self.totals.add(&section.header_index, &run)?;
         section.last_ms = section.last_ms.max(run.at_ms);
-        self.write(run, section)
+        self.append_run(run, section)
     }
 
     /// Appends a run to the merged journal, if any. A section's first run also writes its header.
-    fn write(&mut self, run: RunLine, section: &mut Section) -> Result<(), String> {
+    fn append_run(&mut self, run: RunLine, section: &mut Section) -> Result<(), String> {
         let Some(path) = &self.path else {
             return Ok(());
         };
         let journal = match &mut self.output {
             None => {
-                section.is_written = true;
+                section.is_header_written = true;
                 self.output.insert(Journal::begin(path, &section.spec)?)
             }
             Some(journal) => journal,
         };
-        if !section.is_written {
+        if !section.is_header_written {
             journal.append(&Line::Charter(section.spec.clone()))?;
-            section.is_written = true;
+            section.is_header_written = true;
         }
         journal.append(&Line::Run(run))
     }

@@ -9,7 +9,9 @@ use super::run_metrics::Measures;
 use super::seeds::Item;
 use super::stop::Stop;
 use super::worker::{Request, Response, failure_of};
-use super::worker_process::{Outcome, POLL_INTERVAL, Unreported, Worker, WorkerConfig, hung};
+use super::worker_process::{
+    Outcome, POLL_INTERVAL, Worker, WorkerConfig, WorkerFailure, timeout_failure,
+};
 use std::path::PathBuf;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Mutex, PoisonError};
@@ -124,7 +126,8 @@ fn supervise(
             }
             Outcome::TimedOut => {
                 active.kill();
-                let line = line_without_report(job, started, HUNG, hung(config.watchdog));
+                let line =
+                    line_without_report(job, started, HUNG, timeout_failure(config.watchdog));
                 (line, Vec::new())
             }
             Outcome::Exited => {
@@ -183,7 +186,7 @@ pub(super) fn save_all(
             Outcome::Response(other) => {
                 return Err(format!("unexpected response from a worker: {other:?}"));
             }
-            Outcome::Exited => Some(active.diagnose_exit().1),
+            Outcome::Exited => Some(active.diagnose_exit().message),
             Outcome::TimedOut | Outcome::Stopped => {
                 active.kill();
                 Some("the run timed out".to_string())
@@ -198,7 +201,7 @@ fn line_without_report(
     job: Job,
     started: Instant,
     verdict: &str,
-    (fingerprint, message): Unreported,
+    failure: WorkerFailure,
 ) -> RunLine {
     RunLine {
         scenario: job.item.scenario,
@@ -212,6 +215,6 @@ fn line_without_report(
         rechecked: false,
         marks: Vec::new(),
         measures: Measures::default(),
-        failure: Some(failure_of(fingerprint, message)),
+        failure: Some(failure_of(failure.fingerprint, failure.message)),
     }
 }

@@ -21,6 +21,14 @@ pub(super) struct Goal {
     pub(super) for_ms: Option<u64>,
 }
 
+/// How far the campaign had progressed when this process resumed it. The reported rate excludes
+/// that work. Both fields are zero for a new campaign.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct ResumePoint {
+    pub(super) runs: u64,
+    pub(super) elapsed_ms: u64,
+}
+
 /// A rate-limited progress reporter.
 pub(super) struct Progress<'a> {
     goal: Goal,
@@ -28,14 +36,16 @@ pub(super) struct Progress<'a> {
     bar: Option<ProgressBar>,
     log: &'a mut dyn Write,
     reported_at: Instant,
-    /// The runs and milliseconds before the campaign was resumed, which are excluded from the rate.
-    before: (u64, u64),
+    resume_point: ResumePoint,
 }
 
 impl<'a> Progress<'a> {
-    /// Creates a reporter. `before` is the number of runs and the milliseconds that the campaign
-    /// had completed before it was resumed.
-    pub(super) fn new(goal: Goal, before: (u64, u64), log: &'a mut dyn Write) -> Progress<'a> {
+    /// Creates a reporter. It writes to `log` only if stderr is not a terminal.
+    pub(super) fn new(
+        goal: Goal,
+        resume_point: ResumePoint,
+        log: &'a mut dyn Write,
+    ) -> Progress<'a> {
         let bar = std::io::stderr().is_terminal().then(|| {
             let style = ProgressStyle::with_template("{bar:20} {percent:>3} %  {wide_msg}");
             let bar = ProgressBar::new(PROGRESS_MAX);
@@ -47,7 +57,7 @@ impl<'a> Progress<'a> {
             bar,
             log,
             reported_at: clock::now(),
-            before,
+            resume_point,
         }
     }
 
@@ -78,9 +88,9 @@ impl<'a> Progress<'a> {
 
     /// Returns the rate since the start or resume, in runs per 1,000 seconds.
     fn rate_milli(&self, runs: u64, elapsed_ms: u64) -> u64 {
-        let (runs_before, ms_before) = self.before;
-        let ms = elapsed_ms.saturating_sub(ms_before).max(1);
-        runs.saturating_sub(runs_before).saturating_mul(1_000_000) / ms
+        let before = self.resume_point;
+        let ms = elapsed_ms.saturating_sub(before.elapsed_ms).max(1);
+        runs.saturating_sub(before.runs).saturating_mul(1_000_000) / ms
     }
 
     /// Clears the progress bar.
@@ -166,7 +176,7 @@ mod tests {
         };
         let mut progress = Progress {
             bar: None,
-            ..Progress::new(goal, (0, 0), &mut log)
+            ..Progress::new(goal, ResumePoint::default(), &mut log)
         };
         progress.report(&Totals::default(), 10);
         progress.reported_at -= LINE_EVERY;

@@ -93,7 +93,7 @@ impl Campaign {
             done,
             totals,
             header_index,
-            before_ms: last_ms,
+            resumed_at_ms: last_ms,
             started: clock::now(),
         };
         Ok((resumed, damaged))

@@ -4,7 +4,7 @@
 
 use super::stop::Stop;
 use super::worker::{Request, Response};
-use super::worker_process::{Outcome, Unreported, Worker, WorkerConfig, hung};
+use super::worker_process::{Outcome, Worker, WorkerConfig, WorkerFailure, timeout_failure};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 use zabsim_format::format::Scenario;
@@ -32,7 +32,7 @@ pub struct ShrinkRuns<'a> {
     /// fails.
     workers: Vec<Mutex<Option<Slot>>>,
     /// The error from starting a worker, if that failed.
-    broken: OnceLock<String>,
+    spawn_error: OnceLock<String>,
 }
 
 /// A worker and the TOML of the candidate that it last received.
@@ -60,7 +60,7 @@ impl<'a> ShrinkRuns<'a> {
             config,
             stop,
             deadline,
-            broken: OnceLock::new(),
+            spawn_error: OnceLock::new(),
         }
     }
 
@@ -80,7 +80,7 @@ impl<'a> ShrinkRuns<'a> {
 
     /// Returns the error if a worker could not be started.
     pub fn broken(&self) -> Option<&str> {
-        self.broken.get().map(String::as_str)
+        self.spawn_error.get().map(String::as_str)
     }
 
     fn lock_slot(&self, worker: usize) -> MutexGuard<'_, Option<Slot>> {
@@ -110,7 +110,7 @@ impl Runner for ShrinkRuns<'_> {
                     candidate: String::new(),
                 },
                 Err(reason) => {
-                    let _ = self.broken.set(reason);
+                    let _ = self.spawn_error.set(reason);
                     return Attempt::NoRun;
                 }
             },
@@ -123,7 +123,9 @@ impl Runner for ShrinkRuns<'_> {
         let watchdog = self.config.watchdog;
         let limit = match target {
             _ if candidate.plan.ensemble.foreign.is_some() => REAL_SERVER_WATCHDOG,
-            Some(target) if *target == hung(watchdog).0 => watchdog.min(HANG_WATCHDOG),
+            Some(target) if *target == timeout_failure(watchdog).fingerprint => {
+                watchdog.min(HANG_WATCHDOG)
+            }
             _ => watchdog,
         };
         let request = Request::Try {
@@ -137,7 +139,7 @@ impl Runner for ShrinkRuns<'_> {
             }
             Outcome::TimedOut => {
                 active.worker.kill();
-                to_attempt(candidate, hung(limit), target)
+                to_attempt(candidate, timeout_failure(limit), target)
             }
             Outcome::Exited => {
                 let exit = active.worker.diagnose_exit();
@@ -157,7 +159,7 @@ impl Runner for ShrinkRuns<'_> {
         let is_late = self
             .deadline
             .is_some_and(|deadline| clock::now() >= deadline);
-        is_late || self.stop.is_set() || self.broken.get().is_some()
+        is_late || self.stop.is_set() || self.spawn_error.get().is_some()
     }
 }
 
@@ -167,19 +169,23 @@ impl Runner for ShrinkRuns<'_> {
 /// as the time of the violation.
 fn to_attempt(
     candidate: &Scenario,
-    (identity, message): Unreported,
+    failure: WorkerFailure,
     target: Option<&Fingerprint>,
 ) -> Attempt {
-    if target.is_some_and(|target| *target != identity) {
+    let WorkerFailure {
+        fingerprint,
+        message,
+    } = failure;
+    if target.is_some_and(|target| *target != fingerprint) {
         return Attempt::Otherwise(None);
     }
     Attempt::Shows(Box::new(FailingRun {
         violation: Violation {
-            check: identity.check.clone(),
+            check: fingerprint.check.clone(),
             at_ms: candidate.plan.safety_us / 1_000,
             message,
         },
-        fingerprint: identity,
+        fingerprint,
         history: Vec::new(),
     }))
 }

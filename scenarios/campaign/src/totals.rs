@@ -9,6 +9,7 @@ use super::MINIMAL;
 use super::files::is_saved;
 use super::header_index::HeaderIndex;
 use super::journal::{FailureLine, RunLine};
+use super::merge::upgrade::IDENTITY_DIGITS;
 use super::run_metrics::Measures;
 use super::spec::CampaignSpec;
 use super::subject_marks::is_subject_mark;
@@ -27,7 +28,7 @@ use zabsim_types::campaign::{
 };
 
 /// Two coverage marks that one run reached, sorted by name. A single mark is paired with itself.
-type Pair = (Arc<str>, Arc<str>);
+type MarkPair = (Arc<str>, Arc<str>);
 
 /// The aggregate of a set of runs.
 #[derive(Clone, Debug, Default)]
@@ -45,11 +46,11 @@ pub struct Totals {
     /// How often each coverage mark was reached.
     marks: BTreeMap<Arc<str>, u64>,
     /// The pairs of distinct marks that some run reached together.
-    pairs: BTreeSet<Pair>,
+    pairs: BTreeSet<MarkPair>,
     /// The pairs of marks that the corpus already covered before the campaign.
-    known_pairs: BTreeSet<Pair>,
+    known_pairs: BTreeSet<MarkPair>,
     /// For each new pair, the run to add to the corpus. Empty without a corpus.
-    corpus_runs: BTreeMap<Pair, Arc<CorpusRun>>,
+    corpus_runs: BTreeMap<MarkPair, Arc<CorpusRun>>,
     /// The campaign's directory, which contains the snapshot of its corpus.
     campaign_dir: PathBuf,
     events: u64,
@@ -66,8 +67,8 @@ pub struct Totals {
 #[derive(Clone, Copy, Debug)]
 struct ScenarioTotals {
     runs: u64,
-    first: u64,
-    last: u64,
+    lowest_seed: u64,
+    highest_seed: u64,
 }
 
 /// The aggregate of the runs that failed with one fingerprint.
@@ -78,8 +79,15 @@ struct FailureTotals {
     /// The verdict of the first run that was added.
     verdict: String,
     runs: u64,
-    /// The example runs, each with its message and verdict. The first one represents the failure.
-    seeds: BTreeMap<FailedRun, (String, String)>,
+    /// The example runs, smallest first. The first one represents the failure.
+    examples: BTreeMap<FailedRun, ExampleResult>,
+}
+
+/// How an example run failed. Runs with the same fingerprint can differ in both fields.
+#[derive(Clone, Debug)]
+struct ExampleResult {
+    message: String,
+    verdict: String,
 }
 
 /// A failed run to save.
@@ -134,8 +142,8 @@ impl Totals {
         }
     }
 
-    /// Returns the *discoveries*, which are the runs to add to the corpus: for each new pair of
-    /// marks, the passing run with the fewest events.
+    /// Returns the runs to add to the corpus. For each new pair of marks, that is the passing run
+    /// with the fewest events.
     pub fn discoveries(&self) -> BTreeSet<Arc<CorpusRun>> {
         self.corpus_runs.values().cloned().collect()
     }
@@ -168,15 +176,18 @@ impl Totals {
         self.events += line.events;
         self.virtual_ms += line.virtual_ms;
         let injected = &header_index.injected_bugs[line.scenario];
-        let subject = (scenario.clone(), injected.clone());
-        let seen = self.scenarios.entry(subject).or_insert(ScenarioTotals {
-            runs: 0,
-            first: line.seed,
-            last: line.seed,
-        });
+        let scenario_key = (scenario.clone(), injected.clone());
+        let seen = self
+            .scenarios
+            .entry(scenario_key)
+            .or_insert(ScenarioTotals {
+                runs: 0,
+                lowest_seed: line.seed,
+                highest_seed: line.seed,
+            });
         seen.runs += 1;
-        seen.first = seen.first.min(line.seed);
-        seen.last = seen.last.max(line.seed);
+        seen.lowest_seed = seen.lowest_seed.min(line.seed);
+        seen.highest_seed = seen.highest_seed.max(line.seed);
         self.add_measures(line);
         let identity = &header_index.identities[line.scenario];
         let describe = || header_index.describe(line, &self.campaign_dir);
@@ -253,7 +264,7 @@ impl Totals {
             *self.marks.entry((*mark).clone()).or_default() += count;
         }
         let reached: Vec<Arc<str>> = reached.into_iter().map(|(mark, _)| mark.clone()).collect();
-        let is_single = |pair: &Pair| pair.0 == pair.1;
+        let is_single = |pair: &MarkPair| pair.0 == pair.1;
         for pair in pairs(&reached).filter(|pair| !is_single(pair)) {
             self.pairs.insert(pair);
         }
@@ -261,19 +272,19 @@ impl Totals {
             && line.failure.is_none()
             && header_index.is_fully_generated[line.scenario]
         {
-            let first = Arc::new(CorpusRun {
+            let candidate = Arc::new(CorpusRun {
                 events: line.events,
                 scenario: header_index.scenarios[line.scenario].clone(),
                 seed: line.seed,
                 reached,
             });
-            for pair in pairs(&first.reached).filter(|pair| !self.known_pairs.contains(pair)) {
+            for pair in pairs(&candidate.reached).filter(|pair| !self.known_pairs.contains(pair)) {
                 let kept = self
                     .corpus_runs
                     .entry(pair)
-                    .or_insert_with(|| first.clone());
-                if first < *kept {
-                    *kept = first.clone();
+                    .or_insert_with(|| candidate.clone());
+                if candidate < *kept {
+                    *kept = candidate.clone();
                 }
             }
         }
@@ -290,16 +301,19 @@ impl Totals {
                 line: failure.clone(),
                 verdict: line.verdict.clone(),
                 runs: 0,
-                seeds: BTreeMap::new(),
+                examples: BTreeMap::new(),
             });
         failure_totals.runs += 1;
-        let details = (failure.message.clone(), line.verdict.clone());
-        failure_totals.seeds.insert(run, details);
+        let result = ExampleResult {
+            message: failure.message.clone(),
+            verdict: line.verdict.clone(),
+        };
+        failure_totals.examples.insert(run, result);
         // Keep each scenario's smallest run too, because reports use the examples to determine
         // which scenarios failed. `retain` visits the runs in ascending order.
         let mut scenarios = BTreeSet::new();
         let mut rank = 0;
-        failure_totals.seeds.retain(|run, _| {
+        failure_totals.examples.retain(|run, _| {
             rank += 1;
             let is_smallest_of_scenario = scenarios.insert(run.scenario.clone());
             is_smallest_of_scenario || rank <= SEEDS_KEPT
@@ -337,7 +351,8 @@ impl Totals {
         let failures = self.failures.iter();
         failures
             .filter_map(|(fingerprint, failure_totals)| {
-                let (run, (message, verdict)) = failure_totals.seeds.first_key_value()?;
+                let (run, ExampleResult { message, verdict }) =
+                    failure_totals.examples.first_key_value()?;
                 let abort_reason = (run.events == 0).then(|| {
                     format!(
                         "{} ({verdict}): {message}\nReproduce: {}",
@@ -363,8 +378,8 @@ impl Totals {
             name: name.clone(),
             planted: injected.clone(),
             runs: seen.runs,
-            first: seed_text(seen.first),
-            last: seed_text(seen.last),
+            first: seed_text(seen.lowest_seed),
+            last: seed_text(seen.highest_seed),
         });
         let failures = self.failures.values();
         let mut failures: Vec<Failure> = failures
@@ -407,7 +422,7 @@ impl Totals {
 }
 
 /// Every pair of these marks, and each mark with itself.
-fn pairs(reached: &[Arc<str>]) -> impl Iterator<Item = Pair> {
+fn pairs(reached: &[Arc<str>]) -> impl Iterator<Item = MarkPair> {
     reached.iter().enumerate().flat_map(|(at, one)| {
         reached[at..].iter().map(move |other| match one < other {
             true => (one.clone(), other.clone()),
@@ -419,16 +434,20 @@ fn pairs(reached: &[Arc<str>]) -> impl Iterator<Item = Pair> {
 /// Returns the relative directory of a saved run. It includes [`CampaignSpec::identity`] because
 /// the same seed gives a different run with another scenario or build.
 fn saved_run_dir(fingerprint: &str, run: &FailedRun) -> String {
-    format!("failures/{fingerprint}-{}-{}", run.seed, &run.of[..8])
+    format!(
+        "failures/{fingerprint}-{}-{}",
+        run.seed,
+        &run.of[..IDENTITY_DIGITS]
+    )
 }
 
 impl FailureTotals {
     /// Builds the summary's entry for this failure. It refers to the saved run and the shrunk
     /// scenario only if they exist in `campaign_dir`.
     fn summarize(&self, campaign_dir: &Path) -> Failure {
-        let first = self.seeds.first_key_value();
+        let first = self.examples.first_key_value();
         let (message, verdict) = match first {
-            Some((_, (message, verdict))) => (message.clone(), verdict.clone()),
+            Some((_, result)) => (result.message.clone(), result.verdict.clone()),
             None => (self.line.message.clone(), self.verdict.clone()),
         };
         let saved = first.map(|(run, _)| saved_run_dir(&self.line.fingerprint, run));
@@ -441,7 +460,7 @@ impl FailureTotals {
             phase: self.line.phase.clone(),
             verdict,
             runs: self.runs,
-            seeds: self.seeds.keys().cloned().collect(),
+            seeds: self.examples.keys().cloned().collect(),
             message,
             saved: saved.filter(|dir| is_saved(&campaign_dir.join(dir))),
             is_minimal: minimal

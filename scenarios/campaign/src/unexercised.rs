@@ -1,5 +1,5 @@
-//! Finds the subjects of a scenario (faults, operations, holds, claims) that no run of a campaign
-//! exercised, and reports each as a failure.
+//! Reports a failure for each subject that no run of a campaign exercised. A *subject* is a part of
+//! a scenario, such as a fault, an operation or a claim.
 //!
 //! A run's journal line lists the subjects that the run missed as marks named `not-exercised-N`,
 //! where N is the index in [`Subject::all`]. Because the journal stores this information, it

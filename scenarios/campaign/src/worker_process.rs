@@ -58,19 +58,26 @@ pub(super) struct WorkerConfig {
     pub(super) test_failures: Vec<TestFailure>,
 }
 
-/// The fingerprint and message of a run that hung or aborted, and so has no report.
-pub(super) type Unreported = (Fingerprint, String);
+/// The failure of a run that hung or aborted its worker. Such a run has no report.
+pub(super) struct WorkerFailure {
+    pub(super) fingerprint: Fingerprint,
+    pub(super) message: String,
+}
 
 /// Describes a run that exceeded the `watchdog` limit.
-pub(super) fn hung(watchdog: Duration) -> Unreported {
+pub(super) fn timeout_failure(watchdog: Duration) -> WorkerFailure {
     let message = format!(
         "the run did not finish within {} of wall-clock time, so its worker was killed",
         duration_text(watchdog.as_micros() as u64)
     );
-    (
-        Fingerprint::of_cause("watchdog", &Cause::new("timeout"), EnsemblePhase::Unknown),
+    WorkerFailure {
+        fingerprint: Fingerprint::of_cause(
+            "watchdog",
+            &Cause::new("timeout"),
+            EnsemblePhase::Unknown,
+        ),
         message,
-    )
+    }
 }
 
 /// Returns the path of the running executable. `/proc/self/exe` stays valid even if a rebuild
@@ -187,7 +194,10 @@ impl Worker {
                  expected {COMMIT}\n\
                  hint: restore the original build, then pass --resume"
             )),
-            Outcome::Exited => Err(format!("cannot start a worker: {}", self.diagnose_exit().1)),
+            Outcome::Exited => Err(format!(
+                "cannot start a worker: {}",
+                self.diagnose_exit().message
+            )),
             _ => {
                 self.kill();
                 Err("cannot start a worker: it does not respond".to_string())
@@ -221,7 +231,7 @@ impl Worker {
 
     fn receive(&mut self, limit: Duration, stop: Option<&Stop>) -> Outcome {
         let started = clock::now();
-        let mut cpu_wait = CpuWait::since_now(self.process.id());
+        let mut cpu_wait = CpuWait::start(self.process.id());
         let mut stop_seen_at: Option<Instant> = None;
         loop {
             match self.responses.recv_timeout(POLL_INTERVAL) {
@@ -271,7 +281,7 @@ impl Worker {
     }
 
     /// Determines why the worker exited, from its exit status and stderr.
-    pub(super) fn diagnose_exit(&mut self) -> Unreported {
+    pub(super) fn diagnose_exit(&mut self) -> WorkerFailure {
         self.requests = None;
         let status = self.process.wait();
         if let Some(stderr_reader) = self.stderr_reader.take() {
@@ -282,11 +292,11 @@ impl Worker {
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
         let text = without_thread_ids(String::from_utf8_lossy(&text).trim());
-        let cause = match &status {
+        let status_text = match &status {
             Ok(status) => describe_status(*status),
             Err(error) => format!("unknown status: {error}"),
         };
-        let found = if text.contains("has overflowed its stack") {
+        let cause = if text.contains("has overflowed its stack") {
             Cause::new("stack-overflow")
         } else if text.contains("memory allocation of") {
             Cause::new("out-of-memory")
@@ -294,13 +304,13 @@ impl Worker {
             exit_cause(status.ok())
         };
         let message = match text.as_str() {
-            "" => format!("the worker crashed ({cause}) without any output"),
-            text => format!("the worker crashed ({cause}); stderr: {text}"),
+            "" => format!("the worker crashed ({status_text}) without any output"),
+            text => format!("the worker crashed ({status_text}); stderr: {text}"),
         };
-        (
-            Fingerprint::of_cause("process", &found, EnsemblePhase::Unknown),
+        WorkerFailure {
+            fingerprint: Fingerprint::of_cause("process", &cause, EnsemblePhase::Unknown),
             message,
-        )
+        }
     }
 }
 

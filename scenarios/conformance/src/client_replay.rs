@@ -1,5 +1,5 @@
-//! Replays a conformance case (requests and responses recorded from a real server) in the
-//! simulator, through the client library.
+//! Replays a conformance case in the simulator, through the client library. A *case* is a sequence
+//! of requests and responses that was recorded from a real server.
 //!
 //! Each connection of the case is a separate client. A `drop` step partitions the client from the
 //! servers. A step that resumes the session heals the partition and reconnects.

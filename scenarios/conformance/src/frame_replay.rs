@@ -1,11 +1,13 @@
-//! Replays a conformance case (requests and responses recorded from a real server) frame by frame.
-//! This is needed for behavior that no client library produces: arbitrary `setWatches` requests,
-//! resuming a session with a wrong password or on two connections, a client that stops pinging, or
-//! restarting all servers.
+//! Replays a conformance case frame by frame. A *case* is a sequence of requests and responses that
+//! was recorded from a real server.
+//!
+//! Raw frames are needed for behavior that no client library produces: arbitrary `setWatches`
+//! requests, resuming a session with a wrong password or on two connections, a client that stops
+//! pinging, or restarting all servers.
 //!
 //! As in the recording, a connection's watches and identities end with that connection.
 
-use super::transport::{Connection, PING, Transport};
+use super::transport::{Connection, PING_XID, Transport};
 use super::{Attempt, SETTLE, TIMEOUT_MS};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -24,7 +26,7 @@ pub(super) const TICK: Duration = Duration::from_millis(250);
 /// The interval between pings during a sleep step.
 const PING_EVERY: Duration = Duration::from_millis(100);
 /// The pause between connection attempts while a server is not serving yet.
-const RETRY: Duration = Duration::from_millis(20);
+const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 /// The maximum number of connection attempts, far more than an election after a restart needs.
 const ATTEMPTS_MAX: u32 = 500;
 
@@ -66,7 +68,7 @@ impl<L: Connection> Conn<L> {
     /// Sends a request and returns the xid that its reply will have.
     fn send_request(&mut self, now: Time, comparison: &Comparison, request: &Request) -> i32 {
         let (xid, frame) = match request {
-            Request::Ping => (PING, ClientFrame::Ping),
+            Request::Ping => (PING_XID, ClientFrame::Ping),
             Request::SetWatches(set) => {
                 let frame = ClientFrame::SetWatches {
                     relative: map_zxid(comparison, set.relative.0),
@@ -76,11 +78,11 @@ impl<L: Connection> Conn<L> {
                     persistent: set.persistent.clone(),
                     recursive: set.recursive.clone(),
                 };
-                (SET_WATCHES, frame)
+                (SET_WATCHES_XID, frame)
             }
             Request::Op(op) => {
                 let xid = match op {
-                    Op::AddAuth { .. } => AUTH,
+                    Op::AddAuth { .. } => AUTH_XID,
                     _ => {
                         self.xid += 1;
                         self.xid
@@ -109,8 +111,8 @@ impl<L: Connection> Conn<L> {
                 self.events.push((zxid, event));
                 None
             }
-            ServerFrame::Pong { zxid } => Some(Response::new(PING, zxid, None)),
-            ServerFrame::WatchesSet { zxid } => Some(Response::new(SET_WATCHES, zxid, None)),
+            ServerFrame::Pong { zxid } => Some(Response::new(PING_XID, zxid, None)),
+            ServerFrame::WatchesSet { zxid } => Some(Response::new(SET_WATCHES_XID, zxid, None)),
             ServerFrame::Reply { xid, zxid, result } => {
                 Some(Response::new(xid.0, zxid, Some(result)))
             }
@@ -173,10 +175,10 @@ fn map_zxid(comparison: &Comparison, recorded: u64) -> Zxid {
     comparison.zxid_for(recorded).unwrap_or(Zxid(recorded))
 }
 
-/// The fixed xid of `auth` requests. See also [`PING`].
-const AUTH: i32 = -4;
+/// The fixed xid of `auth` requests. See also [`PING_XID`].
+const AUTH_XID: i32 = -4;
 /// The fixed xid of `setWatches` requests.
-const SET_WATCHES: i32 = -8;
+const SET_WATCHES_XID: i32 = -8;
 
 impl<P: Transport> Replay<P> {
     /// Starts a replay that compares zxids by their relative order.
@@ -308,7 +310,7 @@ impl<P: Transport> Replay<P> {
                     ));
                 }
             }
-            self.ensemble.sleep(RETRY).await;
+            self.ensemble.sleep(RETRY_INTERVAL).await;
         };
         let conn = Conn {
             wire: Some(wire),

@@ -1,6 +1,6 @@
 //! Replays conformance cases against a simulated three-server ensemble or against external servers.
-//! A *case* is a sequence of steps (requests, connections and sleeps) with the responses that a
-//! real ZooKeeper server gave.
+//! A *case* is a sequence of steps with the responses that a real ZooKeeper server gave. A *step*
+//! is an action such as a request, a connection attempt or a sleep.
 //!
 //! Every reply and notification is compared with the recording, including their order. Zxids are
 //! compared by their relative order rather than their values, and times are ignored.

@@ -1,5 +1,5 @@
-//! Replays conformance cases (requests and responses recorded from a real server) against real or
-//! ZooKeeper-compatible servers, in real time.
+//! Replays conformance cases against real or ZooKeeper-compatible servers, in real time. A *case*
+//! is a sequence of requests and responses that was recorded from a real server.
 //!
 //! Each case was recorded on fresh servers, whereas the servers under test are only emptied between
 //! cases. The counters in the root node's `Stat` still include the changes of earlier cases. A case
@@ -23,17 +23,17 @@ use zabsim_types::{
 
 /// The number of attempts to reproduce the outcome of a race. It is low because each attempt takes
 /// real time.
-const ATTEMPTS: u32 = 8;
-const _: () = assert!(ATTEMPTS <= RACES_MAX);
+const RACE_ATTEMPTS: u32 = 8;
+const _: () = assert!(RACE_ATTEMPTS <= RACES_MAX);
 
 /// How long to wait for a server to grant a session.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The pause between two connection attempts.
-const RETRY: Duration = Duration::from_millis(100);
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The credentials of the recorded servers' super user, who may read and delete every node.
-const SUPER: &str = "super:test";
+const SUPER_USER_CREDENTIALS: &str = "super:test";
 
 /// The result of replaying a case on real servers.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -199,7 +199,7 @@ impl RealServers {
         // when to delete an empty container.
         let is_racy = case.racy || creates_node(case, |mode| mode == CreateMode::Container);
         let mut first = None;
-        for number in 0..if is_racy { ATTEMPTS } else { 1 } {
+        for number in 0..if is_racy { RACE_ATTEMPTS } else { 1 } {
             match must_reset {
                 true => self.run_reset_command()?,
                 false => {
@@ -326,7 +326,7 @@ impl AdminSession<'_> {
             socket.send(ClientFrame::Connect(connect.clone()));
             if let Some(ServerFrame::Connected(_)) = socket.wait() {
                 let mut admin = AdminSession { socket, xid: 0 };
-                let (scheme, auth) = ("digest".into(), SUPER.into());
+                let (scheme, auth) = ("digest".into(), SUPER_USER_CREDENTIALS.into());
                 // Ignore a failed authentication. If a later request needs the super user's rights,
                 // that request reports the error.
                 let _ = admin.call(Op::AddAuth { scheme, auth });
@@ -335,7 +335,7 @@ impl AdminSession<'_> {
             if began.elapsed() > TIMEOUT {
                 break;
             }
-            std::thread::sleep(RETRY);
+            std::thread::sleep(RETRY_INTERVAL);
         }
         let after = match servers.last_case.borrow().as_str() {
             "" => String::new(),

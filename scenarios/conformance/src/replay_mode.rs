@@ -1,5 +1,5 @@
-//! Decides whether the client library can replay a conformance case (requests and responses
-//! recorded from a real server), or whether the case needs raw frames.
+//! Decides whether the client library can replay a conformance case, or whether the case needs raw
+//! frames. A *case* is a sequence of requests and responses that was recorded from a real server.
 
 use zabsim_model::Settings;
 use zabsim_model::conformance::{Action, Case, Request, Resume, Step};

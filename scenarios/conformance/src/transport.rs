@@ -7,7 +7,7 @@ use zabsim_simulator::{RawConnection, Sim};
 use zabsim_types::{ClientFrame, ServerFrame, Time, Xid};
 
 /// The fixed xid of pings.
-pub(super) const PING: i32 = -2;
+pub(super) const PING_XID: i32 = -2;
 
 /// An ensemble that a case opens its connections to.
 pub(super) trait Transport {
@@ -77,7 +77,7 @@ impl Connection for RawConnection {
     /// ping to the server.
     fn send_unreadable(&self, _: Xid, _: &Unreadable) -> Xid {
         RawConnection::send(self, ClientFrame::Ping);
-        Xid(PING)
+        Xid(PING_XID)
     }
 
     async fn next(&self) -> Option<ServerFrame> {

@@ -73,7 +73,7 @@ impl Directory {
         let is_compressed_log = |path: &&PathBuf| {
             let plain = path.with_extension("");
             path.extension().is_some_and(|it| it == "gz")
-                && named(&plain, "log").is_some()
+                && parse_file_name(&plain, "log").is_some()
                 && !paths.contains(&plain)
         };
         if let Some(path) = paths.iter().find(is_compressed_log) {
@@ -81,7 +81,9 @@ impl Directory {
         }
         for (prefix, known) in [("log", &mut self.logs), ("snapshot", &mut self.snapshots)] {
             let files = paths.iter().filter(|path| path.is_file());
-            let mut files: Vec<_> = files.filter_map(|path| named(path, prefix)).collect();
+            let mut files: Vec<_> = files
+                .filter_map(|path| parse_file_name(path, prefix))
+                .collect();
             if files.is_empty() {
                 continue;
             }
@@ -104,9 +106,9 @@ impl Directory {
             zxid,
             path: path.to_owned(),
         };
-        if let Some(file) = named(path, "snapshot") {
+        if let Some(file) = parse_file_name(path, "snapshot") {
             self.snapshots.push(file);
-        } else if let Some(file) = named(path, "log") {
+        } else if let Some(file) = parse_file_name(path, "log") {
             self.logs.push(file);
         } else if head.starts_with(&log::MAGIC) {
             self.logs.push(renamed());
@@ -150,7 +152,7 @@ fn head(path: &Path) -> Vec<u8> {
 }
 
 /// Parses a name such as `log.100000001` or `snapshot.1f.gz`.
-fn named(path: &Path, prefix: &str) -> Option<DataFile> {
+fn parse_file_name(path: &Path, prefix: &str) -> Option<DataFile> {
     let name = path.file_name()?.to_str()?.strip_prefix(prefix)?;
     let mut number = name.strip_prefix('.')?;
     if prefix == "snapshot" {

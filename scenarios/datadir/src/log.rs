@@ -52,7 +52,7 @@ impl<'a> Records<'a> {
     fn skip_damage(&mut self) {
         self.at += 1;
         while self.at < self.end {
-            if let Ok((checksum, body)) = frame(&self.bytes[self.at..]) {
+            if let Ok((checksum, body)) = split_record(&self.bytes[self.at..]) {
                 if !self.charge(body.len()) {
                     break;
                 }
@@ -94,10 +94,10 @@ impl Iterator for Records<'_> {
                 Ok((at as u64, txn))
             }
             Err(reason) => {
-                let checked = frame(&self.bytes[at..]).map_or(0, |(_, body)| body.len());
+                let checked = split_record(&self.bytes[at..]).map_or(0, |(_, body)| body.len());
                 self.charge(checked);
                 // A crash during a write leaves a record that ends in the preallocated zeros.
-                let is_torn = declared_end(&self.bytes[at..]) > self.end - at;
+                let is_torn = declared_size(&self.bytes[at..]) > self.end - at;
                 self.skip_damage();
                 match is_torn && self.at >= self.end {
                     true => Err(Damage::new(at, "truncated last record")),
@@ -109,15 +109,15 @@ impl Iterator for Records<'_> {
 }
 
 /// The size that the record at the start of `bytes` claims to have, in bytes.
-pub(crate) fn declared_end(bytes: &[u8]) -> usize {
+pub(crate) fn declared_size(bytes: &[u8]) -> usize {
     let length = bytes.get(8..).and_then(<[u8]>::first_chunk);
     let length = length.map_or(0, |length| u32::from_be_bytes(*length) as usize);
     length.saturating_add(PREFIX_BYTES + 1)
 }
 
 /// Returns the checksum and the transaction's bytes of the record at the start of `bytes`.
-fn frame(bytes: &[u8]) -> Result<(u32, &[u8]), &'static str> {
-    let end = declared_end(bytes);
+fn split_record(bytes: &[u8]) -> Result<(u32, &[u8]), &'static str> {
+    let end = declared_size(bytes);
     let record = bytes.get(..end).ok_or("record with an invalid length")?;
     let checksum = record.first_chunk().map(|it| u64::from_be_bytes(*it));
     let checksum = checksum.and_then(|checksum| u32::try_from(checksum).ok());
@@ -131,7 +131,7 @@ fn frame(bytes: &[u8]) -> Result<(u32, &[u8]), &'static str> {
 
 /// Decodes the record at the start of `bytes`, and also returns its size in bytes.
 pub(crate) fn read_record(bytes: &[u8]) -> Result<(Txn, usize), String> {
-    let (checksum, body) = frame(bytes)?;
+    let (checksum, body) = split_record(bytes)?;
     if checksum != adler2::adler32_slice(body) {
         return Err("checksum mismatch in the record".to_owned());
     }

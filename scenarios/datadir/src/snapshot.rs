@@ -1,8 +1,10 @@
 //! Parses snapshot files.
 //!
-//! A snapshot contains a header, the sessions, a table of ACLs, the nodes with parents first, and a
-//! seal: an Adler-32 checksum of everything before it, and the string `/`. Since 3.6 a digest of
-//! the tree may follow, and since 3.9 the last zxid. Each has its own seal.
+//! A snapshot contains a header, the sessions, a table of ACLs, the nodes and a seal. Parents
+//! precede their children. Since 3.6 a digest of the tree may follow, and since 3.9 the last zxid.
+//! Each of these two has its own seal.
+//!
+//! A *seal* is an Adler-32 checksum of all preceding bytes, followed by the string `/`.
 
 use crate::jute::{self, FileFields};
 use crate::{Damage, compression};

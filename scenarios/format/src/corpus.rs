@@ -10,10 +10,10 @@
 //! to known behavior. The others mutate a corpus entry. Either way, the result is a concrete
 //! scenario before the run starts.
 //!
-//! A campaign (a series of runs with many seeds) copies the corpus into its directory, and records
-//! the corpus's hash in its journal. At the end, for each pair of marks that was newly reached
-//! together, the campaign adds the run with the fewest events. That choice depends only on the set
-//! of runs, so sharding, order and `--resume` do not affect it.
+//! A campaign is a series of runs with many seeds. It copies the corpus into its directory, and
+//! records the corpus's hash in its journal. At the end, for each pair of marks that was newly
+//! reached together, the campaign adds the run with the fewest events. That choice depends only on
+//! the set of runs, so sharding, order and `--resume` do not affect it.
 
 use super::format::{BYTES_MAX, Expect, Scenario};
 use super::library::{has_extension, read_bounded};
@@ -153,7 +153,7 @@ impl Corpus {
         let base = *stream.pick(&all);
         let from = mutation::begin(base, scenario);
         let changes = 1 + stream.below(MUTATIONS_MAX);
-        let mutated = mutation::change(from, &all, changes, &mut stream);
+        let mutated = mutation::mutate(from, &all, changes, &mut stream);
         mutation::finish(mutated, scenario, seed)
     }
 }

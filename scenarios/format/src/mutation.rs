@@ -1,8 +1,10 @@
-//! Derives a new scenario by mutating a corpus entry (a stored scenario that reached rare coverage)
-//! or a situation (a hand-written starting point). The result runs in place of a fully generated
-//! scenario.
+//! Derives a new scenario by mutating a corpus entry or a situation. The result runs in place of a
+//! fully generated scenario.
 //!
-//! Call `begin`, `change` and `finish`, in that order.
+//! A *corpus entry* is a stored scenario that reached rare coverage. A *situation* is a
+//! hand-written starting point.
+//!
+//! Call `begin`, `mutate` and `finish`, in that order.
 
 use super::edit::hosts::rename_hosts;
 use super::edit::remove::without_faults;
@@ -29,18 +31,18 @@ pub(super) fn begin(base: &Scenario, scenario: &Scenario) -> Scenario {
     out
 }
 
-/// Applies `changes` random mutations to `out`. Each mutation removes faults, changes a fault's
-/// timing, adds new faults, copies faults from one of the scenarios in `all`, or regenerates the
+/// Applies `count` random mutations to `out`. Each mutation removes faults, changes a fault's
+/// timing, adds new faults, copies faults from one of the scenarios in `donors`, or regenerates the
 /// environment or limits.
-pub(super) fn change(
+pub(super) fn mutate(
     mut out: Scenario,
-    all: &[&Scenario],
-    changes: u64,
+    donors: &[&Scenario],
+    count: u64,
     stream: &mut Stream,
 ) -> Scenario {
-    for number in 0..changes {
+    for number in 0..count {
         let mut changed = out.clone();
-        mutate_once(&mut changed, all, number, stream);
+        mutate_once(&mut changed, donors, number, stream);
         // Discard a mutation that makes the scenario invalid.
         if changed.plan.faults.len() <= FAULTS_MAX
             && zabsim_simulator::validate(&changed.plan).is_ok()
@@ -69,7 +71,7 @@ pub(super) fn finish(mut out: Scenario, scenario: &Scenario, seed: u64) -> Scena
 }
 
 /// Applies one random mutation. `number` identifies it in the labels of any added faults.
-fn mutate_once(out: &mut Scenario, all: &[&Scenario], number: u64, stream: &mut Stream) {
+fn mutate_once(out: &mut Scenario, donors: &[&Scenario], number: u64, stream: &mut Stream) {
     let tick_us = u64::from(out.plan.ensemble.tick_ms) * 1_000;
     let faults = out.plan.faults.len() as u64;
     match stream.below(9) {
@@ -94,7 +96,7 @@ fn mutate_once(out: &mut Scenario, all: &[&Scenario], number: u64, stream: &mut 
             copy_faults(out, &generated, number, stream);
         }
         6 => {
-            let other = stream.pick(all).plan.faults.clone();
+            let other = stream.pick(donors).plan.faults.clone();
             copy_faults(out, &other, number, stream);
         }
         7 => random::regenerate_environment(out, stream),

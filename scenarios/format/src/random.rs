@@ -32,12 +32,12 @@ pub(super) fn generate_scenario(scenario: &Scenario, seed: u64) -> Scenario {
     let clients = 1 + stream.below(6) as u32;
     let session_timeout_ms = ensemble.tick_ms * stream.range((5, 20)) as u32;
     // `leave_broken` keeps some servers down after the fault period, and chooses them from the
-    // initial configuration. With joiners (servers that are added later), the configuration may
-    // have changed by then, so the two are never combined.
+    // initial configuration. A *joiner* is a server that is added later, which changes the
+    // configuration. `leave_broken` is therefore never combined with joiners.
     let leave_broken = stream.per_mille(150) && ensemble.joiners == 0;
-    let some = |_: &u32| stream.per_mille(500);
+    let is_read_only = |_: &u32| stream.per_mille(500);
     let read_only_clients = match ensemble.read_only_mode {
-        true => (1..=clients).filter(some).collect(),
+        true => (1..=clients).filter(is_read_only).collect(),
         false => Vec::new(),
     };
     let mut workloads = sample_workloads(&mut part(streams::SWARM_WORKLOADS), clients, tick_us);
@@ -81,14 +81,14 @@ pub(super) fn generate_scenario(scenario: &Scenario, seed: u64) -> Scenario {
 }
 
 /// Samples a value from `(weight, value)` pairs.
-fn sample_weighted(stream: &mut Stream, of: &[(u64, u32)]) -> u32 {
-    let all = of.iter().map(|(weight, _)| weight).sum();
-    let mut at = stream.below(all);
-    for (weight, number) in of {
-        if at < *weight {
-            return *number;
+fn sample_weighted(stream: &mut Stream, choices: &[(u64, u32)]) -> u32 {
+    let total_weight = choices.iter().map(|(weight, _)| weight).sum();
+    let mut point = stream.below(total_weight);
+    for (weight, value) in choices {
+        if point < *weight {
+            return *value;
         }
-        at -= weight;
+        point -= weight;
     }
     unreachable!("a number below the sum of the weights")
 }
@@ -218,22 +218,22 @@ impl OpGenerator {
             format!("server.{server}=s{server}:2888:3888:{role};2181")
         };
         let stream = &mut self.stream;
-        let any = |stream: &mut Stream| 1 + stream.below(u64::from(all)) as u32;
+        let any_server = |stream: &mut Stream| 1 + stream.below(u64::from(all)) as u32;
         // Prefer a server that is not a member yet.
-        let one = |stream: &mut Stream| match stream.per_mille(700) {
+        let server_to_add = |stream: &mut Stream| match stream.per_mille(700) {
             true => all - stream.below(u64::from(ensemble.joiners)) as u32,
-            false => any(stream),
+            false => any_server(stream),
         };
         let (mut joining, mut leaving, mut new_members) = (None, None, None);
         match stream.below(4) {
             0 | 1 => {
-                let server = one(stream);
+                let server = server_to_add(stream);
                 joining = Some(line(server, stream).into());
                 leaving = stream
                     .per_mille(300)
-                    .then(|| any(stream).to_string().into());
+                    .then(|| any_server(stream).to_string().into());
             }
-            2 => leaving = Some(any(stream).to_string().into()),
+            2 => leaving = Some(any_server(stream).to_string().into()),
             _ => {
                 let mut members: Vec<u32> = (1..=all).collect();
                 stream.shuffle(&mut members);
@@ -265,10 +265,10 @@ impl OpGenerator {
             with_stat: false,
             acl: Acl::OPEN,
         };
-        let of = *self.stream.pick(&["mixed", "mixed/seq"]);
-        let quota_path = format!("/zookeeper/quota/{of}");
+        let subtree = *self.stream.pick(&["mixed", "mixed/seq"]);
+        let quota_path = format!("/zookeeper/quota/{subtree}");
         self.schedule(client, at_us, create("/zookeeper/quota/mixed", ""));
-        if of != "mixed" {
+        if subtree != "mixed" {
             self.schedule(client, at_us, create(&quota_path, ""));
         }
         self.schedule(
@@ -348,7 +348,7 @@ fn sample_workloads(stream: &mut Stream, clients: u32, tick_us: u64) -> Vec<Work
     kinds.truncate(count);
     // Lengthen the pauses, so that several workloads together add no more load than one.
     let slowdown = count as u64 * u64::from(clients).div_ceil(2);
-    let one = |kind| {
+    let sample_workload = |kind| {
         let think_us = *stream.pick(&[(0, 30_000), (20_000, 150_000), (100_000, 600_000)]);
         let has_single_client = stream.per_mille(150);
         let clients = match has_single_client {
@@ -377,7 +377,7 @@ fn sample_workloads(stream: &mut Stream, clients: u32, tick_us: u64) -> Vec<Work
             sync: *stream.pick(&[SyncMode::Quorum, SyncMode::Quorum, SyncMode::Leader]),
         }
     };
-    kinds.into_iter().map(one).collect()
+    kinds.into_iter().map(sample_workload).collect()
 }
 
 /// The operations of a read-only client.
@@ -391,9 +391,9 @@ const READS: [OpKind; 4] = [
 /// Sometimes makes a subset of the clients issue only reads. Such clients never block on a write,
 /// so they keep using a server that can no longer commit.
 fn add_read_only_clients(stream: &mut Stream, clients: u32, workloads: &mut Vec<Workload>) {
-    let some = stream.per_mille(400);
+    let has_readers = stream.per_mille(400);
     let (readers, others): (Vec<u32>, Vec<u32>) =
-        (1..=clients).partition(|_| some && stream.per_mille(500));
+        (1..=clients).partition(|_| has_readers && stream.per_mille(500));
     if readers.is_empty() || others.is_empty() {
         return;
     }

@@ -43,7 +43,7 @@ static ALL: LazyLock<Vec<Scenario>> = LazyLock::new(|| {
 
 /// The situations with the label prefix of random faults added to every fault. A scripted fault
 /// that never fires is reported as a problem, but a random one is not.
-static GENERATED: LazyLock<Vec<Scenario>> = LazyLock::new(|| {
+static WITH_RANDOM_LABELS: LazyLock<Vec<Scenario>> = LazyLock::new(|| {
     let mut all = ALL.clone();
     for fault in all.iter_mut().flat_map(|one| &mut one.plan.faults) {
         let before = match &mut fault.trigger {
@@ -68,7 +68,7 @@ pub fn share(situation: &Scenario) -> u32 {
 
 /// Returns the scenario for `seed` if that seed starts from a situation, and otherwise `None`.
 pub fn draw(scenario: &Scenario, seed: u64) -> Option<Scenario> {
-    let all: Vec<&Scenario> = GENERATED.iter().collect();
+    let all: Vec<&Scenario> = WITH_RANDOM_LABELS.iter().collect();
     let mut stream = Stream::new(seed, streams::SWARM_SITUATION, 0);
     let (sample, mut end) = (stream.below(1_000) as u32, 0);
     let situation = all.iter().find(|one| {
@@ -77,7 +77,7 @@ pub fn draw(scenario: &Scenario, seed: u64) -> Option<Scenario> {
     })?;
     let from = mutation::begin(situation, scenario);
     let changes = *stream.pick(&MUTATION_COUNTS);
-    let mutated = mutation::change(from, &all, changes, &mut stream);
+    let mutated = mutation::mutate(from, &all, changes, &mut stream);
     let mut out = mutation::finish(mutated, scenario, seed);
     out.plan.about.clone_from(&situation.plan.about);
     let has_random_faults = stream.per_mille(RANDOM_FAULTS_PER_MILLE);

@@ -231,8 +231,8 @@ impl Driver {
             }
             Effect::Changed { session, change } => {
                 match change {
-                    SessionChange::Disconnected => shared.load.disconnected += 1,
-                    SessionChange::Expired => shared.load.expired += 1,
+                    SessionChange::Disconnected => shared.statistics.disconnected += 1,
+                    SessionChange::Expired => shared.statistics.expired += 1,
                     _ => {}
                 }
                 let recorded = change.clone();
@@ -256,18 +256,18 @@ impl Driver {
             } => {
                 let latency_us = started.map_or(0, |started| shared.now().since(started));
                 shared
-                    .load
+                    .statistics
                     .latencies_us
                     .push(u32::try_from(latency_us).unwrap_or(u32::MAX));
                 zabsim_simulator::put_in_order(&mut result);
                 match result {
-                    Ok(_) => shared.load.ok += 1,
-                    Err(_) => shared.load.failed += 1,
+                    Ok(_) => shared.statistics.ok += 1,
+                    Err(_) => shared.statistics.failed += 1,
                 }
                 HistoryKind::answered(id, (xid, conn, zxid), result)
             }
             Outcome::Lost { error, sent, xid } => {
-                shared.load.lost += 1;
+                shared.statistics.lost += 1;
                 HistoryKind::Info {
                     id,
                     error,

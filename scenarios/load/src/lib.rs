@@ -62,14 +62,14 @@ struct Shared<'a> {
     registry: Registry,
     began: Instant,
     /// The poll token of the most recently opened connection.
-    next_token: usize,
+    last_token: usize,
     /// The node that the clients see as the root, or `None` for the servers' own root.
     root: Option<zabsim_types::ZPath>,
     /// The writer of the history, or `None` if no history is recorded.
     history: Option<History>,
     /// The first error from writing the history, if any.
     write_error: Option<io::Error>,
-    load: Statistics,
+    statistics: Statistics,
 }
 
 impl Shared<'_> {
@@ -78,9 +78,9 @@ impl Shared<'_> {
     }
 
     fn connect(&mut self, server: ServerId) -> Link {
-        self.next_token += 1;
+        self.last_token += 1;
         let address = self.servers[usize::from(server.0) - 1];
-        let mut link = Link::open(&self.registry, Token(self.next_token), server, address);
+        let mut link = Link::open(&self.registry, Token(self.last_token), server, address);
         link.root.clone_from(&self.root);
         link
     }
@@ -127,11 +127,11 @@ fn begin<'a>(setup: &Setup<'a>, history: Option<History>) -> Result<(Poller, Sha
         servers: setup.servers,
         registry,
         began: clock::now(),
-        next_token: 0,
+        last_token: 0,
         root: None,
         history,
         write_error: None,
-        load: Statistics::default(),
+        statistics: Statistics::default(),
     };
     Ok((poller, shared))
 }
@@ -182,7 +182,7 @@ pub fn run_in(
         let running_time = shared.began.elapsed() - began;
         let all_done = drivers.iter().all(Driver::is_done);
         if !stopping.is_set() && !is_closing && (running_time >= setup.duration || is_over()) {
-            shared.load.elapsed = running_time;
+            shared.statistics.elapsed = running_time;
             stopping.set();
             until = running_time + TIME_LIMIT;
         }
@@ -199,18 +199,18 @@ pub fn run_in(
         }
         poller.wait(&mut drivers, shared.now())?;
     }
-    if shared.load.elapsed.is_zero() {
-        shared.load.elapsed = shared.began.elapsed() - began;
+    if shared.statistics.elapsed.is_zero() {
+        shared.statistics.elapsed = shared.began.elapsed() - began;
     }
     let unfinished = drivers.iter().filter(|driver| !driver.is_done());
-    shared.load.unfinished = match is_closing {
+    shared.statistics.unfinished = match is_closing {
         true => Vec::new(),
         false => unfinished.map(|driver| driver.process).collect(),
     };
     let ended = shared.history.map_or(Ok(()), |history| history.end(None));
     match shared.write_error.or(ended.err()) {
         Some(error) => Err(format!("cannot write the history: {error}")),
-        None => Ok(shared.load),
+        None => Ok(shared.statistics),
     }
 }
 

@@ -55,7 +55,7 @@ struct Client {
     /// The ID of the session's current connection, if any.
     connection_id: Option<u64>,
     /// The number of connections that the session has used.
-    connections: u32,
+    connection_count: u32,
     /// The number of requests in the session so far. Each request is recorded with this count as
     /// its xid.
     requests: i32,
@@ -255,7 +255,7 @@ impl<W: Write> Recorder<W> {
             .connections
             .get_mut(&id)
             .expect("the connection is open");
-        let session = match (&connection.state, frame) {
+        let (session, frame) = match (&connection.state, frame) {
             (_, ClientFrame::Connect(request)) => {
                 connection.state = State::Attaching(request);
                 return;
@@ -270,7 +270,7 @@ impl<W: Write> Recorder<W> {
             }
             _ => return,
         };
-        let (session, frame) = session;
+
         let waiting = match frame {
             ClientFrame::Request { op, .. } => {
                 let client = self
@@ -341,7 +341,7 @@ impl<W: Write> Recorder<W> {
             .get_mut(&id)
             .expect("the connection is open");
         let waiting = number.and_then(|number| connection.waiting.remove(&number));
-        let session = match (&connection.state, frame) {
+        let (session, frame) = match (&connection.state, frame) {
             (State::Attaching(request), ServerFrame::Connected(reply)) => {
                 let request = request.clone();
                 return self.on_connect_response(id, &request, &reply);
@@ -349,11 +349,11 @@ impl<W: Write> Recorder<W> {
             (State::Attached(session), frame) => (*session, frame),
             _ => return,
         };
-        let (session, frame) = session;
+
         let conn = self
             .clients
             .get(&session)
-            .map_or(0, |client| client.connections);
+            .map_or(0, |client| client.connection_count);
         match (frame, waiting) {
             (ServerFrame::Event { zxid, event }, _) => {
                 self.counts.notifications += 1;
@@ -420,7 +420,7 @@ impl<W: Write> Recorder<W> {
         if let Some(requester) = known.filter(|_| reply.session != request.session) {
             let change = SessionChange::Connected {
                 server,
-                conn: requester.connections + 1,
+                conn: requester.connection_count + 1,
                 timeout_ms: reply.timeout_ms,
                 reattached: true,
                 read_only: reply.read_only,
@@ -449,15 +449,15 @@ impl<W: Write> Recorder<W> {
                 process,
                 password: reply.password,
                 connection_id: None,
-                connections: 0,
+                connection_count: 0,
                 requests: 0,
             }
         });
         client.connection_id = Some(id);
-        client.connections += 1;
+        client.connection_count += 1;
         let change = SessionChange::Connected {
             server,
-            conn: client.connections,
+            conn: client.connection_count,
             timeout_ms: reply.timeout_ms,
             reattached: request.session != SessionId::NONE,
             read_only: reply.read_only,

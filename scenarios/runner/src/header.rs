@@ -1,5 +1,5 @@
-//! The comments at the start of a shrunk scenario file (a minimal scenario that reproduces a
-//! failure). They describe the failure.
+//! Reads the comments at the start of a shrunk scenario file. Such a file has a minimal scenario
+//! that reproduces a failure, and its comments describe that failure.
 
 /// The prefix of the comment that gives the failure's cause. Older files lack that comment.
 pub const CAUSE_REMARK: &str = "Cause ";

@@ -129,8 +129,8 @@ pub struct RunSettings<'a> {
     pub keep_trace: bool,
     /// Whether to record [`Finished::picture`] for diagrams and reports.
     pub draw: bool,
-    /// A corpus (stored scenarios that reached new coverage) from which the seed may derive the
-    /// scenario. `None` uses only the seed.
+    /// Stored scenarios that reached new coverage. The seed may select one of them to mutate.
+    /// `None` generates the scenario from the seed alone.
     pub corpus: Option<&'a Corpus>,
     /// Programs that replace the workloads of the first clients, one per client.
     pub instead: Vec<Program>,

@@ -2,6 +2,7 @@
 //! `zabsim serve` runs. A command that cannot complete immediately becomes a [`Task`], which is
 //! polled whenever the simulation advances.
 
+use self::CommandState::{Finished, Pending};
 use super::admin::Admin;
 use super::command_parser::{
     ClaimExpiry, ClaimKey, Client, Command, Condition, DEFAULT_WAIT_TIMEOUT, action_on_clients,
@@ -54,6 +55,14 @@ impl Response {
     }
 }
 
+/// The state of a command after it has been started or polled.
+pub(crate) enum CommandState {
+    /// The command must wait for the simulation to advance.
+    Pending(Task),
+    /// The command has succeeded or failed.
+    Finished(Response),
+}
+
 /// A pending command. Each `Time` is a deadline in virtual time.
 pub(crate) enum Task {
     /// A command that waits for a condition.
@@ -61,9 +70,9 @@ pub(crate) enum Task {
     /// The first stage of a reset: waiting for the expired sessions to end. The list holds those
     /// sessions. It is empty at first, because the reset expires the sessions only after the faults
     /// have ended.
-    Sessions(Vec<SessionId>, Time),
+    EndSessions(Vec<SessionId>, Time),
     /// The second stage of a reset: restoring the tree through the internal client.
-    Nodes(Admin),
+    RestoreTree(Admin),
 }
 
 /// The state that persists between commands: the current test and the open claims. A *test* is the
@@ -80,37 +89,49 @@ pub(crate) struct Control {
 }
 
 impl Control {
-    /// Starts a command. Returns its task if it must wait, or the final response as `Err`.
-    pub(crate) fn begin(
+    /// Parses and starts the command in `text`.
+    pub(crate) fn start_command(
         &mut self,
         text: &str,
         live: &mut Live<'_>,
         now: Time,
-    ) -> Result<Task, Response> {
+    ) -> CommandState {
+        self.try_start_command(text, live, now)
+            .unwrap_or_else(Finished)
+    }
+
+    /// Implements [`Control::start_command`]. Fails if the command is invalid or names a client
+    /// that does not exist.
+    fn try_start_command(
+        &mut self,
+        text: &str,
+        live: &mut Live<'_>,
+        now: Time,
+    ) -> Result<CommandState, Response> {
         match parse(text).map_err(Response::refused)? {
-            Command::Fault(action, duration) => Err(inject(live, now, action, duration)),
+            Command::Fault(action, duration) => Ok(Finished(inject(live, now, action, duration))),
             Command::ClientFault(clients, fault, duration) => {
                 let numbers: Result<Vec<u32>, Response> = clients
                     .into_iter()
                     .map(|client| client_number(live, client))
                     .collect();
                 let action = action_on_clients(&fault, numbers?);
-                Err(match action {
+                Ok(Finished(match action {
                     Some(action) => inject(live, now, action, duration),
                     None => Response::refused("this fault does not apply to external clients"),
-                })
+                }))
             }
             Command::Expire(client) => {
                 let session = resolve_open_session(live, client)?;
                 let accepted = live.input(now, ExternalInput::Expire(session));
                 match accepted {
-                    Some(_) => Ok(Task::Wait(
+                    Some(_) => Ok(Pending(Task::Wait(
                         Condition::SessionGone(session),
                         deadline_after(now, DEFAULT_WAIT_TIMEOUT),
-                    )),
-                    None => Err(Response::refused(
+                    ))),
+                    None => Ok(Finished(Response::refused(
                         "cannot expire a session without a leader\nhint: send `wait leader` first",
-                    )),
+                    ))),
                 }
             }
             Command::Claim(claim_key, expiry, grace) => {
@@ -123,33 +144,34 @@ impl Control {
                 };
                 let done = live.input(now, claim_key.input(Some(end), grace));
                 self.claims.insert(claim_key);
-                Err(input_response(done, "the run has ended"))
+                Ok(Finished(input_response(done, "the run has ended")))
             }
             Command::Release(claim_key) => {
                 self.claims.remove(&claim_key);
                 let done = live.input(now, claim_key.input(None, None));
                 let ClaimKey { what, who } = claim_key;
-                Err(input_response(
+                Ok(Finished(input_response(
                     done,
                     &format!("{who} has no open claim on {what}"),
-                ))
+                )))
             }
             Command::Reset => {
                 self.release_all(live, now);
                 live.input(now, ExternalInput::Fault(Action::Heal, None));
-                Ok(Task::Sessions(
+                Ok(Pending(Task::EndSessions(
                     Vec::new(),
                     deadline_after(now, DEFAULT_WAIT_TIMEOUT),
-                ))
+                )))
             }
-            Command::Wait(condition, duration) => {
-                Ok(Task::Wait(condition, deadline_after(now, duration)))
-            }
+            Command::Wait(condition, duration) => Ok(Pending(Task::Wait(
+                condition,
+                deadline_after(now, duration),
+            ))),
             Command::Begin(name) => {
                 if let Some((name, _)) = &self.test {
-                    return Err(Response::refused(format!(
+                    return Ok(Finished(Response::refused(format!(
                         "the test {name} has not ended\nhint: send `end` first"
-                    )));
+                    ))));
                 }
                 live.input(now, ExternalInput::Note(format!("test {name} begins")));
                 // Advance the clock, so that the test's events are strictly later than all earlier
@@ -162,9 +184,9 @@ impl Control {
                     live.judge(since);
                 }
                 self.test = Some((name.clone(), since));
-                Err(Response::done(format!("started test {name}")))
+                Ok(Finished(Response::done(format!("started test {name}"))))
             }
-            Command::End => Err(self.end(live, now)),
+            Command::End => Ok(Finished(self.end_test(live, now))),
         }
     }
 
@@ -176,7 +198,7 @@ impl Control {
     }
 
     /// Ends the current test, checks its part of the history and returns its verdict.
-    fn end(&mut self, live: &mut Live<'_>, now: Time) -> Response {
+    fn end_test(&mut self, live: &mut Live<'_>, now: Time) -> Response {
         let Some((name, since)) = self.test.take() else {
             return Response::refused("no test is running\nhint: send `begin NAME` first");
         };
@@ -222,31 +244,28 @@ impl Control {
 }
 
 impl Task {
-    /// Polls the task. Returns the task if it is still pending, or the final response as `Err`.
-    pub(crate) fn advance(
-        self,
-        live: &mut Live<'_>,
-        now: Time,
-        tree: &Nodes,
-    ) -> Result<Task, Response> {
+    /// Polls the task. The caller does this whenever the simulation has advanced.
+    pub(crate) fn advance(self, live: &mut Live<'_>, now: Time, tree: &Nodes) -> CommandState {
         match self {
             Task::Wait(condition, until) => {
                 let (is_met, what) = condition.evaluate(live);
                 match is_met {
-                    true => Err(Response::done(what)),
-                    false if now >= until => Err(Response::timed_out(format!("timed out: {what}"))),
-                    false => Ok(Task::Wait(condition, until)),
+                    true => Finished(Response::done(what)),
+                    false if now >= until => {
+                        Finished(Response::timed_out(format!("timed out: {what}")))
+                    }
+                    false => Pending(Task::Wait(condition, until)),
                 }
             }
-            Task::Sessions(expired, until) => {
+            Task::EndSessions(expired, until) => {
                 if now >= until {
                     let reason = "timed out waiting for the sessions to end\n\
                         hint: check that the ensemble has a quorum"
                         .to_string();
-                    return Err(Response::timed_out(reason));
+                    return Finished(Response::timed_out(reason));
                 }
                 if !live.is_calm() {
-                    return Ok(Task::Sessions(expired, until));
+                    return Pending(Task::EndSessions(expired, until));
                 }
                 // Expire only the sessions that are open now. Clients that connect later keep
                 // theirs.
@@ -256,31 +275,31 @@ impl Task {
                         live.input(now, ExternalInput::Expire(*session));
                     }
                     if !open.is_empty() {
-                        return Ok(Task::Sessions(open, until));
+                        return Pending(Task::EndSessions(open, until));
                     }
                 }
                 if expired.iter().any(|session| live.is_session_open(*session)) {
-                    return Ok(Task::Sessions(expired, until));
+                    return Pending(Task::EndSessions(expired, until));
                 }
                 let Some(leader) = live.leader() else {
-                    return Ok(Task::Sessions(expired, until));
+                    return Pending(Task::EndSessions(expired, until));
                 };
                 let ops = restore::requests(live, leader, tree);
-                Ok(Task::Nodes(Admin::new(live, now, leader, ops)))
+                Pending(Task::RestoreTree(Admin::new(live, now, leader, ops)))
             }
-            Task::Nodes(admin) if admin.is_over() => match admin.first_error {
-                Some(reason) => Err(Response::refused(format!(
+            Task::RestoreTree(admin) if admin.is_over() => match admin.first_error {
+                Some(reason) => Finished(Response::refused(format!(
                     "cannot restore the tree: {reason}"
                 ))),
-                None => Err(Response::done("restored the initial state")),
+                None => Finished(Response::done("restored the initial state")),
             },
-            Task::Nodes(admin)
+            Task::RestoreTree(admin)
                 if now >= deadline_after(admin.progress_at, DEFAULT_WAIT_TIMEOUT) =>
             {
                 let reason = "cannot restore the tree: the leader does not respond";
-                Err(Response::timed_out(reason.to_string()))
+                Finished(Response::timed_out(reason.to_string()))
             }
-            Task::Nodes(admin) => Ok(Task::Nodes(admin)),
+            Task::RestoreTree(admin) => Pending(Task::RestoreTree(admin)),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The sockets of the control API. Each connection sends one command and waits for its response.
 
-use super::control::{Control, Response, Task};
+use super::control::{CommandState, Control, Response, Task};
 use super::http::{self, Rejection};
 use super::tree::Nodes;
 use mio::net::{TcpListener, TcpStream};
@@ -147,7 +147,7 @@ impl ControlSockets {
             | ExternalOutput::Broken(id) => *id,
         };
         for client in self.clients.values_mut() {
-            if let State::Waiting(Task::Nodes(admin)) = &mut client.state
+            if let State::Waiting(Task::RestoreTree(admin)) = &mut client.state
                 && admin.id == id
             {
                 match output {
@@ -179,9 +179,9 @@ impl Client {
             request.extend_from_slice(bytes);
             match http::read(request) {
                 Ok(None) => {}
-                Ok(Some(text)) => match control.begin(&text, live, now) {
-                    Ok(task) => self.state = State::Waiting(task),
-                    Err(response) => self.start_response(&response),
+                Ok(Some(text)) => match control.start_command(&text, live, now) {
+                    CommandState::Pending(task) => self.state = State::Waiting(task),
+                    CommandState::Finished(response) => self.start_response(&response),
                 },
                 Err(Rejection(status, reason)) => {
                     let body = json!({"error": reason});
@@ -195,8 +195,8 @@ impl Client {
     fn advance(&mut self, live: &mut Live<'_>, now: Time, tree: &Nodes) {
         match std::mem::replace(&mut self.state, State::Receiving(Vec::new())) {
             State::Waiting(task) => match task.advance(live, now, tree) {
-                Ok(task) => self.state = State::Waiting(task),
-                Err(response) => self.start_response(&response),
+                CommandState::Pending(task) => self.state = State::Waiting(task),
+                CommandState::Finished(response) => self.start_response(&response),
             },
             state => self.state = state,
         }

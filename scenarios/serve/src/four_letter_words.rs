@@ -1,5 +1,5 @@
-//! Responds to four-letter words (admin commands such as `ruok` and `mntr`) in ZooKeeper 3.9's
-//! format, which monitors and clients parse.
+//! Responds to four-letter words, which are admin commands such as `ruok` and `mntr`. The responses
+//! have ZooKeeper 3.9's format, because monitors and clients parse them.
 //!
 //! Source: `FourLetterCommands`, and the responses of a 3.9.5 ensemble.
 

@@ -1,6 +1,6 @@
 //! Maps wall-clock time, or the explicit steps of a test, to the virtual time of a served run.
 
-use super::stepped_clock::Steps;
+use super::stepped_clock::SteppedClock;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use zabsim_support::clock;
@@ -19,11 +19,11 @@ pub(crate) struct Pace {
     /// The total wall-clock time spent in [`Pace::while_paused`].
     paused: Duration,
     /// The stepped clock, or `None` if virtual time follows the wall clock.
-    pub(crate) steps: Option<Arc<Steps>>,
+    pub(crate) steps: Option<Arc<SteppedClock>>,
 }
 
 impl Pace {
-    pub(crate) fn new(from: Time, steps: Option<Arc<Steps>>) -> Pace {
+    pub(crate) fn new(from: Time, steps: Option<Arc<SteppedClock>>) -> Pace {
         Pace {
             began: clock::now(),
             from,

@@ -80,8 +80,8 @@ pub(crate) fn requests(live: &Live<'_>, server: ServerId, wanted: &Nodes) -> Vec
         .iter()
         .filter(|(path, _)| !SYSTEM_NODES.contains(&&***path))
     {
-        let (all, missing) = children.entry(parent(path)).or_default();
-        *all += 1;
+        let (initial_count, missing) = children.entry(parent(path)).or_default();
+        *initial_count += 1;
         if !kept.contains_key(path) {
             *missing += 1;
             creates.push(Op::Create {
@@ -112,11 +112,11 @@ pub(crate) fn requests(live: &Live<'_>, server: ServerId, wanted: &Nodes) -> Vec
             .get(&path)
             .cloned()
             .unwrap_or_else(|| Some([].into()));
-        let (all, missing) = children.get(&*path).copied().unwrap_or_default();
+        let (initial_count, missing) = children.get(&*path).copied().unwrap_or_default();
         let is_unchanged = node.data == data
             && node.acl.is_open()
             && (node.stat.version, node.stat.aversion) == (0, 0)
-            && node.next_sequence.wrapping_add(missing) == all;
+            && node.next_sequence.wrapping_add(missing) == initial_count;
         if node.data != data {
             ops.push(Op::SetData {
                 path: path.clone(),
@@ -129,7 +129,7 @@ pub(crate) fn requests(live: &Live<'_>, server: ServerId, wanted: &Nodes) -> Vec
         if !is_unchanged {
             acls.push(Op::SetAcl {
                 path,
-                acl: rewind_acl(all),
+                acl: rewind_acl(initial_count),
                 version,
             });
         }

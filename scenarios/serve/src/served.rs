@@ -3,7 +3,7 @@
 
 use super::setup::{self, Overrides, Setup};
 use super::sockets::Sockets;
-use super::stepped_clock::Steps;
+use super::stepped_clock::SteppedClock;
 use super::tree::{self, Nodes};
 use super::{RECORD_BYTES_MAX, ServeEvent, drive};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -22,7 +22,7 @@ pub struct Served {
     pub servers: Vec<SocketAddr>,
     /// The address of the control API.
     pub control: SocketAddr,
-    steps: Arc<Steps>,
+    steps: Arc<SteppedClock>,
 }
 
 impl Served {
@@ -39,7 +39,7 @@ impl Served {
 }
 
 /// Ends the run when dropped, even if the `client` function of `serve_in_steps` panics.
-struct EndOnDrop<'a>(&'a Steps);
+struct EndOnDrop<'a>(&'a SteppedClock);
 
 impl Drop for EndOnDrop<'_> {
     fn drop(&mut self) {

@@ -16,7 +16,7 @@ use super::four_letter_words::{self, Traffic};
 use super::limits::ConnectionLimits;
 use super::pace::Pace;
 use super::statistics::{ConnectionStatistics, Counters};
-use super::stepped_clock::Steps;
+use super::stepped_clock::SteppedClock;
 use mio::event::Source;
 use mio::net::TcpListener;
 use mio::{Events, Interest, Poll, Token, Waker};
@@ -67,7 +67,7 @@ pub struct Sockets {
     /// The poll token of the socket that belongs to each simulated connection.
     token_by_connection: BTreeMap<ConnectionId, usize>,
     /// Pending four-letter words, each with the token of its connection.
-    pending: Vec<(usize, Word)>,
+    pending_words: Vec<(usize, Word)>,
     /// The control API.
     pub(crate) control_sockets: ControlSockets,
     /// The poll token for the next client connection. A listener's token is the ID of its server.
@@ -83,7 +83,7 @@ pub struct Sockets {
     /// Minimum and maximum session timeout, in milliseconds.
     pub session_timeout_ms: (u32, u32),
     /// The stepped clock, or `None` if virtual time follows the wall clock.
-    steps: Option<Arc<Steps>>,
+    steps: Option<Arc<SteppedClock>>,
     /// The SASL accounts and TLS certificates of the client ports.
     pub security: Security,
     /// Called once with each distinct warning about a failed authentication.
@@ -103,7 +103,7 @@ impl Sockets {
             endpoints: Vec::new(),
             clients: BTreeMap::new(),
             token_by_connection: BTreeMap::new(),
-            pending: Vec::new(),
+            pending_words: Vec::new(),
             next_token: 1 + addresses.len(),
             buffer: vec![0; READ_BYTES],
             bounds: ConnectionLimits::default(),
@@ -163,10 +163,10 @@ impl Sockets {
     }
 
     /// Switches from the wall clock to stepped time.
-    pub(crate) fn use_stepped_clock(&mut self) -> Result<Arc<Steps>, String> {
+    pub(crate) fn use_stepped_clock(&mut self) -> Result<Arc<SteppedClock>, String> {
         let waker = Waker::new(self.poll.registry(), WAKER);
         let waker = waker.map_err(|error| format!("cannot create a waker: {error}"))?;
-        let steps = Arc::new(Steps::new(waker));
+        let steps = Arc::new(SteppedClock::new(waker));
         self.steps = Some(steps.clone());
         Ok(steps)
     }
@@ -354,7 +354,7 @@ impl Sockets {
                 self.endpoints[usize::from(client.server.0) - 1]
                     .totals
                     .received += 1;
-                self.pending.push((token, word));
+                self.pending_words.push((token, word));
                 self.respond_to_words(live, pace);
             }
             Some(Event::Closed(_)) => {
@@ -368,12 +368,12 @@ impl Sockets {
     /// connections that got a response.
     fn respond_to_words(&mut self, live: &mut Live<'_>, pace: &Pace) -> Vec<usize> {
         let mut responded = Vec::new();
-        for (token, word) in std::mem::take(&mut self.pending) {
+        for (token, word) in std::mem::take(&mut self.pending_words) {
             let Some(server) = self.clients.get(&token).map(|client| client.server) else {
                 continue;
             };
             if live.is_paused(server) {
-                self.pending.push((token, word));
+                self.pending_words.push((token, word));
                 continue;
             }
             let traffic = self.traffic(server, live, pace);

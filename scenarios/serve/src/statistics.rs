@@ -1,5 +1,5 @@
-//! Traffic statistics of servers and connections, which admin commands such as `stat` and `cons`
-//! (four-letter words) report.
+//! Traffic statistics of servers and connections. Admin commands such as `stat` and `cons` report
+//! them.
 
 use std::collections::VecDeque;
 use std::fmt;

@@ -5,7 +5,7 @@ use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// The state shared by the test's thread and the socket loop.
-pub(crate) struct Steps {
+pub(crate) struct SteppedClock {
     state: Mutex<State>,
     /// Notified when a step completes or the run ends.
     changed: Condvar,
@@ -17,16 +17,16 @@ pub(crate) struct Steps {
 struct State {
     /// The virtual time since serving began.
     passed: Duration,
-    /// The number of calls to [`Steps::pass`] so far.
+    /// The number of calls to [`SteppedClock::pass`] so far.
     requested_steps: u64,
     /// The number of those calls that the socket loop has caught up with.
     completed_steps: u64,
     is_over: bool,
 }
 
-impl Steps {
-    pub(crate) fn new(waker: Waker) -> Steps {
-        Steps {
+impl SteppedClock {
+    pub(crate) fn new(waker: Waker) -> SteppedClock {
+        SteppedClock {
             state: Mutex::default(),
             changed: Condvar::new(),
             waker,

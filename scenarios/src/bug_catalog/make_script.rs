@@ -31,7 +31,7 @@ pub(crate) struct Script {
     /// The TOML text, with leading comments.
     pub(crate) text: String,
     /// How many of the seeds 1 to 20 fail with the bug.
-    pub(crate) fails: u64,
+    pub(crate) failing_seeds: u64,
     /// A description of the script's size.
     pub(crate) size: String,
 }
@@ -123,7 +123,7 @@ pub(crate) fn script(
     );
     Ok(Script {
         text: comments + &script.to_toml(),
-        fails,
+        failing_seeds: fails,
         size,
     })
 }
@@ -144,8 +144,8 @@ fn for_storage(bug: Bug, best: &Scenario) -> Scenario {
 /// Returns the last robust scenario among a sample of `steps`, with its index. `steps` holds the
 /// successive results of shrinking.
 fn last_robust(steps: &[Scenario], robust: &RobustRunner<'_>) -> Option<(usize, Scenario)> {
-    let step = steps.len().div_ceil(SAMPLES).max(1);
-    let indices = (1..steps.len()).rev().step_by(step).chain([0]);
+    let stride = steps.len().div_ceil(SAMPLES).max(1);
+    let indices = (1..steps.len()).rev().step_by(stride).chain([0]);
     let found = indices
         .map(|at| (at, &steps[at]))
         .find(|(_, scenario)| robust.is_robust(scenario));

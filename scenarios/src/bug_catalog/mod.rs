@@ -6,9 +6,9 @@
 //! [`scripts`] has a small scenario that exposes the bug.
 //!
 //! - A **hunt** (`campaign/src/hunt.rs`) measures a bug. It injects the bug and runs many seeds of
-//!   `swarm` (the scenario that is generated entirely from its seed), or of the scenario for the
-//!   bug's recipe or application. A violated check, a stuck run and a crash count as detections. A
-//!   run that the watchdog killed does not.
+//!   one scenario. That is usually `swarm`, which is generated entirely from its seed. A bug in a
+//!   recipe or application has its own scenario. A violated check, a stuck run and a crash count as
+//!   detections. A run that the watchdog killed does not.
 //! - A **script** is a run that detected the bug, shrunk to a small scenario. Random choices that
 //!   the failure depends on are made explicit ([`remove_seed_dependence`]). Of the seeds 1 to 20,
 //!   all must pass without the bug. With the bug, at least 15 must reach the code that the bug

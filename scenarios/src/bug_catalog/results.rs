@@ -42,8 +42,8 @@ pub(crate) struct Measurement {
     /// The median number of seeds to detection over the nine ranges. `None` if fewer than five
     /// detected the bug.
     pub(crate) seeds_median: Option<u64>,
-    /// The check that the bug's script (the scenario written to expose it) fails. If there is no
-    /// script, the check that detected the bug most often.
+    /// The check that the bug's script fails. A *script* is a small scenario that exposes the bug.
+    /// If there is no script, this is the check that detected the bug most often.
     pub(crate) check: Option<String>,
     /// The path of the bug's script relative to the repository root, if it has one.
     pub(crate) scenario: Option<String>,

@@ -64,8 +64,7 @@ pub(crate) struct Verification {
     pub(crate) runs_with_bug: u64,
     /// The number of runs with the bug that failed the expected check.
     pub(crate) detections: u64,
-    /// The seeds that failed the check without reaching the bug's injection point (the code that
-    /// the bug changes).
+    /// The seeds that failed the check without reaching the code that the bug changes.
     pub(crate) unreached: Vec<u64>,
     /// A description of each run with the bug that did not fail the check.
     pub(crate) undetected: Vec<String>,
@@ -73,41 +72,42 @@ pub(crate) struct Verification {
     pub(crate) false_alarms: Vec<String>,
 }
 
-/// Runs a script with its bug for the seeds in `with`, and without the bug for the seeds in
-/// `without`. `check` is the check that the bug must violate, and `jobs` is the number of threads.
+/// Runs a script with its bug for the seeds in `seeds_with_bug`, and without the bug for those in
+/// `seeds_without_bug`. `check` is the check that the bug must violate, and `jobs` is the number of
+/// threads.
 pub(crate) fn verify(
     bug: Bug,
     script: &Scenario,
     check: &str,
-    with: RangeInclusive<u64>,
-    without: RangeInclusive<u64>,
+    seeds_with_bug: RangeInclusive<u64>,
+    seeds_without_bug: RangeInclusive<u64>,
     jobs: usize,
 ) -> Verification {
-    let mut runs: Vec<(u64, bool)> = with.map(|seed| (seed, true)).collect();
-    runs.extend(without.map(|seed| (seed, false)));
+    let mut runs: Vec<(u64, bool)> = seeds_with_bug.map(|seed| (seed, true)).collect();
+    runs.extend(seeds_without_bug.map(|seed| (seed, false)));
     let (with_bug, without_bug) = (
         with_bugs(script, InjectedBugs::of(&[bug])),
         with_bugs(script, InjectedBugs::NONE),
     );
-    let reports = spread(&runs, jobs, |(seed, with)| {
-        let scenario = if *with { &with_bug } else { &without_bug };
+    let reports = spread(&runs, jobs, |(seed, has_bug)| {
+        let scenario = if *has_bug { &with_bug } else { &without_bug };
         run_scenario(scenario, &path(bug), *seed, false).report
     });
     let mut verification = Verification::default();
-    for ((seed, with), report) in runs.iter().zip(reports) {
-        verification.record(*seed, *with, check, bug, &report);
+    for ((seed, has_bug), report) in runs.iter().zip(reports) {
+        verification.record(*seed, *has_bug, check, bug, &report);
     }
     verification
 }
 
 impl Verification {
-    /// Adds the result of one run. `with` is true if the run had the bug injected.
-    fn record(&mut self, seed: u64, with: bool, check: &str, bug: Bug, report: &RunReport) {
+    /// Adds the result of one run. `has_bug` is true if the run had the bug injected.
+    fn record(&mut self, seed: u64, has_bug: bool, check: &str, bug: Bug, report: &RunReport) {
         let description = || match &report.violation {
             Some(violation) => format!("seed {seed}: {}: {}", violation.check, violation.message),
             None => format!("seed {seed}: {}", report.verdict.word()),
         };
-        if !with {
+        if !has_bug {
             if !report.as_expected {
                 let unmet = report.unmet.join("; ");
                 self.false_alarms

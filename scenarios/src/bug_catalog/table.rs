@@ -152,9 +152,9 @@ pub(crate) fn text(results: &Results) -> String {
     out
 }
 
-/// Renders the catalog as Markdown. `home` is the relative path from the page to the repository
-/// root, such as `../`, and prefixes the links to scripts.
-pub(crate) fn markdown(results: &Results, home: &str) -> String {
+/// Renders the catalog as Markdown. `path_to_root` is the relative path from the page to the
+/// repository root, such as `../`, and prefixes the links to scripts.
+pub(crate) fn markdown(results: &Results, path_to_root: &str) -> String {
     let mut out = String::new();
     for group in GROUPS {
         let bugs = group.bugs(results);
@@ -177,7 +177,7 @@ pub(crate) fn markdown(results: &Results, home: &str) -> String {
             // Show the alias unless the ID refers to an issue tracker.
             let name = if reported { entry.id } else { entry.alias };
             let name = match &measurement.scenario {
-                Some(scenario) => format!("[{name}]({home}{scenario})"),
+                Some(scenario) => format!("[{name}]({path_to_root}{scenario})"),
                 None => name.to_string(),
             };
             let affected = match reported {
@@ -205,9 +205,13 @@ fn push_line(out: &mut String, line: &str) {
     writeln!(out, "{line}").expect("writing to a String cannot fail");
 }
 
-/// Returns `page` with the text between its markers replaced by the table. `home` is as for
+/// Returns `page` with the text between its markers replaced by the table. `path_to_root` is as for
 /// [`markdown`].
-pub(crate) fn put_into(page: &str, results: &Results, home: &str) -> Result<String, String> {
+pub(crate) fn put_into(
+    page: &str,
+    results: &Results,
+    path_to_root: &str,
+) -> Result<String, String> {
     let missing = |mark: &str| {
         format!(
             "missing marker line `{mark}`\n\
@@ -221,7 +225,7 @@ pub(crate) fn put_into(page: &str, results: &Results, home: &str) -> Result<Stri
     let end = rest.find(END).ok_or_else(|| missing(END))?;
     Ok(format!(
         "{before}\n\n{}{}",
-        markdown(results, home),
+        markdown(results, path_to_root),
         &rest[end..]
     ))
 }

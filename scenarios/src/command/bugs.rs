@@ -1,5 +1,6 @@
 //! `zabsim bugs`: prints the catalog of injectable bugs. Its subcommands measure how quickly each
-//! bug is detected, and maintain each bug's script (a small scenario that exposes it).
+//! bug is detected, and maintain each bug's script. A *script* is a small scenario that exposes the
+//! bug.
 
 mod adopt;
 mod check;

@@ -131,8 +131,15 @@ struct Observations(BTreeMap<String, Occurrences>);
 /// How often one kind of event occurred.
 struct Occurrences {
     count: u64,
-    /// The seed, time and client of the first occurrence.
-    first: (u64, Time, u32),
+    first: Occurrence,
+}
+
+/// The run in which a client observed an event, and when.
+#[derive(Clone, Copy)]
+struct Occurrence {
+    seed: u64,
+    time: Time,
+    client: u32,
 }
 
 impl Observations {
@@ -158,7 +165,11 @@ impl Observations {
                 HistoryKind::Recipe(_) | HistoryKind::Claim(_) => None,
             };
             if let Some(kind) = kind {
-                let first = (seed, event.time, event.process.0);
+                let first = Occurrence {
+                    seed,
+                    time: event.time,
+                    client: event.process.0,
+                };
                 self.0
                     .entry(kind)
                     .or_insert(Occurrences { count: 0, first })
@@ -215,7 +226,7 @@ impl Sides {
     fn seed_of_real_only_behavior(&self) -> Option<u64> {
         let mut all = self.real.0.iter();
         let only = all.find(|(kind, _)| self.simulated.count(kind) + self.extra.count(kind) == 0);
-        only.map(|(_, seen)| seen.first.0)
+        only.map(|(_, seen)| seen.first.seed)
     }
 
     /// Renders the kinds of events that occurred on only one side, in the seeds that both sides
@@ -232,7 +243,7 @@ impl Sides {
                         .extra
                         .0
                         .get(kind)
-                        .map(|seen| display_seed(seen.first.0));
+                        .map(|seen| display_seed(seen.first.seed));
                     let remark = extra.map(|seed| format!("; also simulated, in seed {seed}"));
                     (
                         "real",
@@ -245,7 +256,7 @@ impl Sides {
                     continue;
                 }
             };
-            let (seed, time, client) = seen.first;
+            let Occurrence { seed, time, client } = seen.first;
             let (seed, count) = (display_seed(seed), seen.count);
             let _ = writeln!(
                 rows,

@@ -1,6 +1,6 @@
-//! `zabsim conform`: replays cases (requests and responses recorded from a real ZooKeeper server)
-//! against the reference model, a simulated ensemble or external servers, and prints the
-//! differences.
+//! `zabsim conform`: replays cases against the reference model, a simulated ensemble or external
+//! servers, and prints the differences. A *case* is a sequence of requests and responses that was
+//! recorded from a real ZooKeeper server.
 
 use super::input::Input;
 use super::{Output, USAGE};

@@ -12,7 +12,7 @@ pub struct Output<'a> {
     /// Receives errors, progress and remarks (stderr).
     pub err: &'a mut dyn Write,
     /// The first error from writing to `out`, such as a full disk. A broken pipe does not count.
-    pub(super) failed: Option<std::io::Error>,
+    pub(super) write_error: Option<std::io::Error>,
     /// Whether this process is the `zabsim` binary, which may spawn itself as a worker and install
     /// signal handlers. False if a library user or a test calls the command.
     pub(super) is_binary: bool,
@@ -26,7 +26,7 @@ impl<'a> Output<'a> {
         Output {
             out,
             err,
-            failed: None,
+            write_error: None,
             is_binary: false,
             command: "zabsim".to_string(),
         }
@@ -60,7 +60,7 @@ impl<'a> Output<'a> {
             Ok(()) => true,
             Err(error) => {
                 if error.kind() != std::io::ErrorKind::BrokenPipe {
-                    self.failed.get_or_insert(error);
+                    self.write_error.get_or_insert(error);
                 }
                 false
             }

@@ -30,7 +30,7 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     let capture = excerpt::trace_file().host_activity();
     let (again, captured) = capture.during(|| run.rerun(options));
     let (finished, reason) = match again {
-        Rerun::Same { finished, by } => {
+        Rerun::Reproduced { finished, by } => {
             let by = match by {
                 Evidence::TraceHash => format!("trace hash {}", saved.trace_hash),
                 Evidence::Counts => "equal counters (no history was saved)".to_string(),
@@ -42,7 +42,7 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
             output.print(&format!("same: {} events, {by}\n", finished.report.events));
             return Ok(0);
         }
-        Rerun::Other { finished, reason } => (finished, reason),
+        Rerun::Diverged { finished, reason } => (finished, reason),
     };
     output.print(&format!(
         "DIVERGED: saved trace hash {} ({} events), now {} ({} events)\n",

@@ -196,7 +196,7 @@ fn run_several(
     let mut missed: Vec<usize> = (0..subjects.len()).collect();
     let (mut events, mut wall_ms, mut runs, mut unexpected) = (0, 0.0, 0, 0);
     // The command that reproduces the first unexpected result.
-    let mut first: Option<String> = None;
+    let mut reproduce_command: Option<String> = None;
     let mut reported = ReportedWarnings::default();
     for seed in seeds {
         let finished = run(seed);
@@ -220,7 +220,7 @@ fn run_several(
         if arguments.json {
             is_stdout_open = output.print_json(&json(&finished)?);
         } else if !report.as_expected {
-            first.get_or_insert_with(|| zabsim_reports::typed(&report.reproduce));
+            reproduce_command.get_or_insert_with(|| zabsim_reports::typed(&report.reproduce));
             let cause = reason(report);
             is_stdout_open = output.print(&format!(
                 "seed {}  {}  {cause}\n",
@@ -254,7 +254,7 @@ fn run_several(
             events as f64 / wall_ms.max(0.001) * 1_000.0,
             runs as f64 / wall_ms.max(0.001) * 1_000.0
         ));
-        if let Some(again) = first {
+        if let Some(again) = reproduce_command {
             output.print(&format!(
                 "Next  {again} --out saved\n      zabsim explain saved\n"
             ));

@@ -46,13 +46,13 @@ pub(super) struct SavedRun {
 
 /// The result of executing a saved run again.
 pub(super) enum Rerun {
-    /// The run reproduced.
-    Same {
+    /// The new run matches the saved one.
+    Reproduced {
         finished: Box<Finished>,
         by: Evidence,
     },
-    /// The run diverged.
-    Other {
+    /// The new run differs from the saved one.
+    Diverged {
         finished: Box<Finished>,
         /// A message that names the difference and the two builds.
         reason: String,
@@ -164,7 +164,7 @@ impl SavedRun {
         let by = match self.compare(&finished) {
             Ok(by) => by,
             Err(reason) => {
-                return Rerun::Other { finished, reason };
+                return Rerun::Diverged { finished, reason };
             }
         };
         // Keep the identifiers of the saved run, because campaign journals refer to them.
@@ -172,7 +172,7 @@ impl SavedRun {
         current.reproduce.clone_from(&saved.reproduce);
         current.trace_hash.clone_from(&saved.trace_hash);
         current.version.clone_from(&saved.version);
-        Rerun::Same { finished, by }
+        Rerun::Reproduced { finished, by }
     }
 
     /// Returns options that execute the scenario's programs instead of replaying their input.
@@ -210,11 +210,11 @@ impl SavedRun {
             };
         }
         match self.rerun(options) {
-            Rerun::Same { finished, .. } => Reopened {
+            Rerun::Reproduced { finished, .. } => Reopened {
                 finished: *finished,
                 remark: None,
             },
-            Rerun::Other { reason, finished } => {
+            Rerun::Diverged { reason, finished } => {
                 // Free the diverged run's memory before loading the saved history.
                 drop(finished);
                 let remark = format!("{reason}. Showing the saved data instead");

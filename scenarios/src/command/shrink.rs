@@ -202,7 +202,7 @@ fn load_failure(arguments: &Arguments) -> Result<Failure, String> {
     }
     // A run that another build saved may diverge on this build. That is acceptable if the run still
     // fails in the same way.
-    if let Rerun::Other { finished, reason } = run.rerun(run.with_programs())
+    if let Rerun::Diverged { finished, reason } = run.rerun(run.with_programs())
         && (run.is_from_this_build() || !stored::has_same_failure(&run.report, &finished.report))
     {
         return Err(format!(

@@ -14,14 +14,15 @@ pub const SWARM_CLIMATE: &str = "swarm climate";
 pub const SWARM_RUN: &str = "swarm run";
 /// Workloads of a `swarm` scenario.
 pub const SWARM_WORKLOADS: &str = "swarm workloads";
-/// Whether a `swarm` scenario starts from a situation (a hand-written starting point), and from
-/// which.
+/// Whether a `swarm` scenario starts from a situation, and from which. A situation is a
+/// hand-written starting point.
 pub const SWARM_SITUATION: &str = "swarm situation";
 /// Which clients of a `swarm` scenario are read-only.
 pub const SWARM_READERS: &str = "swarm readers";
 /// Explicit operations of a `swarm` scenario.
 pub const SWARM_OPERATIONS: &str = "swarm operations";
-/// Choice of a corpus entry (a saved scenario that reached new coverage), and its mutations.
+/// Choice of a corpus entry, and its mutations. A corpus entry is a saved scenario that reached new
+/// coverage.
 pub const CORPUS: &str = "corpus";
 /// Which runs of a campaign are executed twice.
 pub const CAMPAIGN_RECHECK: &str = "campaign recheck";

@@ -242,14 +242,14 @@ fn replaced(text: &str, (from, to): (&str, &str)) -> String {
 }
 
 #[test]
-fn each_kind_passes_when_it_is_met() {
+fn each_kind_of_expectation_passes_when_it_is_met() {
     for kind in KINDS {
         kind.assert_run_and_campaign(&kind.scenario(), true, "");
     }
 }
 
 #[test]
-fn each_kind_fails_when_it_is_not_met() {
+fn each_kind_of_expectation_fails_when_it_is_not_met() {
     for kind in KINDS {
         let expected_text = match kind.expected_text {
             "" => "in the final tree, /",
@@ -263,7 +263,7 @@ fn each_kind_fails_when_it_is_not_met() {
 /// An injected bug stops the run in the first election. The scenario expects the verdict `fail`, so
 /// the command can fail only because of the expectation under test.
 #[test]
-fn each_kind_fails_when_the_run_ends_early() {
+fn each_kind_of_expectation_fails_when_the_run_ends_early() {
     let halted = |kind: &ExpectationKind| {
         let scenario = kind.scenario();
         let scenario = replaced(
@@ -300,7 +300,7 @@ fn each_kind_of_program_claim_fails_when_every_program_exits_early() {
 
 /// A missing program fails the command, even if the scenario expects a crash.
 #[test]
-fn each_kind_fails_when_no_program_starts() {
+fn each_kind_of_expectation_fails_when_no_program_starts() {
     for kind in KINDS.iter().chain([&VERDICT_ONLY]) {
         let scenario = replaced(
             &kind.scenario(),

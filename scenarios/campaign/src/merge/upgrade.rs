@@ -1,8 +1,13 @@
 //! Recomputes the fingerprints of failures in journals older than schema 3.
 //!
-//! The message of a failure is usually enough. For a failed program, the saved run is needed too. A
-//! failure that cannot be recomputed keeps its old fingerprint. Reports call such a fingerprint
-//! *coarse*, because it may group unrelated failures.
+//! A fingerprint identifies a kind of failure. It can usually be recomputed from the failure's
+//! message. For a failed program, the saved run is needed too. If recomputing is impossible, the
+//! failure keeps its old fingerprint. Reports call such a fingerprint *coarse*, because it may
+//! group unrelated failures.
+//!
+//! A run is saved in the directory `failures/FINGERPRINT-SEED-IDENTITY`. `IDENTITY` is the start of
+//! a hash of the build, the scenario and the corpus (`CampaignSpec::identity`). The *run key* is
+//! `SEED-IDENTITY`. It identifies the run even if the fingerprint changes.
 
 use crate::files::is_saved;
 use crate::journal::FailureLine;
@@ -18,10 +23,14 @@ use zabsim_types::cause::Cause;
 use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
 use zabsim_types::run::RunReport;
 
-/// The saved runs of some campaigns. A run's directory is `failures/FINGERPRINT-SEED-IDENTITY`, and
-/// its key here is `SEED-IDENTITY`, which does not depend on how fingerprints are computed.
+/// The number of hexadecimal digits of `IDENTITY` in the directory name of a saved run.
+pub(crate) const IDENTITY_DIGITS: usize = 8;
+
+/// The runs that one or more campaigns saved.
 #[derive(Debug, Default)]
-pub(crate) struct SavedRuns(BTreeMap<String, PathBuf>);
+pub(crate) struct SavedRuns {
+    dirs_by_run_key: BTreeMap<String, PathBuf>,
+}
 
 impl SavedRuns {
     /// Lists the runs that are saved in these campaign directories.
@@ -32,35 +41,43 @@ impl SavedRuns {
                 .into_iter()
                 .flatten();
             for dir in entries.flatten().map(|entry| entry.path()) {
-                if let Some(key) = key(&dir).filter(|_| is_saved(&dir)) {
+                if let Some(key) = run_key(&dir).filter(|_| is_saved(&dir)) {
                     runs.entry(key.to_owned()).or_insert_with(|| dir.clone());
                 }
             }
         }
-        SavedRuns(runs)
+        SavedRuns {
+            dirs_by_run_key: runs,
+        }
     }
 
-    /// Finds the saved run with the seed and identity in the name of `dir`, whatever its
-    /// fingerprint.
-    pub(crate) fn same_as(&self, dir: &Path) -> Option<&Path> {
-        self.0.get(key(dir)?).map(PathBuf::as_path)
+    /// Returns the directory of the saved run that has the same run key as `dir`. The fingerprints
+    /// in the two directory names may differ.
+    pub(crate) fn find_same_run(&self, dir: &Path) -> Option<&Path> {
+        self.dirs_by_run_key
+            .get(run_key(dir)?)
+            .map(PathBuf::as_path)
     }
 
-    /// Recomputes the fingerprint of an old failure. `seed` and `identity` name its run as
-    /// `FailedRun` does. Returns `None` if the failure is not old, or if its fingerprint cannot be
-    /// recomputed.
+    /// Returns `failure` with a recomputed fingerprint. Returns `None` if the fingerprint is
+    /// already current or cannot be recomputed.
+    ///
+    /// `seed` and `identity` specify the run that failed. `seed` is formatted by `seed_text`, and
+    /// `identity` is the whole hash in hexadecimal.
     pub(crate) fn upgrade(
         &self,
         failure: &FailureLine,
         seed: &str,
         identity: &str,
     ) -> Option<FailureLine> {
-        if Cause::parse(&failure.shape).is_some() {
+        let is_current = Cause::parse(&failure.shape).is_some();
+        if is_current {
             return None;
         }
         let phase = EnsemblePhase::from_word(&failure.phase);
         let from_report = || {
-            let dir = self.0.get(&format!("{seed}-{}", identity.get(..8)?))?;
+            let key = format!("{seed}-{}", identity.get(..IDENTITY_DIGITS)?);
+            let dir = self.dirs_by_run_key.get(&key)?;
             let report = read_report(dir)?;
             let is_this_failure = Fingerprint::of(&report)?.id() == failure.fingerprint;
             stored::fingerprint_of_report(&report).filter(|_| is_this_failure)
@@ -71,12 +88,13 @@ impl SavedRuns {
     }
 }
 
-/// Returns the `SEED-IDENTITY` part of a saved run's directory name.
-fn key(dir: &Path) -> Option<&str> {
+/// Extracts the run key from the directory name of a saved run.
+fn run_key(dir: &Path) -> Option<&str> {
     let (_fingerprint, key) = dir.file_name()?.to_str()?.split_once('-')?;
     Some(key)
 }
 
+/// Reads the report of the run that is saved in `dir`. Returns `None` if it is missing or invalid.
 fn read_report(dir: &Path) -> Option<RunReport> {
     let text = read_bounded(&dir.join("run.json"), RUN_BYTES_MAX, "saved run").ok()?;
     serde_json::from_value(json::document(&text).ok()?).ok()

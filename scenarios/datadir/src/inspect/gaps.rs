@@ -41,8 +41,13 @@ pub(super) fn find(servers: &[Server<'_>], findings: &mut Findings) {
             }
         }
     }
-    for (index, start, end) in dropped {
-        let server = &servers[index];
+    for DroppedProposals {
+        server_index,
+        start,
+        end,
+    } in dropped
+    {
+        let server = &servers[server_index];
         report_uncommitted(server, &server.entries[start..end], servers, findings);
     }
 }
@@ -66,9 +71,18 @@ struct Missing {
     /// The first few missing transactions that another server logged, each with that server's
     /// index.
     examples: BTreeMap<Zxid, (usize, Entry)>,
-    /// The entries that a later epoch dropped, as (server index, start, end). `start..end` is a
-    /// range of that server's `entries`.
-    dropped: Vec<(usize, usize, usize)>,
+    /// The proposals that a later epoch dropped.
+    dropped: Vec<DroppedProposals>,
+}
+
+/// Consecutive proposals that one server logged and a later epoch dropped.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct DroppedProposals {
+    server_index: usize,
+    /// The index of the first proposal in the server's `entries`.
+    start: usize,
+    /// The index after the last proposal.
+    end: usize,
 }
 
 impl Missing {
@@ -81,12 +95,12 @@ impl Missing {
 
 impl Jump<'_, '_> {
     /// Reports the jump from `before` if it is a gap or a covered gap. Adds the proposals that a
-    /// later epoch dropped to `dropped`, in the form of `Missing::dropped`.
+    /// later epoch dropped to `dropped`.
     fn examine(
         &self,
         before: Zxid,
         findings: &mut Findings,
-        dropped: &mut BTreeSet<(usize, usize, usize)>,
+        dropped: &mut BTreeSet<DroppedProposals>,
     ) {
         let snapshots = self.server.snapshots.iter().copied();
         let snapshot = snapshots.rev().find(|zxid| *zxid < self.after.zxid);
@@ -111,16 +125,20 @@ impl Jump<'_, '_> {
         for (index, other) in self.servers.iter().enumerate() {
             let start = other.entries.partition_point(|entry| entry.zxid <= before);
             let end = other.entries.partition_point(|entry| entry.zxid < after);
-            let mut kept = end;
+            let mut committed_end = end;
             if let Some(last) = other.entries[start..end].last()
                 && last.zxid.epoch() < after.epoch()
                 && !continues_after(other, end)
             {
                 let is_earlier = |entry: &Entry| entry.zxid.epoch() < last.zxid.epoch();
-                kept = other.entries.partition_point(is_earlier).max(start);
-                missing.dropped.push((index, kept, end));
+                committed_end = other.entries.partition_point(is_earlier).max(start);
+                missing.dropped.push(DroppedProposals {
+                    server_index: index,
+                    start: committed_end,
+                    end,
+                });
             }
-            let entries = &other.entries[start..kept];
+            let entries = &other.entries[start..committed_end];
             if let (Some(first), Some(last)) = (entries.first(), entries.last()) {
                 missing.include(first.zxid, last.zxid);
             }

@@ -58,7 +58,7 @@ impl Server<'_> {
         file.seek(SeekFrom::Start(entry.offset)).ok()?;
         let mut record = vec![0; log::PREFIX_BYTES];
         file.read_exact(&mut record).ok()?;
-        let rest = log::declared_end(&record) - record.len();
+        let rest = log::declared_size(&record) - record.len();
         file.take(rest as u64).read_to_end(&mut record).ok()?;
         let (txn, _) = log::read_record(&record).ok()?;
         let has_it = |server: &&Server<'_>| {
@@ -171,7 +171,7 @@ fn scan_logs(
                     continue;
                 }
             };
-            let (zxid, hash) = (txn.zxid, fingerprint(&txn));
+            let (zxid, hash) = (txn.zxid, content_hash(&txn));
             if let Some(before) = server.entries.last().filter(|before| before.zxid >= zxid) {
                 findings.add(FindingKind::OutOfOrder, server.name(), |finding| {
                     let (path, before, zxid) = (file.path.display(), before.zxid.0, zxid.0);
@@ -208,7 +208,7 @@ fn scan_logs(
 
 /// Hashes the decoded transaction instead of its bytes, because some servers append a tree digest
 /// to each record and others do not.
-fn fingerprint(txn: &Txn) -> u64 {
+fn content_hash(txn: &Txn) -> u64 {
     let mut hasher = xxhash_rust::xxh3::Xxh3Default::new();
     txn.hash(&mut hasher);
     hasher.finish()

@@ -273,8 +273,8 @@ pub fn fewer_servers(plan: &Plan) -> Vec<(u8, u8)> {
     sizes
 }
 
-/// Returns the scenario without its last joiner (a server that is not in the initial
-/// configuration), or `None` if it has no joiners.
+/// Returns the scenario without its last joiner, or `None` if it has no joiners. A *joiner* is a
+/// server that is not in the initial configuration.
 pub fn with_fewer_joiners(scenario: &Scenario) -> Option<Scenario> {
     let mut out = scenario.clone();
     out.plan.ensemble.joiners = out.plan.ensemble.joiners.checked_sub(1)?;

@@ -1,5 +1,6 @@
-//! Reads and writes the keys of `[[program]]` that configure its hosts (the simulated machines on
-//! which its copies run): files, start order, readiness, supervision, limits and security.
+//! Reads and writes the keys of `[[program]]` that configure its hosts: files, start order,
+//! readiness, supervision, limits and security. A *host* is the simulated machine on which one copy
+//! of the program runs.
 
 use super::reader::{FormatError, Table, Value};
 use super::{duration_text, hints, properties, quoted};

@@ -1,5 +1,5 @@
-//! Generates the sections of `format.toml` (the annotated example of every key) that come from the
-//! tables of settings and faults, and tests that those sections are current.
+//! Generates sections of `format.toml` from the tables of settings and faults, and tests that those
+//! sections are current. `format.toml` is an annotated example of every key.
 
 use super::field;
 use super::spelling::EVERY_KEY;

@@ -164,15 +164,15 @@ impl Scenario {
             .map_err(|invalid| locations.error(invalid.entry, invalid.message))?;
         limits::validate(self, locations)?;
         claims::validate(self, locations)?;
-        for (hold, index) in self.holds.iter().zip(&locations.holds) {
+        for (hold, location) in self.holds.iter().zip(&locations.holds) {
             if hold.client > self.plan.clients {
-                return Err(in_table(index, "[[hold]]", "client").error(format!(
+                return Err(in_table(location, "[[hold]]", "client").error(format!(
                     "a hold names client {}; there are {} clients, numbered from 1",
                     hold.client, self.plan.clients
                 )));
             }
             if hold.at_us > self.plan.safety_us {
-                return Err(in_table(index, "[[hold]]", "at").error(format!(
+                return Err(in_table(location, "[[hold]]", "at").error(format!(
                     "the hold starts at {}, after the fault period ends at {}\nhint: start it \
                      earlier or increase `duration`",
                     duration_text(hold.at_us),
@@ -180,13 +180,13 @@ impl Scenario {
                 )));
             }
         }
-        for (workload, index) in self.workloads.iter().zip(&locations.workloads) {
+        for (workload, location) in self.workloads.iter().zip(&locations.workloads) {
             if self.plan.clients == 0 {
                 let reason = "a workload needs clients, but `clients` is 0";
-                return Err(in_table(index, "[[workload]]", "kind").error(reason));
+                return Err(in_table(location, "[[workload]]", "kind").error(reason));
             }
             if let Some(client) = workload.clients.iter().find(|c| **c > self.plan.clients) {
-                return Err(in_table(index, "[[workload]]", "clients").error(format!(
+                return Err(in_table(location, "[[workload]]", "clients").error(format!(
                     "a workload names client {client}; there are {} clients, numbered from 1",
                     self.plan.clients
                 )));

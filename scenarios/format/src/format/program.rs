@@ -110,8 +110,8 @@ pub(super) fn expand_program_names(
                 Some(program) => names.extend(program.names()),
                 None if all.contains(name) => names.push(name.clone()),
                 None if name == "all" && !all.is_empty() => {
-                    let exposed = programs.iter().filter(|program| !program.host().protected);
-                    names.extend(exposed.flat_map(ProgramSpec::names));
+                    let unprotected = programs.iter().filter(|program| !program.host().protected);
+                    names.extend(unprotected.flat_map(ProgramSpec::names));
                 }
                 None => {
                     let known = match all.is_empty() {

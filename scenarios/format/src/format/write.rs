@@ -1,8 +1,9 @@
 //! Serializes a scenario to TOML.
 //!
-//! Keys that have an alias are written under their originally released names. In a corpus (a
-//! directory of generated scenarios), the hash of this text determines an entry's file name and its
-//! position for sampling. Writing other key names would therefore change which run a seed produces.
+//! Keys that have an alias are written under their originally released names. The reason is the
+//! corpus, which is a directory of generated scenarios. The hash of this text determines a corpus
+//! entry's file name and its position for sampling. Writing other key names would therefore change
+//! which run a seed produces.
 
 use super::{Scenario, action, claims, duration_text, field, outcome, quoted, trigger};
 use zabsim_simulator::plan::Plan;
@@ -57,13 +58,16 @@ impl Scenario {
     /// Writes the ensemble, settings, workloads and script. Omits defaults, except for `servers`,
     /// `clients` and `duration`, which people expect to see.
     fn write_plan(&self, out: &mut String) {
-        let (plan, e) = (&self.plan, &self.plan.ensemble);
+        let (plan, ensemble) = (&self.plan, &self.plan.ensemble);
         let mut line = |text: String| {
             out.push_str(&text);
             out.push('\n');
         };
-        line(format!("servers = {}", e.voters));
-        for (key, value, default) in [("observers", e.observers, 0), ("joiners", e.joiners, 0)] {
+        line(format!("servers = {}", ensemble.voters));
+        for (key, value, default) in [
+            ("observers", ensemble.observers, 0),
+            ("joiners", ensemble.joiners, 0),
+        ] {
             if value != default {
                 line(format!("{key} = {value}"));
             }
@@ -76,7 +80,7 @@ impl Scenario {
         if !plan.read_only_clients.is_empty() {
             line(format!("read_only_clients = {:?}", plan.read_only_clients));
         }
-        if !e.groups.is_empty() {
+        if !ensemble.groups.is_empty() {
             let group = |g: &Vec<ServerId>| {
                 format!(
                     "[{}]",
@@ -88,11 +92,16 @@ impl Scenario {
             };
             line(format!(
                 "groups = [{}]",
-                e.groups.iter().map(group).collect::<Vec<_>>().join(", ")
+                ensemble
+                    .groups
+                    .iter()
+                    .map(group)
+                    .collect::<Vec<_>>()
+                    .join(", ")
             ));
         }
-        if !e.weights.is_empty() {
-            let weights = e
+        if !ensemble.weights.is_empty() {
+            let weights = ensemble
                 .weights
                 .iter()
                 .map(|(server, weight)| format!("[\"{server}\", {weight}]"));

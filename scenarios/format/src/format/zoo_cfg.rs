@@ -23,12 +23,12 @@ pub(super) fn read(file: &Path) -> Result<Ensemble, String> {
     let load = |file: &Path| {
         let text = read_bounded(file, BYTES_MAX, "server configuration");
         let text = text.map_err(|reason| format!("{}: {reason}", file.display()))?;
-        Ok::<_, String>(properties(&text))
+        Ok::<_, String>(parse_properties(&text))
     };
     let located = |file: &Path, reason| format!("{}: {reason}", file.display());
     let settings = load(file)?;
     let mut ensemble = match settings.get("dynamicConfigFile") {
-        None => members(&settings).map_err(|reason| located(file, reason))?,
+        None => read_members(&settings).map_err(|reason| located(file, reason))?,
         Some((_, path)) => {
             // The configured path refers to the server's machine, so prefer a file of the same name
             // next to `zoo.cfg`.
@@ -39,7 +39,8 @@ pub(super) fn read(file: &Path) -> Result<Ensemble, String> {
                 Path::new(path)
             };
             let hint = |reason| format!("{reason}\nhint: copy that file next to zoo.cfg");
-            members(&load(dynamic).map_err(hint)?).map_err(|reason| located(dynamic, reason))?
+            read_members(&load(dynamic).map_err(hint)?)
+                .map_err(|reason| located(dynamic, reason))?
         }
     };
     apply_settings(&settings, &mut ensemble).map_err(|reason| located(file, reason))?;
@@ -49,13 +50,13 @@ pub(super) fn read(file: &Path) -> Result<Ensemble, String> {
 /// Parses the text of a `zoo.cfg` that lists the servers directly, without a dynamic configuration
 /// file.
 pub fn parse_zoo_cfg(text: &str) -> Result<Ensemble, String> {
-    let settings = properties(text);
-    let mut ensemble = members(&settings)?;
+    let settings = parse_properties(text);
+    let mut ensemble = read_members(&settings)?;
     apply_settings(&settings, &mut ensemble).map(|()| ensemble)
 }
 
 /// Parses Java's properties syntax.
-fn properties(text: &str) -> Properties {
+fn parse_properties(text: &str) -> Properties {
     let (mut found, text) = (Properties::new(), text.replace("\r\n", "\n"));
     let mut lines = (1..).zip(text.split(['\n', '\r']).map(str::trim));
     while let Some((number, line)) = lines.next() {
@@ -79,7 +80,7 @@ fn properties(text: &str) -> Properties {
 }
 
 /// Reads the `server.N`, `group.N` and `weight.N` keys. Voters are renumbered from 1.
-fn members(settings: &Properties) -> Result<Ensemble, String> {
+fn read_members(settings: &Properties) -> Result<Ensemble, String> {
     let with_prefix = |prefix: &'static str| {
         let entries = settings.iter();
         entries.filter_map(move |(key, (line, value))| {

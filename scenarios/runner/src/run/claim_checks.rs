@@ -102,29 +102,48 @@ fn stale_write(
     }))
 }
 
-/// Evaluates `as_holder_of` and `held`. Returns the violations, each with its time and verdict, and
-/// descriptions of what could not be evaluated.
+/// A violation of `held` or `as_holder_of`.
+pub(crate) struct ClaimViolation {
+    pub(crate) at: Time,
+    pub(crate) diagnosis: Diagnosis,
+    /// `Fail` for a write by a former holder, and `Stuck` for a resource without a holder.
+    pub(crate) verdict: Verdict,
+}
+
+/// The times that determine when a resource must have a holder.
+pub(crate) struct RunTiming<'a> {
+    /// The start and end of each period in which faults were active.
+    pub(crate) disruptions: &'a [(Time, Time)],
+    /// The planned end of the programs.
+    pub(crate) programs_end: Time,
+}
+
+/// Evaluates `as_holder_of` and `held`. Returns the violations, and descriptions of what could not
+/// be evaluated.
 ///
-/// `timing` has the periods in which faults were active, and the planned end of the programs.
 /// `timing` is `None` if the run ended early. `held` is then not evaluated, which the caller must
 /// report.
 pub(crate) fn check_claims(
     generated: &Scenario,
     history: &[HistoryEvent],
-    timing: Option<(&[(Time, Time)], Time)>,
-) -> (Vec<(Time, Diagnosis, Verdict)>, Vec<Diagnosis>) {
+    timing: Option<RunTiming<'_>>,
+) -> (Vec<ClaimViolation>, Vec<Diagnosis>) {
     let mut unchecked = Vec::new();
-    let mut found: Vec<(Time, Diagnosis, Verdict)> = Vec::new();
+    let mut found: Vec<ClaimViolation> = Vec::new();
     for (op, claim) in &generated.beliefs {
         let Some(what) = &claim.as_holder_of else {
             continue;
         };
         match stale_write(generated, *op, what, history) {
-            Ok(stale) => found.extend(stale.map(|(at, reason)| (at, reason, Verdict::Fail))),
+            Ok(stale) => found.extend(stale.map(|(at, diagnosis)| ClaimViolation {
+                at,
+                diagnosis,
+                verdict: Verdict::Fail,
+            })),
             Err(reason) => unchecked.push(reason),
         }
     }
-    let Some((disruptions, end)) = timing else {
+    let Some(timing) = timing else {
         return (found, unchecked);
     };
     for held in &generated.expect.held {
@@ -135,11 +154,15 @@ pub(crate) fn check_claims(
             .iter()
             .any(|program| program.may_claim(&held.what))
         {
-            true => end,
+            true => timing.programs_end,
             false => Time(generated.plan.safety_us),
         };
-        match first_vacancy(held, history, &calm(disruptions, end)) {
-            Ok(gap) => found.extend(gap.map(|gap| (gap.due, gap.diagnosis(), Verdict::Stuck))),
+        match first_vacancy(held, history, &calm(timing.disruptions, end)) {
+            Ok(gap) => found.extend(gap.map(|gap| ClaimViolation {
+                at: gap.due,
+                diagnosis: gap.diagnosis(),
+                verdict: Verdict::Stuck,
+            })),
             Err(reason) => unchecked.push(reason),
         }
     }

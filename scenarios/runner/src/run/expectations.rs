@@ -4,6 +4,7 @@
 //! missed or unevaluated expectation makes the run fail, so a run with the verdict `pass` has met
 //! every expectation.
 
+use super::claim_checks::RunTiming;
 use super::queue_duplicates::{Processed, processed};
 use super::subjects::Subject;
 use super::{claim_checks, unmet_expectations};
@@ -212,22 +213,29 @@ impl Run<'_> {
         let staleness = outcome.options.staleness.as_ref();
         let disruptions = staleness.map_or(&[][..], |staleness| &staleness.unrest);
         let programs_end = fault_free.map_or(Time::ZERO, |(_, end)| end);
-        let timing = (!ended_early).then_some((disruptions, programs_end));
+        let timing = (!ended_early).then_some(RunTiming {
+            disruptions,
+            programs_end,
+        });
         let (found, unchecked) = claim_checks::check_claims(generated, history, timing);
         findings.unexercised.extend(unchecked);
         if report.verdict == Verdict::Pass {
-            if let Some((at, first, verdict)) = found.into_iter().min_by_key(|(at, ..)| *at) {
-                let check = match verdict {
+            if let Some(first) = found.into_iter().min_by_key(|violation| violation.at) {
+                let check = match first.verdict {
                     Verdict::Stuck => "liveness",
                     _ => "one-holder",
                 };
-                let at = at.min(Time::from_ms(report.virtual_ms));
-                report.record_violation_with(check, at, first, verdict);
+                let at = first.at.min(Time::from_ms(report.virtual_ms));
+                report.record_violation_with(check, at, first.diagnosis, first.verdict);
             }
             return;
         }
-        let others = found.into_iter().filter(|(.., is)| *is != report.verdict);
-        findings.wrong.extend(others.map(|(_, other, _)| other));
+        let others = found
+            .into_iter()
+            .filter(|violation| violation.verdict != report.verdict);
+        findings
+            .wrong
+            .extend(others.map(|violation| violation.diagnosis));
         if report.verdict != Verdict::Fail && !ended_early {
             let vacancies = within.iter().filter_map(|held| {
                 vacancy(history, &held.what, held.within_us, fault_free.as_slice())

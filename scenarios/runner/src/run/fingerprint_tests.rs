@@ -1,5 +1,5 @@
-//! Tests fingerprints (the seed-independent identities of failures) against a complete run.
-//! `zabsim_types::fingerprint` implements them.
+//! Tests fingerprints against a complete run. A fingerprint identifies a failure independently of
+//! the seed. `zabsim_types::fingerprint` implements fingerprints.
 
 use super::fingerprint::{EnsemblePhase, Fingerprint};
 use super::run_scenario;

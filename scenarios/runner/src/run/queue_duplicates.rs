@@ -27,7 +27,7 @@ struct WorkPeriod {
     /// `None` if the client was still processing the element at the end of the run.
     until: Option<Time>,
     /// Whether the period ended because the client was disconnected.
-    is_lost: bool,
+    ended_by_disconnect: bool,
 }
 
 /// Finds the queue elements that clients processed. Locks and semaphores record the same history
@@ -62,7 +62,8 @@ pub(crate) fn processed(history: &[HistoryEvent], log: &CommittedLog) -> Process
                     if element.iter().any(|work| work.token == token) {
                         continue;
                     }
-                    let is_unfinished = |work: &WorkPeriod| work.until.is_none() || work.is_lost;
+                    let is_unfinished =
+                        |work: &WorkPeriod| work.until.is_none() || work.ended_by_disconnect;
                     if let Some(before) = element.iter().rposition(is_unfinished) {
                         let indices = (before, element.len());
                         twice.entry(&recipe.object).or_insert(indices);
@@ -72,14 +73,14 @@ pub(crate) fn processed(history: &[HistoryEvent], log: &CommittedLog) -> Process
                         token,
                         from: event.time,
                         until: None,
-                        is_lost: false,
+                        ended_by_disconnect: false,
                     });
                 }
                 RecipeStep::ShareEnded { token } => {
                     let element = periods.get_mut(&recipe.object).into_iter().flatten();
                     for work in element.filter(|work| work.token == token) {
                         work.until = Some(event.time);
-                        work.is_lost = !connected.contains(&event.process);
+                        work.ended_by_disconnect = !connected.contains(&event.process);
                     }
                 }
                 _ => {}

@@ -34,9 +34,9 @@ enum Kind {
     Hold(Hold),
     /// The name of a resource that at least one `[[op]]` claims, and the operations that join the
     /// queue for that resource (`in_turn`). Joining the queue also counts as exercising the claim.
-    Name(String, Vec<CallId>),
+    ClaimedResource(String, Vec<CallId>),
     /// The `from` pattern of a program's claim.
-    Pattern(Box<ClaimSpec>),
+    ClaimPattern(Box<ClaimSpec>),
     /// An application property: an assertion, expectation or history check of a program.
     Property(PropertyCheck),
 }
@@ -85,14 +85,14 @@ impl Subject {
         }
         for (name, queued) in names {
             let complaint = format!("no client ever claimed {}", quoted(name));
-            add(Kind::Name(name.clone(), queued), complaint);
+            add(Kind::ClaimedResource(name.clone(), queued), complaint);
         }
         let mut patterns = BTreeSet::new();
         for claim in scenario.programs.iter().flat_map(|program| &program.claims) {
             if patterns.insert((&claim.from, &claim.what))
                 && let Some(complaint) = Unclaimed::new([claim]).complaint()
             {
-                add(Kind::Pattern(Box::new(claim.clone())), complaint);
+                add(Kind::ClaimPattern(Box::new(claim.clone())), complaint);
             }
         }
         for check in PropertyCheck::all(&scenario.programs) {
@@ -118,8 +118,8 @@ impl Subject {
                 .with("client", hold.client)
                 .with("at-us", hold.at_us),
             Kind::Property(check) => Cause::new("nothing-examined").with("property", check.name()),
-            Kind::Name(name, _) => Cause::new("never-claimed").with("claim", name),
-            Kind::Pattern(claim) => Cause::new("pattern-never-matched")
+            Kind::ClaimedResource(name, _) => Cause::new("never-claimed").with("claim", name),
+            Kind::ClaimPattern(claim) => Cause::new("pattern-never-matched")
                 .with("from", &claim.from)
                 .with("claim", claim.what.as_deref().unwrap_or_default()),
         }
@@ -151,12 +151,12 @@ impl Subject {
                 let last = seen.requests.get(&(hold.path.as_str(), hold.client));
                 last.is_none_or(|at| at.0 < hold.at_us)
             }
-            Kind::Name(name, queued) => {
+            Kind::ClaimedResource(name, queued) => {
                 let name = name.as_str();
                 let mut claims = seen.claims.range((name, 0)..=(name, u32::MAX));
                 claims.next().is_none() && !queued.iter().any(|call| seen.succeeded.contains(call))
             }
-            Kind::Pattern(claim) => {
+            Kind::ClaimPattern(claim) => {
                 let mut unclaimed = Unclaimed::new([&**claim]);
                 unclaimed.see(history);
                 unclaimed.complaint().is_some()

@@ -1,5 +1,5 @@
 //! Collects warnings over many runs, so that each is reported only once. A warning comes from the
-//! simulated host of a program, or from a hint (a detector of a likely misuse of ZooKeeper).
+//! simulated host of a program, or from a hint. A *hint* detects a likely misuse of ZooKeeper.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;

@@ -4,8 +4,11 @@
 //! a workload does, such as holding a lock, writing to a guarded resource or recording recipe
 //! events. The checks of recipes need those events, so they cannot fail with explicit operations
 //! alone. The shrinker therefore gets up to three candidate scenarios. The first has only explicit
-//! operations. The second turns the lock and election workloads into [`Hold`]s (scripted uses of a
-//! lock or election). The third keeps the recipe workloads.
+//! operations. The second turns the lock and election workloads into [`Hold`]s. The third keeps the
+//! recipe workloads.
+//!
+//! A *recipe* is a coordination algorithm on top of ZooKeeper, such as a lock. A *hold* is one
+//! scripted use of a lock or an election.
 
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_format::format::{self, Scenario};
@@ -14,7 +17,7 @@ use zabsim_types::{HistoryEvent, HistoryKind, Op, RecipeEvent, RecipeStep, Time}
 use zabsim_workloads::{self as workload, Hold, Recipe, WorkloadKind};
 
 /// The workloads that can be converted to holds.
-const RECIPES: [WorkloadKind; 2] = [WorkloadKind::Lock, WorkloadKind::Election];
+const CONVERTIBLE_TO_HOLDS: [WorkloadKind; 2] = [WorkloadKind::Lock, WorkloadKind::Election];
 
 /// Whether the workload adds history events that explicit operations cannot reproduce.
 fn records_events(kind: WorkloadKind) -> bool {
@@ -27,21 +30,21 @@ pub(super) fn explicit_candidates(scenario: &Scenario, history: &[HistoryEvent])
     if scenario.workloads.is_empty() {
         return Vec::new();
     }
-    let mut all = vec![with_ops(scenario, history, &[], false)];
+    let mut all = vec![with_explicit_ops(scenario, history, &[], false)];
     let kinds = || scenario.workloads.iter().map(|workload| workload.kind);
-    if kinds().any(|kind| RECIPES.contains(&kind)) {
-        all.push(with_ops(scenario, history, &[], true));
+    if kinds().any(|kind| CONVERTIBLE_TO_HOLDS.contains(&kind)) {
+        all.push(with_explicit_ops(scenario, history, &[], true));
     }
     let recording: Vec<WorkloadKind> = kinds().filter(|kind| records_events(*kind)).collect();
     if !recording.is_empty() && recording.len() < kinds().count() {
-        all.push(with_ops(scenario, history, &recording, false));
+        all.push(with_explicit_ops(scenario, history, &recording, false));
     }
     all
 }
 
 /// Converts all workloads except `kept` to explicit operations. If `use_holds` is set, lock and
 /// election workloads become holds instead.
-fn with_ops(
+fn with_explicit_ops(
     scenario: &Scenario,
     history: &[HistoryEvent],
     kept: &[WorkloadKind],
@@ -58,7 +61,7 @@ fn with_ops(
     let plan = &scenario.plan;
     let scripted: BTreeSet<_> = (0..plan.ops.len()).map(|op| plan.op_call(op)).collect();
     let not_converted = match use_holds {
-        true => &RECIPES[..],
+        true => &CONVERTIBLE_TO_HOLDS[..],
         false => kept,
     };
     let unconverted_roots: Vec<&str> = not_converted

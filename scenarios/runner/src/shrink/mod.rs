@@ -21,8 +21,9 @@
 //! little else in the run. A removal can still change which seeds fail, so each candidate is tried
 //! with up to 16 seeds.
 //!
-//! The search starts with *coarse* rounds, which divide a fixed number of runs among the
-//! candidates. *Fine* rounds follow, which try all 16 seeds, until a round changes nothing.
+//! The search has two kinds of rounds. It starts with *coarse* rounds, which divide a fixed number
+//! of runs among the candidates. It continues with *fine* rounds, which try all 16 seeds. It ends
+//! when a fine round changes nothing.
 //!
 //! - A [`Runner`] executes the runs, in threads if every run is known to terminate, and otherwise
 //!   in worker processes. A run that hangs or aborts counts only if that is the failure being
@@ -44,9 +45,9 @@
 mod comments;
 mod expectations;
 mod explicit;
+mod first_failing;
 mod output_file;
 mod runner;
-mod search;
 mod shorten;
 mod simplify;
 #[cfg(test)]
@@ -55,10 +56,10 @@ mod tests;
 pub use crate::header::{CAUSE_REMARK, remarks};
 pub use comments::comment;
 pub use comments::{header_fingerprint, name, sizes, text};
+pub use first_failing::SEEDS;
 pub use output_file::Kept;
 pub use output_file::{is_final, is_minimal};
 pub use runner::{Attempt, FailingRun, Runner, Threads, attempt};
-pub use search::SEEDS;
 
 // Aliases for released names.
 #[doc(hidden)]
@@ -67,8 +68,8 @@ pub use self::header_fingerprint as said_fingerprint;
 pub use runner::{Attempt as Tried, FailingRun as Shown, Runner as Hands};
 
 use crate::run::fingerprint::Fingerprint;
-use search::{Found, Search};
-use simplify::Change;
+use first_failing::{FailingCandidate, Search};
+use simplify::Simplification;
 use std::cell::RefCell;
 use zabsim_format::edit::remove;
 use zabsim_format::format::Scenario;
@@ -188,8 +189,8 @@ pub fn shrink(
     };
     let mut search = Search::new(runner, fingerprint.clone(), seed, request.budget.max(1));
     let generated = expectations::keep_relevant(&request.scenario.draw(seed), &fingerprint);
-    let found = search.first(std::slice::from_ref(&generated), seed, 1);
-    let Found { failure, seed, .. } = found.ok_or(NotShrunk::NotAsDrawn)?;
+    let found = search.first_failing(std::slice::from_ref(&generated), seed, 1);
+    let FailingCandidate { failure, seed, .. } = found.ok_or(NotShrunk::NotAsDrawn)?;
     let origin = Origin {
         named: request.named.into(),
         seed: request.seed,
@@ -220,11 +221,11 @@ pub fn shrink(
     Ok(work.best)
 }
 
-/// Returns the scenario without permission to lose data. The result is never `None`.
-fn without_data_loss(scenario: &Scenario) -> Option<Scenario> {
+/// Returns the scenario without permission to lose data.
+fn without_data_loss(scenario: &Scenario) -> Scenario {
     let mut out = scenario.clone();
     out.plan.data_loss_allowed = false;
-    Some(out)
+    out
 }
 
 /// Returns the first candidate that fails with `seed` and the fingerprint `target`.
@@ -236,8 +237,8 @@ pub fn first_failing<'a>(
 ) -> Option<&'a Scenario> {
     let runs = candidates.len() as u64;
     let mut search = Search::new(runner, target.clone(), seed, runs);
-    let found = search.first(candidates, seed, 1)?;
-    Some(&candidates[found.at])
+    let found = search.first_failing(candidates, seed, 1)?;
+    Some(&candidates[found.index])
 }
 
 /// The state of a shrink in progress.
@@ -259,7 +260,7 @@ impl Shrinker<'_> {
         // If data loss is allowed, a few wiped disks can imitate any bug. Most failures do not need
         // that permission, so try to remove it before the search can exploit it.
         self.try_candidates(SEEDS, |best, at| {
-            (at == 0).then(|| without_data_loss(&best.scenario))
+            (at == 0).then(|| Some(without_data_loss(&best.scenario)))
         });
         // Runs are expensive while the scenario is large, so the coarse rounds use few seeds. The
         // fine rounds retry the parts that remain.
@@ -321,9 +322,9 @@ impl Shrinker<'_> {
             explicit::explicit_candidates(&self.best.scenario, &self.history);
         if let Some(found) = self
             .search
-            .first(&explicit_scenarios, self.best.seed, SEEDS)
+            .first_failing(&explicit_scenarios, self.best.seed, SEEDS)
         {
-            self.accept(explicit_scenarios.swap_remove(found.at), found);
+            self.accept(explicit_scenarios.swap_remove(found.index), found);
         }
     }
 
@@ -367,28 +368,29 @@ impl Shrinker<'_> {
             (at < points).then(|| shorten::halve_gap(&best.scenario, at))
         });
         self.try_candidates(SEEDS, |best, at| {
-            let durations = shorten::durations(&best.scenario);
-            (at < durations).then(|| shorten::halved(&best.scenario, at))
+            let durations = shorten::duration_count(&best.scenario);
+            (at < durations).then(|| shorten::halve_duration(&best.scenario, at))
         });
         self.try_candidates(SEEDS_FOR_ROUNDER, |best, at| {
-            let roundings = shorten::roundings(&best.scenario);
-            (at < roundings).then(|| shorten::rounded(&best.scenario, at))
+            let roundings = shorten::rounding_count(&best.scenario);
+            (at < roundings).then(|| shorten::round_down(&best.scenario, at))
         });
     }
 
     /// Tries each simplification of a setting, fault, operation or workload.
     fn simplify_parts(&mut self) {
-        // Cache the list of changes until the best scenario changes, because most attempts fail.
-        let changes: RefCell<Option<(u64, Vec<Change>)>> = RefCell::new(None);
+        // Most simplifications are rejected, so cache the list until the best scenario changes. The
+        // cache key is `best.runs`, which differs for each new best scenario.
+        let cache: RefCell<Option<(u64, Vec<Simplification>)>> = RefCell::new(None);
         self.try_candidates(SEEDS_FOR_SIMPLER, |best, at| {
-            let mut changes = changes.borrow_mut();
-            let (_, changes) = match &mut *changes {
-                Some(changes) if changes.0 == best.runs => changes,
-                outdated => outdated.insert((best.runs, simplify::simpler(&best.scenario))),
+            let mut cache = cache.borrow_mut();
+            let (_, simplifications) = match &mut *cache {
+                Some(cached) if cached.0 == best.runs => cached,
+                outdated => outdated.insert((best.runs, simplify::simplifications(&best.scenario))),
             };
-            let change = changes.get(at)?;
+            let simplification = simplifications.get(at)?;
             let mut scenario = best.scenario.clone();
-            change(&mut scenario);
+            simplification(&mut scenario);
             Some(Some(scenario))
         });
     }
@@ -432,7 +434,7 @@ impl Shrinker<'_> {
             while batch.len() < BATCH && !is_last {
                 match candidate(&self.best, at) {
                     None => is_last = true,
-                    Some(Some(scenario)) if self.is_new(&scenario) => {
+                    Some(Some(scenario)) if self.is_worth_trying(&scenario) => {
                         batch.push(scenario);
                         indices.push(at);
                     }
@@ -440,11 +442,11 @@ impl Shrinker<'_> {
                 }
                 at += usize::from(!is_last);
             }
-            match self.search.first(&batch, self.best.seed, seeds) {
+            match self.search.first_failing(&batch, self.best.seed, seeds) {
                 Some(found) => {
-                    at = indices[found.at];
+                    at = indices[found.index];
                     found_any = true;
-                    self.accept(batch.swap_remove(found.at), found);
+                    self.accept(batch.swap_remove(found.index), found);
                 }
                 None if is_last => break,
                 None => {}
@@ -454,7 +456,7 @@ impl Shrinker<'_> {
     }
 
     /// Whether the candidate is valid and differs from the best scenario.
-    fn is_new(&self, candidate: &Scenario) -> bool {
+    fn is_worth_trying(&self, candidate: &Scenario) -> bool {
         let (new, old) = (candidate, &self.best.scenario);
         let differs = (&new.plan, &new.workloads, &new.holds, &new.programs)
             != (&old.plan, &old.workloads, &old.holds, &old.programs)
@@ -463,7 +465,7 @@ impl Shrinker<'_> {
     }
 
     /// Makes `scenario` the best one so far and reports it.
-    fn accept(&mut self, scenario: Scenario, found: Found) {
+    fn accept(&mut self, scenario: Scenario, found: FailingCandidate) {
         self.best.scenario = scenario;
         self.best.scenario.seed = Some(found.seed);
         self.best.seed = found.seed;

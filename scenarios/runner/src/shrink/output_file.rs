@@ -9,18 +9,32 @@ use zabsim_format::format::{BYTES_MAX, Scenario};
 use zabsim_format::library::read_bounded;
 use zabsim_support::atomic_file::replace;
 
-/// The size of a scenario, for comparison: the number of workloads, the number of other parts, and
-/// the duration in microseconds. Workloads come first because one workload outweighs any list of
-/// explicit operations.
-type Size = (usize, usize, u64);
+/// The size of a scenario. Sizes are compared field by field. Workloads come first because one
+/// workload outweighs any list of explicit operations.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Size {
+    workloads: usize,
+    /// The total number of holds, servers, clients, operations and faults.
+    other_parts: usize,
+    fault_period_us: u64,
+}
+
+/// What an earlier search left in the output file.
+#[derive(Clone, Copy)]
+enum ExistingFile {
+    /// The file may be overwritten. It is missing, does not reproduce the failure, or was written
+    /// by the current search.
+    Replaceable,
+    /// The file has a scenario of this size that reproduces the failure.
+    Reproduces(Size),
+}
 
 /// The file that holds the best shrunk scenario so far.
 pub struct Kept<'a> {
     file: PathBuf,
     runner: &'a dyn Runner,
-    /// The size of the scenario that an earlier search left in the file. `None` until the file is
-    /// checked, and `Some(None)` if the file may be overwritten.
-    size_to_beat: Option<Option<Size>>,
+    /// `None` until the first call of [`Kept::put`] examines the file.
+    existing: Option<ExistingFile>,
 }
 
 impl<'a> Kept<'a> {
@@ -29,7 +43,7 @@ impl<'a> Kept<'a> {
         Kept {
             file: file.to_path_buf(),
             runner,
-            size_to_beat: None,
+            existing: None,
         }
     }
 
@@ -37,18 +51,21 @@ impl<'a> Kept<'a> {
     /// written.
     pub fn put(&mut self, shrunk: &Shrunk) -> Result<bool, String> {
         let (file, runner) = (&self.file, self.runner);
-        let size_to_beat = *self
-            .size_to_beat
-            .get_or_insert_with(|| existing_size(file, shrunk, runner));
+        let existing = *self.existing.get_or_insert_with(|| {
+            existing_size(file, shrunk, runner)
+                .map_or(ExistingFile::Replaceable, ExistingFile::Reproduces)
+        });
         let new = size(&shrunk.scenario);
-        let is_better = match size_to_beat {
-            None => true,
+        let is_better = match existing {
+            ExistingFile::Replaceable => true,
             // For equal sizes, prefer the result of a finished search.
-            Some(old) => new < old || new == old && shrunk.state != State::UnderWay,
+            ExistingFile::Reproduces(old) => {
+                new < old || new == old && shrunk.state != State::UnderWay
+            }
         };
         if is_better {
             replace(file, &text(shrunk))?;
-            self.size_to_beat = Some(None);
+            self.existing = Some(ExistingFile::Replaceable);
         }
         Ok(is_better)
     }
@@ -56,12 +73,16 @@ impl<'a> Kept<'a> {
 
 fn size(scenario: &Scenario) -> Size {
     let plan = &scenario.plan;
-    let parts = scenario.holds.len()
+    let other_parts = scenario.holds.len()
         + plan.ensemble.servers() as usize
         + plan.clients as usize
         + plan.ops.len()
         + plan.faults.len();
-    (scenario.workloads.len(), parts, plan.safety_us)
+    Size {
+        workloads: scenario.workloads.len(),
+        other_parts,
+        fault_period_us: plan.safety_us,
+    }
 }
 
 /// Returns the size of the scenario in `file` if that scenario fails with the same fingerprint as

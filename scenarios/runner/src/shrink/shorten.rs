@@ -71,15 +71,15 @@ pub(super) fn halve_gap(scenario: &Scenario, point: usize) -> Option<Scenario> {
     Some(out)
 }
 
-/// Counts the durations that [`halved`] can select.
-pub(super) fn durations(scenario: &Scenario) -> usize {
+/// Counts the durations that [`halve_duration`] can select.
+pub(super) fn duration_count(scenario: &Scenario) -> usize {
     let mut count = 0;
     each_duration(&mut scenario.clone(), &mut |_| count += 1);
     count
 }
 
 /// Halves the duration with index `selected`.
-pub(super) fn halved(scenario: &Scenario, selected: usize) -> Option<Scenario> {
+pub(super) fn halve_duration(scenario: &Scenario, selected: usize) -> Option<Scenario> {
     let mut out = scenario.clone();
     let (mut index, mut is_shorter) = (0, false);
     each_duration(&mut out, &mut |ends| {
@@ -92,16 +92,16 @@ pub(super) fn halved(scenario: &Scenario, selected: usize) -> Option<Scenario> {
     is_shorter.then_some(out)
 }
 
-/// Counts the candidates that [`rounded`] can select.
-pub(super) fn roundings(scenario: &Scenario) -> usize {
+/// Counts the candidates that [`round_down`] can select.
+pub(super) fn rounding_count(scenario: &Scenario) -> usize {
     let mut times = 0;
     each_time(&mut scenario.clone(), &mut |_| times += 1);
-    (times + durations(scenario)) * ROUND_US.len()
+    (times + duration_count(scenario)) * ROUND_US.len()
 }
 
-/// Rounds one time or duration down. `selected` is an index below the count that [`roundings`]
+/// Rounds one time or duration down. `selected` is an index below the count that [`rounding_count`]
 /// returns, and determines both the value to round and the unit in `ROUND_US`.
-pub(super) fn rounded(scenario: &Scenario, selected: usize) -> Option<Scenario> {
+pub(super) fn round_down(scenario: &Scenario, selected: usize) -> Option<Scenario> {
     let (selected, unit) = (
         selected / ROUND_US.len(),
         ROUND_US[selected % ROUND_US.len()],

@@ -1,8 +1,9 @@
-//! Candidates that simplify a scenario: named servers instead of random ones, fewer targets,
-//! default settings and plainer operations.
+//! Lists the simplifications that the shrinker can try on a scenario. For example, a simplification
+//! resets a setting to its default, removes a watch from a read, or makes a fault affect a fixed
+//! server instead of a random one.
 //!
-//! Every change makes the scenario strictly simpler in a well-founded order, so simplification
-//! terminates.
+//! Each simplification moves the scenario down a well-founded order, so the shrinker cannot
+//! simplify forever.
 
 use zabsim_format::edit::visit::{each_client_list, each_target, ends};
 use zabsim_format::format::Scenario;
@@ -15,19 +16,20 @@ use zabsim_simulator::plan::{
 use zabsim_types::{CreateMode, Op, ServerId, SyncMode, Time};
 use zabsim_workloads::Workload;
 
-/// The maximum number of named servers tried as a replacement for one target.
-const SERVERS_TRIED: u8 = 7;
+/// The maximum number of servers or programs to try as a replacement for one target.
+const REPLACEMENT_HOSTS_MAX: u8 = 7;
 
 /// Simplifies one part of a scenario. Has no effect if that part is already simple.
-pub(super) type Change = Box<dyn Fn(&mut Scenario)>;
+pub(super) type Simplification = Box<dyn Fn(&mut Scenario)>;
 
-/// Returns the changes that each simplify one setting, fault, operation or workload.
-pub(super) fn simpler(scenario: &Scenario) -> Vec<Change> {
-    let mut all = Changes(Vec::new());
+/// Returns the simplifications to try on `scenario`. Each affects the settings, one fault, one
+/// operation or one workload.
+pub(super) fn simplifications(scenario: &Scenario) -> Vec<Simplification> {
+    let mut all = Simplifications(Vec::new());
     simplify_settings(&mut all);
     for index in 0..scenario.plan.faults.len() {
-        for target in simpler_targets(scenario, index) {
-            all.add(move |out| replace_target(out, index, &target));
+        for replacement in target_replacements(scenario, index) {
+            all.add(move |out| replace_target(out, index, &replacement));
         }
         simplify_fault(scenario, index, &mut all);
         simplify_partition(scenario, index, &mut all);
@@ -45,26 +47,26 @@ pub(super) fn simpler(scenario: &Scenario) -> Vec<Change> {
     all.0
 }
 
-/// The candidate changes collected so far. Each `simplify_*` function adds to them.
-struct Changes(Vec<Change>);
+/// The simplifications collected so far. Each `simplify_*` function adds to them.
+struct Simplifications(Vec<Simplification>);
 
-impl Changes {
-    fn add(&mut self, change: impl Fn(&mut Scenario) + 'static) {
-        self.0.push(Box::new(change));
+impl Simplifications {
+    fn add(&mut self, simplification: impl Fn(&mut Scenario) + 'static) {
+        self.0.push(Box::new(simplification));
     }
 }
 
 /// Resets ensemble and environment settings to their defaults, and removes clock skew.
-fn simplify_settings(all: &mut Changes) {
+fn simplify_settings(all: &mut Simplifications) {
     all.add(move |out| {
-        let plain = Ensemble::of(out.plan.ensemble.voters);
+        let defaults = Ensemble::of(out.plan.ensemble.voters);
         let (observers, joiners) = (out.plan.ensemble.observers, out.plan.ensemble.joiners);
         out.plan.ensemble = Ensemble {
             observers,
             joiners,
             // Real servers are the system under test, so they are never replaced.
             foreign: out.plan.ensemble.foreign.take(),
-            ..plain
+            ..defaults
         };
     });
     all.add(move |out| {
@@ -87,20 +89,22 @@ fn simplify_settings(all: &mut Changes) {
         out.plan.ensemble.groups.clear();
         out.plan.ensemble.weights.clear();
     });
-    // Reset each setting individually, except for the clock settings. The changes above set the
-    // clock skew to zero, which is simpler than its default.
+    // Reset each setting individually, except for the clock settings. The simplifications above set
+    // the clock skew to zero, which is simpler than its default.
     let settings = SETTINGS.iter().chain(ENVIRONMENT);
     for setting in settings.filter(|setting| !setting.key.starts_with("clock_")) {
         all.add(move |out| {
-            let mut plain = Plan::of(out.plan.ensemble.voters, out.plan.clients);
-            (setting.of)(&mut out.plan).assign(&(setting.of)(&mut plain));
+            let mut defaults = Plan::of(out.plan.ensemble.voters, out.plan.clients);
+            (setting.of)(&mut out.plan).assign(&(setting.of)(&mut defaults));
         });
     }
 }
 
-/// Ranks a fault's target (the servers or programs that the fault affects). A target may be
-/// replaced only by one with a lower rank, so only the order of the numbers matters. The rank grows
-/// if the target depends on the current roles, is random or selects several servers.
+/// Returns the complexity of a target. A *target* selects the servers or programs that a fault
+/// affects. It is more complex if it depends on the current roles, is random or selects several
+/// servers.
+///
+/// A target may be replaced only by a less complex one. Only the order of the numbers matters.
 fn complexity(target: &Target) -> usize {
     match target {
         Target::Server(_) | Target::Leader => 0,
@@ -119,29 +123,39 @@ fn complexity(target: &Target) -> usize {
     }
 }
 
-/// Returns simpler targets for one fault, each with the index of the target that it replaces.
-fn simpler_targets(scenario: &Scenario, fault: usize) -> Vec<(usize, Target)> {
+/// A simpler substitute for one of a fault's targets.
+struct TargetReplacement {
+    /// The position of the replaced target, in the order in which [`each_target`] visits them.
+    target_index: usize,
+    new_target: Target,
+}
+
+/// Returns the possible replacements for each target of the fault at index `fault`.
+fn target_replacements(scenario: &Scenario, fault: usize) -> Vec<TargetReplacement> {
     let servers = scenario.plan.ensemble.voters + scenario.plan.ensemble.observers;
     let mut all = Vec::new();
     let mut index = 0;
     each_target(&mut scenario.plan.faults[fault].clone(), &mut |target| {
         let mut replacements = vec![Target::Leader];
-        replacements.extend((1..=servers.min(SERVERS_TRIED)).map(|n| Target::Server(ServerId(n))));
+        replacements
+            .extend((1..=servers.min(REPLACEMENT_HOSTS_MAX)).map(|n| Target::Server(ServerId(n))));
         replacements.push(Target::AnyFollower);
-        if target
+        let names_a_program = target
             .members()
             .iter()
-            .any(|member| member.as_hosts().is_some())
-        {
-            // Replace a program only with another program. In a fault that names no program, the
-            // targets `all` and `rest` select only servers, so their meaning would change.
-            let exposed = scenario
+            .any(|member| member.as_hosts().is_some());
+        if names_a_program {
+            // Offer programs instead of servers, so that the fault still names a program. The
+            // targets `all` and `rest` include programs only in a fault that names one. Replacing
+            // this target with a server could therefore change what the fault's other targets
+            // select.
+            let unprotected = scenario
                 .programs
                 .iter()
                 .filter(|program| !program.host().protected);
-            let names = exposed
+            let names = unprotected
                 .flat_map(|program| program.names())
-                .take(SERVERS_TRIED.into());
+                .take(REPLACEMENT_HOSTS_MAX.into());
             replacements = names.map(|name| HostTarget::Program(name).into()).collect();
         }
         if let (Target::Several(members), None) = (&*target, target.as_hosts()) {
@@ -158,48 +172,56 @@ fn simpler_targets(scenario: &Scenario, fault: usize) -> Vec<(usize, Target)> {
         replacements.retain(|other| {
             complexity(other) < complexity(target) && *other != Target::Several(vec![])
         });
-        all.extend(replacements.into_iter().map(|other| (index, other)));
+        all.extend(
+            replacements
+                .into_iter()
+                .map(|new_target| TargetReplacement {
+                    target_index: index,
+                    new_target,
+                }),
+        );
         index += 1;
     });
     all
 }
 
-/// Applies one replacement from [`simpler_targets`] to the fault at index `fault`. `which` is the
-/// index of the target among that fault's targets.
-fn replace_target(scenario: &mut Scenario, fault: usize, (which, replacement): &(usize, Target)) {
+/// Applies `replacement` to the fault at index `fault`.
+fn replace_target(scenario: &mut Scenario, fault: usize, replacement: &TargetReplacement) {
     let mut index = 0;
     each_target(&mut scenario.plan.faults[fault], &mut |target| {
-        if index == *which {
-            *target = replacement.clone();
+        if index == replacement.target_index {
+            *target = replacement.new_target.clone();
         }
         index += 1;
     });
 }
 
 /// Simplifies the trigger and the action of one fault.
-fn simplify_fault(scenario: &Scenario, index: usize, all: &mut Changes) {
+fn simplify_fault(scenario: &Scenario, index: usize, all: &mut Simplifications) {
     all.add(move |out| {
         if let Trigger::On { not_before, .. } = &mut out.plan.faults[index].trigger {
             *not_before = Time(0);
         }
     });
+    // Let the trigger match any sender, or any receiver.
     for is_receiver in [false, true] {
         all.add(move |out| {
             if let Trigger::On { event, .. } = &mut out.plan.faults[index].trigger {
-                let (one, other) = ends(event);
-                if let Some(end) = if is_receiver { other } else { one } {
-                    *end = None;
+                let (sender, receiver) = ends(event);
+                if let Some(filter) = if is_receiver { receiver } else { sender } {
+                    *filter = None;
                 }
             }
         });
     }
-    let fewer: [fn(u32) -> u32; 3] = [|_| 1, |nth| nth / 2, |nth| nth - 1];
-    for fewer in fewer {
+    // Let the trigger fire on an earlier occurrence of its event.
+    let reductions: [fn(u32) -> u32; 3] = [|_| 1, |nth| nth / 2, |nth| nth - 1];
+    for reduce in reductions {
         all.add(move |out| {
             if let Trigger::On { nth, .. } = &mut out.plan.faults[index].trigger
                 && *nth > 1
             {
-                *nth = fewer(*nth);
+                *nth = reduce(*nth);
             }
         });
     }
@@ -208,8 +230,8 @@ fn simplify_fault(scenario: &Scenario, index: usize, all: &mut Changes) {
     }
 }
 
-/// Resets one optional field of an action to its default. Targets are simplified by [`complexity`]
-/// instead.
+/// Resets one optional field of an action to its default. Leaves targets unchanged, because
+/// [`target_replacements`] covers them.
 fn reset_field(action: &mut Action, index: usize) {
     let mut blank = action.blank();
     let default = blank.fields().swap_remove(index);
@@ -225,19 +247,19 @@ fn reset_field(action: &mut Action, index: usize) {
 }
 
 /// Removes a group, or a member of a group, from a partition.
-fn simplify_partition(scenario: &Scenario, index: usize, all: &mut Changes) {
+fn simplify_partition(scenario: &Scenario, index: usize, all: &mut Simplifications) {
     let Action::Partition { groups } = &scenario.plan.faults[index].action else {
         return;
     };
-    let change = move |out: &mut Scenario, change: &dyn Fn(&mut Vec<Vec<Target>>)| {
+    let edit_groups = move |out: &mut Scenario, edit: &dyn Fn(&mut Vec<Vec<Target>>)| {
         if let Action::Partition { groups } = &mut out.plan.faults[index].action {
-            change(groups);
+            edit(groups);
         }
     };
     for group in 0..groups.len() {
         if groups.len() > 2 {
             all.add(move |out| {
-                change(out, &|groups| {
+                edit_groups(out, &|groups| {
                     groups.remove(group);
                 });
             });
@@ -245,7 +267,7 @@ fn simplify_partition(scenario: &Scenario, index: usize, all: &mut Changes) {
         for member in 0..groups[group].len() {
             if groups[group].len() > 1 {
                 all.add(move |out| {
-                    change(out, &|groups| {
+                    edit_groups(out, &|groups| {
                         groups[group].remove(member);
                     });
                 });
@@ -255,14 +277,14 @@ fn simplify_partition(scenario: &Scenario, index: usize, all: &mut Changes) {
 }
 
 /// Removes one client from an action that names several.
-fn simplify_client_list(scenario: &Scenario, index: usize, all: &mut Changes) {
-    let mut named = 0;
+fn simplify_client_list(scenario: &Scenario, index: usize, all: &mut Simplifications) {
+    let mut client_count = 0;
     let mut action = scenario.plan.faults[index].action.clone();
-    each_client_list(&mut action, &mut |clients| named = clients.len());
-    if named < 2 {
+    each_client_list(&mut action, &mut |clients| client_count = clients.len());
+    if client_count < 2 {
         return;
     }
-    for removed in 0..named {
+    for removed in 0..client_count {
         all.add(move |out| {
             let action = &mut out.plan.faults[index].action;
             each_client_list(action, &mut |clients| {
@@ -273,7 +295,7 @@ fn simplify_client_list(scenario: &Scenario, index: usize, all: &mut Changes) {
 }
 
 /// Removes one program from a fault that names several.
-fn simplify_program_list(scenario: &Scenario, index: usize, all: &mut Changes) {
+fn simplify_program_list(scenario: &Scenario, index: usize, all: &mut Simplifications) {
     let Action::Program { programs, .. } = &scenario.plan.faults[index].action else {
         return;
     };
@@ -288,20 +310,21 @@ fn simplify_program_list(scenario: &Scenario, index: usize, all: &mut Changes) {
 
 /// Returns simpler variants of an operation.
 fn simpler_ops(op: &Op) -> Vec<Op> {
-    let mut plain = op.clone();
-    match &mut plain {
+    let mut simplified = op.clone();
+    match &mut simplified {
         Op::Create {
             mode, with_stat, ..
         } => {
             *with_stat = false;
             if *mode == CreateMode::EphemeralSequential {
-                let mut unnumbered = plain.clone();
-                if let Op::Create { mode, .. } = &mut unnumbered {
-                    *mode = CreateMode::Ephemeral;
-                }
-                return vec![with_mode(&plain, CreateMode::Persistent), unnumbered, plain];
+                let non_sequential = with_mode(&simplified, CreateMode::Ephemeral);
+                return vec![
+                    with_mode(&simplified, CreateMode::Persistent),
+                    non_sequential,
+                    simplified,
+                ];
             }
-            return vec![with_mode(&plain, CreateMode::Persistent), plain];
+            return vec![with_mode(&simplified, CreateMode::Persistent), simplified];
         }
         Op::Delete { version, .. } | Op::SetData { version, .. } => *version = -1,
         Op::GetData { watch, .. } | Op::Exists { watch, .. } => *watch = false,
@@ -323,7 +346,7 @@ fn simpler_ops(op: &Op) -> Vec<Op> {
         }
         _ => {}
     }
-    vec![plain]
+    vec![simplified]
 }
 
 /// Returns a copy of the operation `create` with the given mode.
@@ -339,7 +362,7 @@ fn with_mode(create: &Op, mode: CreateMode) -> Op {
 }
 
 /// Simplifies a workload: fewer keys, default timing and operations, and fewer clients.
-fn simplify_workload(index: usize, all: &mut Changes) {
+fn simplify_workload(index: usize, all: &mut Simplifications) {
     all.add(move |out| out.workloads[index].keys = 1);
     all.add(move |out| {
         let keys = &mut out.workloads[index].keys;
@@ -358,12 +381,12 @@ fn simplify_workload(index: usize, all: &mut Changes) {
     all.add(move |out| {
         let all_clients: Vec<u32> = (1..=out.plan.clients).collect();
         let clients = &mut out.workloads[index].clients;
-        let named = if clients.is_empty() {
+        let current_clients = if clients.is_empty() {
             all_clients
         } else {
             clients.clone()
         };
-        if let [fewer @ .., _] = named.as_slice()
+        if let [fewer @ .., _] = current_clients.as_slice()
             && !fewer.is_empty()
         {
             *clients = fewer.to_vec();

@@ -233,9 +233,10 @@ fn halving_and_rounding_terminate() {
     let mut scenario = scenario();
     let mut steps = 0;
     let next = |scenario: &Scenario| {
-        let halved = (0..shorten::durations(scenario)).find_map(|at| shorten::halved(scenario, at));
-        let roundings = 0..shorten::roundings(scenario);
-        let rounded = || roundings.filter_map(|at| shorten::rounded(scenario, at));
+        let halved = (0..shorten::duration_count(scenario))
+            .find_map(|at| shorten::halve_duration(scenario, at));
+        let roundings = 0..shorten::rounding_count(scenario);
+        let rounded = || roundings.filter_map(|at| shorten::round_down(scenario, at));
         halved
             .or_else(|| rounded().find(|rounded| zabsim_simulator::validate(&rounded.plan).is_ok()))
     };
@@ -254,11 +255,13 @@ fn simplifying_terminates_with_named_servers_and_plain_operations() {
     scenario.plan.ensemble.snap_count = 77;
     let mut steps = 0;
     loop {
-        let candidates = simplify::simpler(&scenario).into_iter().map(|change| {
-            let mut out = scenario.clone();
-            change(&mut out);
-            out
-        });
+        let candidates = simplify::simplifications(&scenario)
+            .into_iter()
+            .map(|change| {
+                let mut out = scenario.clone();
+                change(&mut out);
+                out
+            });
         let mut other = candidates.filter(|other| *other != scenario);
         let Some(simpler) = other.find(|other| zabsim_simulator::validate(&other.plan).is_ok())
         else {
@@ -452,7 +455,7 @@ fn simplification_keeps_real_servers() {
     let text = "name = \"real\"\n[server]\nzookeeper = \"apache-zookeeper-3.9.5-bin\"\n";
     let scenario = Scenario::parse("real.toml", text).expect("valid input");
     assert!(scenario.plan.ensemble.foreign.is_some());
-    for change in simplify::simpler(&scenario) {
+    for change in simplify::simplifications(&scenario) {
         let mut candidate = scenario.clone();
         change(&mut candidate);
         assert_eq!(

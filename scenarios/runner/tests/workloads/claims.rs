@@ -1,5 +1,5 @@
-//! Tests the checks on scripted claims, with which a scenario states that a client assumes that it
-//! holds a resource.
+//! Tests the checks on scripted claims. A *claim* records a client's assumption that it holds a
+//! resource.
 
 use zabsim_format::format::Scenario;
 use zabsim_format::library;

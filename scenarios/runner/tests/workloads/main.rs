@@ -1,5 +1,5 @@
-//! Tests that need a complete run: of scripted claims and holds, of the `mixed` workload, and of
-//! situations (the templates from which generated scenarios start).
+//! Tests that need a complete run. They cover scripted claims and holds, the `mixed` workload and
+//! situations. A *situation* is a template from which generated scenarios start.
 
 mod claims;
 mod holds;

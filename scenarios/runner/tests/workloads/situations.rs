@@ -99,7 +99,7 @@ fn clients_go_idle_after_a_synchronization() {
 }
 
 #[test]
-fn versions_overflow() {
+fn a_node_version_overflows() {
     let has_overflowed = |event: &HistoryEvent| matches!(&event.kind, HistoryKind::Ok { result, .. } if result.stat().is_some_and(|stat| stat.version < -1));
     assert_reached("numbers-run-over", |run| {
         run.history.iter().any(has_overflowed)
@@ -107,6 +107,6 @@ fn versions_overflow() {
 }
 
 #[test]
-fn a_disk_fails_once() {
+fn a_transient_disk_error_fires() {
     assert_reached("disks-fail-once", |run| has_fired(run, "disk-error-once"));
 }

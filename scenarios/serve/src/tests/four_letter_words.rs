@@ -1,5 +1,5 @@
-//! Tests that the responses to four-letter words (admin commands such as `mntr`) have the fields of
-//! ZooKeeper 3.9.5, in the same order.
+//! Tests that the responses to four-letter words have the fields of ZooKeeper 3.9.5, in the same
+//! order. A four-letter word is an admin command such as `mntr`.
 
 use super::*;
 

@@ -82,7 +82,7 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
         replace(&file, &script.text)?;
         output.print(&format!(
             "{bug}: {} of 20 seeds fail {check}; {}\n",
-            script.fails, script.size
+            script.failing_seeds, script.size
         ));
         let measurement = Measurement {
             check: Some(check),

@@ -1,5 +1,5 @@
-//! `zabsim bugs check`: verifies that each bug's script (the scenario that exposes it) fails with
-//! the bug injected and passes without it.
+//! `zabsim bugs check`: verifies that each bug's script fails with the bug injected and passes
+//! without it. A *script* is a small scenario that exposes the bug.
 
 use super::super::{Output, cores};
 use super::{read_results, resolve_names};

@@ -21,7 +21,8 @@ const PERMITS_MAX: u32 = 64;
 /// the operations.
 pub(super) fn alternative(
     calls: &Calls,
-    (model, is_inferred): (Model, bool),
+    model: Model,
+    is_inferred: bool,
     counterexample: &Counterexample,
     effort: Effort,
 ) -> Option<String> {

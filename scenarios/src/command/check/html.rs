@@ -13,11 +13,11 @@ const CONTEXT_OPERATIONS: usize = 5;
 /// The number of operations to show if there is no counterexample.
 const PREVIEW_OPERATIONS: usize = 60;
 
-/// Renders the report for a history of objects other than znodes. `understood` is the summary of
-/// the input. `part_label` names the key or element with the violation.
+/// Renders the report for a history of objects other than znodes. `input_summary` describes the
+/// history. `part_label` names the key or element with the violation.
 pub(super) fn render_object_report(
     name: &str,
-    understood: &str,
+    input_summary: &str,
     calls: &Calls,
     verdict: &Verdict,
     part_label: &str,
@@ -93,7 +93,7 @@ pub(super) fn render_object_report(
     remarks.extend(hints);
     history_page(&HistoryPage {
         name,
-        understood,
+        understood: input_summary,
         tone,
         verdict: &headline,
         reason,
@@ -116,10 +116,10 @@ fn describe_differences(conflict: &Conflict) -> Option<String> {
 }
 
 /// Renders the report for a ZooKeeper history, with a diagram of the conflicting operations.
-/// `understood` is the summary of the input.
+/// `input_summary` describes the history.
 pub(super) fn render_znode_report(
     name: &str,
-    understood: &str,
+    input_summary: &str,
     result: &CheckedHistory,
     warning: Option<&str>,
 ) -> String {
@@ -172,7 +172,7 @@ pub(super) fn render_znode_report(
         .collect();
     history_page(&HistoryPage {
         name,
-        understood,
+        understood: input_summary,
         tone,
         verdict: &headline,
         reason: &reason,

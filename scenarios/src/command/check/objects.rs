@@ -61,20 +61,21 @@ pub(super) fn check(
     }
     let mut history = read(inputs, model, output)?;
     history.calls.initial = initial.cloned();
-    let bound = history
+    let translated = history
         .model
         .translate(&history.calls, initial)
         .map_err(at(&history.name))?;
-    let left = left_behind(&history.calls, history.object).map_err(at(&history.name))?;
+    let never_dequeued = left_behind(&history.calls, history.object).map_err(at(&history.name))?;
     if !arguments.json {
         output.print(&history.summary());
     }
     let effort = arguments.effort.map_or_else(Effort::default, Effort);
-    let found = bound.decide(&history.calls, effort);
+    let found = translated.decide(&history.calls, effort);
     let hint = match &found {
         Verdict::Illegal(reason) => hints::alternative(
             &history.calls,
-            (history.model, model.is_none()),
+            history.model,
+            model.is_none(),
             reason,
             effort,
         ),
@@ -96,12 +97,12 @@ pub(super) fn check(
             history.format_verdict(&found),
             hint.as_ref()
                 .map_or(String::new(), |hint| format!("  hint: {hint}\n")),
-            history.format_never_dequeued(&left) + &remarks
+            history.format_never_dequeued(&never_dequeued) + &remarks
         )),
     };
     let mut json = history.as_json(&found, wall_ms);
-    if !left.is_empty() {
-        json["never_dequeued"] = left
+    if !never_dequeued.is_empty() {
+        json["never_dequeued"] = never_dequeued
             .iter()
             .map(|left| history.never_dequeued_json(left))
             .collect();

@@ -50,9 +50,9 @@ pub(super) fn check(
     let recording = znode::read(input.into_read(), &mut |bytes| progress.read(bytes));
     let recording = recording.map_err(at(&name))?;
     progress.done();
-    let mut print_summary = |understood: &HistorySummary| {
+    let mut print_summary = |summary: &HistorySummary| {
         if !arguments.json {
-            output.print(&format_summary(&name, understood));
+            output.print(&format_summary(&name, summary));
         }
     };
     let result =
@@ -94,9 +94,9 @@ pub(super) fn check(
 }
 
 /// The summary that is printed before the search.
-fn format_summary(name: &str, understood: &HistorySummary) -> String {
-    let understood = understood.to_string();
-    let lines: Vec<&str> = understood.lines().collect();
+fn format_summary(name: &str, summary: &HistorySummary) -> String {
+    let text = summary.to_string();
+    let lines: Vec<&str> = text.lines().collect();
     format!("{name}: znodes, {}\n", lines.join("\n  "))
 }
 

@@ -516,7 +516,7 @@ fn clients_are_served_after_the_recording_is_full() {
 /// `explain` describes the violation and does not suggest `shrink`, which rejects runs with
 /// external clients.
 #[test]
-fn two_holders_are_explained() {
+fn explain_describes_two_concurrent_holders_of_a_claim() {
     let temp_dir = tempfile::tempdir().expect("a temporary directory");
     let out = temp_dir.path().join("out");
     let (code, report) = run_serve(&[], &out, |ready, _| {

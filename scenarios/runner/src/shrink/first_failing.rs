@@ -1,8 +1,11 @@
 //! Finds the first candidate that still fails in the same way, using a parallel [`Runner`].
 //!
-//! Runs are ordered by candidate and then by seed, and the first run with the wanted fingerprint
-//! wins. Runs that other threads started after the winner are not counted. The result and its cost
-//! therefore equal those of a sequential search.
+//! A *candidate* is a smaller variant of a failing scenario. It fails in the same way if its
+//! failure has the same fingerprint.
+//!
+//! Runs are ordered by candidate and then by seed. The result is the first run with the wanted
+//! fingerprint. Other threads may have started later runs, but those do not count against the
+//! budget. The result and its cost therefore equal those of a sequential search.
 
 use super::runner::{Attempt, FailingRun, Runner};
 use crate::run::fingerprint::Fingerprint;
@@ -29,13 +32,20 @@ pub(super) struct Search<'a> {
 }
 
 /// A candidate that fails in the same way.
-pub(super) struct Found {
-    /// The candidate's index.
-    pub(super) at: usize,
+pub(super) struct FailingCandidate {
+    /// The candidate's index in the list that was searched.
+    pub(super) index: usize,
     /// The seed with which the candidate fails.
     pub(super) seed: u64,
     /// The failure.
     pub(super) failure: FailingRun,
+}
+
+/// A job that reproduced the failure. A *job* is one run of one candidate with one seed.
+struct FailedJob {
+    /// The job's position in the order of runs.
+    job: usize,
+    failure: FailingRun,
 }
 
 impl<'a> Search<'a> {
@@ -67,34 +77,34 @@ impl<'a> Search<'a> {
         self.runs_left = 0;
     }
 
-    /// Returns `count` seeds, starting with `known`, which failed before.
-    fn seeds(&self, known: u64, count: u64) -> Vec<u64> {
+    /// Returns `count` seeds. The first is `known_seed`, which has already reproduced the failure.
+    fn seeds_to_try(&self, known_seed: u64, count: u64) -> Vec<u64> {
         let all = (0..SEEDS).map(|n| self.first_seed.wrapping_add(n));
-        let others = all.filter(|seed| *seed != known);
-        std::iter::once(known)
+        let others = all.filter(|seed| *seed != known_seed);
+        std::iter::once(known_seed)
             .chain(others)
             .take(count as usize)
             .collect()
     }
 
-    /// Returns the first candidate that fails in the same way. Tries `seeds` seeds for each,
-    /// starting with `known_seed`, which failed before. Returns `None` if none fails within the
-    /// budget.
-    pub(super) fn first(
+    /// Returns the first candidate that fails in the same way. Returns `None` if no candidate does
+    /// so within the budget. Each candidate is tried with `seed_count` seeds. The first is
+    /// `known_seed`, which has already reproduced the failure.
+    pub(super) fn first_failing(
         &mut self,
         candidates: &[Scenario],
         known_seed: u64,
-        seeds: u64,
-    ) -> Option<Found> {
-        let seeds = self.seeds(known_seed, seeds);
+        seed_count: u64,
+    ) -> Option<FailingCandidate> {
+        let seeds = self.seeds_to_try(known_seed, seed_count);
         let jobs = (candidates.len() * seeds.len()).min(self.runs_left as usize);
         let next = AtomicUsize::new(0);
-        let earliest_failure: Mutex<Option<(usize, FailingRun)>> = Mutex::new(None);
+        let earliest_failure: Mutex<Option<FailedJob>> = Mutex::new(None);
         let work = |worker: usize| {
             loop {
                 let job = next.fetch_add(1, Ordering::Relaxed);
                 if job >= jobs
-                    || winner(&earliest_failure).is_some_and(|at| at < job)
+                    || earliest_failed_job(&earliest_failure).is_some_and(|earliest| earliest < job)
                     || self.runner.is_over()
                 {
                     return;
@@ -111,8 +121,14 @@ impl<'a> Search<'a> {
                 // failures wins.
                 let mut earliest_failure =
                     earliest_failure.lock().expect("the lock is not poisoned");
-                if earliest_failure.as_ref().is_none_or(|(at, _)| job < *at) {
-                    *earliest_failure = Some((job, *failure));
+                if earliest_failure
+                    .as_ref()
+                    .is_none_or(|earliest| job < earliest.job)
+                {
+                    *earliest_failure = Some(FailedJob {
+                        job,
+                        failure: *failure,
+                    });
                 }
             }
         };
@@ -126,23 +142,24 @@ impl<'a> Search<'a> {
         let earliest_failure = earliest_failure
             .into_inner()
             .expect("the lock is not poisoned");
-        let runs = earliest_failure.as_ref().map_or(jobs, |(job, _)| job + 1) as u64;
+        let runs = earliest_failure
+            .as_ref()
+            .map_or(jobs, |earliest| earliest.job + 1) as u64;
         self.runs += runs;
         self.runs_left -= runs;
         if self.runner.is_over() {
             self.stop();
         }
-        earliest_failure.map(|(job, failure)| Found {
-            at: job / seeds.len(),
+        earliest_failure.map(|FailedJob { job, failure }| FailingCandidate {
+            index: job / seeds.len(),
             seed: seeds[job % seeds.len()],
             failure,
         })
     }
 }
 
-/// Returns the index of the earliest job (one candidate with one seed) that has reproduced the
-/// failure so far.
-fn winner(earliest_failure: &Mutex<Option<(usize, FailingRun)>>) -> Option<usize> {
+/// Returns the position of the earliest job that has reproduced the failure so far.
+fn earliest_failed_job(earliest_failure: &Mutex<Option<FailedJob>>) -> Option<usize> {
     let earliest_failure = earliest_failure.lock().expect("the lock is not poisoned");
-    earliest_failure.as_ref().map(|(job, _)| *job)
+    earliest_failure.as_ref().map(|earliest| earliest.job)
 }
