@@ -1,13 +1,14 @@
 //! Translates lock histories for the models that count acquisitions: reentrant mutexes and
 //! semaphores.
 
-use super::calls::{CallOutcome, Calls};
+use super::calls::{CallOutcome, Calls, invalid_call};
 use super::error::Fault;
 use super::keys::{self, CallInput, Group};
 use super::object::Object;
 use super::parts::{Part, part, translate_each, update_action};
 use crate::linear::Spec;
 use crate::linear::models::{ReentrantAction, ReentrantMutex, Semaphore, SemaphoreAction};
+use serde_json::Value;
 use zabsim_collections::Lookup;
 
 /// A lock that can be acquired again before it is released. It has the operations and keys of
@@ -75,13 +76,29 @@ impl CountingLock {
 
     /// The number of permits that a call acquires or releases. For a semaphore, the number comes
     /// from an argument such as `2` or `{:permits 2}`. It is 1 for a mutex, or without such an
-    /// argument.
+    /// argument. [`bind_lock`] rejects a number that is not a positive integer.
     pub fn count(self, call: &CallInput<'_>) -> u32 {
-        let argument = call.argument.get("permits").unwrap_or(call.argument);
-        let count = argument.as_u64().filter(|count| *count > 0);
+        let count = permits_argument(call).as_u64().filter(|count| *count > 0);
         let count = count.filter(|_| self.permits().is_some());
         count.map_or(1, |count| u32::try_from(count).unwrap_or(u32::MAX))
     }
+}
+
+/// The part of a call's argument that may specify a number of permits.
+fn permits_argument<'a>(call: &CallInput<'a>) -> &'a Value {
+    call.argument.get("permits").unwrap_or(call.argument)
+}
+
+/// Fails if a semaphore call specifies a number of permits that is not a positive integer. A failed
+/// call may specify any number, because it had no effect.
+fn check_permits_argument(call: &CallInput<'_>) -> Result<(), Fault> {
+    let permits = permits_argument(call);
+    let is_invalid = permits.is_number() && permits.as_u64().is_none_or(|count| count == 0);
+    if is_invalid && call.fate != CallOutcome::Refused {
+        let requirement = "must have a positive integer as its number of permits";
+        return invalid_call(call, requirement, permits);
+    }
+    Ok(())
 }
 
 /// A lock history that [`bind_lock`] has translated, ready for the search.
@@ -108,7 +125,8 @@ pub(super) enum LockParts {
 /// Translates calls into the actions of `model`.
 ///
 /// # Errors
-/// A call is neither `acquire` nor `release`, or only some calls are paired with a key.
+/// Fails if a call is neither `acquire` nor `release`, or if only some calls have a key. For a
+/// semaphore, also fails if a call's number of permits is not a positive integer.
 pub fn bind_lock(calls: &Calls, model: CountingLock) -> Result<BoundLock, Fault> {
     if let Some(call) = (calls.calls.iter()).find(|call| !Object::Mutex.supports(&call.f)) {
         let what = format!(
@@ -161,9 +179,46 @@ fn bind_key<S: Spec>(
 ) -> Result<Part<S>, Fault> {
     let mut clients: Lookup<Option<i64>, u32> = Lookup::new();
     let actions = translate_each(&group, |call| {
+        if model.permits().is_some() {
+            check_permits_argument(&call)?;
+        }
         let next = clients.len() as u32;
         let client = *clients.entry(model.owner(&call)).or_insert(next);
         Ok(update_action(&call, action(&call, client)))
     })?;
     Ok(part(key, spec(clients.len()), actions))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::intake::entries::Entries;
+    use crate::intake::source::Source;
+
+    /// A history with one `acquire`. `outcome` is the type of its completion: `ok` or `fail`.
+    fn one_acquire(argument: &str, outcome: &str) -> Calls {
+        let text = format!("0 :invoke :acquire {argument}\n0 :{outcome} :acquire {argument}\n");
+        let mut source = Source::new(text.as_bytes()).expect("the input is text");
+        let mut entries = Entries::new(&mut source).expect("the format is recognized");
+        let mut calls = Calls::default();
+        while let Some(entry) = entries.read_next().expect("the entry is valid") {
+            calls.push(entry).expect("completions match invocations");
+        }
+        calls
+    }
+
+    #[test]
+    fn a_number_of_permits_must_be_a_positive_integer() {
+        let semaphore = CountingLock::Semaphore(2);
+        for argument in ["0", "-1", "1.5", "{:permits 0}"] {
+            let calls = one_acquire(argument, "ok");
+            let error = bind_lock(&calls, semaphore).expect_err(argument);
+            assert!(error.what.contains("number of permits"), "{error}");
+            assert!(bind_lock(&calls, CountingLock::Reentrant).is_ok());
+            assert!(bind_lock(&one_acquire(argument, "fail"), semaphore).is_ok());
+        }
+        for argument in ["nil", "2", "{:permits 2}"] {
+            assert!(bind_lock(&one_acquire(argument, "ok"), semaphore).is_ok());
+        }
+    }
 }
