@@ -1,6 +1,12 @@
 //! Tests ZAB's message exchanges in specific situations. Most tests compare the exchanged messages
 //! with a transcript in `snapshots/`.
 //!
+//! Upper-case words such as DIFF are the packet types of `zab::Message`. `Bus` simulates a whole
+//! ensemble. `Solo` runs only s1, and the test sends the other servers' messages.
+//!
+//! A server is *blank* if its disk is new or was wiped. A follower *promises* an epoch by storing
+//! it as acceptedEpoch and sending ACKEPOCH.
+//!
 //! Transcripts omit pings, election notifications and disk operations. Regenerate them with
 //! `INSTA_UPDATE=always cargo test -p zab`.
 
@@ -58,7 +64,7 @@ fn leave_uncommitted_proposals_on_s3(bus: &mut Bus, txns: u32) {
 }
 
 #[test]
-fn first_boot_of_three() {
+fn three_new_servers_elect_a_leader_and_commit() {
     let mut bus = Bus::majority(0, 3, |_| {});
     bus.transcript = Some(Vec::new());
     bus.start_all();
@@ -68,7 +74,7 @@ fn first_boot_of_three() {
 }
 
 #[test]
-fn empty_diff_for_a_follower_that_missed_nothing() {
+fn an_up_to_date_follower_gets_an_empty_diff() {
     let mut bus = three_servers(2, |_| {});
     bus.crash(s(1));
     bus.start(s(1));
@@ -77,7 +83,7 @@ fn empty_diff_for_a_follower_that_missed_nothing() {
 }
 
 #[test]
-fn diff_for_a_follower_that_missed_a_tail() {
+fn a_lagging_follower_gets_a_diff() {
     let mut bus = three_servers(2, |_| {});
     bus.crash(s(1));
     commit(&mut bus, 2);
@@ -88,7 +94,7 @@ fn diff_for_a_follower_that_missed_a_tail() {
 }
 
 #[test]
-fn diff_from_the_log_on_disk() {
+fn a_diff_is_read_from_disk_if_memory_lacks_it() {
     let mut bus = three_servers(2, |config| {
         config.commit_log_count = 1;
         config.disk_diff_bytes_max = 10_000;
@@ -102,7 +108,7 @@ fn diff_from_the_log_on_disk() {
 }
 
 #[test]
-fn snap_for_a_follower_that_missed_more_than_memory_holds() {
+fn a_follower_that_lags_too_far_gets_a_snapshot() {
     let mut bus = three_servers(2, |config| config.commit_log_count = 1);
     bus.crash(s(1));
     commit(&mut bus, 3);
@@ -113,7 +119,7 @@ fn snap_for_a_follower_that_missed_more_than_memory_holds() {
 }
 
 #[test]
-fn trunc_for_an_uncommitted_tail() {
+fn a_former_leader_truncates_its_uncommitted_proposals() {
     let mut bus = three_servers(1, |_| {});
     leave_uncommitted_proposals_on_s3(&mut bus, 2);
     bus.take_transcript();
@@ -123,7 +129,7 @@ fn trunc_for_an_uncommitted_tail() {
 }
 
 #[test]
-fn trunc_and_diff_for_a_diverged_tail() {
+fn a_former_leader_truncates_and_then_receives_missed_commits() {
     let mut bus = three_servers(1, |_| {});
     leave_uncommitted_proposals_on_s3(&mut bus, 2);
     commit(&mut bus, 1);
@@ -140,8 +146,9 @@ fn proposals_and_commits_arrive_during_synchronization() {
     commit(&mut bus, 1);
     bus.take_transcript();
     bus.start(s(1));
-    // One proposal precedes the leader's decision. The others arrive while the history is being
-    // sent, logged and acknowledged.
+    // Wait until s1 has sent ACKEPOCH, then propose four transactions. The leader proposes the
+    // first two before it receives that ACKEPOCH and sends the DIFF. It proposes the other two
+    // while s1 is still synchronizing.
     bus.run_until(SECOND_US, "s1 has responded", |bus| {
         bus.nodes[&s(1)].peer().waiting_for().starts_with("DIFF")
     });
@@ -154,7 +161,7 @@ fn proposals_and_commits_arrive_during_synchronization() {
 }
 
 #[test]
-fn an_observer_joins_and_learns_by_inform() {
+fn an_observer_receives_commits_as_inform_messages() {
     let mut quorum = QuorumConfig::majority([1, 2].map(PeerId));
     quorum.observers.insert(s(3));
     let mut bus = Bus::new(0, [1, 2, 3].map(|id| config(id, &quorum)));
@@ -171,8 +178,10 @@ fn an_observer_joins_and_learns_by_inform() {
     assert_snapshot!(bus.take_transcript());
 }
 
+/// The leader sends UPTODATE to a blank server only after a quorum of the other servers has
+/// answered a new ping. The transcript shows that moment as `blank-proof`.
 #[test]
-fn a_blank_disk_joins_and_counts_only_when_the_leader_has_proven_itself() {
+fn a_wiped_server_rejoins_after_a_quorum_confirms_the_leader() {
     let mut bus = three_servers(2, |_| {});
     bus.crash(s(1));
     bus.wipe(s(1));
@@ -201,7 +210,7 @@ fn a_blank_server_cannot_complete_a_quorum() {
 }
 
 #[test]
-fn failover() {
+fn a_follower_takes_over_after_the_leader_crashes() {
     let mut bus = three_servers(1, |_| {});
     bus.crash(s(3));
     bus.run_until(10 * SECOND_US, "s2 leads", |bus| bus.nodes[&s(2)].leads());
@@ -219,8 +228,10 @@ fn counter_rollover_ends_the_epoch() {
     assert_snapshot!(bus.take_transcript());
 }
 
+/// Follower s1 requests a plain `sync`. Leader s3 requests a quorum `sync`, which also waits until
+/// a quorum has answered a ping. The oracle counts only the second kind.
 #[test]
-fn sync_with_and_without_a_quorum_proof() {
+fn sync_requests_wait_for_earlier_proposals_to_commit() {
     let mut bus = three_servers(1, |_| {});
     bus.propose();
     bus.sync_at(s(1), false);
@@ -231,7 +242,7 @@ fn sync_with_and_without_a_quorum_proof() {
 }
 
 /// Returns s1 after it has accepted epoch 2 from s3 and then lost the link.
-fn promised_epoch_2() -> Solo {
+fn server_that_promised_epoch_2() -> Solo {
     let mut solo = Solo::new(|_| {});
     let link = solo.follow(3, 0);
     solo.receive(link, Message::LeaderInfo { epoch: Epoch(2) });
@@ -241,25 +252,27 @@ fn promised_epoch_2() -> Solo {
 }
 
 #[test]
-fn epoch_rule_a_higher_epoch_is_accepted_on_disk_first() {
-    let mut solo = promised_epoch_2();
+fn a_follower_stores_a_higher_epoch_before_acknowledging_it() {
+    let mut solo = server_that_promised_epoch_2();
     let link = solo.follow(2, 0);
     solo.receive(link, Message::LeaderInfo { epoch: Epoch(3) });
     assert_eq!(solo.peer.accepted_epoch(), Epoch(3));
     assert_snapshot!(solo.take_transcript());
 }
 
+/// The follower joins the second leader of epoch 2, but sends ACKEPOCH with the epoch −1. A
+/// leader does not count such an ACKEPOCH toward its quorum.
 #[test]
-fn epoch_rule_the_same_epoch_is_answered_without_counting() {
-    let mut solo = promised_epoch_2();
+fn a_follower_does_not_promise_the_same_epoch_twice() {
+    let mut solo = server_that_promised_epoch_2();
     let link = solo.follow(2, 0);
     solo.receive(link, Message::LeaderInfo { epoch: Epoch(2) });
     assert_snapshot!(solo.take_transcript());
 }
 
 #[test]
-fn epoch_rule_a_lower_epoch_is_refused() {
-    let mut solo = promised_epoch_2();
+fn a_follower_rejects_a_leader_with_a_lower_epoch() {
+    let mut solo = server_that_promised_epoch_2();
     let link = solo.follow(2, 0);
     solo.receive(link, Message::LeaderInfo { epoch: Epoch(1) });
     assert_eq!(solo.peer.accepted_epoch(), Epoch(2));
@@ -287,12 +300,12 @@ fn newleader_after_an_incomplete_diff_is_illegal() {
         Message::Commit { zxid: z(1, 1) },
         Message::Proposal(two),
     ];
-    for short in 0..=history.len() {
-        let mut solo = follower_receives(&history[..short]);
+    for received in 0..=history.len() {
+        let mut solo = follower_receives(&history[..received]);
         let expected_error = "the DIFF ended before its announced zxid";
         assert!(
             solo.take_transcript().contains(expected_error),
-            "after {short} messages"
+            "after {received} messages"
         );
         assert_eq!(solo.peer.current_epoch(), Epoch(0));
         assert_eq!(solo.peer.role().state, zab::PeerState::Looking);
@@ -304,7 +317,7 @@ fn newleader_after_an_incomplete_diff_is_illegal() {
 /// A follower must make the history durable, then write currentEpoch, and only then acknowledge
 /// NEWLEADER and the proposals. The transcript shows that order.
 #[test]
-fn newleader_history_then_epoch_then_acknowledgements() {
+fn a_follower_stores_history_and_epoch_before_acknowledging() {
     let mut solo = Solo::new(|_| {});
     let link = solo.follow(3, 0);
     solo.receive(link, Message::LeaderInfo { epoch: Epoch(2) });
@@ -335,42 +348,61 @@ fn z(epoch: u32, counter: u32) -> Zxid {
 fn elected_leader() -> (Solo, [zab::LinkId; 2]) {
     let mut solo = Solo::new(|_| {});
     solo.lead();
-    let links = [solo.open(2, false), solo.open(3, false)];
+    let links = [solo.accept_link_from(2), solo.accept_link_from(3)];
     (solo, links)
 }
 
-/// Returns a FOLLOWERINFO with this acceptedEpoch. `blank` is whether the sender's disk is blank.
-fn follower_info(accepted: u32, blank: bool) -> Message {
+/// Returns the FOLLOWERINFO of a server whose acceptedEpoch is `accepted`.
+fn follower_info(accepted: u32) -> Message {
     Message::LearnerInfo {
         accepted: Epoch(accepted),
         observer: false,
-        blank,
+        blank: false,
         config: Zxid::ZERO,
     }
 }
 
-/// Returns an ACKEPOCH. `current` is `None` if the sender had already accepted the epoch.
-fn ack_epoch(current: Option<u32>, last: Zxid) -> Message {
+/// Returns the FOLLOWERINFO of a blank server.
+fn blank_follower_info() -> Message {
+    Message::LearnerInfo {
+        accepted: Epoch(0),
+        observer: false,
+        blank: true,
+        config: Zxid::ZERO,
+    }
+}
+
+/// Returns the ACKEPOCH of a server whose currentEpoch is `current` and whose log ends at `last`.
+fn ack_epoch(current: u32, last: Zxid) -> Message {
     Message::AckEpoch {
         last,
-        current: current.map(Epoch),
+        current: Some(Epoch(current)),
+        floor: Zxid::ZERO,
+    }
+}
+
+/// Returns the ACKEPOCH of a server that had already promised the epoch. Its log ends at `last`.
+fn repeated_ack_epoch(last: Zxid) -> Message {
+    Message::AckEpoch {
+        last,
+        current: None,
         floor: Zxid::ZERO,
     }
 }
 
 #[test]
-fn repeated_ackepoch_does_not_count() {
+fn the_leader_does_not_count_a_repeated_promise() {
     let (mut solo, [s2, s3]) = elected_leader();
-    solo.receive(s2, follower_info(4, false));
+    solo.receive(s2, follower_info(4));
     assert_eq!(solo.peer.accepted_epoch(), Epoch(5));
-    solo.receive(s2, ack_epoch(None, Zxid::ZERO));
+    solo.receive(s2, repeated_ack_epoch(Zxid::ZERO));
     assert_eq!(
         solo.peer.current_epoch(),
         Epoch(0),
         "s1 alone is not a quorum"
     );
-    solo.receive(s3, follower_info(0, false));
-    solo.receive(s3, ack_epoch(Some(0), Zxid::ZERO));
+    solo.receive(s3, follower_info(0));
+    solo.receive(s3, ack_epoch(0, Zxid::ZERO));
     assert_eq!(solo.peer.current_epoch(), Epoch(5));
     // s2 is synchronized like any other learner, and its ACK of NEWLEADER counts.
     solo.receive(s2, Message::AckNewLeader { epoch: Epoch(5) });
@@ -378,9 +410,9 @@ fn repeated_ackepoch_does_not_count() {
 }
 
 #[test]
-fn epoch_exhaustion_is_fatal() {
+fn the_leader_stops_if_no_higher_epoch_exists() {
     let (mut solo, [s2, _]) = elected_leader();
-    let effects = solo.receive(s2, follower_info(u32::MAX, false));
+    let effects = solo.receive(s2, follower_info(u32::MAX));
     let Some(zab::Effect::Fatal { reason }) = effects.last() else {
         panic!("{effects:?}");
     };
@@ -389,22 +421,22 @@ fn epoch_exhaustion_is_fatal() {
 }
 
 #[test]
-fn blank_server_counts_toward_no_quorum() {
+fn the_leader_counts_a_blank_server_toward_no_quorum() {
     let (mut solo, [s2, s3]) = elected_leader();
-    solo.receive(s2, follower_info(0, true));
+    solo.receive(s2, blank_follower_info());
     assert_eq!(
         solo.peer.accepted_epoch(),
         Epoch(0),
         "no quorum has sent FOLLOWERINFO"
     );
-    solo.receive(s3, follower_info(0, false));
-    solo.receive(s2, ack_epoch(Some(0), Zxid::ZERO));
+    solo.receive(s3, follower_info(0));
+    solo.receive(s2, ack_epoch(0, Zxid::ZERO));
     assert_eq!(
         solo.peer.current_epoch(),
         Epoch(0),
         "no quorum has sent ACKEPOCH"
     );
-    solo.receive(s3, ack_epoch(Some(0), Zxid::ZERO));
+    solo.receive(s3, ack_epoch(0, Zxid::ZERO));
     solo.receive(s2, Message::AckNewLeader { epoch: Epoch(1) });
     assert_eq!(
         solo.peer.role().phase,
@@ -424,31 +456,31 @@ fn blank_server_counts_toward_no_quorum() {
 #[test]
 fn learner_ahead_of_an_unestablished_leader_is_dropped() {
     let (mut solo, [s2, s3]) = elected_leader();
-    solo.receive(s2, follower_info(1, false));
-    solo.receive(s2, ack_epoch(Some(0), Zxid::ZERO));
+    solo.receive(s2, follower_info(1));
+    solo.receive(s2, ack_epoch(0, Zxid::ZERO));
     assert_eq!(solo.peer.role().phase, zab::Phase::Synchronization);
     // A quorum has promised the epoch, but it is not established yet.
-    solo.receive(s3, follower_info(1, false));
+    solo.receive(s3, follower_info(1));
     solo.take_transcript();
-    solo.receive(s3, ack_epoch(Some(1), z(1, 1)));
+    solo.receive(s3, ack_epoch(1, z(1, 1)));
     assert!(solo.take_transcript().contains("* ahead-of-leader"));
 }
 
 #[test]
 fn proposal_ack_before_newleader_ack_is_illegal() {
     let (mut solo, [s2, _]) = elected_leader();
-    solo.receive(s2, follower_info(0, false));
-    solo.receive(s2, ack_epoch(Some(0), Zxid::ZERO));
+    solo.receive(s2, follower_info(0));
+    solo.receive(s2, ack_epoch(0, Zxid::ZERO));
     solo.take_transcript();
     solo.receive(s2, Message::Ack { zxid: z(1, 1) });
     assert!(solo.take_transcript().contains("refuses ACK"));
 }
 
 #[test]
-fn acks_are_discarded_with_their_link() {
+fn the_leader_discards_the_acks_of_a_follower_that_reconnects() {
     let (mut solo, [s2, _]) = elected_leader();
-    solo.receive(s2, follower_info(0, false));
-    solo.receive(s2, ack_epoch(Some(0), Zxid::ZERO));
+    solo.receive(s2, follower_info(0));
+    solo.receive(s2, ack_epoch(0, Zxid::ZERO));
     solo.receive(s2, Message::AckNewLeader { epoch: Epoch(1) });
     solo.disk_is_stuck = true;
     let payload = || b"x"[..].into();
@@ -463,9 +495,9 @@ fn acks_are_discarded_with_their_link() {
     // s2 has both proposals on disk, and s1 has neither. Then s2 reconnects and is truncated to the
     // commit point.
     solo.receive(s2, Message::Ack { zxid: z(1, 2) });
-    let new_link = solo.open(2, false);
-    solo.receive(new_link, follower_info(1, false));
-    solo.receive(new_link, ack_epoch(None, z(1, 2)));
+    let new_link = solo.accept_link_from(2);
+    solo.receive(new_link, follower_info(1));
+    solo.receive(new_link, repeated_ack_epoch(z(1, 2)));
     assert!(solo.take_transcript().contains("TRUNC to ⟨0,0⟩"));
     solo.release_disk();
     assert_eq!(
@@ -484,7 +516,7 @@ fn majority_of(ids: impl IntoIterator<Item = u8>) -> QuorumConfig {
 
 /// Non-members follow without a vote. From the reconfiguration on, commits need both quorums.
 #[test]
-fn two_servers_join() {
+fn a_reconfiguration_adds_two_voters() {
     let mut bus = Bus::with_joiners(0, 3, 2);
     bus.start_all();
     bus.settle();
@@ -507,7 +539,7 @@ fn two_servers_join() {
 
 /// A removed leader commits the reconfiguration and designates its successor, without an election.
 #[test]
-fn removed_leader_hands_over() {
+fn a_removed_leader_transfers_leadership() {
     let mut bus = three_servers(1, |_| {});
     bus.reconfigure(majority_of([1, 2]))
         .expect("the new voters are synchronized");
@@ -522,7 +554,7 @@ fn removed_leader_hands_over() {
 /// The leader crashes after its followers have logged a reconfiguration. The next leader needs both
 /// quorums, and commits the reconfiguration with its initial history.
 #[test]
-fn the_leader_is_lost_between_proposal_and_activation() {
+fn a_pending_reconfiguration_survives_a_leader_crash() {
     let mut bus = Bus::with_joiners(0, 3, 2);
     bus.start_all();
     bus.settle();
@@ -552,8 +584,8 @@ fn the_leader_is_lost_between_proposal_and_activation() {
     }
 }
 
-/// Returns a configuration with two groups of two voters. A quorum needs both groups. `a[0]` has
-/// weight 2.
+/// Returns a configuration with the groups `a` and `b`. A quorum needs more than half of the weight
+/// of each group. The voter `a[0]` has weight 2, and all others have weight 1.
 fn two_groups(a: [u8; 2], b: [u8; 2]) -> QuorumConfig {
     let mut quorum = majority_of([a, b].concat());
     quorum.rule = QuorumRule::Hierarchical {
@@ -572,14 +604,17 @@ fn hierarchical_reconfiguration_needs_both_quorums() {
     let quorum = |config: &QuorumConfig, ids: &[u8]| {
         config.is_quorum(ids.iter().map(|id| s(*id)).collect::<PeerSet>())
     };
-    for (down, by_old, by_new) in [
+    for (down, has_old_quorum, has_new_quorum) in [
         (None, true, true),
         (Some(2), true, false),
         (Some(5), true, false),
         (Some(1), false, true),
     ] {
         let up: Vec<u8> = (1..=5).filter(|id| Some(*id) != down).collect();
-        assert_eq!((quorum(&old, &up), quorum(&new, &up)), (by_old, by_new));
+        assert_eq!(
+            (quorum(&old, &up), quorum(&new, &up)),
+            (has_old_quorum, has_new_quorum)
+        );
         let mut bus = Bus::new(0, (1..=5).map(|id| config(id, &old)));
         bus.start_all();
         bus.settle();
@@ -598,7 +633,11 @@ fn hierarchical_reconfiguration_needs_both_quorums() {
         bus.run_for(20 * SECOND_US);
         let membership = bus.nodes[&s(4)].peer().membership();
         let is_active = membership.active().version() == zxid;
-        assert_eq!(is_active, by_old && by_new, "without {down:?}");
+        assert_eq!(
+            is_active,
+            has_old_quorum && has_new_quorum,
+            "without {down:?}"
+        );
         if let Some(id) = down {
             let pending = membership.pending().map(|config| config.version());
             assert_eq!(pending, Some(zxid), "without {down:?}");

@@ -4,37 +4,44 @@ use super::PeerId;
 use crate::api::quorum::QuorumConfig;
 use zabsim_bugs::InjectedBugs;
 
-/// The settings of a peer. All servers of an ensemble use the same settings, except for `id`.
+/// The settings of a peer.
+///
+/// Each server has its own `id`, and should have its own `snap_count`. All servers of an ensemble
+/// use the same values for the other settings.
+///
+/// A *learner* is a follower or an observer. A *DIFF* is the list of transactions that a leader
+/// sends to a lagging learner. Names in parentheses are ZooKeeper's names for the settings.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Config {
     /// This server's ID, from 1 to 127.
     pub id: PeerId,
-    /// The ensemble's initial voters, observers and quorum rule. A server that joins later uses the
-    /// same value, although it is not listed there. Such a server follows without a vote until a
-    /// reconfiguration adds it.
+    /// The ensemble's initial voters, observers and quorum rule. A server that joins later must
+    /// also be given this initial configuration, which does not list it. That server follows
+    /// without a vote until a reconfiguration adds it.
     pub quorum: QuorumConfig,
     /// The length of a tick in microseconds (ZooKeeper's `tickTime`). Must be at least 2.
     pub tick_us: u64,
     /// The time limit for connecting and synchronizing, in ticks (`initLimit`). Must be positive.
     pub init_limit: u32,
-    /// How long a learner (a follower or an observer) may be silent or lag, in ticks (`syncLimit`).
-    /// Must be positive.
+    /// How long a learner may be silent or lag, in ticks (`syncLimit`). Must be positive.
     pub sync_limit: u32,
     /// How long an election waits for a better vote after reaching a quorum, in microseconds
     /// (`finalizeWait`). The default is 200 ms.
     pub finalize_wait_us: u64,
-    /// The initial and the maximum interval for resending election notifications, in microseconds.
-    /// The defaults are 200 ms and 60 s.
+    /// The `(initial, maximum)` interval for resending election notifications, in microseconds. The
+    /// interval doubles with each resend. The defaults are 200 ms and 60 s.
     pub notify_us: (u64, u64),
-    /// The number of committed transactions kept in memory (`commitLogCount`). From these, a leader
-    /// sends a lagging learner the transactions that the learner lacks (a DIFF). The default is
-    /// 500.
+    /// The number of committed transactions that are kept in memory for DIFFs (`commitLogCount`).
+    /// The default is 500.
     pub commit_log_count: usize,
     /// The maximum size of a DIFF read from the on-disk log, in bytes. Zero disables such DIFFs.
     /// ZooKeeper uses 0.33 times the snapshot size.
     pub disk_diff_bytes_max: u64,
-    /// The number of logged transactions that triggers a snapshot. Must be positive. For a
-    /// `snapCount` of n, the driver samples each server's value from (n/2, n].
+    /// The number of logged transactions that triggers a snapshot. Must be positive.
+    ///
+    /// The peer uses exactly this number. Give each server a different value, so that the servers
+    /// do not all take snapshots at the same time. ZooKeeper picks a random value between half of
+    /// `snapCount` and `snapCount`.
     pub snap_count: u32,
     /// The maximum number of transactions in one epoch: 2³² − 1, except in rollover tests.
     pub counter_max: u32,

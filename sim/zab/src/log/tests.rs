@@ -38,7 +38,7 @@ fn segment() -> (Vec<u8>, Vec<usize>) {
     for counter in 1..=4 {
         if counter > 2 {
             let len = bytes.len() as u64;
-            put_mark(&mut bytes, len, len);
+            put_durability_mark(&mut bytes, len, len);
         }
         offsets.push(bytes.len());
         bytes.extend_from_slice(&txn(counter).record);
@@ -57,7 +57,7 @@ fn segment_round_trips() {
     let read = scan(&bytes, &spec(false)).unwrap();
     let written: Vec<Arc<Txn>> = (1..=4).map(|counter| Arc::new(txn(counter))).collect();
     assert_eq!((read.txns, read.tail), (written, zxid(4)));
-    assert_eq!((read.len, read.torn), (bytes.len() as u64, 0));
+    assert_eq!((read.len, read.torn_bytes), (bytes.len() as u64, 0));
     let later = scan(
         &bytes,
         &SegmentSpec {
@@ -81,7 +81,7 @@ fn torn_tail_is_truncated_to_the_last_complete_record() {
         let whole = ends.iter().filter(|end| **end <= len).count();
         assert_eq!(read.txns.len(), whole, "cut at {len}");
         assert_eq!(read.tail, zxid(whole as u32));
-        assert_eq!(read.len + read.torn, len as u64);
+        assert_eq!(read.len + read.torn_bytes, len as u64);
     }
 }
 
@@ -126,17 +126,17 @@ fn unsynced_hole_before_a_valid_record_is_truncated() {
     put_segment_header(&mut bytes, 3, FIRST);
     bytes.extend_from_slice(&txn(1).record);
     let len = bytes.len();
-    put_mark(&mut bytes, len as u64, len as u64);
+    put_durability_mark(&mut bytes, len as u64, len as u64);
     bytes.extend_from_slice(&txn(2).record);
     let hole = bytes.len();
     bytes.resize(hole + txn(3).record.len(), 0);
     bytes.extend_from_slice(&txn(4).record);
     let read = scan(&bytes, &spec(true)).unwrap();
     assert_eq!((read.tail, read.len), (zxid(2), hole as u64));
-    assert_eq!(read.torn, (bytes.len() - hole) as u64);
+    assert_eq!(read.torn_bytes, (bytes.len() - hole) as u64);
     // With a later mark that declares them durable, the same bytes are corruption.
     let at = bytes.len() as u64;
-    put_mark(&mut bytes, at, at);
+    put_durability_mark(&mut bytes, at, at);
     let error = scan(&bytes, &spec(true)).unwrap_err();
     assert!(
         error.contains(&format!(
@@ -149,7 +149,7 @@ fn unsynced_hole_before_a_valid_record_is_truncated() {
 #[test]
 fn mark_inside_a_payload_is_ignored() {
     let mut image = Vec::new();
-    put_mark(&mut image, 0, u64::MAX);
+    put_durability_mark(&mut image, 0, u64::MAX);
     let mut bytes = Vec::new();
     put_segment_header(&mut bytes, 3, FIRST);
     bytes.extend_from_slice(&txn(1).record);

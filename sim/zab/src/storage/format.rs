@@ -2,10 +2,11 @@
 //! (ZooKeeper's `FileSnap`, `acceptedEpoch`, `currentEpoch` and `initialize`).
 //!
 //! Integers are little-endian. Every part has a CRC-32, which detects short, misdirected and
-//! corrupt reads. In a snapshot, the checksum also covers the snapshot's zxid and its generation,
-//! the number of times that a leader's snapshot has replaced the database. Two snapshots of one
-//! database have similar layouts, so a chunk at the same offset of another snapshot would otherwise
-//! pass as valid.
+//! corrupt reads. In a snapshot, the checksum also covers the snapshot's zxid and generation. Two
+//! snapshots of one database have similar layouts, so a chunk at the same offset of another
+//! snapshot would otherwise pass as valid.
+//!
+//! A *generation* counts the times that a leader's snapshot has replaced the database.
 //!
 //! | Item | Layout, with sizes in bytes |
 //! | --- | --- |
@@ -36,6 +37,19 @@ const TRAILER_LEN: usize = 16;
 /// when the snapshot was taken. Neither truncation nor purging removes that record, so a missing
 /// log means data loss.
 const HAS_LOG: u32 = 1;
+
+/// Identifies a snapshot. The checksums of its chunks and its trailer include this key.
+#[derive(Clone, Copy)]
+pub(super) struct SnapshotKey {
+    pub(super) generation: u32,
+    pub(super) zxid: Zxid,
+}
+
+impl SnapshotKey {
+    pub(super) fn new(generation: u32, zxid: Zxid) -> SnapshotKey {
+        SnapshotKey { generation, zxid }
+    }
+}
 
 /// Returns the tag that identifies a metadata file, so that a misdirected read is detected.
 fn kind_of(file: FileName) -> u32 {
@@ -123,22 +137,22 @@ pub(super) fn snapshot_header(
     if let Some(membership) = membership {
         membership.encode(&mut chunk);
     }
-    bytes.extend_from_slice(&chunk_header((generation, zxid), &chunk));
+    bytes.extend_from_slice(&chunk_header(SnapshotKey::new(generation, zxid), &chunk));
     bytes.extend_from_slice(&chunk);
     bytes.into()
 }
 
 /// Returns the checksum of `part`, salted with the snapshot's generation and zxid.
-fn checksum((generation, zxid): (u32, Zxid), part: &[u8]) -> u32 {
+fn checksum(snapshot: SnapshotKey, part: &[u8]) -> u32 {
     let mut hasher = crc32fast::Hasher::new();
-    hasher.update(&generation.to_le_bytes());
-    hasher.update(&zxid.0.to_le_bytes());
+    hasher.update(&snapshot.generation.to_le_bytes());
+    hasher.update(&snapshot.zxid.0.to_le_bytes());
     hasher.update(part);
     hasher.finalize()
 }
 
 /// Verifies that `found` is the checksum of `part` in the given snapshot.
-fn verify_salted_checksum(snapshot: (u32, Zxid), found: u32, part: &[u8]) -> Result<(), String> {
+fn verify_salted_checksum(snapshot: SnapshotKey, found: u32, part: &[u8]) -> Result<(), String> {
     let sum = checksum(snapshot, part);
     if found == sum {
         return Ok(());
@@ -146,8 +160,8 @@ fn verify_salted_checksum(snapshot: (u32, Zxid), found: u32, part: &[u8]) -> Res
     Err(format!("found checksum {found:08x}, expected {sum:08x}"))
 }
 
-/// Encodes the length and checksum that precede a chunk. `snapshot` is the generation and zxid.
-pub(super) fn chunk_header(snapshot: (u32, Zxid), chunk: &[u8]) -> Payload {
+/// Encodes the length and checksum that precede a chunk.
+pub(super) fn chunk_header(snapshot: SnapshotKey, chunk: &[u8]) -> Payload {
     let len = u32::try_from(chunk.len()).expect("a chunk is smaller than 4 GiB");
     let mut bytes = [0; CHUNK_HEADER_LEN];
     bytes[..4].copy_from_slice(&len.to_le_bytes());
@@ -155,13 +169,13 @@ pub(super) fn chunk_header(snapshot: (u32, Zxid), chunk: &[u8]) -> Payload {
     bytes.as_slice().into()
 }
 
-/// Encodes a snapshot's trailer. `snapshot` is the generation and zxid, `pieces` is the number of
-/// application chunks, and `has_log` sets the flag `HAS_LOG`.
-pub(super) fn snapshot_trailer(snapshot: (u32, Zxid), pieces: u32, has_log: bool) -> Payload {
+/// Encodes a snapshot's trailer. `chunk_count` excludes the membership chunk, and `has_log` sets
+/// the flag `HAS_LOG`.
+pub(super) fn snapshot_trailer(snapshot: SnapshotKey, chunk_count: u32, has_log: bool) -> Payload {
     let mut bytes = Vec::with_capacity(TRAILER_LEN);
     bytes.extend_from_slice(&TRAILER_MAGIC.to_le_bytes());
     bytes.extend_from_slice(&[0; 4]);
-    bytes.extend_from_slice(&pieces.to_le_bytes());
+    bytes.extend_from_slice(&chunk_count.to_le_bytes());
     bytes.extend_from_slice(&(if has_log { HAS_LOG } else { 0 }).to_le_bytes());
     let sum = checksum(snapshot, &bytes[8..]);
     bytes[4..8].copy_from_slice(&sum.to_le_bytes());
@@ -173,7 +187,7 @@ pub(super) fn empty_snapshot() -> Payload {
     let header = snapshot_header(0, Zxid::ZERO, None);
     [
         &header[..],
-        &snapshot_trailer((0, Zxid::ZERO), 0, false)[..],
+        &snapshot_trailer(SnapshotKey::new(0, Zxid::ZERO), 0, false)[..],
     ]
     .concat()
     .into()
@@ -218,7 +232,7 @@ pub(super) fn parse_snapshot(
     }
     let end = bytes.len() - TRAILER_LEN;
     let trailer = &bytes[end..];
-    let snapshot = (generation, zxid);
+    let snapshot = SnapshotKey::new(generation, zxid);
     verify_salted_checksum(snapshot, u32_at(trailer, 4), &trailer[8..])
         .map_err(|what| at_offset(end, what))?;
     if u32_at(trailer, 0) != TRAILER_MAGIC {
@@ -255,7 +269,7 @@ pub(super) fn parse_snapshot(
 }
 
 /// Decodes the chunks after the header. An error holds the byte offset and the problem.
-fn parse_chunks(snapshot: (u32, Zxid), bytes: &[u8]) -> Result<Vec<Payload>, (usize, String)> {
+fn parse_chunks(snapshot: SnapshotKey, bytes: &[u8]) -> Result<Vec<Payload>, (usize, String)> {
     let mut chunks = Vec::new();
     let mut at = SNAPSHOT_HEADER_LEN;
     while at < bytes.len() {
@@ -292,10 +306,14 @@ mod tests {
     fn snapshot_of(zxid: Zxid, pieces: &[&[u8]]) -> Vec<u8> {
         let mut bytes = snapshot_header(2, zxid, Some(&membership())).to_vec();
         for chunk in pieces {
-            bytes.extend_from_slice(&chunk_header((2, zxid), chunk));
+            bytes.extend_from_slice(&chunk_header(SnapshotKey::new(2, zxid), chunk));
             bytes.extend_from_slice(chunk);
         }
-        bytes.extend_from_slice(&snapshot_trailer((2, zxid), pieces.len() as u32, true));
+        bytes.extend_from_slice(&snapshot_trailer(
+            SnapshotKey::new(2, zxid),
+            pieces.len() as u32,
+            true,
+        ));
         bytes
     }
 

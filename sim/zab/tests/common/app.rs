@@ -87,7 +87,14 @@ impl Bus {
         );
         if !last {
             let at = self.now + self.sample_latency_us(200);
-            self.schedule(at, Event::Chunk(id, incarnation, snapshot));
+            self.schedule(
+                at,
+                Event::Chunk {
+                    server: id,
+                    incarnation,
+                    snapshot,
+                },
+            );
         }
     }
 }

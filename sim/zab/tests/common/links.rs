@@ -38,7 +38,14 @@ impl Bus {
         let state = self.links.get_mut(&link).expect("the link exists");
         let at = state.last_arrival_us[to].max(self.now + latency);
         state.last_arrival_us[to] = at;
-        self.schedule(at, Event::AtLink(link, to, arrival));
+        self.schedule(
+            at,
+            Event::AtLink {
+                link,
+                end: to,
+                arrival,
+            },
+        );
         if breaks {
             self.break_link(link);
         }
@@ -52,7 +59,7 @@ impl Bus {
         let in_flight: Vec<(u64, u64)> = self
             .events
             .iter()
-            .filter(|(_, event)| matches!(event, Event::AtLink(id, _, _) if *id == link))
+            .filter(|(_, event)| matches!(event, Event::AtLink { link: id, .. } if *id == link))
             .map(|(key, _)| *key)
             .collect();
         // `kept` is the number of events that still arrive. `cut` records which ends have lost one.
@@ -61,7 +68,7 @@ impl Bus {
         for key in in_flight {
             // A prefix of each direction still arrives.
             let end = match &self.events[&key] {
-                Event::AtLink(_, end, _) => *end,
+                Event::AtLink { end, .. } => *end,
                 _ => unreachable!(),
             };
             if kept == 0 || cut[end] {
@@ -76,7 +83,14 @@ impl Bus {
             let state = self.links.get_mut(&link).expect("the link exists");
             let at = state.last_arrival_us[end].max(self.now + latency);
             state.last_arrival_us[end] = at;
-            self.schedule(at, Event::AtLink(link, end, Arrival::Broken));
+            self.schedule(
+                at,
+                Event::AtLink {
+                    link,
+                    end,
+                    arrival: Arrival::Broken,
+                },
+            );
         }
         self.links.get_mut(&link).expect("the link exists").broken = true;
     }
@@ -142,7 +156,14 @@ impl Bus {
                 .expect("the link was just inserted");
             let at = state.last_arrival_us[end].max(self.now + latency);
             state.last_arrival_us[end] = at;
-            self.schedule(at, Event::AtLink(link, end, Arrival::Opened));
+            self.schedule(
+                at,
+                Event::AtLink {
+                    link,
+                    end,
+                    arrival: Arrival::Opened,
+                },
+            );
         }
     }
 

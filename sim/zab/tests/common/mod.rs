@@ -113,27 +113,47 @@ impl Node {
     }
 }
 
-/// A scheduled event. The first `PeerId` is the server that handles it, a `u64` is that server's
-/// incarnation, and a `usize` is the receiving end of a link.
+/// A scheduled event. An event with an `incarnation` is ignored if its server has restarted.
 enum Event {
-    /// Something arrives at one end of a link.
-    AtLink(LinkId, usize, Arrival),
-    /// An election notification arrives from the second server.
-    Datagram(PeerId, PeerId, Notification),
+    /// Something arrives at the end of `link` with the index `end`.
+    AtLink {
+        link: LinkId,
+        end: usize,
+        arrival: Arrival,
+    },
+    /// An election notification arrives.
+    Datagram {
+        to: PeerId,
+        from: PeerId,
+        notification: Notification,
+    },
     /// The disk performs its next queued operation.
-    Disk(PeerId, u64),
+    Disk { server: PeerId, incarnation: u64 },
     /// The application processes the next entry of its apply queue.
-    Apply(PeerId, u64),
+    Apply { server: PeerId, incarnation: u64 },
     /// The application serializes the next chunk of a snapshot.
-    Chunk(PeerId, u64, SnapshotId),
-    /// A timer reaches this deadline. The event is ignored if the timer has been set again.
-    Timer(PeerId, u64, Timer, Time),
-    /// A connection attempt reaches the second server.
-    Connect(PeerId, u64, PeerId),
+    Chunk {
+        server: PeerId,
+        incarnation: u64,
+        snapshot: SnapshotId,
+    },
+    /// A timer reaches `deadline`. The event is ignored if the timer has been set again.
+    Timer {
+        server: PeerId,
+        incarnation: u64,
+        timer: Timer,
+        deadline: Time,
+    },
+    /// A connection attempt of `server` reaches the server `to`.
+    Connect {
+        server: PeerId,
+        incarnation: u64,
+        to: PeerId,
+    },
     /// A crashed server restarts.
-    Start(PeerId),
+    Start { server: PeerId },
     /// A pause ends.
-    Resume(PeerId, u64),
+    Resume { server: PeerId, incarnation: u64 },
 }
 
 /// The simulator: servers, links and an event queue.
@@ -367,7 +387,7 @@ impl Bus {
                     self.wipe(id);
                 }
                 let at = self.now + self.rng.below(1_500_000);
-                self.schedule(at, Event::Start(id));
+                self.schedule(at, Event::Start { server: id });
                 return;
             }
         }
@@ -394,12 +414,26 @@ impl Bus {
                     && !self.rng.one_in(self.faults.loss)
                 {
                     let at = self.now + self.sample_latency_us(1_000);
-                    self.schedule(at, Event::Datagram(to, id, notification));
+                    self.schedule(
+                        at,
+                        Event::Datagram {
+                            to,
+                            from: id,
+                            notification,
+                        },
+                    );
                 }
             }
             Effect::Connect { peer } => {
                 let at = self.now + self.sample_latency_us(1_000);
-                self.schedule(at, Event::Connect(id, incarnation, peer));
+                self.schedule(
+                    at,
+                    Event::Connect {
+                        server: id,
+                        incarnation,
+                        to: peer,
+                    },
+                );
             }
             Effect::Send { link, message } => self.send(id, link, Arrival::Message(message)),
             Effect::CloseLink { link } => {
@@ -412,12 +446,26 @@ impl Bus {
                 node.disk_queue.push_back(op);
                 let at = node.disk_free_at_us.max(self.now) + latency / 2;
                 node.disk_free_at_us = at;
-                self.schedule(at, Event::Disk(id, incarnation));
+                self.schedule(
+                    at,
+                    Event::Disk {
+                        server: id,
+                        incarnation,
+                    },
+                );
             }
             Effect::SetTimer { timer, at } => {
                 let node = self.nodes.get_mut(&id).expect("the server exists");
                 node.timers.insert(timer, at);
-                self.schedule(at.0, Event::Timer(id, incarnation, timer, at));
+                self.schedule(
+                    at.0,
+                    Event::Timer {
+                        server: id,
+                        incarnation,
+                        timer,
+                        deadline: at,
+                    },
+                );
             }
             Effect::Deliver { txn, delivery } => {
                 self.nodes
@@ -427,7 +475,13 @@ impl Bus {
                     .queue
                     .push_back(Queued::Txn(txn, delivery));
                 let at = self.now + self.sample_latency_us(10);
-                self.schedule(at, Event::Apply(id, incarnation));
+                self.schedule(
+                    at,
+                    Event::Apply {
+                        server: id,
+                        incarnation,
+                    },
+                );
             }
             Effect::SyncDone { id: sync } => {
                 self.nodes
@@ -437,7 +491,13 @@ impl Bus {
                     .queue
                     .push_back(Queued::SyncDone(sync));
                 let at = self.now + self.sample_latency_us(10);
-                self.schedule(at, Event::Apply(id, incarnation));
+                self.schedule(
+                    at,
+                    Event::Apply {
+                        server: id,
+                        incarnation,
+                    },
+                );
             }
             Effect::SyncLost { .. } => {}
             Effect::Restore { zxid, chunks } => {
@@ -454,7 +514,14 @@ impl Bus {
                     .snapshots
                     .insert(snapshot, 0);
                 let at = self.now + self.sample_latency_us(200);
-                self.schedule(at, Event::Chunk(id, incarnation, snapshot));
+                self.schedule(
+                    at,
+                    Event::Chunk {
+                        server: id,
+                        incarnation,
+                        snapshot,
+                    },
+                );
             }
             Effect::AbandonSnapshot { snapshot } => {
                 self.nodes
@@ -485,15 +552,15 @@ impl Bus {
         };
         self.now = self.now.max(at);
         let target = match &event {
-            Event::AtLink(link, end, _) => self.links[link].ends[*end].0,
-            Event::Datagram(to, ..) => *to,
-            Event::Disk(id, _)
-            | Event::Apply(id, _)
-            | Event::Chunk(id, ..)
-            | Event::Timer(id, ..)
-            | Event::Connect(id, ..)
-            | Event::Resume(id, _)
-            | Event::Start(id) => *id,
+            Event::AtLink { link, end, .. } => self.links[link].ends[*end].0,
+            Event::Datagram { to, .. } => *to,
+            Event::Disk { server: id, .. }
+            | Event::Apply { server: id, .. }
+            | Event::Chunk { server: id, .. }
+            | Event::Timer { server: id, .. }
+            | Event::Connect { server: id, .. }
+            | Event::Resume { server: id, .. }
+            | Event::Start { server: id } => *id,
         };
         let pause = self
             .rng
@@ -503,12 +570,18 @@ impl Bus {
         if let (Some(pause), true) = (pause, node.paused_until <= self.now) {
             node.paused_until = self.now + pause;
             let (at, incarnation) = (node.paused_until, node.incarnation);
-            self.schedule(at, Event::Resume(target, incarnation));
+            self.schedule(
+                at,
+                Event::Resume {
+                    server: target,
+                    incarnation,
+                },
+            );
         }
         let node = self.nodes.get_mut(&target).expect("the server exists");
         match event {
-            Event::Start(_) => self.handle(event),
-            Event::Resume(_, incarnation) if node.incarnation == incarnation => {
+            Event::Start { .. } => self.handle(event),
+            Event::Resume { incarnation, .. } if node.incarnation == incarnation => {
                 node.paused_until = 0;
                 for event in std::mem::take(&mut node.backlog) {
                     self.handle(event);
@@ -531,11 +604,18 @@ impl Bus {
 
     fn handle(&mut self, event: Event) {
         match event {
-            Event::AtLink(link, end, arrival) => self.arrive(link, end, arrival),
-            Event::Datagram(to, from, notification) => {
+            Event::AtLink { link, end, arrival } => self.arrive(link, end, arrival),
+            Event::Datagram {
+                to,
+                from,
+                notification,
+            } => {
                 self.step(to, Input::Notification { from, notification });
             }
-            Event::Disk(id, incarnation) if self.is_alive(id, incarnation) => {
+            Event::Disk {
+                server: id,
+                incarnation,
+            } if self.is_alive(id, incarnation) => {
                 let node = self.nodes.get_mut(&id).expect("the server exists");
                 let op = node
                     .disk_queue
@@ -545,21 +625,35 @@ impl Bus {
                     self.step(id, completion);
                 }
             }
-            Event::Apply(id, incarnation) if self.is_alive(id, incarnation) => self.apply(id),
-            Event::Chunk(id, incarnation, snapshot) if self.is_alive(id, incarnation) => {
+            Event::Apply {
+                server: id,
+                incarnation,
+            } if self.is_alive(id, incarnation) => self.apply(id),
+            Event::Chunk {
+                server: id,
+                incarnation,
+                snapshot,
+            } if self.is_alive(id, incarnation) => {
                 self.send_snapshot_chunk(id, incarnation, snapshot)
             }
-            Event::Timer(id, incarnation, timer, at) if self.is_alive(id, incarnation) => {
+            Event::Timer {
+                server: id,
+                incarnation,
+                timer,
+                deadline: at,
+            } if self.is_alive(id, incarnation) => {
                 let node = self.nodes.get_mut(&id).expect("the server exists");
                 if node.timers.get(&timer) == Some(&at) {
                     node.timers.remove(&timer);
                     self.step(id, Input::Timer(timer));
                 }
             }
-            Event::Connect(id, incarnation, peer) if self.is_alive(id, incarnation) => {
-                self.connect(id, peer)
-            }
-            Event::Start(id) => self.start(id),
+            Event::Connect {
+                server: id,
+                incarnation,
+                to: peer,
+            } if self.is_alive(id, incarnation) => self.connect(id, peer),
+            Event::Start { server: id } => self.start(id),
             _ => {}
         }
     }

@@ -122,8 +122,13 @@ impl Solo {
         self.open(leader, true)
     }
 
-    /// Opens a link to `peer`. `outgoing` is true if s1 is the learner.
-    pub fn open(&mut self, peer: u8, outgoing: bool) -> LinkId {
+    /// Opens the link on which learner `peer` connects to s1.
+    pub fn accept_link_from(&mut self, peer: u8) -> LinkId {
+        self.open(peer, false)
+    }
+
+    /// Opens a link between s1 and `peer`. `outgoing` is true if s1 requested the link.
+    fn open(&mut self, peer: u8, outgoing: bool) -> LinkId {
         let link = LinkId(self.links.len() as u64);
         self.links.push(s(peer));
         let peer = s(peer);
