@@ -15,9 +15,11 @@
 //! - the client has already disconnected.
 //!
 //! The reference model cannot verify a `NewConfigNoQuorum` error. This check treats that error as a
-//! violation if three conditions hold. All old and new voters are leading or following, the
-//! ensemble was quiet and had no work in flight when the request arrived, and no disturbance has
-//! occurred since.
+//! violation if all of the following hold:
+//!
+//! - All old and new voters are leading or following.
+//! - When the request arrived, the ensemble was quiet and had no work in flight.
+//! - No disturbance has occurred since then.
 //!
 //! Source: ZOOKEEPER-4306, in which a whole ensemble fails without a fault.
 

@@ -111,7 +111,7 @@ impl Checks {
                 prompt_reads::on_timer(ensemble, check_log, &self.connections, server);
                 match timer {
                     Timer::Sessions => {
-                        timeout.on_sweep(ensemble, check_log, &self.connections, server)
+                        timeout.on_session_timer(ensemble, check_log, &self.connections, server)
                     }
                     Timer::ReadOnly => self
                         .readers_served

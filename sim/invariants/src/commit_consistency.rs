@@ -48,7 +48,7 @@ pub(super) fn on_synchronized(
     leader: ServerId,
 ) {
     let applied = ensemble.server(learner).applied;
-    let sync_point = ensemble.server(leader).stream(learner).sync_point;
+    let sync_point = ensemble.server(leader).learner_progress(learner).sync_point;
     check_log.require(ID, applied >= sync_point, || {
         diagnosis!(
             "newleader-acked-before-apply",
@@ -74,7 +74,7 @@ pub(super) fn on_serving(ensemble: &ObservedEnsemble, check_log: &mut CheckLog, 
     let Some(leader) = leader.map(|leader| ServerId(leader.0)) else {
         return;
     };
-    let Some(announced) = ensemble.server(leader).stream(server).up_to_date else {
+    let Some(announced) = ensemble.server(leader).learner_progress(server).up_to_date else {
         return;
     };
     check_log.require(ID, s.applied >= announced, || {

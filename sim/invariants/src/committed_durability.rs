@@ -13,7 +13,7 @@
 
 use super::CheckId::CommittedDurability as ID;
 use super::check_log::CheckLog;
-use super::observed_ensemble::{Joint, ObservedEnsemble, Server};
+use super::observed_ensemble::{JointQuorum, ObservedEnsemble, Server};
 use zab::Zxid;
 use zabsim_types::ServerId;
 use zabsim_types::diagnosis;
@@ -54,7 +54,7 @@ fn check_quorum(
         |s: &Server| hash.is_some_and(|hash| ensemble.holds_durably(s, last, hash));
     check_log.require(
         ID,
-        ensemble.is_quorum_for(last, Joint::ReconfigOnly, holds_last_commit),
+        ensemble.is_quorum_for(last, JointQuorum::ReconfigOnly, holds_last_commit),
         || {
             diagnosis!(
                 "not-durable-on-quorum",

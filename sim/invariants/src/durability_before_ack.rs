@@ -1,9 +1,8 @@
 //! **Durability before acknowledgment**: a message that promises durability is sent only after the
 //! data is durable.
 //!
-//! The check derives durability only from disk operations and their completions. If a server emits
-//! a note (a report to the simulator) that claims durability, the check verifies it in the same
-//! way.
+//! The check derives durability only from disk operations and their completions. If a server
+//! reports to the simulator that data is durable, the check verifies that report in the same way.
 //!
 //! | Event | Precondition |
 //! | --- | --- |
@@ -28,7 +27,7 @@
 
 use super::CheckId::DurabilityBeforeAck as ID;
 use super::check_log::{CheckLog, presence};
-use super::observed_ensemble::{Joint, ObservedEnsemble, Server};
+use super::observed_ensemble::{JointQuorum, ObservedEnsemble, Server};
 use zab::{Epoch, Message, PeerState, Zxid};
 use zabsim_types::ServerId;
 use zabsim_types::diagnosis;
@@ -66,8 +65,10 @@ pub(super) fn on_sent(
         }
         Message::UpToDate => {
             let leader = ensemble.server(from);
-            let (established, acknowledged) =
-                (leader.established.is_some(), leader.stream(to).acknowledged);
+            let (established, acknowledged) = (
+                leader.established.is_some(),
+                leader.learner_progress(to).acknowledged,
+            );
             check_log.require(ID, established && acknowledged, || {
                 let missing_ack = if established { "its" } else { "a quorum of" };
                 diagnosis!(
@@ -140,7 +141,7 @@ fn check_ack_epoch(
     current: Option<Epoch>,
 ) {
     let disk = &ensemble.server(from).disk;
-    let offered = ensemble.server(to).stream(from).offered;
+    let offered = ensemble.server(to).learner_progress(from).offered;
     let promised =
         offered.is_some() && disk.accepted == offered && !disk.is_writing_accepted_epoch();
     check_log.require(ID, promised, || {
@@ -204,7 +205,7 @@ fn check_ack_new_leader(
         )
         .with("current", presence(disk.current))
     });
-    let sync_point = ensemble.server(to).stream(from).sync_point;
+    let sync_point = ensemble.server(to).learner_progress(from).sync_point;
     let tail = disk.history.durable_tail();
     check_log.require(ID, tail >= sync_point, || {
         diagnosis!(
@@ -243,7 +244,7 @@ fn check_commit(
     zxid: Zxid,
 ) {
     let leader = ensemble.server(from);
-    if leader.stream(to).new_leader.is_none() {
+    if leader.learner_progress(to).new_leader.is_none() {
         return;
     }
     // A transaction in the committed sequence had a quorum when it was added, and the
@@ -251,7 +252,7 @@ fn check_commit(
     let known_txn = ensemble.transactions.get(zxid);
     let has_quorum = known_txn.is_some_and(|known_txn| {
         known_txn.commit_index().is_some()
-            || ensemble.is_quorum_for(zxid, Joint::WhileUncommitted, |s| {
+            || ensemble.is_quorum_for(zxid, JointQuorum::WhileUncommitted, |s| {
                 ensemble.holds_durably(s, zxid, known_txn.hash)
             })
     });
@@ -284,20 +285,20 @@ pub(super) fn on_current_epoch(
     else {
         return;
     };
-    let stream = ensemble.server(ServerId(leader.0)).stream(server);
+    let progress = ensemble.server(ServerId(leader.0)).learner_progress(server);
     let tail = learner.disk.history.durable_tail();
-    let has_newleader = stream.new_leader.is_some() && stream.new_leader == epoch;
-    check_log.require(ID, has_newleader && tail >= stream.sync_point, || {
+    let has_newleader = progress.new_leader.is_some() && progress.new_leader == epoch;
+    check_log.require(ID, has_newleader && tail >= progress.sync_point, || {
         diagnosis!(
             "current-epoch-before-history",
             "{server} writes currentEpoch {} before its history: {leader} has sent NEWLEADER({}), \
              the log is durable up to {tail}, and the synchronization point is {}",
             format_epoch(epoch),
-            format_epoch(stream.new_leader),
-            stream.sync_point
+            format_epoch(progress.new_leader),
+            progress.sync_point
         )
         .with("current", presence(epoch))
-        .with("newleader", presence(stream.new_leader))
+        .with("newleader", presence(progress.new_leader))
     });
 }
 
@@ -326,7 +327,7 @@ pub(super) fn on_established(
                     || history.holds_durably(end, hash))
         })
     };
-    check_log.require(ID, ensemble.is_quorum_for(end, Joint::WhileUncommitted, is_synced), || {
+    check_log.require(ID, ensemble.is_quorum_for(end, JointQuorum::WhileUncommitted, is_synced), || {
         diagnosis!(
             "established-before-quorum-durable",
             "{leader} has established epoch {epoch} on the history up to {end}; history and epoch \

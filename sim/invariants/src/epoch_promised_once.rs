@@ -66,7 +66,7 @@ impl EpochPromisedOnce {
             Message::AckEpoch {
                 current: Some(_), ..
             } => {
-                let Some(epoch) = ensemble.server(to).stream(from).offered else {
+                let Some(epoch) = ensemble.server(to).learner_progress(from).offered else {
                     return; // durability-before-ack reports this
                 };
                 let promise = Promise {

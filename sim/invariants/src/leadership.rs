@@ -19,7 +19,7 @@
 use super::CheckId::Leadership as ID;
 use super::check_log::CheckLog;
 use super::decode::Record;
-use super::observed_ensemble::{Joint, ObservedEnsemble, Server};
+use super::observed_ensemble::{JointQuorum, ObservedEnsemble, Server};
 use zab::{Epoch, Message, PeerId, PeerSet};
 use zabsim_collections::Lookup;
 use zabsim_types::ServerId;
@@ -64,7 +64,7 @@ impl Leadership {
             Message::AckEpoch {
                 current: Some(_), ..
             } if ensemble.server(from).disk.is_initialized => {
-                let offered = ensemble.server(to).stream(from).offered;
+                let offered = ensemble.server(to).learner_progress(from).offered;
                 if let Some(acks) =
                     offered.and_then(|epoch| self.acks_if_current(ensemble, from, to, epoch))
                 {
@@ -132,7 +132,7 @@ impl Leadership {
         epoch: Epoch,
     ) -> Option<&mut Acks> {
         let is_current_term =
-            ensemble.server(leader).stream(from).term == ensemble.server(leader).term;
+            ensemble.server(leader).learner_progress(from).term == ensemble.server(leader).term;
         is_current_term.then(|| self.acks(ensemble, leader, epoch))
     }
 
@@ -211,7 +211,7 @@ fn check_quorum(
     let tail = ensemble.server(leader).disk.history.durable_tail();
     check_log.require(
         ID,
-        ensemble.is_quorum_for(tail, Joint::WhileUncommitted, is_counted),
+        ensemble.is_quorum_for(tail, JointQuorum::WhileUncommitted, is_counted),
         || {
             message_start().map_message(|start| {
                 format!(

@@ -3,13 +3,14 @@
 //!
 //! Each file checks one property, named as in the literature. All checks read one model of the
 //! ensemble (`observed_ensemble`). The model is built from disk operations, their completions,
-//! messages and *notes*, which are the events that a server reports about its own progress. A check
-//! takes O(1) or O(log n) time per event. Expensive work, such as rereading disks and rebuilding
-//! trees, runs in full at crashes and at the end, and incrementally at role changes.
+//! messages and notes. A check takes O(1) or O(log n) time per event. Expensive work, such as
+//! rereading disks and rebuilding trees, runs in full at crashes and at the end, and incrementally
+//! at role changes.
 //!
 //! # Terms
 //!
 //! - **Learner**: a follower or an observer.
+//! - **Note**: an event that a server reports about its own progress.
 //! - **Established**: a leader is established once a quorum has acknowledged its NEWLEADER. Its log
 //!   at that point is its *initial history*.
 //! - **Tail**: the last zxid of a log. The *durable tail* is the last zxid of its durable prefix.

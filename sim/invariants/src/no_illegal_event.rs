@@ -141,7 +141,7 @@ pub(super) fn on_sent(
             )
         }),
         Message::AckNewLeader { epoch } => {
-            let sent = ensemble.server(to).stream(from).new_leader;
+            let sent = ensemble.server(to).learner_progress(from).new_leader;
             if sent != Some(*epoch) {
                 check_log.violate(ID, || {
                     diagnosis!(

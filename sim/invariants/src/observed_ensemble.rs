@@ -23,9 +23,9 @@ pub enum Damage {
     BadRead,
 }
 
-/// What a leader has sent to one learner on their current link.
+/// How far a leader has synchronized one learner on their current link.
 #[derive(Clone, Copy, Default, Debug)]
-pub(super) struct Stream {
+pub(super) struct LearnerProgress {
     /// The epoch offered in LEADERINFO.
     pub(super) offered: Option<Epoch>,
     /// The leader's term at LEADERINFO. Replies do not count toward a later term.
@@ -42,6 +42,14 @@ pub(super) struct Stream {
     pub(super) announced: Zxid,
     /// Once UPTODATE is sent, the zxid that the learner must apply before it serves.
     pub(super) up_to_date: Option<Zxid>,
+}
+
+/// The last two links on which a server has sent to one other server.
+#[derive(Clone, Copy, Default)]
+struct RecentLinks {
+    current: Option<LinkId>,
+    /// The link that `current` replaced, if any.
+    previous: Option<LinkId>,
 }
 
 /// What a disk held durably when it was damaged.
@@ -98,11 +106,11 @@ pub(super) struct Server {
     pub(super) snap_in_memory: Option<Zxid>,
     /// The lowest and highest log tail that the last crash could have left.
     pub(super) tail_range_at_crash: (Zxid, Zxid),
-    /// What the server sent as leader, indexed by learner ID. This survives role changes and
-    /// crashes, which the learner may not have noticed.
-    streams: Vec<Stream>,
-    /// The current and previous link used to send to each server, indexed by server ID.
-    links: Vec<[Option<LinkId>; 2]>,
+    /// The progress of this server's learners, indexed by learner ID. This survives role changes
+    /// and crashes, which the learner may not have noticed.
+    learners: Vec<LearnerProgress>,
+    /// The links used to send to each server, indexed by server ID.
+    links: Vec<RecentLinks>,
     /// Whether the apply stage is scheduled and has not run yet.
     pub(super) is_apply_scheduled: bool,
 }
@@ -132,23 +140,26 @@ impl Server {
         std::iter::once((&self.disk.history, self.disk.current)).chain(before_damage)
     }
 
-    /// Returns what this server, as leader, has sent to learner `to`.
-    pub(super) fn stream(&self, to: ServerId) -> Stream {
-        self.streams.get(to.0 as usize).copied().unwrap_or_default()
+    /// Returns how far this server has synchronized its learner `to`.
+    pub(super) fn learner_progress(&self, to: ServerId) -> LearnerProgress {
+        self.learners
+            .get(to.0 as usize)
+            .copied()
+            .unwrap_or_default()
     }
 
-    fn stream_mut(&mut self, to: ServerId) -> &mut Stream {
+    fn learner_progress_mut(&mut self, to: ServerId) -> &mut LearnerProgress {
         let at = to.0 as usize;
-        if at >= self.streams.len() {
-            self.streams.resize(at + 1, Stream::default());
+        if at >= self.learners.len() {
+            self.learners.resize(at + 1, LearnerProgress::default());
         }
-        &mut self.streams[at]
+        &mut self.learners[at]
     }
 
     /// The link to `to` that the current one replaced, if any.
     #[inline]
     pub(super) fn former_link(&self, to: ServerId) -> Option<LinkId> {
-        self.links.get(to.0 as usize)?[1]
+        self.links.get(to.0 as usize)?.previous
     }
 
     /// Records that the server sends to `to` on `link`.
@@ -156,11 +167,14 @@ impl Server {
     pub(super) fn record_link(&mut self, to: ServerId, link: LinkId) {
         let at = to.0 as usize;
         if at >= self.links.len() {
-            self.links.resize(at + 1, [None; 2]);
+            self.links.resize(at + 1, RecentLinks::default());
         }
-        let [last, _] = self.links[at];
+        let last = self.links[at].current;
         if last != Some(link) {
-            self.links[at] = [Some(link), last];
+            self.links[at] = RecentLinks {
+                current: Some(link),
+                previous: last,
+            };
         }
     }
 
@@ -182,7 +196,7 @@ impl Server {
 
 /// When a quorum of both the old and the new configuration is required.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Joint {
+pub(super) enum JointQuorum {
     /// Only for the reconfiguration transaction itself.
     ReconfigOnly,
     /// For the reconfiguration and all later transactions, until it is committed.
@@ -240,7 +254,7 @@ impl ObservedEnsemble {
                 disk_failed: false,
                 snap_in_memory: None,
                 tail_range_at_crash: (Zxid::ZERO, Zxid::ZERO),
-                streams: Vec::new(),
+                learners: Vec::new(),
                 links: Vec::new(),
                 is_apply_scheduled: false,
                 has_delivered: false,
@@ -289,7 +303,7 @@ impl ObservedEnsemble {
     pub(super) fn is_quorum_for(
         &self,
         end: Zxid,
-        joint: Joint,
+        joint: JointQuorum,
         predicate: impl Fn(&Server) -> bool,
     ) -> bool {
         let set = (self.servers())
@@ -300,8 +314,8 @@ impl ObservedEnsemble {
             return self.initial_config.is_quorum(set);
         };
         let needs_both_quorums = match joint {
-            Joint::ReconfigOnly => config.version() == end,
-            Joint::WhileUncommitted => !self.transactions.is_committed(config.version()),
+            JointQuorum::ReconfigOnly => config.version() == end,
+            JointQuorum::WhileUncommitted => !self.transactions.is_committed(config.version()),
         };
         let before = before.map_or(&self.initial_config, |before| before);
         config.is_quorum(set) && (!needs_both_quorums || before.is_quorum(set))
@@ -437,7 +451,8 @@ impl ObservedEnsemble {
         let leader = (server.role)
             .filter(|role| role.phase == Phase::Synchronization)
             .and_then(|role| role.leader);
-        let sent = leader.and_then(|leader| self.server(ServerId(leader.0)).stream(id).snap);
+        let sent =
+            leader.and_then(|leader| self.server(ServerId(leader.0)).learner_progress(id).snap);
         let server = self.server_mut(id);
         server.applied = zxid;
         server.snap_in_memory = sent.filter(|sent| *sent == zxid);
@@ -451,40 +466,40 @@ impl ObservedEnsemble {
                 // A new LEADERINFO means that the learner has replaced its link.
                 let leader = self.server_mut(from);
                 let term = leader.term;
-                *leader.stream_mut(to) = Stream {
+                *leader.learner_progress_mut(to) = LearnerProgress {
                     offered: Some(*epoch),
                     term,
-                    ..Stream::default()
+                    ..LearnerProgress::default()
                 };
             }
             Message::Diff { to: sync_point } | Message::Trunc { to: sync_point } => {
-                self.server_mut(from).stream_mut(to).sync_point = *sync_point;
+                self.server_mut(from).learner_progress_mut(to).sync_point = *sync_point;
             }
             Message::Snap { zxid, .. } => {
-                let stream = self.server_mut(from).stream_mut(to);
-                stream.sync_point = *zxid;
-                stream.snap = Some(*zxid);
+                let progress = self.server_mut(from).learner_progress_mut(to);
+                progress.sync_point = *zxid;
+                progress.snap = Some(*zxid);
             }
             Message::Commit { zxid } | Message::CommitAndActivate { zxid, .. } => {
-                let stream = self.server_mut(from).stream_mut(to);
-                stream.announced = *zxid;
-                if stream.new_leader.is_none() {
-                    stream.sync_point = stream.sync_point.max(*zxid);
+                let progress = self.server_mut(from).learner_progress_mut(to);
+                progress.announced = *zxid;
+                if progress.new_leader.is_none() {
+                    progress.sync_point = progress.sync_point.max(*zxid);
                 }
             }
             Message::Inform(txn) | Message::InformAndActivate { txn, .. } => {
-                self.server_mut(from).stream_mut(to).announced = txn.zxid;
+                self.server_mut(from).learner_progress_mut(to).announced = txn.zxid;
             }
             Message::UpToDate => {
-                let stream = self.server_mut(from).stream_mut(to);
-                stream.up_to_date = Some(stream.announced.max(stream.sync_point));
+                let progress = self.server_mut(from).learner_progress_mut(to);
+                progress.up_to_date = Some(progress.announced.max(progress.sync_point));
             }
             Message::NewLeader { epoch } => {
-                self.server_mut(from).stream_mut(to).new_leader = Some(*epoch);
+                self.server_mut(from).learner_progress_mut(to).new_leader = Some(*epoch);
             }
             Message::AckNewLeader { epoch } => {
                 self.server_mut(from).acked_epoch = Some(*epoch);
-                self.server_mut(to).stream_mut(from).acknowledged = true;
+                self.server_mut(to).learner_progress_mut(from).acknowledged = true;
             }
             _ => {}
         }

@@ -59,11 +59,11 @@ enum Scope {
 #[derive(Clone, Copy, Default)]
 struct Activity {
     /// The time of the last frame from the client.
-    last: Time,
+    last_frame: Time,
     /// The time of the last report from a learner.
-    reported: Time,
+    last_report: Time,
     /// The time of the oldest activity not yet reported to the leader, if any.
-    unreported: Option<Time>,
+    unreported_since: Option<Time>,
 }
 
 /// The state of a server during one period in the broadcast phase.
@@ -81,7 +81,7 @@ struct Term {
     /// to belong to an expired local session.
     local_expiry_step: Option<u64>,
     /// The time at which the session timer last fired.
-    last_sweep: Time,
+    last_timer: Time,
 }
 
 /// The timeout of each session, and the client activity that each server has seen.
@@ -119,7 +119,7 @@ impl SessionTimeout {
             expiring: Vec::new(),
             last_session: SessionId::NONE,
             local_expiry_step: None,
-            last_sweep: Time::default(),
+            last_timer: Time::default(),
         });
     }
 
@@ -144,9 +144,9 @@ impl SessionTimeout {
         }
         let clock = ensemble.server(server).clock;
         let activity = term.activity.entry(session).or_default();
-        activity.last = clock;
+        activity.last_frame = clock;
         if term.leader.is_some() {
-            activity.unreported.get_or_insert(clock);
+            activity.unreported_since.get_or_insert(clock);
         }
         term.last_session = session;
         let op = Op::CloseSession;
@@ -175,7 +175,7 @@ impl SessionTimeout {
         if reply.timeout_ms == 0 || reply.read_only {
             return;
         }
-        let granted = self
+        let timeouts = self
             .sessions
             .entry(reply.session)
             .or_insert(NegotiatedTimeouts {
@@ -183,12 +183,12 @@ impl SessionTimeout {
                 longest_ms: reply.timeout_ms,
                 is_exempt: false,
             });
-        granted.shortest_ms = granted.shortest_ms.min(reply.timeout_ms);
-        granted.longest_ms = granted.longest_ms.max(reply.timeout_ms);
+        timeouts.shortest_ms = timeouts.shortest_ms.min(reply.timeout_ms);
+        timeouts.longest_ms = timeouts.longest_ms.max(reply.timeout_ms);
         // The connect request counts as activity at this server.
         if let Some(term) = self.terms.get_mut(&server) {
             let activity = term.activity.entry(reply.session).or_default();
-            activity.last = activity.last.max(connection.began);
+            activity.last_frame = activity.last_frame.max(connection.began);
         }
     }
 
@@ -204,7 +204,8 @@ impl SessionTimeout {
         };
         if term.leader.is_none() {
             for session in zabsim_server::live_sessions(payload) {
-                term.activity.entry(session).or_default().reported = ensemble.server(server).clock;
+                term.activity.entry(session).or_default().last_report =
+                    ensemble.server(server).clock;
             }
         }
     }
@@ -216,7 +217,7 @@ impl SessionTimeout {
         {
             for session in zabsim_server::live_sessions(payload) {
                 if let Some(activity) = term.activity.get_mut(&session) {
-                    activity.unreported = None;
+                    activity.unreported_since = None;
                 }
             }
         }
@@ -224,8 +225,8 @@ impl SessionTimeout {
 
     /// Exempts a session that is being closed, or whose frames the server does not read.
     pub(super) fn exempt(&mut self, session: SessionId) {
-        if let Some(granted) = self.sessions.get_mut(&session) {
-            granted.is_exempt = true;
+        if let Some(timeouts) = self.sessions.get_mut(&session) {
+            timeouts.is_exempt = true;
         }
     }
 
@@ -264,9 +265,9 @@ impl SessionTimeout {
         }
     }
 
-    /// Runs when the session timer fires, which makes the server look for expired sessions (a
-    /// *sweep*). Checks that the previous sweep expired every overdue local session.
-    pub(super) fn on_sweep(
+    /// Runs when the session timer fires. Checks that the server expired every local session that
+    /// was overdue when the timer last fired.
+    pub(super) fn on_session_timer(
         &mut self,
         ensemble: &ObservedEnsemble,
         check_log: &mut CheckLog,
@@ -276,7 +277,7 @@ impl SessionTimeout {
         let Some(term) = self.terms.get_mut(&server) else {
             return;
         };
-        let last_sweep = std::mem::replace(&mut term.last_sweep, ensemble.server(server).clock);
+        let last_timer = std::mem::replace(&mut term.last_timer, ensemble.server(server).clock);
         // Skip connections with a pending request, which may be upgrading the session from local to
         // global.
         let idle = connections
@@ -284,13 +285,13 @@ impl SessionTimeout {
             .filter(|connection| connection.pending.is_empty());
         for session in idle.filter_map(|connection| connection.session) {
             if !self.global.contains(&session)
-                && let Some(granted) = self.sessions.get(&session)
+                && let Some(timeouts) = self.sessions.get(&session)
                 && let Some(activity) = term.activity.get(&session)
             {
-                let silent_us = last_sweep.0.saturating_sub(activity.last.0);
-                let limit_us = u64::from(granted.longest_ms) * 1_000 + 2 * self.tick_us;
-                check_log.require(ID, silent_us <= limit_us || granted.is_exempt, || {
-                    let (silent_ms, timeout_ms) = (silent_us / 1_000, granted.longest_ms);
+                let silent_us = last_timer.0.saturating_sub(activity.last_frame.0);
+                let limit_us = u64::from(timeouts.longest_ms) * 1_000 + 2 * self.tick_us;
+                check_log.require(ID, silent_us <= limit_us || timeouts.is_exempt, || {
+                    let (silent_ms, timeout_ms) = (silent_us / 1_000, timeouts.longest_ms);
                     diagnosis!(
                         "local-session-outlived-timeout",
                         "{server} keeps the connection of its local session {session} after \
@@ -303,7 +304,7 @@ impl SessionTimeout {
 
     /// Whether the session is unknown or exempt from the check.
     pub(super) fn is_exempt(&self, session: SessionId) -> bool {
-        (self.sessions.get(&session)).is_none_or(|granted| granted.is_exempt)
+        (self.sessions.get(&session)).is_none_or(|timeouts| timeouts.is_exempt)
     }
 
     /// Checks a session that `leader` has just declared expired.
@@ -336,11 +337,12 @@ impl SessionTimeout {
                 // Learners need not report activity from the time when the session was local.
                 for term in self.terms.values_mut() {
                     if let Some(activity) = term.activity.get_mut(&session) {
-                        activity.unreported = None;
+                        activity.unreported_since = None;
                     }
                 }
                 if let Some(term) = self.terms.get_mut(&leader) {
-                    term.activity.entry(session).or_default().last = ensemble.server(leader).clock;
+                    term.activity.entry(session).or_default().last_frame =
+                        ensemble.server(leader).clock;
                 }
             }
             Some((session, SessionStep::Ends)) => {
@@ -366,21 +368,21 @@ impl SessionTimeout {
         session: SessionId,
         scope: Scope,
     ) {
-        let (Some(term), Some(granted)) = (self.terms.get(&server), self.sessions.get(&session))
+        let (Some(term), Some(timeouts)) = (self.terms.get(&server), self.sessions.get(&session))
         else {
             return;
         };
-        if granted.is_exempt {
+        if timeouts.is_exempt {
             return;
         }
         let activity = term.activity.get(&session).copied().unwrap_or_default();
         let activity = match scope {
-            Scope::Local => activity.last,
-            Scope::Global => activity.last.max(activity.reported),
+            Scope::Local => activity.last_frame,
+            Scope::Global => activity.last_frame.max(activity.last_report),
         };
         let last = activity.max(term.began);
         let passed_us = ensemble.server(server).clock.0.saturating_sub(last.0);
-        let timeout_ms = granted.shortest_ms;
+        let timeout_ms = timeouts.shortest_ms;
         check_log.require(ID, passed_us >= u64::from(timeout_ms) * 1_000, || {
             let since = match activity > term.began {
                 true => "the last contact with its client",
@@ -406,11 +408,11 @@ impl SessionTimeout {
             term.leader == Some(server) && !ensemble.server(**learner).paused
         });
         for (learner, term) in own_learners {
-            let unreported = term
+            let unreported_since = term
                 .activity
                 .get(&session)
-                .and_then(|activity| activity.unreported);
-            let withheld_us = unreported.map_or(0, |since| {
+                .and_then(|activity| activity.unreported_since);
+            let withheld_us = unreported_since.map_or(0, |since| {
                 ensemble.server(*learner).clock.0.saturating_sub(since.0)
             });
             if withheld_us >= self.tick_us {

@@ -129,13 +129,13 @@ pub struct ServerConnection {
     /// their data with the server's tree.
     unsent: VecDeque<(Unsent, usize)>,
     /// The total size of `pending` and `unsent` in bytes. Not maintained after the connection ends.
-    bytes: usize,
+    queued_bytes: usize,
     /// The encoded bytes for the socket.
     output: Vec<u8>,
     /// The number of bytes of `output` that the driver has written.
     written: usize,
     /// The reason for a close that `poll_event` has yet to report.
-    closed: Option<Closed>,
+    unreported_close: Option<Closed>,
     /// How the driver must close the socket, or `None` while the connection is open.
     ending: Option<Ending>,
     login: Login,
@@ -209,8 +209,12 @@ enum Expected {
 /// A frame for the client that is not encoded yet.
 #[derive(Debug)]
 enum Unsent {
-    /// A connect response, and whether to include its `readOnly` byte.
-    Connected(ConnectReply, bool),
+    /// A connect response.
+    Connected {
+        reply: ConnectReply,
+        /// Whether to include the optional `readOnly` byte.
+        has_read_only: bool,
+    },
     Event(Option<Zxid>, WatchEvent),
     Reply(Xid, Zxid, OpResult),
     /// A reply without a body.
@@ -249,10 +253,10 @@ impl ServerConnection {
             input: Frames::default(),
             pending: VecDeque::new(),
             unsent: VecDeque::new(),
-            bytes: 0,
+            queued_bytes: 0,
             output: Vec::new(),
             written: 0,
-            closed: None,
+            unreported_close: None,
             ending: None,
             login: Login::default(),
             certificate: None,
@@ -303,7 +307,7 @@ impl ServerConnection {
     /// Returns the next event, if any. Drain the events after each call to
     /// [`receive`](Self::receive), [`send`](Self::send) and [`wrote`](Self::wrote).
     pub fn poll_event(&mut self) -> Option<Event> {
-        if let Some(closed) = self.closed.take() {
+        if let Some(closed) = self.unreported_close.take() {
             return Some(Event::Closed(closed));
         }
         match self.phase {
@@ -413,7 +417,7 @@ impl ServerConnection {
             expected,
             bytes,
         });
-        self.bytes += bytes;
+        self.queued_bytes += bytes;
         Some(Event::Frame(frame))
     }
 
@@ -428,7 +432,7 @@ impl ServerConnection {
     /// Whether the unanswered requests and unsent frames have reached a limit that pauses reading.
     fn is_throttled(&self) -> bool {
         let frames = self.pending.len() + self.unsent.len();
-        frames >= self.limits.requests || self.bytes >= self.limits.bytes
+        frames >= self.limits.requests || self.queued_bytes >= self.limits.bytes
     }
 
     fn close_for_bad_length(&mut self, BadLength(found): BadLength) -> Option<Event> {
@@ -468,10 +472,10 @@ impl ServerConnection {
         };
         let bytes = unsent.bytes();
         self.unsent.push_back((unsent, bytes));
-        self.bytes += bytes;
+        self.queued_bytes += bytes;
         let unsent = self.unsent.len();
         if unsent > self.limits.unsent_frames {
-            self.closed = Some(Closed::UnsentFrames(unsent));
+            self.unreported_close = Some(Closed::UnsentFrames(unsent));
             self.reset();
         }
     }
@@ -485,7 +489,10 @@ impl ServerConnection {
         if reply.timeout_ms > 0 {
             self.phase = Phase::Open;
         }
-        Unsent::Connected(reply, has_read_only)
+        Unsent::Connected {
+            reply,
+            has_read_only,
+        }
     }
 
     /// Returns the frame for a reply, or `None` if the codec generated the request itself, so that
@@ -533,7 +540,7 @@ impl ServerConnection {
         let (zxid, error) = match expected {
             Expected::Sasl(token) => return Unsent::sasl(xid, 0, token),
             Expected::Denied { error, is_sasl } => {
-                self.closed = Some(Closed::Refused(Refusal::NoProof));
+                self.unreported_close = Some(Closed::Refused(Refusal::NoProof));
                 self.close();
                 if is_sasl {
                     return Unsent::sasl(xid, error.code(), None);
@@ -542,7 +549,7 @@ impl ServerConnection {
             }
             Expected::Refused(Refusal::Unreadable) => (zxid, ErrorCode::MarshallingError),
             Expected::Refused(refusal) => {
-                self.closed = Some(Closed::Refused(refusal));
+                self.unreported_close = Some(Closed::Refused(refusal));
                 self.close();
                 match refusal {
                     Refusal::NoProof => (Zxid::ZERO, ErrorCode::AuthFailed),
@@ -564,7 +571,7 @@ impl ServerConnection {
         let at = self.pending.iter().position(predicate);
         let pending = at.and_then(|at| self.pending.remove(at));
         let pending = pending.expect("every reply matches a pending request");
-        self.bytes -= pending.bytes;
+        self.queued_bytes -= pending.bytes;
         pending
     }
 
@@ -599,7 +606,7 @@ impl ServerConnection {
         while self.output.len() - self.written < OUTPUT_BYTES
             && let Some((unsent, bytes)) = self.unsent.pop_front()
         {
-            self.bytes -= bytes;
+            self.queued_bytes -= bytes;
             if self.written > 0 {
                 self.output.drain(..self.written);
                 self.written = 0;
@@ -612,7 +619,10 @@ impl ServerConnection {
     fn encode(&mut self, unsent: Unsent) {
         let out = &mut self.output;
         let encoded = match unsent {
-            Unsent::Connected(reply, has_read_only) => {
+            Unsent::Connected {
+                reply,
+                has_read_only,
+            } => {
                 handshake::write_reply(&reply, has_read_only, out);
                 Ok(())
             }
@@ -630,7 +640,7 @@ impl ServerConnection {
         };
         // The frame exceeds 2 GiB. Skipping it would desynchronize the client, so reset.
         if encoded.is_err() {
-            self.closed = Some(Closed::UnsentFrames(self.unsent.len() + 1));
+            self.unreported_close = Some(Closed::UnsentFrames(self.unsent.len() + 1));
             self.reset();
         }
     }

@@ -87,7 +87,7 @@ impl Inner {
     ) -> Option<u64> {
         let ticket = wants_ticket.then(|| self.next_id());
         if let Some(ticket) = ticket {
-            self.discards.insert(ticket, Wait::default());
+            self.cleanup_waits.insert(ticket, Wait::default());
         }
         let abandoned = AbandonedNode {
             parent,
@@ -107,12 +107,12 @@ impl Inner {
 
     /// Polls for the result of the cleanup that `ticket` identifies.
     pub(crate) fn poll_discard(&mut self, ticket: u64, cx: &Context<'_>) -> Poll<CleanupResult> {
-        super::poll_by_id(&mut self.discards, ticket, cx)
+        super::poll_by_id(&mut self.cleanup_waits, ticket, cx)
     }
 
     /// Stops waiting for a cleanup's result. The cleanup itself continues.
     pub(crate) fn forget_discard(&mut self, ticket: u64) {
-        self.discards.remove(&ticket);
+        self.cleanup_waits.remove(&ticket);
     }
 
     /// Advances a cleanup with the outcome of its last request. If the cleanup ends, returns the
@@ -254,7 +254,7 @@ impl Inner {
     /// Passes `result` to the task that waits for the cleanup, if any, and returns that task's
     /// waker.
     fn finish_cleanup(&mut self, abandoned: AbandonedNode, result: CleanupResult) -> Option<Waker> {
-        let wait = self.discards.get_mut(&abandoned.ticket?)?;
+        let wait = self.cleanup_waits.get_mut(&abandoned.ticket?)?;
         wait.fulfill(result)
     }
 }

@@ -275,7 +275,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parses_the_admitted_clients() {
+    fn the_barrier_node_lists_each_client_with_its_round() {
         let admitted = parse(&Some(b"7\n6 ann\n7 bob".as_slice().into()));
         assert_eq!(admitted.round, 7);
         assert_eq!(admitted.rounds.get("ann"), Some(&6));

@@ -114,7 +114,8 @@ impl GroupMembership {
         Members {
             client: self.client.clone(),
             view: TreeCache::new(&self.client, self.path.clone(), 1),
-            ring: (0, Ring::default()),
+            ring: Ring::default(),
+            ring_revision: 0,
         }
     }
 }
@@ -167,8 +168,9 @@ impl GroupMember {
 pub struct Members {
     client: Client,
     view: TreeCache,
-    /// The hash ring, with the cache revision that it was built from.
-    ring: (u64, Ring),
+    ring: Ring,
+    /// The revision of `view` that `ring` was built from.
+    ring_revision: u64,
 }
 
 impl Members {
@@ -201,7 +203,7 @@ impl Members {
     pub fn route_among(&mut self, key: u64, fits: impl Fn(&Data) -> bool) -> Option<&ZPath> {
         self.rebuild_ring();
         let members = self.by_name();
-        let mut order = self.ring.1.members_from(key);
+        let mut order = self.ring.members_from(key);
         order.find_map(|name| {
             let (path, node) = members.get(name)?;
             fits(&node.data).then_some(*path)
@@ -210,12 +212,13 @@ impl Members {
 
     /// Rebuilds the ring if the cache has changed.
     fn rebuild_ring(&mut self) {
-        if self.ring.0 != self.view.revision() {
+        if self.ring_revision != self.view.revision() {
             let ring = match self.client.bugs().places_members_by_name() {
                 true => Ring::of(self.names()),
                 false => Ring::from_seeds((0..).zip(self.names().map(Arc::from))),
             };
-            self.ring = (self.view.revision(), ring);
+            self.ring = ring;
+            self.ring_revision = self.view.revision();
         }
     }
 
@@ -224,7 +227,7 @@ impl Members {
         self.rebuild_ring();
         let mut members = self.by_name();
         let member = match self.client.bugs().routes_by_ring() {
-            true => self.ring.1.member_for(key)?,
+            true => self.ring.member_for(key)?,
             false => {
                 let index = key.checked_rem(members.len() as u64)?;
                 members.keys().copied().nth(index as usize)?

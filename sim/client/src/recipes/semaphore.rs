@@ -50,7 +50,7 @@ pub struct Semaphore {
     /// The lock that lets one client at a time wait for a permit.
     wait_lock: Lock,
     /// The number of permits.
-    most: u32,
+    capacity: u32,
 }
 
 impl Semaphore {
@@ -62,7 +62,7 @@ impl Semaphore {
             client: client.clone(),
             permits: child_path(&path, "permits"),
             wait_lock: Lock::new(client, child_path(&path, "turn")),
-            most: permits.max(1),
+            capacity: permits.max(1),
         }
     }
 
@@ -89,7 +89,7 @@ impl Semaphore {
     /// may take the last permit in between.
     async fn count_then_acquire(&self) -> Result<Option<Guard>, ClientError> {
         let taken = self.client.get_children(self.permits.clone()).await;
-        if taken.is_ok_and(|taken| taken.len() >= self.most as usize) {
+        if taken.is_ok_and(|taken| taken.len() >= self.capacity as usize) {
             return Ok(None);
         }
         let holder = self.join_queue().await?.hold_unchecked().await?;
@@ -98,7 +98,9 @@ impl Semaphore {
 
     /// Joins the queue for a permit, without waiting.
     async fn join_queue(&self) -> Result<Contender, ClientError> {
-        let kind = HoldKind::Permit { most: self.most };
+        let kind = HoldKind::Permit {
+            capacity: self.capacity,
+        };
         Contender::enter(&self.client, &self.permits, kind, None).await
     }
 }

@@ -2,7 +2,8 @@
 //!
 //! A client that wants the lock, leadership or permit is a *contender*. Each contender creates an
 //! ephemeral sequential node under one parent. The first in the queue is the holder. Every other
-//! contender watches only its predecessor, which avoids the herd effect.
+//! contender watches only its predecessor, which avoids the herd effect. A *hold* is one period of
+//! owning the lock, leadership or permit.
 //!
 //! Source: ZooKeeper's lock and leader election recipes, with fixes for bugs found in other
 //! implementations:
@@ -68,6 +69,14 @@ struct OwnNode {
     /// The zxid that created the node, used as the fencing token or term.
     czxid: Zxid,
     owner: SessionId,
+}
+
+/// A hold that the port has started to track.
+struct RegisteredHold {
+    /// The hold's ID in the port.
+    hold: u64,
+    /// The fencing token.
+    token: Zxid,
 }
 
 /// A contender's position in the queue.
@@ -388,16 +397,16 @@ impl Contender {
     }
 
     /// Registers the hold with the client's [`Port`](crate::Port), which marks it as uncertain when
-    /// the connection breaks. Returns the hold's ID and fencing token.
-    fn register_hold(&self) -> Result<(u64, Zxid), HoldRefused> {
+    /// the connection breaks.
+    fn register_hold(&self) -> Result<RegisteredHold, HoldRefused> {
         let own = self.own_node();
         let mut port = self.client.port().lock();
         let token = port.fencing_token(&self.object, own.czxid);
         let hold = port.start_hold(&self.object, self.kind, token, own.owner)?;
-        Ok((hold, token))
+        Ok(RegisteredHold { hold, token })
     }
 
-    fn into_holder(mut self, (hold, token): (u64, Zxid)) -> Holder {
+    fn into_holder(mut self, RegisteredHold { hold, token }: RegisteredHold) -> Holder {
         self.has_held = true;
         Holder {
             hold,
@@ -446,8 +455,7 @@ impl Drop for Contender {
     }
 }
 
-/// A contender that has acquired the lock, leadership or permit (its *hold*). Dropping it releases
-/// the hold and deletes the node.
+/// A contender that has a hold. Dropping it releases the hold and deletes the node.
 pub(super) struct Holder {
     /// The hold's ID in the port.
     hold: u64,

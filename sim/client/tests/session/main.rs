@@ -257,7 +257,7 @@ fn client_declares_expiry_without_a_server() {
 }
 
 #[test]
-fn idle_session_pings() {
+fn an_idle_session_sends_pings() {
     let mut t = Transcript::attached();
     t.step(2_001, Input::Timer)
         .step(2_003, Input::Frame(ServerFrame::Pong { zxid: Zxid::ZERO }))

@@ -116,7 +116,7 @@ fn removal_emits_one_event_per_kind_before_the_reply() {
 }
 
 #[test]
-fn credentials_are_resent_first() {
+fn credentials_are_resent_first_on_a_new_connection() {
     let mut t = Transcript::attached();
     t.step(10, submit(1, add_auth("me:secret")))
         .step(10, submit(2, watch_data("/a")))

@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn characters_beyond_the_first_plane_count_six_bytes() {
+    fn a_character_above_u_ffff_counts_as_six_bytes() {
         let exists = |path: &str| Op::Exists {
             path: path.into(),
             watch: false,

@@ -1,6 +1,8 @@
-//! Messages between servers about clients: forwarded writes, *touches* (reports that a session is
-//! active) and *revalidations* (checks that a session may reattach). They correspond to ZooKeeper's
-//! REQUEST, PING and REVALIDATE packets.
+//! Encodes the messages that servers exchange about their clients.
+//!
+//! - A *request* forwards a write to the leader (ZooKeeper's REQUEST packet).
+//! - A *touch* reports that sessions are active (PING).
+//! - A *revalidation* asks the leader whether a session may reattach (REVALIDATE).
 
 use crate::ConnId;
 use crate::auth::Identities;
@@ -11,9 +13,9 @@ use std::fmt;
 use zabsim_types::{CreateMode, Op, SessionId, Xid, ZPath, Zxid};
 
 /// The first byte of an encoded request.
-const REQUEST: u8 = b'R';
-/// The first byte of an encoded [`App`] message.
-const APP: u8 = b'A';
+const REQUEST_MAGIC: u8 = b'R';
+/// The first byte of an encoded [`SessionMessage`].
+const SESSION_MESSAGE_MAGIC: u8 = b'A';
 
 /// A write that the leader must turn into a transaction. Other servers forward it in encoded form.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -48,7 +50,7 @@ pub(crate) enum RequestKind {
 /// An application message about sessions, between the leader and a learner (a follower or
 /// observer). ZAB carries it as an opaque payload.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) enum App {
+pub(crate) enum SessionMessage {
     /// To the leader: the sessions active since the last report, with their timeouts in
     /// milliseconds.
     Touch(Vec<(SessionId, u32)>),
@@ -72,14 +74,14 @@ pub(crate) enum App {
 }
 
 /// The tag of `RequestKind::CreateSession`.
-const CREATE_SESSION: u8 = 1;
+const CREATE_SESSION_TAG: u8 = 1;
 /// The tag of `RequestKind::Op`.
 const OP_TAG: u8 = 2;
 
 impl Request {
     pub(crate) fn encode(&self) -> zab::Payload {
         let mut w = Writer::with_capacity(64);
-        w.u8(REQUEST);
+        w.u8(REQUEST_MAGIC);
         w.session(self.session);
         w.u64(self.conn.0);
         w.i32(self.xid.0);
@@ -87,7 +89,7 @@ impl Request {
         w.u8(u8::from(self.local));
         match &self.kind {
             RequestKind::CreateSession { timeout_ms } => {
-                w.u8(CREATE_SESSION);
+                w.u8(CREATE_SESSION_TAG);
                 w.u32(*timeout_ms);
             }
             RequestKind::Op(op) => {
@@ -104,9 +106,9 @@ impl Request {
     pub(crate) fn decode(bytes: &[u8]) -> Result<Request, DecodeError> {
         let mut r = Reader::new(bytes, "request");
         let magic = r.u8()?;
-        if magic != REQUEST {
+        if magic != REQUEST_MAGIC {
             return Err(r.error(format!(
-                "a request begins with {REQUEST}, this with {magic}"
+                "a request begins with {REQUEST_MAGIC}, this with {magic}"
             )));
         }
         let request = Request {
@@ -116,7 +118,7 @@ impl Request {
             ids: Identities::new(r.list(8, Reader::id)?),
             local: r.flag()?,
             kind: match r.u8()? {
-                CREATE_SESSION => RequestKind::CreateSession {
+                CREATE_SESSION_TAG => RequestKind::CreateSession {
                     timeout_ms: r.u32()?,
                 },
                 OP_TAG => RequestKind::Op(decode_op(&mut r, Place::Whole)?),
@@ -278,24 +280,24 @@ fn decode_mode(r: &mut Reader<'_>) -> Result<CreateMode, DecodeError> {
     })
 }
 
-// The tags of the variants of `App`.
+// The tags of the variants of `SessionMessage`.
 const TOUCH_TAG: u8 = 1;
 const REVALIDATE_TAG: u8 = 2;
 const REVALIDATED_TAG: u8 = 3;
 
-impl App {
+impl SessionMessage {
     pub(crate) fn encode(&self) -> zab::Payload {
         let mut w = Writer::with_capacity(32);
-        w.u8(APP);
+        w.u8(SESSION_MESSAGE_MAGIC);
         match self {
-            App::Touch(sessions) => {
+            SessionMessage::Touch(sessions) => {
                 w.u8(TOUCH_TAG);
                 w.list(sessions.iter(), |w, (session, timeout_ms)| {
                     w.session(*session);
                     w.u32(*timeout_ms);
                 });
             }
-            App::Revalidate {
+            SessionMessage::Revalidate {
                 conn,
                 session,
                 timeout_ms,
@@ -307,7 +309,7 @@ impl App {
                 w.u32(*timeout_ms);
                 w.u8(u8::from(*local));
             }
-            App::Revalidated {
+            SessionMessage::Revalidated {
                 conn,
                 valid,
                 barrier,
@@ -321,21 +323,23 @@ impl App {
         w.bytes.into()
     }
 
-    pub(crate) fn decode(bytes: &[u8]) -> Result<App, DecodeError> {
+    pub(crate) fn decode(bytes: &[u8]) -> Result<SessionMessage, DecodeError> {
         let mut r = Reader::new(bytes, "application message");
         let magic = r.u8()?;
-        if magic != APP {
-            return Err(r.error(format!("a message begins with {APP}, this with {magic}")));
+        if magic != SESSION_MESSAGE_MAGIC {
+            return Err(r.error(format!(
+                "a message begins with {SESSION_MESSAGE_MAGIC}, this with {magic}"
+            )));
         }
-        let app = match r.u8()? {
-            TOUCH_TAG => App::Touch(r.list(12, |r| Ok((r.session()?, r.u32()?)))?),
-            REVALIDATE_TAG => App::Revalidate {
+        let message = match r.u8()? {
+            TOUCH_TAG => SessionMessage::Touch(r.list(12, |r| Ok((r.session()?, r.u32()?)))?),
+            REVALIDATE_TAG => SessionMessage::Revalidate {
                 conn: ConnId(r.u64()?),
                 session: r.session()?,
                 timeout_ms: r.u32()?,
                 local: r.flag()?,
             },
-            REVALIDATED_TAG => App::Revalidated {
+            REVALIDATED_TAG => SessionMessage::Revalidated {
                 conn: ConnId(r.u64()?),
                 valid: r.flag()?,
                 barrier: r.zxid()?,
@@ -343,7 +347,7 @@ impl App {
             other => return Err(r.error(format!("{other} is no kind of message"))),
         };
         r.end()?;
-        Ok(app)
+        Ok(message)
     }
 }
 
@@ -365,18 +369,18 @@ impl fmt::Display for Request {
     }
 }
 
-impl fmt::Display for App {
+impl fmt::Display for SessionMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            App::Touch(sessions) => {
+            SessionMessage::Touch(sessions) => {
                 write!(f, "touch")?;
                 sessions.iter().try_for_each(|(s, _)| write!(f, " {s}"))
             }
-            App::Revalidate { session, local, .. } => {
+            SessionMessage::Revalidate { session, local, .. } => {
                 let local = if *local { "local " } else { "" };
                 write!(f, "revalidate {local}{session}")
             }
-            App::Revalidated { valid, barrier, .. } => match valid {
+            SessionMessage::Revalidated { valid, barrier, .. } => match valid {
                 true => write!(f, "revalidated, once {barrier} is applied"),
                 false => write!(f, "not revalidated"),
             },
@@ -387,9 +391,11 @@ impl fmt::Display for App {
 /// The sessions that a learner's message reports to the leader as alive: touched sessions, or a
 /// reattaching session. Local sessions are excluded, because the leader does not track them.
 pub fn live_sessions(payload: &[u8]) -> Vec<SessionId> {
-    match App::decode(payload) {
-        Ok(App::Touch(sessions)) => sessions.into_iter().map(|(session, _)| session).collect(),
-        Ok(App::Revalidate {
+    match SessionMessage::decode(payload) {
+        Ok(SessionMessage::Touch(sessions)) => {
+            sessions.into_iter().map(|(session, _)| session).collect()
+        }
+        Ok(SessionMessage::Revalidate {
             session,
             local: false,
             ..
@@ -403,8 +409,8 @@ pub fn live_sessions(payload: &[u8]) -> Vec<SessionId> {
 pub fn describe(payload: &[u8]) -> String {
     let description = match payload.first() {
         Some(&txn::MAGIC) => txn::Txn::decode(payload).map(|t| t.to_string()),
-        Some(&REQUEST) => Request::decode(payload).map(|r| r.to_string()),
-        Some(&APP) => App::decode(payload).map(|a| a.to_string()),
+        Some(&REQUEST_MAGIC) => Request::decode(payload).map(|r| r.to_string()),
+        Some(&SESSION_MESSAGE_MAGIC) => SessionMessage::decode(payload).map(|a| a.to_string()),
         Some(other) => return format!("unknown payload (begins with {other})"),
         None => return "empty payload".to_owned(),
     };
@@ -510,11 +516,14 @@ mod tests {
     }
 
     #[test]
-    fn app_messages_round_trip_and_are_described() {
-        for (app, description) in [
-            (App::Touch(vec![(SessionId(16), 9)]), "touch 0x10"),
+    fn session_messages_round_trip_and_are_described() {
+        for (message, description) in [
             (
-                App::Revalidate {
+                SessionMessage::Touch(vec![(SessionId(16), 9)]),
+                "touch 0x10",
+            ),
+            (
+                SessionMessage::Revalidate {
                     conn: ConnId(1),
                     session: SessionId(16),
                     timeout_ms: 9,
@@ -523,7 +532,7 @@ mod tests {
                 "revalidate 0x10",
             ),
             (
-                App::Revalidate {
+                SessionMessage::Revalidate {
                     conn: ConnId(1),
                     session: SessionId(17),
                     timeout_ms: 9,
@@ -532,7 +541,7 @@ mod tests {
                 "revalidate local 0x11",
             ),
             (
-                App::Revalidated {
+                SessionMessage::Revalidated {
                     conn: ConnId(1),
                     valid: true,
                     barrier: Zxid(5),
@@ -540,8 +549,8 @@ mod tests {
                 "revalidated, once ⟨0,5⟩ is applied",
             ),
         ] {
-            let bytes = app.encode();
-            assert_eq!(App::decode(&bytes), Ok(app));
+            let bytes = message.encode();
+            assert_eq!(SessionMessage::decode(&bytes), Ok(message));
             assert_eq!(describe(&bytes), description);
         }
         assert_eq!(describe(&[]), "empty payload");

@@ -7,7 +7,7 @@
 use crate::auth::Identities;
 use crate::bugs::BreakableRules;
 use crate::database::Database;
-use crate::encoding::request::{App, Request, RequestKind};
+use crate::encoding::request::{Request, RequestKind, SessionMessage};
 use crate::prepare::sessions::Tracker;
 use crate::prepare::{Ensemble, Overlay, due_for_sweep, prepare};
 use crate::{Config, ConnId, Note, Rules};
@@ -23,7 +23,7 @@ pub(crate) struct Leader {
     pub(crate) tracker: Tracker,
     /// Messages from learners (followers and observers) that arrived before this leader applied its
     /// initial history.
-    pub(crate) deferred_messages: Vec<(PeerId, App)>,
+    pub(crate) deferred_messages: Vec<(PeerId, SessionMessage)>,
     /// The changes that are prepared but not yet applied to the tree.
     overlay: Overlay,
     rules: Rules,
@@ -38,6 +38,15 @@ pub(crate) struct Leader {
     /// Whether local sessions are enabled.
     local_sessions: bool,
     bugs: InjectedBugs,
+}
+
+/// The leader's decision about a session that a client wants to reattach.
+pub(crate) struct Revalidation {
+    /// Whether the session is alive and may reattach.
+    pub(crate) valid: bool,
+    /// The leader's last proposed zxid. The client's server must apply this zxid before it resumes
+    /// the session, because earlier proposals may contain the session's writes.
+    pub(crate) barrier: Zxid,
 }
 
 impl Leader {
@@ -151,10 +160,6 @@ impl Leader {
 
     /// Handles a client's request to reattach `session` on `conn`, and makes `conn` the owner if
     /// the session is alive.
-    ///
-    /// Returns whether the session is alive, and the last proposed zxid. The connection's server
-    /// must apply that zxid before it resumes the session, because earlier proposals may contain
-    /// the session's writes.
     pub(crate) fn revalidate(
         &mut self,
         session: SessionId,
@@ -162,7 +167,7 @@ impl Leader {
         conn: ConnId,
         local: bool,
         now: Time,
-    ) -> (bool, Zxid) {
+    ) -> Revalidation {
         let valid = match local {
             true => self.tracker.move_local(session, conn),
             false => self.tracker.touch(session, timeout_ms, now),
@@ -171,9 +176,12 @@ impl Leader {
             self.tracker.set_owner(session, conn);
         }
         if !valid && self.local_sessions {
-            self.tracker.refuse(session);
+            self.tracker.record_reported_expired(session);
         }
-        (valid, self.last_proposed)
+        Revalidation {
+            valid,
+            barrier: self.last_proposed,
+        }
     }
 
     /// Whether the queue holds a createSession that upgrades this local session to a global one.

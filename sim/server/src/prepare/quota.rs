@@ -64,8 +64,7 @@ impl Amount {
         }
     }
 
-    /// Returns the sum of both amounts.
-    pub(crate) fn and(self, other: Amount) -> Amount {
+    pub(crate) fn plus(self, other: Amount) -> Amount {
         Amount {
             count: self.count + other.count,
             bytes: self.bytes + other.bytes,
@@ -164,11 +163,16 @@ impl Preparing<'_> {
         };
         let stats = stats_path(&quota_path);
         let limits = self.node(&limits_path(&quota_path));
-        let (Some(limits), Some(now)) = (limits, self.node(&stats)) else {
+        let (Some(limits), Some(current)) = (limits, self.node(&stats)) else {
             return Ok(());
         };
-        let now = self.original_quota_stats.get(&*stats).unwrap_or(&now.data);
-        match QuotaValues::read(&limits.data).would_exceed(QuotaValues::read(now).amount(), delta) {
+        let current = self
+            .original_quota_stats
+            .get(&*stats)
+            .unwrap_or(&current.data);
+        match QuotaValues::read(&limits.data)
+            .would_exceed(QuotaValues::read(current).amount(), delta)
+        {
             true => Err(ErrorCode::QuotaExceeded),
             false => Ok(()),
         }
@@ -177,7 +181,7 @@ impl Preparing<'_> {
     /// Adds `delta` to the usage of the quota that covers `path`.
     pub(super) fn add_usage(&mut self, path: &str, delta: Amount) {
         if let Some(quota_path) = self.nearest_quota_path(path) {
-            self.update_usage(&quota_path, |now| now.and(delta));
+            self.update_usage(&quota_path, |current| current.plus(delta));
         }
     }
 
@@ -250,7 +254,7 @@ mod tests {
         let data = Amount { count: 0, bytes: 1 };
         assert!(limits("count=-1,bytes=-1=;countHardLimit=2").would_exceed(usage, node));
         assert!(!limits("count=-1,bytes=-1=;countHardLimit=3").would_exceed(usage, node));
-        assert!(!limits("count=2,bytes=9").would_exceed(usage, node.and(data)));
+        assert!(!limits("count=2,bytes=9").would_exceed(usage, node.plus(data)));
         assert!(!limits("countHardLimit=1").would_exceed(usage, data));
         assert!(limits("byteHardLimit=9").would_exceed(usage, data));
         assert!(!limits("byteHardLimit=9").would_exceed(usage, node));

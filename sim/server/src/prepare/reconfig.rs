@@ -4,20 +4,24 @@
 //! hierarchical quorums, it also has one line per group and one per weight. Its last line is the
 //! version, which is the reconfig's zxid in hexadecimal.
 //!
-//! This server identifies members only by ID. It still parses addresses as ZooKeeper does, because
-//! clients see the result. ZooKeeper's defaults apply: at least two voters (`standaloneEnabled`)
-//! and one address per member.
+//! zabsim identifies members only by ID. It still parses addresses as ZooKeeper does, because
+//! clients can read the configuration. As with ZooKeeper's default settings, a configuration needs
+//! at least two voters, and each member has one quorum address.
 //!
-//! A request fails with `BadArguments` where ZooKeeper validates the input, and with
-//! `MarshallingError` where ZooKeeper's parser throws an unexpected exception. In an incremental
-//! change, a joining member needs a client port and must not share an address with another member.
-//! Neither rule applies to a request that replaces the full configuration.
+//! A *full* change replaces the whole configuration. An *incremental* change adds or removes
+//! members. Only an incremental change requires each added member to have a client port and a
+//! unique address.
 //!
-//! Differs from ZooKeeper: the following input, which 3.9.5 accepts, fails with `BadArguments`.
-//! Unauthorized clients get `NoAuth` instead, as they do in ZooKeeper.
+//! # Errors
+//!
+//! Invalid input gets the same error as in ZooKeeper. That is `BadArguments` if ZooKeeper checks
+//! for the mistake, and `MarshallingError` if the mistake makes its parser throw an exception.
+//!
+//! Differs from ZooKeeper: 3.9.5 accepts the following input, but zabsim does not support it. The
+//! request fails with `BadArguments`, or with `NoAuth` if the client may not reconfigure.
 //!
 //! - A member ID outside 1 to 127, or a weight outside 32 bits.
-//! - Two spellings of the same member, group or weight.
+//! - Two keys for the same member, group or weight, such as `server.1` and `server.01`.
 //! - An empty group, or a weighted group member that does not vote.
 //! - A member without an address, an invalid host name, or a backslash anywhere.
 //!
@@ -31,22 +35,25 @@
 mod member;
 mod syntax;
 
-use member::{Address, Server};
+use member::{Address, Member};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Write};
 use syntax::{
-    Parsed, Refused, bad_arguments, fields, for_each_part, marshalling_error, member_id,
+    Parsed, Refused, bad_arguments, for_each_part, java_split, marshalling_error, member_id,
     parse_long, skip_whitespace, unsupported,
 };
 use zab::{PeerId, QuorumConfig, QuorumRule};
 use zabsim_collections::CompactCollect;
 use zabsim_types::{ErrorCode, Zxid};
 
+/// The value of `Change::from_config` that matches every configuration version.
+const ANY_VERSION: i64 = -1;
+
 /// The ensemble that a configuration's lines describe.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 struct Members {
     /// The members, by server ID.
-    servers: BTreeMap<u8, Server>,
+    servers: BTreeMap<u8, Member>,
     /// The members of each group, by group number. Empty for majority quorums.
     groups: BTreeMap<i64, BTreeSet<u8>>,
     /// The weight of each voter in a hierarchical quorum. Entries for non-voters are ignored.
@@ -69,24 +76,26 @@ impl Change<'_> {
     /// Applies the change to `node`, which is the current text of `/zookeeper/config`. Returns the
     /// new text, stamped with `version`, and its quorum configuration.
     ///
-    /// `acl_check` is the result of the client's ACL check. If this server rejects input that
-    /// ZooKeeper accepts, a failed ACL check is reported instead of `BadArguments`.
+    /// `acl_check` is the result of the client's ACL check. It matters only for input that
+    /// ZooKeeper accepts and zabsim does not support. For such input, an ACL error takes precedence
+    /// over `BadArguments`.
     pub fn make(
         &self,
         node: &str,
         version: Zxid,
         acl_check: Result<(), ErrorCode>,
     ) -> Result<(String, QuorumConfig), ErrorCode> {
-        self.parse(node, version).map_err(|refused| match refused {
-            Refused::ZooKeeperError(code) => code,
-            Refused::Unsupported => acl_check.err().unwrap_or(ErrorCode::BadArguments),
-        })
+        self.apply_to(node, version)
+            .map_err(|refused| match refused {
+                Refused::ZooKeeperError(code) => code,
+                Refused::Unsupported => acl_check.err().unwrap_or(ErrorCode::BadArguments),
+            })
     }
 
-    /// The body of `make`. Its error also distinguishes input that only this server rejects.
-    fn parse(&self, node: &str, version: Zxid) -> Parsed<(String, QuorumConfig)> {
-        let (mut members, current_version) = Members::read(node);
-        if self.from_config != -1 && self.from_config != current_version {
+    /// Returns the changed text of `node` and its quorum configuration, without regard to ACLs.
+    fn apply_to(&self, node: &str, version: Zxid) -> Parsed<(String, QuorumConfig)> {
+        let (mut members, current_version) = Members::parse_node(node);
+        if self.from_config != ANY_VERSION && self.from_config != current_version {
             return Err(Refused::ZooKeeperError(ErrorCode::BadVersion));
         }
         match self.new_members {
@@ -94,22 +103,22 @@ impl Change<'_> {
             None => members.apply_incremental(self.leaving, self.joining)?,
         }
         let quorum = members.quorum()?;
-        Ok((members.write(version), quorum))
+        Ok((members.to_node_text(version), quorum))
     }
 }
 
 impl Members {
     /// Parses the configuration node's data and version. Invalid data yields no members and version
     /// 0.
-    fn read(text: &str) -> (Members, i64) {
-        Lines::read(text)
+    fn parse_node(text: &str) -> (Members, i64) {
+        Properties::parse(text)
             .and_then(|lines| Ok((lines.members()?, lines.version()?)))
             .unwrap_or_default()
     }
 
     /// Parses a full, comma-separated configuration.
     fn parse_full(text: &str) -> Parsed<Members> {
-        let members = Lines::read(&text.replace(',', "\n"))?.members()?;
+        let members = Properties::parse(&text.replace(',', "\n"))?.members()?;
         let observers = members.servers.values().filter(|server| server.observer);
         match (observers.count(), members.servers.len()) {
             // A configuration with observers needs at least two voters.
@@ -152,8 +161,8 @@ impl Members {
             Some(dot) => parse_long(&sides[0][dot + 1..])?,
             None => parse_long(sides[0])?,
         };
-        let server = Server::read(sides[1])?;
-        if server.clients.is_none() {
+        let server = Member::parse(sides[1])?;
+        if server.client_address.is_none() {
             return bad_arguments();
         }
         for (other, other_server) in &self.servers {
@@ -206,7 +215,7 @@ impl Members {
     }
 
     /// Formats the configuration as `/zookeeper/config` stores it.
-    fn write(&self, version: Zxid) -> String {
+    fn to_node_text(&self, version: Zxid) -> String {
         let mut text = String::new();
         let write = |text: &mut String| -> fmt::Result {
             for (id, server) in &self.servers {
@@ -234,11 +243,11 @@ pub fn first_configuration(quorum: &QuorumConfig) -> String {
     let mut members = Members::default();
     for id in quorum.members() {
         let host = format!("s{}", id.0);
-        let server = Server {
-            peers: Address { host, port: 2888 },
+        let server = Member {
+            quorum_address: Address { host, port: 2888 },
             election_port: 3888,
             observer: quorum.is_observer(id),
-            clients: None,
+            client_address: None,
         };
         members.servers.insert(id.0, server);
     }
@@ -250,15 +259,15 @@ pub fn first_configuration(quorum: &QuorumConfig) -> String {
         let weights = quorum.voters.iter().map(|id| (id.0, quorum.weight(*id)));
         members.weights = weights.compact_collect();
     }
-    members.write(Zxid::ZERO)
+    members.to_node_text(Zxid::ZERO)
 }
 
-/// The lines of a full configuration, by key. The last line with a given key wins.
-struct Lines<'a>(BTreeMap<&'a str, &'a str>);
+/// The keys and values of a full configuration. If a key occurs twice, its last value wins.
+struct Properties<'a>(BTreeMap<&'a str, &'a str>);
 
-impl<'a> Lines<'a> {
+impl<'a> Properties<'a> {
     /// Splits `text` into keys and values as `java.util.Properties` does, but without escapes.
-    fn read(text: &'a str) -> Parsed<Lines<'a>> {
+    fn parse(text: &'a str) -> Parsed<Properties<'a>> {
         let mut lines = BTreeMap::new();
         for line in text.split(['\n', '\r']) {
             let line = skip_whitespace(line);
@@ -277,7 +286,7 @@ impl<'a> Lines<'a> {
             }
             lines.insert(&line[..end], value);
         }
-        Ok(Lines(lines))
+        Ok(Properties(lines))
     }
 
     /// Parses the `version` line. Returns 0 if there is none.
@@ -305,32 +314,27 @@ impl<'a> Lines<'a> {
             }
             let after_dot = key.find('.').map_or(0, |dot| dot + 1);
             let number = parse_long(&key[after_dot..])?;
-            // The key starts with `group`, `weight` or `server`. A duplicate entry or an empty
-            // group is unsupported.
-            let is_unsupported = match key.as_bytes()[0] {
-                b'g' => {
-                    let mut group = BTreeSet::new();
-                    for id in fields(value, ':') {
-                        let id = member_id(parse_long(id)?)?;
-                        group.insert(id);
-                        if !grouped.insert(id) {
-                            return bad_arguments();
-                        }
+            // A duplicate entry or an empty group is unsupported.
+            let is_unsupported = if key.starts_with("group") {
+                let mut group = BTreeSet::new();
+                for id in java_split(value, ':') {
+                    let id = member_id(parse_long(id)?)?;
+                    group.insert(id);
+                    if !grouped.insert(id) {
+                        return bad_arguments();
                     }
-                    group.is_empty() || members.groups.insert(number, group).is_some()
                 }
-                b'w' => {
-                    let Ok(weight) = u32::try_from(parse_long(value)?) else {
-                        return unsupported();
-                    };
-                    let id = member_id(number)?;
-                    members.weights.insert(id, weight).is_some()
-                }
-                _ => {
-                    let server = Server::read(value)?;
-                    let id = member_id(number)?;
-                    members.servers.insert(id, server).is_some()
-                }
+                group.is_empty() || members.groups.insert(number, group).is_some()
+            } else if key.starts_with("weight") {
+                let Ok(weight) = u32::try_from(parse_long(value)?) else {
+                    return unsupported();
+                };
+                let id = member_id(number)?;
+                members.weights.insert(id, weight).is_some()
+            } else {
+                let server = Member::parse(value)?;
+                let id = member_id(number)?;
+                members.servers.insert(id, server).is_some()
             };
             if is_unsupported {
                 return unsupported();
@@ -388,8 +392,8 @@ mod tests {
             .unwrap();
         let text = "server.2=b:1:2:participant;0.0.0.0:9\nserver.3=c:1:2:observer;h:4\n\
             server.4=d:1:2:participant;0.0.0.0:3\nversion=100000002";
-        assert_eq!(members.write(Zxid::new(1, 2)), text);
-        assert_eq!(Members::read(text), (members.clone(), 0x1_0000_0002));
+        assert_eq!(members.to_node_text(Zxid::new(1, 2)), text);
+        assert_eq!(Members::parse_node(text), (members.clone(), 0x1_0000_0002));
         let quorum = members.quorum().unwrap();
         assert_eq!(quorum.voters, [2, 4].map(PeerId).into());
         assert_eq!(quorum.observers, [PeerId(3)].into());
@@ -402,8 +406,8 @@ mod tests {
         );
         let text = "server.1=a:1:2:participant\nserver.2=b:1:2:participant\nserver.3=c:1:2:participant\n\
             group.7=1:2\ngroup.9=3\nweight.1=5\nweight.2=1\nweight.3=1\nversion=5";
-        assert_eq!(members.write(Zxid::new(0, 5)), text);
-        assert_eq!(Members::read(text), (members.clone(), 5));
+        assert_eq!(members.to_node_text(Zxid::new(0, 5)), text);
+        assert_eq!(Members::parse_node(text), (members.clone(), 5));
         let quorum = members.quorum().unwrap();
         let set = |ids: &[u8]| ids.iter().map(|id| PeerId(*id)).collect::<PeerSet>();
         assert!(quorum.is_quorum(set(&[1, 3])) && !quorum.is_quorum(set(&[2, 3])));
@@ -414,9 +418,8 @@ mod tests {
         assert_eq!(members.apply_incremental(Some("3"), None), bad_arguments());
     }
 
-    /// The errors returned for an invalid full configuration.
     #[test]
-    fn invalid_configurations_have_three_kinds_of_errors() {
+    fn each_invalid_full_configuration_gets_its_error() {
         let invalid = Refused::ZooKeeperError(ErrorCode::BadArguments);
         let malformed = Refused::ZooKeeperError(ErrorCode::MarshallingError);
         let not_supported = Refused::Unsupported;
@@ -455,6 +458,10 @@ mod tests {
         ] {
             assert_eq!(Members::parse_full(line), Err(error), "{line}");
         }
+    }
+
+    #[test]
+    fn unusual_member_lines_are_normalized() {
         for (line, written) in [
             ("server.1=:1:2", "server.1=localhost:1:2:participant"),
             (
@@ -472,9 +479,16 @@ mod tests {
         ] {
             let members =
                 Members::parse_full(line).unwrap_or_else(|code| panic!("{line}: {code:?}"));
-            assert_eq!(members.write(Zxid::ZERO), format!("{written}\nversion=0"));
+            assert_eq!(
+                members.to_node_text(Zxid::ZERO),
+                format!("{written}\nversion=0")
+            );
             assert_eq!(members.quorum(), bad_arguments(), "a single voter");
         }
+    }
+
+    #[test]
+    fn a_configuration_whose_weights_are_all_zero_has_no_quorum() {
         let weightless =
             parse_members("server.1=a:1:2,server.2=b:1:2,group.1=1:2,weight.1=0,weight.2=0");
         let no_quorum = Refused::ZooKeeperError(ErrorCode::NewConfigNoQuorum);
@@ -516,9 +530,9 @@ mod tests {
             text.starts_with("server.1=s1:2888:3888:participant\n"),
             "{text}"
         );
-        let (members, version) = Members::read(&text);
+        let (members, version) = Members::parse_node(&text);
         assert_eq!((members.quorum(), version), (Ok(quorum), 0));
-        let garbage = Members::read("server.1=a:1:2\nx");
+        let garbage = Members::parse_node("server.1=a:1:2\nx");
         assert_eq!(
             garbage,
             (Members::default(), 0),

@@ -297,7 +297,7 @@ fn set_data_and_check_validate_the_path_first() {
 
 /// As in ZooKeeper 3.9.5, a version that has wrapped to −1 matches only the wildcard.
 #[test]
-fn versions_wrap() {
+fn a_node_version_wraps_around_on_overflow() {
     let mut b = Fixture::new();
     b.op(create("/a", Persistent));
     b.apply_all();

@@ -150,7 +150,7 @@ fn an_in_flight_write_is_visible_immediately_or_never() {
 }
 
 #[test]
-fn even_at_the_same_server_a_session_has_one_connection() {
+fn a_session_has_at_most_one_connection_to_a_server() {
     for server in [0, 1] {
         let mut e = Ensemble::new(2);
         let a = e.connect(1, server);

@@ -5,7 +5,7 @@ use super::*;
 use crate::auth::Identities;
 use crate::database::snapshot::{SnapshotWriter, restore};
 use crate::database::{Database, Outcome};
-use crate::encoding::request::{App, Request, RequestKind};
+use crate::encoding::request::{Request, RequestKind, SessionMessage};
 use crate::{Owner, Txn, TxnBody, describe};
 use zab::SnapshotId;
 use zabsim_types::{Id, Perms};
@@ -108,8 +108,8 @@ fn corrupt_requests_and_messages_fail_or_round_trip() {
             }
         }
     }
-    let touch = App::Touch(vec![(SessionId(1), 2), (SessionId(3), 4)]);
-    let revalidated = App::Revalidated {
+    let touch = SessionMessage::Touch(vec![(SessionId(1), 2), (SessionId(3), 4)]);
+    let revalidated = SessionMessage::Revalidated {
         conn: ConnId(1),
         valid: true,
         barrier: zabsim_types::Zxid::new(1, 2),
@@ -117,7 +117,7 @@ fn corrupt_requests_and_messages_fail_or_round_trip() {
     for app in [touch, revalidated] {
         for bytes in damaged(&app.encode()) {
             describe(&bytes);
-            if let Ok(read) = App::decode(&bytes) {
+            if let Ok(read) = SessionMessage::decode(&bytes) {
                 assert_eq!(&*read.encode(), bytes, "{read}");
             }
         }

@@ -86,7 +86,7 @@ fn an_ephemeral_upgrades_the_session() {
 }
 
 #[test]
-fn without_upgrading_the_ephemeral_is_refused() {
+fn an_ephemeral_create_fails_if_upgrades_are_disabled() {
     for server in [0, 1] {
         let mut e = ensemble_with_local_sessions(2, false);
         let a = e.connect(1, server);

@@ -357,7 +357,7 @@ fn a_write_waits_for_the_sync_before_it() {
 }
 
 #[test]
-fn a_bare_check_is_not_proposed_and_ends_the_connection() {
+fn a_check_outside_a_multi_is_not_proposed_and_ends_the_connection() {
     let mut e = Ensemble::new(1);
     let a = e.connect(1, 0);
     e.ok(&a, create("/e", Ephemeral));

@@ -235,7 +235,7 @@ fn create_flags_depend_on_the_opcode() {
 
 /// Outside a multi, `check` is an unknown operation.
 #[test]
-fn the_reply_to_a_bare_check_has_no_zxid() {
+fn the_reply_to_a_check_outside_a_multi_has_no_zxid() {
     let mut server = open_connection(Limits::default());
     server.receive(&encode_request(13, "00000002 2f61 00000000"));
     assert_eq!(drain_events(&mut server).len(), 1);

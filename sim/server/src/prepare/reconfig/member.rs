@@ -1,18 +1,18 @@
 //! Parses and formats one member of a configuration: `host:port:port[:role][;client address]`.
 
-use super::syntax::{Parsed, bad_arguments, fields, java_trim, marshalling_error, unsupported};
+use super::syntax::{Parsed, bad_arguments, java_split, java_trim, marshalling_error, unsupported};
 use std::fmt;
 use std::net::IpAddr;
 
 /// A member's addresses and role.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Server {
-    /// The quorum address, to which followers and observers connect when this member leads.
-    pub(super) peers: Address,
+pub(super) struct Member {
+    /// The address to which followers and observers connect when this member leads.
+    pub(super) quorum_address: Address,
     pub(super) election_port: u16,
     pub(super) observer: bool,
     /// The address to which clients connect, or `None` if the configuration omits it.
-    pub(super) clients: Option<Address>,
+    pub(super) client_address: Option<Address>,
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -21,16 +21,16 @@ pub(super) struct Address {
     pub(super) port: u16,
 }
 
-impl Server {
+impl Member {
     /// Parses the text after `server.N=`.
-    pub(super) fn read(text: &str) -> Parsed<Server> {
-        let parts = fields(text, ';');
-        let clients = match parts.len() {
+    pub(super) fn parse(text: &str) -> Parsed<Member> {
+        let parts = java_split(text, ';');
+        let client_address = match parts.len() {
             0 => return marshalling_error(),
             2 => Some(Address::parse_client(parts[1])?),
             _ => None,
         };
-        let quorum_addresses = fields(parts[0], '|');
+        let quorum_addresses = java_split(parts[0], '|');
         if quorum_addresses.len() > 1 || parts.len() > 2 {
             return bad_arguments();
         }
@@ -51,28 +51,28 @@ impl Server {
         if role.is_some() && !has_role("observer") && !has_role("participant") {
             return bad_arguments();
         }
-        Ok(Server {
-            peers: Address { host, port },
+        Ok(Member {
+            quorum_address: Address { host, port },
             election_port,
             observer: has_role("observer"),
-            clients,
+            client_address,
         })
     }
 
     /// The member's quorum, election and client addresses.
     fn addresses(&self) -> impl Iterator<Item = Address> {
         let election = Address {
-            host: self.peers.host.clone(),
+            host: self.quorum_address.host.clone(),
             port: self.election_port,
         };
-        [self.peers.clone(), election]
+        [self.quorum_address.clone(), election]
             .into_iter()
-            .chain(self.clients.clone())
+            .chain(self.client_address.clone())
     }
 
     /// Whether both members use the same host and port. Loopback and wildcard addresses do not
     /// count.
-    pub(super) fn shares_an_address_with(&self, other: &Server) -> bool {
+    pub(super) fn shares_an_address_with(&self, other: &Member) -> bool {
         self.addresses()
             .filter(|address| !address.is_loopback_or_wildcard())
             .any(|address| {
@@ -84,15 +84,15 @@ impl Server {
     }
 }
 
-impl fmt::Display for Server {
+impl fmt::Display for Member {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let role = match self.observer {
             true => "observer",
             false => "participant",
         };
-        write!(f, "{}:{}:{role}", self.peers, self.election_port)?;
-        if let Some(clients) = &self.clients {
-            write!(f, ";{clients}")?;
+        write!(f, "{}:{}:{role}", self.quorum_address, self.election_port)?;
+        if let Some(client_address) = &self.client_address {
+            write!(f, ";{client_address}")?;
         }
         Ok(())
     }
@@ -133,7 +133,7 @@ impl fmt::Display for Address {
 /// As in ZooKeeper, the character after the closing bracket is skipped unchecked.
 fn split_address(text: &str) -> Parsed<(Option<&str>, Vec<&str>)> {
     let Some(bracketed) = text.strip_prefix('[') else {
-        let mut parts = fields(text, ':').into_iter();
+        let mut parts = java_split(text, ':').into_iter();
         return Ok((parts.next(), parts.collect()));
     };
     let Some((host, rest)) = bracketed.split_once(']') else {
@@ -143,7 +143,7 @@ fn split_address(text: &str) -> Parsed<(Option<&str>, Vec<&str>)> {
     let ports = match chars.next() {
         None => Vec::new(),
         Some(_) if chars.as_str().is_empty() => return bad_arguments(),
-        Some(_) => fields(chars.as_str(), ':'),
+        Some(_) => java_split(chars.as_str(), ':'),
     };
     Ok((Some(host), ports))
 }

@@ -9,7 +9,7 @@ use zabsim_types::ErrorCode;
 pub(super) enum Refused {
     /// ZooKeeper also rejects the request, with this code.
     ZooKeeperError(ErrorCode),
-    /// ZooKeeper would accept the request, but this server does not support it.
+    /// ZooKeeper would accept the request, but zabsim does not support it.
     Unsupported,
 }
 
@@ -25,7 +25,7 @@ pub(super) fn marshalling_error<T>() -> Parsed<T> {
     Err(Refused::ZooKeeperError(ErrorCode::MarshallingError))
 }
 
-/// Rejects input that ZooKeeper accepts but this server does not support.
+/// Rejects input that ZooKeeper accepts but zabsim does not support.
 pub(super) fn unsupported<T>() -> Parsed<T> {
     Err(Refused::Unsupported)
 }
@@ -45,7 +45,7 @@ pub(super) fn member_id(number: i64) -> Parsed<u8> {
 
 /// Splits like Java's `split`: trailing empty fields are dropped, and an empty string yields one
 /// empty field.
-pub(super) fn fields(text: &str, separator: char) -> Vec<&str> {
+pub(super) fn java_split(text: &str, separator: char) -> Vec<&str> {
     match (text, text.trim_end_matches(separator)) {
         ("", _) => vec![""],
         (_, "") => Vec::new(),
