@@ -108,11 +108,11 @@ fn explain(calls: &Calls, part: Refuted, lock: Option<CountingLock>) -> Countere
     let Refuted {
         object,
         name,
-        places,
+        places: call_of_action,
         effort,
         mut contradiction,
     } = part;
-    let history_index = |at: u32| places[at as usize];
+    let history_index = |at: u32| call_of_action[at as usize];
     let describe = |at: u32| calls.calls[history_index(at) as usize].to_string();
     let core_indexes = |core: &Core| {
         let mut core_indexes: Vec<u32> = core.calls.iter().copied().map(history_index).collect();
@@ -122,19 +122,19 @@ fn explain(calls: &Calls, part: Refuted, lock: Option<CountingLock>) -> Countere
         core_indexes
     };
     // Look for a core cheaply first. Spend the full effort only if that core is not minimal and the
-    // explanation does not supply its own calls (`instead`).
-    let first = Effort(
+    // explanation does not replace it.
+    let first_effort = Effort(
         (effort.0 / FIRST_ATTEMPT_DIVISOR)
-            .max(FIRST_ATTEMPT_EFFORT_PER_CALL * places.len() as u64)
+            .max(FIRST_ATTEMPT_EFFORT_PER_CALL * call_of_action.len() as u64)
             .min(effort.0),
     );
-    let mut core = contradiction.core(first);
+    let mut core = contradiction.core(first_effort);
     let mut contradicting = core_indexes(&core);
     let mut explanation = explain::for_model(calls, object, lock, &contradicting);
     if !core.is_minimal
         && explanation
             .as_ref()
-            .is_none_or(|explanation| explanation.instead.is_empty())
+            .is_none_or(|explanation| explanation.replacement_core.is_empty())
     {
         core = contradiction.core(effort);
         contradicting = core_indexes(&core);
@@ -142,37 +142,41 @@ fn explain(calls: &Calls, part: Refuted, lock: Option<CountingLock>) -> Countere
     }
     let precedes = |one: u32, two: u32| contradiction.call(one).ret < contradiction.call(two).call;
     let mut explanation = explanation.unwrap_or_else(|| Explanation {
-        is_plain: false,
+        matched_pattern: false,
         ..generic_reason(&core, precedes, describe).into()
     });
     // If the explanation is about other calls than the core, make those calls the counterexample.
     // `told_by` keeps the current core if they do not conflict by themselves.
-    if !explanation.instead.is_empty() {
-        let others = LookupSet::from_iter(indexes_of(calls, &explanation.instead));
+    if !explanation.replacement_core.is_empty() {
+        let replacement = LookupSet::from_iter(indexes_of(calls, &explanation.replacement_core));
         let is_known = |at: &u32| contradiction.call(*at).known;
-        let is_selected = |at: &u32| others.contains(&history_index(*at)) && is_known(at);
-        let others: Vec<u32> = (0..places.len() as u32).filter(is_selected).collect();
-        core = contradiction.told_by(core, &others, effort);
+        let is_selected = |at: &u32| replacement.contains(&history_index(*at)) && is_known(at);
+        let actions: Vec<u32> = (0..call_of_action.len() as u32)
+            .filter(is_selected)
+            .collect();
+        core = contradiction.told_by(core, &actions, effort);
         contradicting = core_indexes(&core);
-        explanation.named.append(&mut explanation.instead);
+        explanation
+            .cited_calls
+            .append(&mut explanation.replacement_core);
     }
     let invocations = contradicting
         .iter()
         .map(|at| calls.calls[*at as usize].call);
     let invocations: LookupSet<Position> = invocations.collect();
     explanation
-        .named
+        .cited_calls
         .retain(|call| !invocations.contains(&call.call));
     Counterexample {
         part: name,
         shown: calls_to_show(calls, &contradicting, &explanation),
-        named: indexes_of(calls, &explanation.named),
-        is_plain: explanation.is_plain,
+        named: indexes_of(calls, &explanation.cited_calls),
+        is_plain: explanation.matched_pattern,
         reason: explanation.reason,
         steps: explanation.steps,
         calls: contradicting,
         is_minimal: core.is_minimal,
-        prefix: prefix_in_calls(core.prefix, &places, &*contradiction),
+        prefix: prefix_in_calls(core.prefix, &call_of_action, &*contradiction),
     }
 }
 
@@ -212,11 +216,11 @@ fn prefix_in_calls(prefix: Prefix, call_of_action: &[u32], actions: &dyn Contrad
     }
 }
 
-/// The indexes of the calls `of` in the history.
-fn indexes_of(calls: &Calls, of: &[CallInput<'_>]) -> Vec<u32> {
-    let invocations: LookupSet<Position> = of.iter().map(|one| one.call).collect();
+/// The history indexes of the `selected` calls.
+fn indexes_of(calls: &Calls, selected: &[CallInput<'_>]) -> Vec<u32> {
+    let invocations: LookupSet<Position> = selected.iter().map(|one| one.call).collect();
     let is_selected = |at: &u32| invocations.contains(&calls.calls[*at as usize].call);
-    match of {
+    match selected {
         [] => Vec::new(),
         _ => (0..calls.calls.len() as u32).filter(is_selected).collect(),
     }
@@ -229,8 +233,8 @@ fn calls_to_show(calls: &Calls, contradicting: &[u32], explanation: &Explanation
     /// The number of calls to display from a counterexample that is too long to show in full.
     const TAIL_LENGTH: usize = 6;
     let call = |at: &u32| &calls.calls[*at as usize];
-    if !explanation.shown.is_empty() {
-        return indexes_of(calls, &explanation.shown);
+    if !explanation.displayed_calls.is_empty() {
+        return indexes_of(calls, &explanation.displayed_calls);
     }
     let mut shown = contradicting.to_vec();
     if shown.len() > SHOWN_IN_FULL_MAX {

@@ -1,7 +1,7 @@
 //! Explains a read-modify-write that was not atomic: another value was visible between its read and
 //! its write.
 
-use super::transactions::{external_reads, micro_operations, place};
+use super::transactions::{external_reads, location_suffix, micro_operations};
 use super::{Explanation, PATTERN_SEARCH_CALLS_MAX, Violation, caller, format_value, is_before};
 use serde_json::Value;
 use zabsim_histories::intake::CallInput;
@@ -103,7 +103,7 @@ impl<'a> Violation<'a> {
                         caller(&call),
                         format_value(from),
                         format_value(to),
-                        place(register),
+                        location_suffix(register),
                         format_value(other.value)
                     );
                     Some(self.explanation_for(reason, &[first.by, other.by, call, last.by]))

@@ -162,7 +162,7 @@ impl<'a> Violation<'a> {
                 .chain([*read])
                 .collect();
             let mut explanation = self.explanation_for(reason, &calls);
-            explanation.named.extend(calls_of(possible_updates));
+            explanation.cited_calls.extend(calls_of(possible_updates));
             return Some(explanation);
         }
         // No single earlier read rules out the result, so test nearby values with the full search.
@@ -182,12 +182,12 @@ impl<'a> Violation<'a> {
             // Show the whole core only if it has few enough calls to sum by hand. Otherwise show
             // the incorrect read and the latest read before it.
             let before = known_values.iter().find_map(|baseline| baseline.by);
-            let shown = match self.core.len() {
+            let displayed_calls = match self.core.len() {
                 ..=SUMMED_UPDATES_MAX => Vec::new(),
                 _ => before.into_iter().chain([*read]).collect(),
             };
             Explanation {
-                shown,
+                displayed_calls,
                 ..reason.into()
             }
         })

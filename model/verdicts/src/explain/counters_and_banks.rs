@@ -25,9 +25,11 @@ impl<'a> Violation<'a> {
     /// Explains a counter read that is out of range, or that no subset of the updates produces.
     pub(super) fn explain_counter(&self) -> Option<Explanation<'a>> {
         let read = |call: &CallInput<'_>| integer(call.result).filter(|_| call.f == "read");
-        for call in self.observers() {
+        for call in self.successful_core_calls() {
             let Some(amount) = read(&call) else { continue };
-            let before = self.observers().filter(|by| is_before(by, &call));
+            let before = self
+                .successful_core_calls()
+                .filter(|by| is_before(by, &call));
             let before = before.filter_map(|by| {
                 let amount = read(&by)?;
                 Some(KnownValue {
@@ -46,7 +48,9 @@ impl<'a> Violation<'a> {
                 return bounds_violation;
             }
         }
-        let last = self.observers().find_map(|call| Some((call, read(&call)?)));
+        let last = self
+            .successful_core_calls()
+            .find_map(|call| Some((call, read(&call)?)));
         last.and_then(|(call, amount)| self.impossible_sum(&call, amount))
     }
 
@@ -59,11 +63,10 @@ impl<'a> Violation<'a> {
         earlier: &KnownValue<'a>,
     ) -> Option<Explanation<'a>> {
         let Changes {
-            certain_updates,
+            mut certain_updates,
             possible_updates,
         } = self.changes_since(earlier, call);
-        let mut done = certain_updates;
-        let certain = (done.iter()).fold(earlier.amount, |sum, (_, amount)| {
+        let certain = (certain_updates.iter()).fold(earlier.amount, |sum, (_, amount)| {
             sum.saturating_add(*amount)
         });
         let bound = |clamp: fn(i64) -> i64| {
@@ -76,7 +79,8 @@ impl<'a> Violation<'a> {
             return None;
         }
         let has = |predicate: fn(i64) -> bool| {
-            done.iter()
+            certain_updates
+                .iter()
                 .chain(&possible_updates)
                 .any(|(_, amount)| predicate(*amount))
         };
@@ -86,39 +90,38 @@ impl<'a> Violation<'a> {
             Some(was_read) => format!("{} had already read {}", caller(was_read), earlier.amount),
             None => String::new(),
         };
-        // Select the fewest updates that rule out the result, largest first. `towards` flips the
-        // sign of an amount if necessary, so that a positive amount moves the counter away from
-        // `read`. `excess` is the resulting distance from `read`, which is ruled out once the
-        // distance is positive.
+        // Select the fewest updates that rule out the result, largest first. `excess` is the
+        // counter's distance from `read`, and the result is ruled out once that distance is
+        // positive. `away_from_read` signs an amount so that positive amounts increase `excess`.
         let is_low = read < least;
-        let towards = |amount: i64| {
+        let away_from_read = |amount: i64| {
             if is_low {
                 amount
             } else {
                 amount.saturating_neg()
             }
         };
-        let opposing_amounts = done
+        let opposing_amounts = certain_updates
             .iter()
             .chain(&possible_updates)
-            .map(|(_, amount)| towards(*amount).min(0));
+            .map(|(_, amount)| away_from_read(*amount).min(0));
         let mut excess = opposing_amounts.fold(
-            towards(earlier.amount.saturating_sub(read)),
+            away_from_read(earlier.amount.saturating_sub(read)),
             i64::saturating_add,
         );
-        done.compact_sort_by_key(|(_, amount)| towards(*amount));
+        certain_updates.compact_sort_by_key(|(_, amount)| away_from_read(*amount));
         let mut calls = vec![*call];
         calls.extend(earlier.by);
         let reads_only = calls.clone();
         while excess <= 0 {
-            let Some((by, amount)) = done.pop() else {
+            let Some((by, amount)) = certain_updates.pop() else {
                 break;
             };
-            excess = excess.saturating_add(towards(amount));
+            excess = excess.saturating_add(away_from_read(amount));
             calls.push(by);
         }
         // The bound that the selected updates imply.
-        let bound = read.saturating_add(towards(excess));
+        let bound = read.saturating_add(away_from_read(excess));
         let reason = match (&earlier.by, is_low) {
             (None, true) if !has_decrement => {
                 let at_least = if bound < least { "at least " } else { "" };
@@ -150,7 +153,7 @@ impl<'a> Violation<'a> {
         const SHOWN_UPDATES_MAX: usize = 12;
         let mut explanation = self.explanation_for(reason, &calls);
         if calls.len() > SHOWN_UPDATES_MAX {
-            explanation.shown = reads_only;
+            explanation.displayed_calls = reads_only;
         }
         Some(explanation)
     }
@@ -195,13 +198,15 @@ impl<'a> Violation<'a> {
         if wrong_total.is_some() {
             return wrong_total;
         }
-        let unexplained = self.find_unreachable_read();
-        if let Some((true, explanation)) = unexplained {
-            return Some(explanation);
-        }
+        let fallback = match self.find_unreachable_read() {
+            Some(read) if read.omits_transfer => return Some(read.explanation),
+            other => other.map(|read| read.explanation),
+        };
         // If the core has only two calls, citing them is clearer than listing the possible
         // balances.
-        let last = self.observers().find(|call| call.result.is_object());
+        let last = self
+            .successful_core_calls()
+            .find(|call| call.result.is_object());
         let last = last.filter(|_| self.core.len() != 2);
         if let Some(explanation_with_balances) =
             last.and_then(|read| self.explain_with_possible_balances(&read))
@@ -219,7 +224,7 @@ impl<'a> Violation<'a> {
                     return Some(reason.into());
                 };
                 return Some(Explanation {
-                    named: vec![*other],
+                    cited_calls: vec![*other],
                     ..format!(
                         "{observation}, but the transfers cannot produce these balances after {} read {}",
                         caller(other),
@@ -244,26 +249,31 @@ impl<'a> Violation<'a> {
                 caller(&two),
                 format_value(two.result)
             )),
-            [moved, read]
-                if moved.f == "transfer" && read.f == "read" && is_before(&moved, &read) =>
+            [transfer, read]
+                if transfer.f == "transfer" && read.f == "read" && is_before(&transfer, &read) =>
             {
                 Some(format!(
                     "{} read {}, which is impossible after the completed transfer of {}",
                     caller(&read),
                     format_value(read.result),
-                    caller(&moved)
+                    caller(&transfer)
                 ))
             }
             _ => None,
         };
-        explanation
-            .map(Explanation::from)
-            .or(unexplained.map(|(_, explanation)| explanation))
+        explanation.map(Explanation::from).or(fallback)
     }
 }
 
 /// The balance of each account, or the change that a transfer makes to each.
 type Balances = Vec<i64>;
+
+/// A read whose balances no transfers can produce from an earlier read.
+struct UnreachableRead<'a> {
+    explanation: Explanation<'a>,
+    /// Whether the explanation names a completed transfer that the read omits.
+    omits_transfer: bool,
+}
 
 /// The transfers between two reads.
 struct Transfers<'a> {
@@ -312,9 +322,9 @@ fn add_scaled(one: &Balances, other: &Balances, times: i64) -> Balances {
 }
 
 impl<'a> Violation<'a> {
-    /// Explains a read whose balances no transfers can produce from an earlier read. The flag is
-    /// true if the explanation names a completed transfer that the read omits.
-    fn find_unreachable_read(&self) -> Option<(bool, Explanation<'a>)> {
+    /// Explains a read whose balances no transfers can produce from an earlier read. Prefers a
+    /// read that omits a completed transfer.
+    fn find_unreachable_read(&self) -> Option<UnreachableRead<'a>> {
         let is_read = |call: &CallInput<'a>| call.f == "read" && call.result.is_object();
         let mut reads: Vec<CallInput<'a>> = self.succeeded().filter(is_read).collect();
         // Report the earliest incorrect read.
@@ -327,7 +337,7 @@ impl<'a> Violation<'a> {
             let before = reads.iter().rev().filter(|other| is_before(other, read));
             for before in before.take(EARLIER_READS_MAX) {
                 match self.explain_unreachable_balances(before, read) {
-                    Some((true, explanation)) => return Some((true, explanation)),
+                    Some(unreachable) if unreachable.omits_transfer => return Some(unreachable),
                     other => found = found.or(other),
                 }
             }
@@ -367,8 +377,8 @@ impl<'a> Violation<'a> {
                 .fold(0, u64::saturating_add)
         });
         let as_read = |candidate: Balances| -> Value {
-            let named = accounts.iter().map(|account| (*account).clone());
-            named
+            let account_names = accounts.iter().map(|account| (*account).clone());
+            account_names
                 .zip(candidate.into_iter().map(Value::from))
                 .collect::<Map<_, _>>()
                 .into()
@@ -429,13 +439,12 @@ impl<'a> Violation<'a> {
     }
 
     /// Explains why no transfers lead from the balances of `before` to those of `read`, or returns
-    /// `None` if some do. The flag is true if the explanation names a completed transfer that
-    /// `read` omits.
+    /// `None` if some do.
     fn explain_unreachable_balances(
         &self,
         before: &CallInput<'a>,
         read: &CallInput<'a>,
-    ) -> Option<(bool, Explanation<'a>)> {
+    ) -> Option<UnreachableRead<'a>> {
         let Transfers {
             accounts,
             expected,
@@ -473,13 +482,13 @@ impl<'a> Violation<'a> {
             ),
         };
         // Include the transfers in between, so that the reader can verify the sum.
-        let moved = certain_updates.iter().map(|(by, _)| *by);
+        let transfers = certain_updates.iter().map(|(by, _)| *by);
         let calls: Vec<CallInput<'a>> = std::iter::once(*before)
-            .chain(moved)
+            .chain(transfers)
             .chain([*read])
             .collect();
         let explanation = Explanation {
-            shown: match calls.len() {
+            displayed_calls: match calls.len() {
                 ..=SHOWN_CALLS_MAX => calls.clone(),
                 _ => std::iter::once(*before)
                     .chain(missing.map(|(by, _)| *by))
@@ -488,6 +497,9 @@ impl<'a> Violation<'a> {
             },
             ..self.explanation_for(reason, &calls)
         };
-        Some((missing.is_some(), explanation))
+        Some(UnreachableRead {
+            explanation,
+            omits_transfer: missing.is_some(),
+        })
     }
 }

@@ -85,17 +85,17 @@ impl<'a> Violation<'a> {
             used > capacity
         })?;
         owners.retain(|_, tally| tally.held() > 0);
-        let mut shown = Vec::new();
+        let mut displayed_calls = Vec::new();
         for tally in owners.values() {
             let mut unreleased = tally.held();
-            shown.extend(tally.acquisitions.iter().rev().take_while(|call| {
+            displayed_calls.extend(tally.acquisitions.iter().rev().take_while(|call| {
                 let is_held = unreleased > 0;
                 unreleased = unreleased.saturating_sub(lock.count(call).into());
                 is_held
             }));
         }
-        shown.compact_sort_by_key(|call: &CallInput<'a>| call.ret);
-        shown.drain(..shown.len().saturating_sub(SHOWN_MAX));
+        displayed_calls.compact_sort_by_key(|call: &CallInput<'a>| call.ret);
+        displayed_calls.drain(..displayed_calls.len().saturating_sub(SHOWN_MAX));
         let reason = match lock.permits() {
             Some(_) => format!(
                 "at least {} were held once the acquire of {} returned, but the semaphore has only {capacity}",
@@ -115,8 +115,8 @@ impl<'a> Violation<'a> {
             }
         };
         Some(Explanation {
-            named: shown.clone(),
-            shown,
+            cited_calls: displayed_calls.clone(),
+            displayed_calls,
             ..reason.into()
         })
     }
@@ -148,8 +148,8 @@ impl<'a> Violation<'a> {
             ),
         };
         Some(Explanation {
-            shown: vec![last],
-            named: vec![last],
+            displayed_calls: vec![last],
+            cited_calls: vec![last],
             ..reason.into()
         })
     }
@@ -159,7 +159,7 @@ impl<'a> Violation<'a> {
     fn decreasing_token(&self) -> Option<Explanation<'a>> {
         let is_acquired =
             |call: &CallInput<'a>| call.f == "acquire" && call.fate == CallOutcome::Ok;
-        let last = self.observers().find(is_acquired)?;
+        let last = self.successful_core_calls().find(is_acquired)?;
         let token = last.token()?;
         let earlier = self.all().filter(is_acquired).find(|earlier| {
             let is_shared = earlier.token() == Some(token) && earlier.process != last.process;
@@ -172,8 +172,8 @@ impl<'a> Violation<'a> {
             format_value(&earlier.token()?.into())
         );
         Some(Explanation {
-            shown: vec![earlier, last],
-            named: vec![earlier],
+            displayed_calls: vec![earlier, last],
+            cited_calls: vec![earlier],
             ..reason.into()
         })
     }

@@ -10,7 +10,7 @@
 //!
 //! See Biswas and Enea, "On the Complexity of Checking Transactional Consistency", OOPSLA 2019.
 
-use super::transactions::{ExternalRead, external_reads, list, micro_operations, place};
+use super::transactions::{ExternalRead, external_reads, list, location_suffix, micro_operations};
 use super::{Explanation, Violation, caller, format_value, is_before};
 use serde_json::Value;
 use std::collections::{BTreeMap, VecDeque};
@@ -77,17 +77,24 @@ type Writers<'a> = Lookup<(&'a Value, &'a Value), Vec<usize>>;
 /// An edge from an earlier to a later transaction.
 type Edge = (usize, usize);
 
+/// Why and when an edge was added to the graph.
+#[derive(Clone, Copy)]
+struct EdgeInfo<'a> {
+    dependency: Dependency<'a>,
+    /// The number of edges that were added earlier. Only those edges can justify this one.
+    earlier_edges: usize,
+}
+
 /// The dependency graph with its transitive closure.
 struct Graph<'a> {
     /// The transactions. Edges and bit sets refer to them by their index in this list.
-    all: Vec<Transaction<'a>>,
+    transactions: Vec<Transaction<'a>>,
     writers: Writers<'a>,
     /// The initial values of the registers that have one, keyed by the register's JSON text.
-    first: BTreeMap<String, Value>,
-    /// For each edge, its reason and the number of edges that were added before it.
-    dependency: Lookup<Edge, (Dependency<'a>, usize)>,
+    initial_values: BTreeMap<String, Value>,
+    edges: Lookup<Edge, EdgeInfo<'a>>,
     /// The transitive successors of each transaction.
-    after: Vec<TransactionSet>,
+    successors: Vec<TransactionSet>,
 }
 
 /// The writes and appends of a transaction that others can observe.
@@ -107,16 +114,21 @@ fn visible_writes<'a>(call: &CallInput<'a>) -> Vec<(&'a Value, &'a Value)> {
 impl<'a> Graph<'a> {
     /// Adds an edge, and returns whether it is new.
     fn add(&mut self, first: usize, second: usize, dependency: Dependency<'a>) -> bool {
-        if first == second || self.dependency.contains_key(&(first, second)) {
+        if first == second || self.edges.contains_key(&(first, second)) {
             return false;
         }
-        self.dependency
-            .insert((first, second), (dependency, self.dependency.len()));
+        self.edges.insert(
+            (first, second),
+            EdgeInfo {
+                dependency,
+                earlier_edges: self.edges.len(),
+            },
+        );
         // Update the transitive closure.
-        let following = self.after[second] | 1 << second;
-        for (at, after) in self.after.iter_mut().enumerate() {
-            if at == first || *after >> first & 1 == 1 {
-                *after |= following;
+        let following = self.successors[second] | 1 << second;
+        for (at, successors) in self.successors.iter_mut().enumerate() {
+            if at == first || *successors >> first & 1 == 1 {
+                *successors |= following;
             }
         }
         true
@@ -124,7 +136,7 @@ impl<'a> Graph<'a> {
 
     /// Whether the graph has a path from `first` to `second`.
     fn precedes(&self, first: usize, second: usize) -> bool {
-        self.after[first] >> second & 1 == 1
+        self.successors[first] >> second & 1 == 1
     }
 
     /// The only transaction that wrote `value` to `register`. `None` if there is no unique one.
@@ -144,11 +156,11 @@ impl<'a> Graph<'a> {
         read: &'a Value,
     ) -> bool {
         let is_written = self.writers.contains_key(&(register, read));
-        let is_initial = match self.first.get(&register.to_string()) {
+        let is_initial = match self.initial_values.get(&register.to_string()) {
             // If the register has an initial value, a nil result identifies no source and implies
             // no edges.
             Some(_) if read.is_null() => return false,
-            Some(first) => first == read,
+            Some(initial) => initial == read,
             None => read.is_null(),
         };
         let writer = self.writer(register, read);
@@ -159,8 +171,8 @@ impl<'a> Graph<'a> {
         }
         let mut is_new =
             writer.is_some_and(|writer| self.add(writer, reader, Dependency::Read(register)));
-        for other in (0..self.all.len()).filter(|other| *other != reader) {
-            let written = self.all[other].last_write_to(register);
+        for other in (0..self.transactions.len()).filter(|other| *other != reader) {
+            let written = self.transactions[other].last_write_to(register);
             if written.is_none_or(|written| written == read) {
                 continue;
             }
@@ -191,8 +203,8 @@ impl<'a> Graph<'a> {
                 self.add(last, writer, Dependency::ListOrder { register, reader });
             }
         }
-        for other in (0..self.all.len()).filter(|other| *other != reader) {
-            let mut written = self.all[other].written.iter();
+        for other in (0..self.transactions.len()).filter(|other| *other != reader) {
+            let mut written = self.transactions[other].written.iter();
             let is_missing =
                 |(at, value): &&(&Value, &Value)| *at == register && !list.contains(value);
             if let Some((_, value)) = written.find(is_missing).copied() {
@@ -201,26 +213,27 @@ impl<'a> Graph<'a> {
         }
     }
 
-    /// The shortest path from `from` to `to` that uses only the first `known` edges added, if any.
-    fn shortest_path(&self, from: usize, to: usize, known: usize) -> Option<Vec<Edge>> {
-        // Breadth-first search. `before` holds the predecessor of each transaction reached so far.
-        let mut before = vec![None; self.all.len()];
+    /// The shortest path from `from` to `to` that uses only the first `edge_count` edges added, if
+    /// any.
+    fn shortest_path(&self, from: usize, to: usize, edge_count: usize) -> Option<Vec<Edge>> {
+        // Breadth-first search.
+        let mut predecessors = vec![None; self.transactions.len()];
         let mut next = VecDeque::from([from]);
         while let Some(at) = next.pop_front() {
-            for other in 0..self.all.len() {
-                let is_known = self
-                    .dependency
+            for other in 0..self.transactions.len() {
+                let is_usable = self
+                    .edges
                     .get(&(at, other))
-                    .is_some_and(|(_, since)| *since < known);
-                if !is_known || before[other].is_some() {
+                    .is_some_and(|edge| edge.earlier_edges < edge_count);
+                if !is_usable || predecessors[other].is_some() {
                     continue;
                 }
-                before[other] = Some(at);
+                predecessors[other] = Some(at);
                 if other == to {
                     let mut path = vec![(at, other)];
                     while path[path.len() - 1].0 != from {
                         let (at, _) = path[path.len() - 1];
-                        path.push((before[at]?, at));
+                        path.push((predecessors[at]?, at));
                     }
                     path.reverse();
                     return Some(path);
@@ -239,23 +252,28 @@ impl<'a> Graph<'a> {
         read: Edge,
         real_time: Edge,
     ) -> Option<(String, [CallInput<'a>; 2])> {
-        let (reader, register, change) =
-            match (self.dependency[&read].0, self.dependency[&real_time].0) {
-                (
-                    Dependency::MissedWrite { register, .. }
-                    | Dependency::MissedAppend(register, _),
-                    Dependency::RealTime,
-                ) => (read.0, register, read.1),
-                (Dependency::WriteOrder { register, reader }, Dependency::RealTime) => {
-                    (reader, register, read.0)
-                }
-                _ => return None,
-            };
-        let [reader, change] = [&self.all[reader], &self.all[change]];
+        let (reader, register, change) = match (
+            self.edges[&read].dependency,
+            self.edges[&real_time].dependency,
+        ) {
+            (
+                Dependency::MissedWrite { register, .. } | Dependency::MissedAppend(register, _),
+                Dependency::RealTime,
+            ) => (read.0, register, read.1),
+            (Dependency::WriteOrder { register, reader }, Dependency::RealTime) => {
+                (reader, register, read.0)
+            }
+            _ => return None,
+        };
+        let [reader, change] = [&self.transactions[reader], &self.transactions[change]];
         let seen = reader.reads.iter().find(|seen| seen.register == register)?;
         let (value, by) = (format_value(seen.value), change.call.process);
-        let what = format!("{} read {value}{}", caller(&reader.call), place(register));
-        let reason = match self.dependency[&read].0 {
+        let what = format!(
+            "{} read {value}{}",
+            caller(&reader.call),
+            location_suffix(register)
+        );
+        let reason = match self.edges[&read].dependency {
             Dependency::MissedAppend(_, element) => {
                 format!(
                     "{what}, but process {by} had already appended {}",
@@ -270,9 +288,12 @@ impl<'a> Graph<'a> {
         is_before(&change.call, &reader.call).then_some((reason, [change.call, reader.call]))
     }
 
-    /// Appends to `facts` the edges from which `edge` was derived, followed by `edge` itself.
-    fn collect_justification(&self, edge: Edge, facts: &mut Vec<Edge>) {
-        let (dependency, known) = self.dependency[&edge];
+    /// Appends to `premises` the edges from which `edge` was derived, followed by `edge` itself.
+    fn collect_justification(&self, edge: Edge, premises: &mut Vec<Edge>) {
+        let EdgeInfo {
+            dependency,
+            earlier_edges,
+        } = self.edges[&edge];
         let from = match dependency {
             Dependency::MissedWrite {
                 writer: Some(writer),
@@ -282,35 +303,35 @@ impl<'a> Graph<'a> {
             _ => None,
         };
         let path = from
-            .and_then(|(from, to)| self.shortest_path(from, to, known))
+            .and_then(|(from, to)| self.shortest_path(from, to, earlier_edges))
             .unwrap_or_default();
         // A single real-time edge needs no justification.
         let is_single_real_time_edge =
-            path.len() == 1 && matches!(self.dependency[&path[0]].0, Dependency::RealTime);
+            path.len() == 1 && matches!(self.edges[&path[0]].dependency, Dependency::RealTime);
         for step in path.into_iter().filter(|_| !is_single_real_time_edge) {
-            if facts.len() <= EDGES_MAX {
-                self.collect_justification(step, facts);
+            if premises.len() <= EDGES_MAX {
+                self.collect_justification(step, premises);
             }
         }
-        if !facts.contains(&edge) {
-            facts.push(edge);
+        if !premises.contains(&edge) {
+            premises.push(edge);
         }
     }
 
     /// The cycle with the shortest explanation: its edges, and the edges from which they were
     /// derived. Returns `None` if no cycle can be explained in `EDGES_MAX` edges.
     fn cycle(&self) -> Option<(Vec<Edge>, Vec<Edge>)> {
-        let cycles = (0..self.all.len()).filter(|at| self.precedes(*at, *at));
+        let cycles = (0..self.transactions.len()).filter(|at| self.precedes(*at, *at));
         let explanation = cycles.filter_map(|at| {
             let cycle = self.shortest_path(at, at, usize::MAX)?;
-            let mut facts = Vec::new();
+            let mut premises = Vec::new();
             cycle
                 .iter()
-                .for_each(|step| self.collect_justification(*step, &mut facts));
-            facts.retain(|fact| !cycle.contains(fact));
-            Some((cycle, facts))
+                .for_each(|step| self.collect_justification(*step, &mut premises));
+            premises.retain(|premise| !cycle.contains(premise));
+            Some((cycle, premises))
         });
-        let least = explanation.min_by_key(|(cycle, facts)| cycle.len() + facts.len())?;
+        let least = explanation.min_by_key(|(cycle, premises)| cycle.len() + premises.len())?;
         (least.0.len() + least.1.len() <= EDGES_MAX).then_some(least)
     }
 }
@@ -327,40 +348,40 @@ impl EdgeFormatter<'_, '_> {
         if !self.mentioned.contains(&at) {
             self.mentioned.push(at);
         }
-        let call = &self.graph.all[at].call;
+        let call = &self.graph.transactions[at].call;
         format!("{} ({})", caller(call), call.place())
     }
 
     fn format_edge(&mut self, (first, second): Edge) -> String {
-        let all = &self.graph.all;
+        let transactions = &self.graph.transactions;
         let written = |at: usize, register: &Value| {
-            all[at]
+            transactions[at]
                 .last_write_to(register)
                 .map(format_value)
                 .unwrap_or_default()
         };
         let (one, two) = (self.mention(first), self.mention(second));
-        let [it, other] = [first, second].map(|at| all[at].call.place());
-        let justification = match self.graph.dependency[&(first, second)].0 {
+        let [it, other] = [first, second].map(|at| transactions[at].call.place());
+        let justification = match self.graph.edges[&(first, second)].dependency {
             Dependency::RealTime => format!("it completed before {other} was invoked"),
             Dependency::Read(register) => {
                 format!(
                     "{other} read its {}{}",
                     written(first, register),
-                    place(register)
+                    location_suffix(register)
                 )
             }
             Dependency::MissedWrite { register, read, .. } => format!(
                 "it read {}{}, not the {} written by {other}",
                 format_value(read),
-                place(register),
+                location_suffix(register),
                 written(second, register)
             ),
             Dependency::WriteOrder { register, reader } => format!(
                 "{} followed {it} and read the {} written by {other}{}, not the {} written by {it}",
                 self.mention(reader),
                 written(second, register),
-                place(register),
+                location_suffix(register),
                 written(first, register)
             ),
             Dependency::MissedAppend(register, value) => {
@@ -384,12 +405,12 @@ impl<'a> Violation<'a> {
     /// Explains the violation as a dependency cycle. Returns `None` if there is no short cycle.
     pub(super) fn cycle(&self) -> Option<Explanation<'a>> {
         let graph = self.dependency_graph()?;
-        let (mut cycle, facts) = graph.cycle()?;
+        let (mut cycle, premises) = graph.cycle()?;
         // Rotate the cycle to the transaction that completed last, where the violation becomes
         // apparent.
-        let last = (0..cycle.len()).max_by_key(|at| graph.all[cycle[*at].0].call.ret)?;
+        let last = (0..cycle.len()).max_by_key(|at| graph.transactions[cycle[*at].0].call.ret)?;
         cycle.rotate_left(last);
-        if let ([one, two], true) = (&cycle[..], facts.is_empty()) {
+        if let ([one, two], true) = (&cycle[..], premises.is_empty()) {
             let stale = graph
                 .explain_stale_read(*one, *two)
                 .or_else(|| graph.explain_stale_read(*two, *one));
@@ -412,9 +433,14 @@ impl<'a> Violation<'a> {
             .iter()
             .map(|step| formatter.format_edge(*step))
             .collect();
-        let follows = facts.iter().map(|fact| formatter.format_edge(*fact));
-        steps.extend(follows.map(|fact| format!("this follows because {fact}")));
-        let calls = formatter.mentioned.iter().map(|at| graph.all[*at].call);
+        let follows = premises
+            .iter()
+            .map(|premise| formatter.format_edge(*premise));
+        steps.extend(follows.map(|premise| format!("this follows because {premise}")));
+        let calls = formatter
+            .mentioned
+            .iter()
+            .map(|at| graph.transactions[*at].call);
         let calls: Vec<CallInput<'a>> = calls.collect();
         Some(Explanation {
             steps,
@@ -464,19 +490,19 @@ impl<'a> Violation<'a> {
         });
         let mut graph = Graph {
             writers: writers.collect(),
-            first: match self.core.first()? {
+            initial_values: match self.core.first()? {
                 call if is_step_list(call.argument) => self.first_values()?,
                 _ => BTreeMap::from([(Value::Null.to_string(), self.initial.clone())]),
             },
-            after: vec![0; calls.len()],
-            all: (calls.iter())
+            successors: vec![0; calls.len()],
+            transactions: (calls.iter())
                 .map(|call| Transaction {
                     call: *call,
                     reads: reads(call),
                     written: visible_writes(call),
                 })
                 .collect(),
-            dependency: Lookup::default(),
+            edges: Lookup::default(),
         };
         for first in 0..calls.len() {
             for second in 0..calls.len() {
@@ -489,8 +515,8 @@ impl<'a> Violation<'a> {
         let mut values: Vec<(usize, &'a Value, &'a Value)> = Vec::new();
         // Cache whether a register is a list, because deciding that scans the whole history.
         let mut lists: Lookup<(&'a Value, bool, bool), bool> = Lookup::default();
-        for reader in 0..graph.all.len() {
-            for seen in graph.all[reader].reads.clone() {
+        for reader in 0..graph.transactions.len() {
+            for seen in graph.transactions[reader].reads.clone() {
                 let kind = (seen.register, seen.value.is_array(), seen.value.is_null());
                 let is_list = || self.as_list_read(&seen).is_some();
                 match *lists.entry(kind).or_insert_with(is_list) {
@@ -499,7 +525,8 @@ impl<'a> Violation<'a> {
                 }
             }
         }
-        let has_cycle = |graph: &Graph<'_>| (0..graph.all.len()).any(|at| graph.precedes(at, at));
+        let has_cycle =
+            |graph: &Graph<'_>| (0..graph.transactions.len()).any(|at| graph.precedes(at, at));
         // Each new edge may imply more edges, so repeat until there is a cycle or nothing changes.
         while !has_cycle(&graph) {
             let mut is_new = false;

@@ -11,7 +11,7 @@ pub(super) struct ListRead<'a> {
     /// The reader.
     pub by: CallInput<'a>,
     /// The whole list, formatted for a message.
-    pub shown: String,
+    pub list_text: String,
     /// The list's location as a suffix for messages, such as ` in x`. Empty if there is only one
     /// list.
     pub place: String,
@@ -80,7 +80,7 @@ impl<'a> ListRead<'a> {
     /// Finds an element that was never appended, or is duplicated, missing or out of order.
     /// `appended` lists each call that may have appended to this list, with its formatted element.
     pub fn find_anomaly(&self, appended: &[(CallInput<'a>, String)]) -> Option<Anomaly<'a>> {
-        let (by, shown, place) = (caller(&self.by), &self.shown, &self.place);
+        let (by, list_text, place) = (caller(&self.by), &self.list_text, &self.place);
         let reader_only = |reason: String| Some((reason, vec![self.by]));
         let writers_of = |element| writers(appended, element);
         for element in &self.elements {
@@ -93,13 +93,13 @@ impl<'a> ListRead<'a> {
             if writers_of(element).all(|writer| writer.call > self.by.ret) {
                 return reader_only(format!("{by} read {element}{place} before it was appended"));
             }
-            let there = (self.elements.iter())
+            let occurrences = (self.elements.iter())
                 .filter(|other| *other == element)
                 .count();
-            if there > count {
+            if occurrences > count {
                 return reader_only(format!(
                     "{by} read {element} {}{place}, but it was appended {}",
-                    times(there),
+                    times(occurrences),
                     times(count)
                 ));
             }
@@ -111,7 +111,7 @@ impl<'a> ListRead<'a> {
         };
         if let Some((writer, element)) = appended.iter().find(is_missing) {
             let reason = format!(
-                "{by} read {shown}{place}, but process {} had already appended {element}",
+                "{by} read {list_text}{place}, but process {} had already appended {element}",
                 writer.process
             );
             return Some((reason, vec![*writer, self.by]));
@@ -154,11 +154,11 @@ impl<'a> ListRead<'a> {
                 element,
             ))
         });
-        let (called, last) = last.max()?;
+        let (last_invoked_at, last) = last.max()?;
         let by = caller(&self.by);
         let place = &self.place;
         (appended.iter()).filter(|(_, element)| !is_present(element)).find_map(|(writer, element)| {
-            if writer.fate == CallOutcome::Ok && writer.ret < called {
+            if writer.fate == CallOutcome::Ok && writer.ret < last_invoked_at {
                 let reason = format!(
                     "{by} read {last}{place} without {element}, but process {} finished appending {element} before the append of {last} was invoked",
                     writer.process
@@ -184,13 +184,13 @@ impl<'a> ListRead<'a> {
         if is_before(&other.by, &self.by) && !one.starts_with(two) {
             let reason = format!(
                 "{by} read {}{}, but {other_reader} had already read {}, and appended elements are never removed",
-                self.shown, self.place, other.shown
+                self.list_text, self.place, other.list_text
             );
             return Some((reason, both));
         }
         let reason = format!(
             "{by} read {}{} and {other_reader} read {}, and neither is a prefix of the other",
-            self.shown, self.place, other.shown
+            self.list_text, self.place, other.list_text
         );
         (!one.starts_with(two) && !two.starts_with(one)).then_some((reason, both))
     }

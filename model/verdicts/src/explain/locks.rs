@@ -20,9 +20,9 @@ fn pairs_of<'c, 'a>(
 
 impl<'a> Violation<'a> {
     /// The successful calls of the operation `f` in the core, in completion order.
-    fn successful_core_calls(&self, f: &'static str) -> Vec<CallInput<'a>> {
-        let known = |call: &&CallInput<'a>| call.f == f && call.fate == CallOutcome::Ok;
-        self.core.iter().filter(known).copied().collect()
+    fn successes_in_core(&self, f: &'static str) -> Vec<CallInput<'a>> {
+        let is_match = |call: &&CallInput<'a>| call.f == f && call.fate == CallOutcome::Ok;
+        self.core.iter().filter(is_match).copied().collect()
     }
 
     /// Explains a violation of a mutex that only its holder may release.
@@ -31,7 +31,7 @@ impl<'a> Violation<'a> {
             self.all()
                 .filter(move |call| call.f == f && call.process == process)
         };
-        let released = self.successful_core_calls("release");
+        let released = self.successes_in_core("release");
         for release in &released {
             if of_process("acquire", release.process).all(|acquire| acquire.call > release.ret) {
                 return Some(self.release_by_non_holder(release));
@@ -51,7 +51,7 @@ impl<'a> Violation<'a> {
         if let Some(explanation) = self.non_increasing_token() {
             return Some(explanation);
         }
-        let acquired = self.successful_core_calls("acquire");
+        let acquired = self.successes_in_core("acquire");
         // The first process certainly still held the lock only if it invoked no release between the
         // completions of the two acquires.
         let is_still_held = |(first, second): &(CallInput<'a>, CallInput<'a>)| {
@@ -61,13 +61,13 @@ impl<'a> Violation<'a> {
         let (first, second) = pairs_of(&acquired).find(is_still_held)?;
         let released =
             of_process("release", first.process).find(|release| release.call > first.ret);
-        let refused = self.group.iter().map(|(_, call)| *call).find(|call| {
+        let failed_release = self.group.iter().map(|(_, call)| *call).find(|call| {
             call.f == "release"
                 && call.process == first.process
                 && call.fate == CallOutcome::Refused
                 && call.call > first.ret
         });
-        let cause = match (released, refused) {
+        let cause = match (released, failed_release) {
             _ if first.process == second.process => {
                 format!("{} acquired it twice", caller(&first))
             }
@@ -108,7 +108,7 @@ impl<'a> Violation<'a> {
             .max_by_key(|call| call.ret);
         match holder {
             Some(holder) => Explanation {
-                named: vec![holder],
+                cited_calls: vec![holder],
                 ..format!("{by} released the lock, but {} held it", caller(&holder)).into()
             },
             None => format!("{by} released the lock without having acquired it").into(),
@@ -124,7 +124,7 @@ impl<'a> Violation<'a> {
         let succeeded = self.succeeded().filter(|call| call.f == "acquire");
         let mut all: Vec<CallInput<'a>> = succeeded.take(PATTERN_SEARCH_CALLS_MAX).collect();
         all.compact_sort_by_key(|call| call.ret);
-        let (first, second) = (pairs_of(&self.successful_core_calls("acquire"))
+        let (first, second) = (pairs_of(&self.successes_in_core("acquire"))
             .find(is_not_increasing))
         .or_else(|| pairs_of(&all).find(is_not_increasing))?;
         let reason = format!(
@@ -144,8 +144,8 @@ impl<'a> Violation<'a> {
             return Some(explanation);
         }
         let (acquired, released) = (
-            self.successful_core_calls("acquire"),
-            self.successful_core_calls("release"),
+            self.successes_in_core("acquire"),
+            self.successes_in_core("release"),
         );
         let end = |calls: &[CallInput<'a>]| calls.iter().map(|call| call.ret).max();
         if let Some(end) = end(&released) {
@@ -167,18 +167,17 @@ impl<'a> Violation<'a> {
                 });
             }
         }
-        // Look for too many acquires between releases, and then for the reverse. Each row holds the
-        // calls to count, their verb, the opposite operation's name, and that operation's verb.
-        let each = [
+        // Look for too many acquires between releases, and then for the reverse.
+        let directions = [
             (&acquired, "acquired", "release", "released"),
             (&released, "released", "acquire", "acquired"),
         ];
-        for (all, did, other, done) in each {
+        for (all, verb, opposite, opposite_verb) in directions {
             let begin = all.iter().map(|call| call.call).min();
             let (Some(begin), Some(end)) = (begin, end(all)) else {
                 continue;
             };
-            let between = self.calls_between(other, begin, end);
+            let between = self.calls_between(opposite, begin, end);
             if between.len() + 1 >= all.len() {
                 continue;
             }
@@ -188,18 +187,20 @@ impl<'a> Violation<'a> {
                     false => format!("by {} and by {}", caller(first), caller(second)),
                 };
                 return Some(
-                    format!("the lock was {did} twice, {by}, without being {done} in between")
-                        .into(),
+                    format!(
+                        "the lock was {verb} twice, {by}, without being {opposite_verb} in between"
+                    )
+                    .into(),
                 );
             }
             let counts = format!(
-                "{did} {} but {done} at most {} in between",
+                "{verb} {} but {opposite_verb} at most {} in between",
                 times(all.len()),
                 times(between.len())
             );
             return Some(match last_unmatched_pair(all, &between) {
                 Some([first, second]) if all.len() > 3 => {
-                    let both = match (did, first.process == second.process) {
+                    let both = match (verb, first.process == second.process) {
                         ("acquired", true) => format!("{} holds the lock twice", caller(&first)),
                         ("acquired", false) => {
                             format!(
@@ -216,7 +217,7 @@ impl<'a> Violation<'a> {
                         ),
                     };
                     Explanation {
-                        shown: vec![first, second],
+                        displayed_calls: vec![first, second],
                         ..format!("{both}: it was {counts}").into()
                     }
                 }
@@ -234,11 +235,11 @@ impl<'a> Violation<'a> {
     }
 }
 
-/// Picks two acquires to show when there are two more acquires (`all`) than releases (`between`).
-/// They are the acquires that complete after the last release starts. Returns `None` unless there
-/// are exactly two, and every other release completes before the last one starts.
+/// Picks the two acquires to display, if `all` has two more acquires than `between` has releases.
+/// These are the acquires that complete after the last release starts.
 ///
-/// The caller also uses this function with acquires and releases swapped.
+/// Returns `None` if there are not exactly two such acquires, or if the last release overlaps
+/// another release. Also works with the roles of acquires and releases swapped.
 fn last_unmatched_pair<'a>(
     all: &[CallInput<'a>],
     between: &[CallInput<'a>],

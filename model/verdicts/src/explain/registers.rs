@@ -6,9 +6,10 @@
 //! list the register's writes and reads, each with its value.
 
 use super::lists::{ListRead, pieces};
-use super::transactions::{external_reads, place};
+use super::transactions::{external_reads, location_suffix};
 use super::{
-    Explanation, PATTERN_SEARCH_CALLS_MAX, Violation, caller, format_value, is_before, times,
+    Explanation, PATTERN_SEARCH_CALLS_MAX, Producer, Violation, caller, format_value, is_before,
+    times,
 };
 use serde_json::Value;
 use std::cell::LazyCell;
@@ -75,10 +76,10 @@ impl<'a> Violation<'a> {
         };
         // Prefer a simple stale read, even if the search found a different violation first.
         let is_short = self.group.len() <= PATTERN_SEARCH_CALLS_MAX;
-        let elsewhere = || self.succeeded().filter(|_| is_short).find_map(stale);
-        (self.observers().find_map(stale))
+        let stale_read_outside_core = || self.succeeded().filter(|_| is_short).find_map(stale);
+        (self.successful_core_calls().find_map(stale))
             .or_else(|| self.replaced_too_often(&written))
-            .or_else(elsewhere)
+            .or_else(stale_read_outside_core)
             .or_else(|| self.conflicting_reads(&written, &read))
             .or_else(|| self.intervening_value())
             .or_else(|| self.cycle())
@@ -123,7 +124,7 @@ impl<'a> Violation<'a> {
                     times(count)
                 );
                 let mut explanation = self.explanation_for(reason, &all);
-                explanation.named.extend(writers);
+                explanation.cited_calls.extend(writers);
                 Some(explanation)
             })
     }
@@ -163,7 +164,7 @@ impl<'a> Violation<'a> {
             for (_, value) in [one, two] {
                 let mut writers = written.iter().filter(|(_, other)| other == value);
                 if let (Some((writer, _)), None) = (writers.next(), writers.next()) {
-                    explanation.named.push(*writer);
+                    explanation.cited_calls.push(*writer);
                 }
             }
             Some(explanation)
@@ -264,7 +265,7 @@ impl<'a> Violation<'a> {
             /// displayed.
             const NEARBY_WRITES_MAX: usize = 12;
             return Some(Explanation {
-                named: if nearby_writes.len() > NEARBY_WRITES_MAX {
+                cited_calls: if nearby_writes.len() > NEARBY_WRITES_MAX {
                     Vec::new()
                 } else {
                     nearby_writes
@@ -298,7 +299,7 @@ impl<'a> Violation<'a> {
             few => format!("{few} operations could have written it in that interval"),
         };
         Some(Explanation {
-            named: writers,
+            cited_calls: writers,
             ..format!(
                 "{sequence_text}: it changed to {to} {}, but only {few}",
                 times(changes)
@@ -319,7 +320,7 @@ impl<'a> Violation<'a> {
         let known = appended.iter().map(|(_, piece)| *piece).collect();
         let quoted = |piece: &str| Value::from(piece).to_string();
         let mut reads = Vec::new();
-        for call in self.observers().filter(|call| call.f == "get") {
+        for call in self.successful_core_calls().filter(|call| call.f == "get") {
             let text = call.result.as_str().unwrap_or_default();
             let elements = match pieces(text, &known) {
                 Ok(Some(pieces)) => pieces.into_iter().map(quoted).collect(),
@@ -336,7 +337,7 @@ impl<'a> Violation<'a> {
             };
             reads.push(ListRead {
                 by: call,
-                shown: brief(call.result),
+                list_text: brief(call.result),
                 place: String::new(),
                 elements,
             });
@@ -346,14 +347,14 @@ impl<'a> Violation<'a> {
         let later = |at: usize| reads[at + 1..].iter();
         let mut pairs =
             (reads.iter().enumerate()).flat_map(|(at, one)| later(at).map(move |two| (one, two)));
-        let wrong = (reads.iter().find_map(|read| read.find_anomaly(&appended)))
+        let anomaly = (reads.iter().find_map(|read| read.find_anomaly(&appended)))
             .or_else(|| pairs.find_map(|(one, two)| one.find_conflict_with(two)));
-        wrong.map(|(reason, calls)| self.explanation_for(reason, &calls))
+        anomaly.map(|(reason, calls)| self.explanation_for(reason, &calls))
     }
 
     /// Finds text that disappeared although no `put` can have replaced it.
     fn lost_text(&self) -> Option<String> {
-        self.observers().find_map(|call| {
+        self.successful_core_calls().find_map(|call| {
             let seen = call.result.as_str().filter(|_| call.f == "get")?;
             self.core.iter().find_map(|before| {
                 let replaces = |put: &CallInput<'_>| {
@@ -362,7 +363,7 @@ impl<'a> Violation<'a> {
                 if !is_before(before, &call) || self.all().any(|put| replaces(&put)) {
                     return None;
                 }
-                let (did, part, is_present) = match before.f.as_str() {
+                let (past_participle, part, is_present) = match before.f.as_str() {
                     "get" => {
                         let part = before.result.as_str()?;
                         ("read", part, seen.starts_with(part))
@@ -375,7 +376,7 @@ impl<'a> Violation<'a> {
                 };
                 (!is_present && before.fate == CallOutcome::Ok).then(|| {
                     format!(
-                        "{} read {}, but process {} had already {did} {}, and no put removed it",
+                        "{} read {}, but process {} had already {past_participle} {}, and no put removed it",
                         caller(&call),
                         brief(call.result),
                         before.process,
@@ -399,7 +400,7 @@ impl<'a> Violation<'a> {
         read: &[(CallInput<'a>, &Value)],
     ) -> Option<Explanation<'a>> {
         let caller = caller(&call);
-        let held = format_value(seen) + &register.map_or(String::new(), place);
+        let held = format_value(seen) + &register.map_or(String::new(), location_suffix);
         let is_other = |by: &CallInput<'_>| by.call != call.call;
         let writers: Vec<CallInput<'a>> = (written.iter())
             .filter(|(by, value)| *value == seen && is_other(by))
@@ -408,12 +409,12 @@ impl<'a> Violation<'a> {
         let is_initial = seen == first;
         if writers.is_empty() && !is_initial {
             let observation = format!("{caller} {verb} {held}");
-            let verbs = ["wrote", "to write it"];
-            return Some(self.explain_unproduced_value(
-                observation,
-                (&["write", "put"], seen),
-                verbs,
-            ));
+            let producer = Producer {
+                operations: &["write", "put"],
+                past_tense: "wrote",
+                infinitive: "to write it",
+            };
+            return Some(self.explain_unproduced_value(observation, seen, &producer));
         }
         if !writers.is_empty() && !is_initial && writers.iter().all(|writer| writer.call > call.ret)
         {
@@ -455,19 +456,21 @@ impl<'a> Violation<'a> {
             (false, written, "written"),
             (false, read, "read"),
         ];
-        let mut others = others.into_iter().flat_map(|(in_core, all, did)| {
-            let others = all
-                .iter()
-                .filter(move |(by, value)| self.is_in_core(by) == in_core && *value != seen);
-            others.map(move |(by, value)| (*by, did, *value))
-        });
-        let (by, did, value) = others.find(|(by, ..)| proves_overwritten(by))?;
+        let mut others = others
+            .into_iter()
+            .flat_map(|(in_core, all, past_participle)| {
+                let others = all
+                    .iter()
+                    .filter(move |(by, value)| self.is_in_core(by) == in_core && *value != seen);
+                others.map(move |(by, value)| (*by, past_participle, *value))
+            });
+        let (by, past_participle, value) = others.find(|(by, ..)| proves_overwritten(by))?;
         let from = match is_initial && !seen.is_null() {
             true => " (the initial value)",
             false => "",
         };
         let reason = format!(
-            "stale read: {caller} {verb} {held}{from}, but process {} had already {did} {} and {} was not written again",
+            "stale read: {caller} {verb} {held}{from}, but process {} had already {past_participle} {} and {} was not written again",
             by.process,
             format_value(value),
             format_value(seen)

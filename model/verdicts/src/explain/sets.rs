@@ -4,20 +4,20 @@
 //! The *core* is the set of conflicting calls that the linearizability search found. Each
 //! explanation returns `None` if its pattern does not match.
 
-use super::{Explanation, Violation, caller, format_value, is_before};
+use super::{Explanation, Producer, Violation, caller, format_value, is_before};
 use serde_json::Value;
 use zabsim_histories::intake::CallInput;
 
 impl<'a> Violation<'a> {
     /// Tries each explanation for a set, simplest first.
     pub(super) fn explain_set(&self) -> Option<Explanation<'a>> {
-        let wrong = self.observers().find_map(|call| {
+        let impossible_membership = self.successful_core_calls().find_map(|call| {
             let elements = self.core_elements();
             elements
                 .into_iter()
                 .find_map(|element| self.explain_membership(&call, element))
         });
-        wrong
+        impossible_membership
             .or_else(|| self.missing_earlier_add())
             .or_else(|| self.incomparable_reads().map(Explanation::from))
     }
@@ -52,7 +52,7 @@ impl<'a> Violation<'a> {
         element: &'a Value,
     ) -> Option<Explanation<'a>> {
         let is_present = observed_membership(call, element)?;
-        let (shown, by) = (format_value(element), caller(call));
+        let (element_text, by) = (format_value(element), caller(call));
         let (required_update, reverting_verb) = if is_present {
             ("add", "added again")
         } else {
@@ -63,12 +63,13 @@ impl<'a> Violation<'a> {
                 .updates_of("add", element)
                 .all(|add| add.call > call.ret)
         {
-            let observation = format!("{by} observed {shown}");
-            return Some(self.explain_unproduced_value(
-                observation,
-                (&["add"], element),
-                ["had added", "to add it"],
-            ));
+            let observation = format!("{by} observed {element_text}");
+            let producer = Producer {
+                operations: &["add"],
+                past_tense: "had added",
+                infinitive: "to add it",
+            };
+            return Some(self.explain_unproduced_value(observation, element, &producer));
         }
         // Look for an earlier call that shows the opposite membership, where no update can have
         // changed the membership between the two calls.
@@ -87,7 +88,7 @@ impl<'a> Violation<'a> {
                     .all(cannot_intervene)
         };
         let other = self.succeeded().find(shows_opposite)?;
-        let did = match (other.f.as_str(), is_present) {
+        let earlier_action = match (other.f.as_str(), is_present) {
             ("add", _) => "added it",
             ("remove", _) => "removed it",
             (_, false) => "observed it",
@@ -107,14 +108,15 @@ impl<'a> Violation<'a> {
             true => "it".to_owned(),
             false => caller(&other),
         };
-        let reason =
-            format!("{by} {observation} {shown}, but {subject} had already {did}{unchanged}");
+        let reason = format!(
+            "{by} {observation} {element_text}, but {subject} had already {earlier_action}{unchanged}"
+        );
         Some(self.explanation_for(reason, &[other, *call]))
     }
 
     /// Finds a read that contains element B but lacks element A, although A was added before B.
     fn missing_earlier_add(&self) -> Option<Explanation<'a>> {
-        self.observers().find_map(|call| {
+        self.successful_core_calls().find_map(|call| {
             let seen = call.result.as_array().filter(|_| call.f == "read")?;
             let begun = |element: &'a Value| self.updates_of("add", element).map(|add| add.call).min();
             let (begun, last) = seen
@@ -136,7 +138,7 @@ impl<'a> Violation<'a> {
                 add.process
             );
             Some(Explanation {
-                named: latest,
+                cited_calls: latest,
                 ..self.explanation_for(reason, &[add, call])
             })
         })

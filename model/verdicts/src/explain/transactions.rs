@@ -25,11 +25,11 @@ pub(super) struct ExternalRead<'a> {
     pub value: &'a Value,
     /// The number of elements that the same transaction had appended to the register before the
     /// read.
-    own: usize,
+    own_appends: usize,
 }
 
 /// Formats a register as in ` in x`. Empty for the single unnamed register.
-pub(super) fn place(register: &Value) -> String {
+pub(super) fn location_suffix(register: &Value) -> String {
     match register {
         Value::Null => String::new(),
         register => format!(" in {}", name(register)),
@@ -52,47 +52,48 @@ impl<'a> Violation<'a> {
         nearby_calls.compact_sort_by_key(|call| call.call.abs_diff(last));
         nearby_calls.truncate(NEARBY_CALLS_MAX);
         (self
-            .simple_anomaly(self.observers())
+            .simple_anomaly(self.successful_core_calls())
             .or_else(|| self.simple_anomaly(nearby_calls.into_iter())))
         .or_else(|| self.intervening_value())
         .or_else(|| self.cycle())
     }
 
-    /// Finds an anomaly in the reads of one or two of the transactions in `observers`.
+    /// Finds an anomaly in the reads of one or two of `transactions`.
     fn simple_anomaly(
         &self,
-        observers: impl Iterator<Item = CallInput<'a>>,
+        transactions: impl Iterator<Item = CallInput<'a>>,
     ) -> Option<Explanation<'a>> {
-        // `own` is the first transaction that contradicts its own earlier steps, with the reason.
-        let (mut reads, mut own) = (Vec::new(), None);
-        for call in observers {
+        let mut reads = Vec::new();
+        let mut inconsistency = None;
+        for call in transactions {
             let seen = external_reads(call);
-            own = own.or_else(|| Some((internal_inconsistency(&call)?, call)));
+            inconsistency = inconsistency.or_else(|| Some((internal_inconsistency(&call)?, call)));
             reads.extend(seen);
         }
         // Try the simplest anomalies first.
         let unwritten = reads
             .iter()
             .find_map(|seen| Some((self.explain_unwritten_value(seen)?, seen.by)));
-        if let Some((why, by)) = unwritten.or(own) {
-            return Some(self.explanation_for(why, &[by]));
+        if let Some((reason, by)) = unwritten.or(inconsistency) {
+            return Some(self.explanation_for(reason, &[by]));
         }
         // Try nil reads last, because their meaning depends on the initial value.
         reads.compact_sort_by_key(|seen| seen.value.is_null());
         let all_read: Vec<ExternalRead<'a>> = self.succeeded().flat_map(external_reads).collect();
-        let wrong = reads.iter().find_map(|seen| match self.as_list_read(seen) {
+        let anomaly = reads.iter().find_map(|seen| match self.as_list_read(seen) {
             Some(listed) => {
                 self.explain_anomaly(listed.find_anomaly(&self.appended_to(seen.register)))
             }
             None => {
                 let written = self.written_to(seen.register);
                 let others = all_read.iter();
-                let read = others.filter(|other| other.register == seen.register && other.own == 0);
+                let read = others
+                    .filter(|other| other.register == seen.register && other.own_appends == 0);
                 let read: Vec<(CallInput<'a>, &'a Value)> =
                     read.map(|other| (other.by, other.value)).collect();
                 let first = self.initial_value_of(seen.register);
-                let place = (Some(seen.register), &first);
-                self.explain_stale_read(seen.by, "read", place, seen.value, &written, &read)
+                let register = (Some(seen.register), &first);
+                self.explain_stale_read(seen.by, "read", register, seen.value, &written, &read)
             }
         });
         let pairs = || {
@@ -100,7 +101,7 @@ impl<'a> Violation<'a> {
             (reads.iter().enumerate())
                 .flat_map(move |(at, one)| later(at).map(move |two| (one, two)))
         };
-        wrong
+        anomaly
             .or_else(|| {
                 let mut lists = pairs().filter(|(one, two)| one.register == two.register);
                 self.explain_anomaly(lists.find_map(|(one, two)| {
@@ -133,8 +134,8 @@ impl<'a> Violation<'a> {
     }
 
     /// Converts an anomaly in a list read, if there is one, into an explanation.
-    fn explain_anomaly(&self, wrong: Option<Anomaly<'a>>) -> Option<Explanation<'a>> {
-        wrong.map(|(reason, calls)| self.explanation_for(reason, &calls))
+    fn explain_anomaly(&self, anomaly: Option<Anomaly<'a>>) -> Option<Explanation<'a>> {
+        anomaly.map(|(reason, calls)| self.explanation_for(reason, &calls))
     }
 
     /// Explains a read of a value that no transaction wrote, that only a failed transaction wrote
@@ -232,7 +233,7 @@ impl<'a> Violation<'a> {
         let is_list = seen.value.is_array() || seen.value.is_null() && has_step(Kind::Append);
         (is_list && !has_step(Kind::Write)).then(|| ListRead {
             by: seen.by,
-            shown: format_value(seen.value),
+            list_text: format_value(seen.value),
             place: format!(" in {}", name(seen.register)),
             elements: list(seen.value).iter().map(format_value).collect(),
         })
@@ -247,7 +248,7 @@ impl<'a> Violation<'a> {
     ) -> Option<Explanation<'a>> {
         self.writers(seen).into_iter().find_map(|writer| {
             let mut others = reads.iter().filter(|other| {
-                other.by.call == seen.by.call && other.register != seen.register && other.own == 0
+                other.by.call == seen.by.call && other.register != seen.register && other.own_appends == 0
             });
             let missed = others.find(|other| self.misses(other, &writer))?;
             let reason = format!(
@@ -307,7 +308,7 @@ impl<'a> Violation<'a> {
         two: &ExternalRead<'a>,
     ) -> Option<Explanation<'a>> {
         let miss_each_other = one.by.call != two.by.call
-            && [one, two].iter().all(|seen| seen.own == 0)
+            && [one, two].iter().all(|seen| seen.own_appends == 0)
             && self.misses(one, &two.by)
             && self.misses(two, &one.by);
         miss_each_other.then(|| {
@@ -332,8 +333,8 @@ impl<'a> Violation<'a> {
         }
         let steps = self.steps_of(one.register);
         let changes = |by: &CallInput<'_>| {
-            let mut own = steps.iter().filter(|(other, _)| other.call == by.call);
-            own.any(|(_, step)| step.kind != Kind::Read && step.value != one.value)
+            let mut own_updates = steps.iter().filter(|(other, _)| other.call == by.call);
+            own_updates.any(|(_, step)| step.kind != Kind::Read && step.value != one.value)
         };
         let written = self.written_to(one.register);
         let writers = written
@@ -382,13 +383,13 @@ pub(super) fn external_reads(call: CallInput<'_>) -> Vec<ExternalRead<'_>> {
     let steps = micro_operations(&call);
     let mut seen = Vec::new();
     for (at, step) in steps.iter().enumerate() {
-        let own = changes_before(&steps, at);
-        if step.kind == Kind::Read && own.iter().all(|own| own.kind == Kind::Append) {
+        let own_updates = changes_before(&steps, at);
+        if step.kind == Kind::Read && own_updates.iter().all(|update| update.kind == Kind::Append) {
             seen.push(ExternalRead {
                 by: call,
                 register: step.register,
                 value: step.value,
-                own: own.len(),
+                own_appends: own_updates.len(),
             });
         }
     }
@@ -422,13 +423,13 @@ fn internal_inconsistency(call: &CallInput<'_>) -> Option<String> {
                 format_value(step.value)
             ));
         };
-        let (is_right, did) = match last.kind {
+        let (is_consistent, verb) = match last.kind {
             Kind::Append => (list(step.value).last() == Some(last.value), "appended"),
             _ => (step.value == last.value, "written"),
         };
-        (!is_right).then(|| {
+        (!is_consistent).then(|| {
             format!(
-                "{by} read {} in {register}, but it had {did} {} earlier in the same transaction",
+                "{by} read {} in {register}, but it had {verb} {} earlier in the same transaction",
                 format_value(step.value),
                 format_value(last.value)
             )
