@@ -12,7 +12,6 @@ use super::interner::Interner;
 use super::json::integer;
 use super::keys::{CallInput, Group};
 use super::parts::{Bound, Part, part, translate_each, update_action};
-use crate::linear::Position;
 use crate::linear::models::{Bank, BankAction};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -87,26 +86,26 @@ fn translate_bank(
             }
         })
     })?;
-    let first = match initial {
+    let candidates = match initial {
         Some(initial) => {
             let Some(reported) = parse_balances(initial, &mut accounts) else {
-                let what = format!(
+                let message = format!(
                     "invalid initial value `{}` for a bank\nhint: pass a map of balances, such as {{0 100, 1 100}}",
                     brief(initial)
                 );
-                return Err(Fault::new(0, what));
+                return Err(Fault::new(0, message));
             };
-            let mut first = vec![0; accounts.count()];
+            let mut balances = vec![0; accounts.count()];
             for (account, balance) in reported {
-                first[account as usize] = balance;
+                balances[account as usize] = balance;
             }
-            vec![first]
+            vec![balances]
         }
         None => initial_balance_candidates(&actions, accounts.count())?,
     };
-    let parts = first.into_iter();
-    Ok(parts
-        .map(|first| part(key.clone(), Bank::new(first), actions.clone()))
+    Ok(candidates
+        .into_iter()
+        .map(|balances| part(key.clone(), Bank::new(balances), actions.clone()))
         .collect())
 }
 
@@ -127,7 +126,7 @@ fn initial_balance_candidates(
         });
     let mut reads: Vec<(&CallInput<'_>, _)> = reads.collect();
     reads.compact_sort_by_key(|(call, _)| call.ret);
-    let Some((first, seen)) = reads.first() else {
+    let Some((first_read, seen)) = reads.first() else {
         return Ok(vec![vec![0; accounts]]);
     };
     let mut balances = vec![0; accounts];
@@ -135,12 +134,12 @@ fn initial_balance_candidates(
         balances[*account as usize] = *balance;
     }
     let is_reported = |account: u32| seen.iter().any(|(reported, _)| *reported == account);
-    let later = reads
+    let read_with_new_account = reads
         .iter()
         .find(|(_, seen)| !seen.iter().all(|(account, _)| is_reported(*account)));
-    if let Some((call, _)) = later {
-        let what = "lists accounts that the first read omitted, so the initial balances must be passed with --initial";
-        return invalid_call(call, what, call.result);
+    if let Some((call, _)) = read_with_new_account {
+        let message = "lists accounts that the first read omitted, so the initial balances must be passed with --initial";
+        return invalid_call(call, message, call.result);
     }
     let undo_transfer = |balances: &Vec<i64>, action: &BankAction| {
         let mut balances = balances.clone();
@@ -150,24 +149,23 @@ fn initial_balance_candidates(
         }
         balances
     };
-    let mut all = BTreeSet::from([balances]);
-    let before = |position: Position, call: &CallInput<'_>| call.call < position;
+    let mut candidates = BTreeSet::from([balances]);
     for (_, call, (action, known)) in actions
         .iter()
-        .filter(|(_, call, _)| before(first.ret, call))
+        .filter(|(_, call, _)| call.call < first_read.ret)
     {
-        let undone: BTreeSet<Vec<i64>> = all
+        let undone: BTreeSet<Vec<i64>> = candidates
             .iter()
             .map(|balances| undo_transfer(balances, action))
             .compact_collect();
-        match *known && call.ret < first.call {
-            true => all = undone,
-            false => all.extend(undone),
+        match *known && call.ret < first_read.call {
+            true => candidates = undone,
+            false => candidates.extend(undone),
         }
-        if all.len() > CANDIDATES_MAX {
-            let what = "is the first read and overlaps too many transfers, so the initial balances must be passed with --initial";
-            return invalid_call(first, what, first.result);
+        if candidates.len() > CANDIDATES_MAX {
+            let message = "is the first read and overlaps too many transfers, so the initial balances must be passed with --initial";
+            return invalid_call(first_read, message, first_read.result);
         }
     }
-    Ok(all.into_iter().collect())
+    Ok(candidates.into_iter().collect())
 }

@@ -90,12 +90,20 @@ pub struct Calls {
     /// The last positive `index` field in the current file, if any.
     last_index: Option<i64>,
     /// The number of client entries so far, which is also the position of the latest one.
-    entries: Position,
+    client_entry_count: Position,
     /// The start and end times of calls that were recorded as a single entry, in billionths of the
     /// history's time unit. The end time is `None` if the call never completed.
     single_entry_times: Vec<(i128, Option<i128>)>,
     /// The name of the file being read. `None` if the history is a single file.
     file: Option<Arc<str>>,
+}
+
+/// One end of a call's interval. `Start` sorts first, so two calls count as concurrent if one ends
+/// exactly when the other starts.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Boundary {
+    Start,
+    End,
 }
 
 impl Calls {
@@ -178,8 +186,8 @@ impl Calls {
             self.processes += 1;
             None
         });
-        self.entries += 1;
-        if self.entries == NEVER {
+        self.client_entry_count += 1;
+        if self.client_entry_count == NEVER {
             return fault("the history exceeds the limit of 4,294,967,294 entries".to_owned());
         }
         if let Some(whole) = entry.whole.take() {
@@ -204,7 +212,7 @@ impl Calls {
                     fate: CallOutcome::Unknown,
                     result: Value::Null,
                     error: false,
-                    call: self.entries,
+                    call: self.client_entry_count,
                     ret: NEVER,
                     file: self.file.clone(),
                 });
@@ -228,7 +236,7 @@ impl Calls {
                 }
                 call.fate = kind.into();
                 if call.fate != CallOutcome::Unknown {
-                    call.ret = self.entries;
+                    call.ret = self.client_entry_count;
                 }
                 call.error = entry.error.is_some()
                     || entry.value.as_str().is_some_and(|text| text == "timed-out");
@@ -271,19 +279,18 @@ impl Calls {
         }
         let callers = self.calls.iter().map(|call| (call.process, call.line));
         rounded_times::check(callers, &single_entry_times)?;
-        // Each element is a time, whether that time is an end, and the call's index. Starts sort
-        // before ends, so if one call ends exactly when another starts, they count as concurrent.
-        let mut ends: Vec<(i128, bool, usize)> = Vec::with_capacity(2 * single_entry_times.len());
+        let mut events: Vec<(i128, Boundary, usize)> =
+            Vec::with_capacity(2 * single_entry_times.len());
         for (at, (call, end)) in single_entry_times.iter().enumerate() {
-            ends.push((*call, false, at));
+            events.push((*call, Boundary::Start, at));
             let end = end.filter(|_| self.calls[at].fate != CallOutcome::Unknown);
-            ends.extend(end.map(|end| (end, true, at)));
+            events.extend(end.map(|end| (end, Boundary::End, at)));
         }
-        ends.sort_unstable();
-        for (position, (_, is_end, at)) in (1..).zip(ends) {
-            match is_end {
-                false => self.calls[at].call = position,
-                true => self.calls[at].ret = position,
+        events.sort_unstable();
+        for (position, (_, boundary, at)) in (1..).zip(events) {
+            match boundary {
+                Boundary::Start => self.calls[at].call = position,
+                Boundary::End => self.calls[at].ret = position,
             }
         }
         self.calls.compact_sort_by_key(|call| call.call);
@@ -317,8 +324,8 @@ impl RawCall {
             (self.fate == CallOutcome::Ok).then_some(&self.result),
         ) {
             (text, result_text) = (format!("{} {steps}", self.f), None);
-        } else if let Some(moved) = self.describe_transfer() {
-            text = moved;
+        } else if let Some(transfer) = self.describe_transfer() {
+            text = transfer;
         } else {
             let key = self.key.iter().filter(|_| is_store_operation);
             for value in key.chain(Some(&self.argument).filter(|value| !value.is_null())) {

@@ -33,11 +33,11 @@ pub(super) fn unquoted(text: &str) -> Value {
         (text.chars()).all(|c| c.is_ascii_digit() || "+-.eE".contains(c) || is_minus(c));
     let is_name = |name: &str| (name.chars()).all(|c| c.is_alphanumeric() || "-_./?!".contains(c));
     let keyword = text.strip_prefix(':').or(text.strip_prefix("##"));
-    let parsed = (is_number || keyword.is_some_and(is_name)).then(|| parse(text, false));
+    let parsed = (is_number || keyword.is_some_and(is_name)).then(|| parse(text, Syntax::Edn));
     parsed.flatten().unwrap_or_else(|| text.into())
 }
 
-/// Whether a cell is unquoted and empty, or a spelling of null.
+/// Whether a cell is empty or a spelling of null. A quoted cell is never missing.
 pub(super) fn is_missing(cell: &Cell) -> bool {
     !cell.is_quoted && (cell.text.is_empty() || is_null_marker(&cell.text))
 }
@@ -53,8 +53,11 @@ pub(super) fn quoted(text: &str) -> Value {
     parse_structured(text).unwrap_or_else(|| text.into())
 }
 
-/// The value of a quoted cell from a program that quotes all text, so the quotes do not imply a
-/// string. `null_marker` is the spelling of null that the file is known to use, if any.
+/// The value of a quoted cell from a program that quotes all text. Such quotes do not imply a
+/// string, so the cell is read as if it were unquoted.
+///
+/// A word such as `NA` may be real text, however. Only an empty cell, `nil`, `null` and
+/// `null_marker` count as null. `null_marker` is the file's own spelling of null, if it is known.
 pub(super) fn always_quoted(text: &str, null_marker: Option<&str>) -> Value {
     match unquoted(text) {
         Value::Null if !["", "nil", "null"].contains(&text) && null_marker != Some(text) => {
@@ -69,13 +72,20 @@ fn parse_structured(text: &str) -> Option<Value> {
     let is_delimited = text.starts_with(['[', '(', '{', '"'])
         && text.ends_with([']', ')', '}', '"'])
         || text.starts_with("#{") && text.ends_with('}');
-    is_delimited.then(|| parse(text, true).or_else(|| parse(text, false)))?
+    is_delimited.then(|| parse(text, Syntax::Json).or_else(|| parse(text, Syntax::Edn)))?
 }
 
-/// Parses `text` as JSON or EDN. Returns `None` unless all of it forms one value.
-fn parse(text: &str, is_json: bool) -> Option<Value> {
+/// The notation of a value in a cell.
+#[derive(Clone, Copy, PartialEq)]
+enum Syntax {
+    Json,
+    Edn,
+}
+
+/// Parses `text`. Returns `None` unless all of it forms one value.
+fn parse(text: &str, syntax: Syntax) -> Option<Value> {
     let mut source = Source::new(text.as_bytes()).ok()?;
-    let mut reader = Reader::for_cell(&mut source, is_json);
+    let mut reader = Reader::for_cell(&mut source, syntax == Syntax::Json);
     let value = reader.value().ok()??;
     (source.read() == text.len() as u64).then_some(value)
 }

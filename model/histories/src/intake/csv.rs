@@ -43,20 +43,20 @@ impl Parser {
         self.separator
     }
 
-    /// Parses one record. `first` is its first line, including the line ending, and `line` is that
-    /// line's number. While a quoted cell is open, further lines are taken from `rest`.
+    /// Parses one record. `first_line` includes its line ending, and `line` is its line
+    /// number. While a quoted cell is open, further lines are taken from `rest`.
     pub fn record(
         &mut self,
-        first: &[u8],
+        first_line: &[u8],
         line: u64,
         mut rest: Option<&mut Source<'_>>,
     ) -> Result<Vec<Cell>, Fault> {
         let separator = char::from(self.separator);
         // A word processor replaces every straight quote with a curly one. If the line still has a
         // straight quote, its curly quotes are therefore data and not CSV quotes.
-        let has_curly_quotes = !first.is_ascii()
-            && !first.contains(&b'"')
-            && (String::from_utf8_lossy(first).split(separator))
+        let has_curly_quotes = !first_line.is_ascii()
+            && !first_line.contains(&b'"')
+            && (String::from_utf8_lossy(first_line).split(separator))
                 .any(|cell| cell.trim_start().starts_with(is_quote));
         let mut text = String::new();
         let append = |text: &mut String, bytes: &[u8]| -> Result<(), Fault> {
@@ -70,7 +70,7 @@ impl Parser {
             }
             Ok(())
         };
-        append(&mut text, first)?;
+        append(&mut text, first_line)?;
         let is_padding = |c: char| is_blank(c) && ![separator, '\r', '\n'].contains(&c);
         let mut cells = Vec::new();
         if text

@@ -94,7 +94,7 @@ impl Header {
     /// Parses `line` as a header. Returns `None` if the line does not name the required columns.
     pub fn of(line: &[u8]) -> Option<Header> {
         let line = String::from_utf8_lossy(line);
-        let of = |separator: u8| {
+        let parse_with = |separator: u8| {
             let mut parser = Parser::new(separator);
             let cells = parser.record(line.as_bytes(), 0, None).ok()?;
             let name = |cell| keyword_text(cell).to_lowercase().replace(' ', "_");
@@ -117,7 +117,7 @@ impl Header {
             })
         };
         let present = |separator: &u8| line.as_bytes().contains(separator);
-        SEPARATORS.into_iter().filter(present).find_map(of)
+        SEPARATORS.into_iter().filter(present).find_map(parse_with)
     }
 
     /// Returns the columns of `history.txt` if `line` comes from a `history.txt` that a spreadsheet
@@ -181,7 +181,7 @@ impl Header {
             return Ok(None);
         }
         self.join_split_lists(&mut cells);
-        let named = self.columns.iter().map(String::as_str).zip(&cells);
+        let named_cells = self.columns.iter().map(String::as_str).zip(&cells);
         let has_content = |(name, cell): &(&str, &Cell)| match *name {
             // Data frames write their row numbers in a column without a name.
             "" => false,
@@ -190,13 +190,16 @@ impl Header {
             name if is_one_of(DATA, name) => !cell_values::is_missing(cell),
             _ => !cell.trimmed().is_empty() && !cell_values::is_null_marker(cell.trimmed()),
         };
-        let row = Row(named.filter(has_content).collect());
+        let row = Row(named_cells.filter(has_content).collect());
         let typed = (row.all(&[TYPE_COLUMNS])).find_map(|(column, cell)| {
             Kind::by_name(keyword_text(cell)).map(|kind| (column, cell, kind))
         });
         let kind = typed.map(|(.., kind)| kind);
-        let is_other = |(column, _): &(&str, &Cell)| typed.is_none_or(|typed| typed.0 != *column);
-        let operation_column = row.all(&[OPERATION, OPERATION_COLUMNS]).find(is_other);
+        let is_not_type_column =
+            |(column, _): &(&str, &Cell)| typed.is_none_or(|typed| typed.0 != *column);
+        let operation_column = row
+            .all(&[OPERATION, OPERATION_COLUMNS])
+            .find(is_not_type_column);
         let f = operation_column.map(|(_, cell)| operation(keyword_text(cell)));
         let is_single_entry = row.first(&[CALL]).is_some();
         let is_store = matches!(f.as_deref(), Some("get" | "put" | "append"));
@@ -205,7 +208,7 @@ impl Header {
         let name_cell = operation_column
             .map(|(_, cell)| cell)
             .or(typed.map(|typed| typed.1));
-        let quotes_all = name_cell.is_some_and(|cell| cell.is_quoted);
+        let quotes_all_text = name_cell.is_some_and(|cell| cell.is_quoted);
         if matches!(f.as_deref(), Some("read" | "get" | "dequeue")) {
             let argument = match kind {
                 Some(Kind::Invoke) => row.first(DATA),
@@ -218,7 +221,7 @@ impl Header {
         let has_key = row.first(&[&["key"]]).is_some();
         let data = |cell: &Cell| match cell.is_quoted {
             false => cell_values::unquoted(&cell.text),
-            true if quotes_all => {
+            true if quotes_all_text => {
                 cell_values::always_quoted(&cell.text, self.null_marker.as_deref())
             }
             // A store holds strings, even if they look like lists.
@@ -275,7 +278,9 @@ impl Header {
                 _ => &[OUTPUT, VALUE, INPUT],
             };
             let returned = row.first(&[RETURNED]).filter(|_| kind == Some(Kind::Ok));
-            let rejection = returned.map(data).filter(|it| status::is_rejection(&f, it));
+            let rejection = returned
+                .map(data)
+                .filter(|result| status::is_rejection(&f, result));
             let found = rejection.or_else(|| row.first(columns).map(data));
             map.extend(found.map(|found| ("value".to_owned(), found)));
         }

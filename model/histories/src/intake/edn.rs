@@ -43,11 +43,11 @@ pub(super) fn foreign_literal(text: &str) -> Option<Value> {
         "(null)",
         "undefined",
     ];
-    let is = |word: &str| word.eq_ignore_ascii_case(text);
+    let equals = |word: &str| word.eq_ignore_ascii_case(text);
     match text {
-        _ if text == "\\N" || NULLS.into_iter().any(is) => Some(Value::Null),
-        _ if is("true") => Some(true.into()),
-        _ if is("false") => Some(false.into()),
+        _ if text == "\\N" || NULLS.into_iter().any(equals) => Some(Value::Null),
+        _ if equals("true") => Some(true.into()),
+        _ if equals("false") => Some(false.into()),
         _ => None,
     }
 }
@@ -443,11 +443,11 @@ impl<'s, 'a> Reader<'s, 'a> {
             "false" => return Ok(Value::Bool(false)),
             _ => {}
         }
-        let first = token.trim_start_matches(['+', '-']);
-        if !first.starts_with(|letter: char| letter.is_ascii_digit()) {
+        let unsigned = token.trim_start_matches(['+', '-']);
+        if !unsigned.starts_with(|letter: char| letter.is_ascii_digit()) {
             return match self.json {
                 // Python's `json` module writes `NaN` and `Infinity`, although JSON forbids them.
-                true if first == "NaN" || first == "Infinity" => {
+                true if unsigned == "NaN" || unsigned == "Infinity" => {
                     let name = token.replace("Infinity", "Inf");
                     Ok(Value::String(format!("##{name}")))
                 }
@@ -456,7 +456,7 @@ impl<'s, 'a> Reader<'s, 'a> {
             };
         }
         // Neither format has leading zeros, so `007` is an identifier and differs from `7`.
-        if matches!(first.as_bytes(), [b'0', b'0'..=b'9', ..]) {
+        if matches!(unsigned.as_bytes(), [b'0', b'0'..=b'9', ..]) {
             return Ok(Value::String(token));
         }
         let digits = token.trim_start_matches('+').trim_end_matches(['N', 'M']);
@@ -555,7 +555,7 @@ mod tests {
     }
 
     #[test]
-    fn json_is_read_too() {
+    fn json_values_are_parsed() {
         let text = "[{\"process\":1,\"value\" : null, \"f\":\"\\ud83d\\ude00\"},\n{}]";
         let values = parse_all(text, true).expect("the input is valid");
         assert_eq!(

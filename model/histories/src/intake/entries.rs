@@ -31,7 +31,7 @@ pub struct Entries<'s, 'a> {
     /// Whether the vector of entries is inside a wrapper map, as in `{"history": […]}`.
     in_map: bool,
     /// The first entry and its line, if format detection had to parse it.
-    first: Option<(Value, u64)>,
+    first_entry: Option<(Value, u64)>,
     /// Whether the history ends with a closing bracket, which makes truncation detectable.
     marks_end: bool,
     /// Whether a line-based file has yielded an entry yet.
@@ -56,7 +56,7 @@ impl<'s, 'a> Entries<'s, 'a> {
             format: Format::Log,
             in_vector: false,
             in_map: false,
-            first: None,
+            first_entry: None,
             marks_end: false,
             has_entry: false,
             header: None,
@@ -102,10 +102,10 @@ impl<'s, 'a> Entries<'s, 'a> {
         match first {
             Some(b'{') => {
                 reader.take()?;
-                self.first = reader
+                self.first_entry = reader
                     .map_or_history(HISTORY_KEYS)?
                     .map(|entry| (entry, line));
-                self.in_map = self.first.is_none();
+                self.in_map = self.first_entry.is_none();
                 self.in_vector = self.in_map;
             }
             Some(b'[' | b'(') => {
@@ -113,7 +113,7 @@ impl<'s, 'a> Entries<'s, 'a> {
                 // A vector that starts with a process is a single entry: `[0 :invoke :read nil]`.
                 match reader.skip()? {
                     Some(next) if !b"{[(#])".contains(&next) => {
-                        self.first = Some((reader.rest_of_vector()?, line));
+                        self.first_entry = Some((reader.rest_of_vector()?, line));
                     }
                     _ => self.in_vector = true,
                 }
@@ -147,7 +147,8 @@ impl<'s, 'a> Entries<'s, 'a> {
 
     /// Reads the next entry. `None` at the end of the history.
     pub fn read_next(&mut self) -> Result<Option<Entry>, Fault> {
-        let is_maps = matches!(self.format, Format::Edn | Format::Json) && self.first.is_none();
+        let is_maps =
+            matches!(self.format, Format::Edn | Format::Json) && self.first_entry.is_none();
         if is_maps && self.source.consume_line_end_before(b'{') {
             return self.next_map(self.source.line());
         }
@@ -163,7 +164,7 @@ impl<'s, 'a> Entries<'s, 'a> {
         if matches!(self.format, Format::Log | Format::Text | Format::Table) {
             return self.next_line();
         }
-        if let Some((value, line)) = self.first.take() {
+        if let Some((value, line)) = self.first_entry.take() {
             return self.entry(value, line);
         }
         let mut reader = Reader::new(self.source, self.format != Format::Edn);
@@ -211,8 +212,8 @@ impl<'s, 'a> Entries<'s, 'a> {
 
     /// Converts a parsed value into an entry, and records which required fields it has.
     fn entry(&mut self, value: Value, line: u64) -> Result<Option<Entry>, Fault> {
-        let (entry, has) = maps::entry(value, line)?;
-        self.required_fields.push(&entry, &has);
+        let (entry, present_fields) = maps::entry(value, line)?;
+        self.required_fields.push(&entry, &present_fields);
         if entry.f == fields::ETCD && entry.whole.is_some() {
             self.format = Format::Etcd;
         }
@@ -270,10 +271,10 @@ impl<'s, 'a> Entries<'s, 'a> {
                 return Ok(entry);
             }
         }
-        let Some((entry, has, format)) = header.entry(bytes, line, self.source)? else {
+        let Some((entry, present_fields, format)) = header.entry(bytes, line, self.source)? else {
             return Ok(None);
         };
-        self.required_fields.push(&entry, &has);
+        self.required_fields.push(&entry, &present_fields);
         Ok(Some((entry, format)))
     }
 }
@@ -443,7 +444,7 @@ mod tests {
     }
 
     #[test]
-    fn times_that_a_spreadsheet_has_rounded_are_refused() {
+    fn times_that_a_spreadsheet_has_rounded_are_rejected() {
         let table = |times: [&str; 4]| {
             let [a, b, c, d] = times;
             format!("process,f,value,start,end\n0,write,1,{a},{b}\n0,read,2,{c},{d}\n")
@@ -503,7 +504,7 @@ mod tests {
     }
 
     #[test]
-    fn a_column_without_a_name_is_left_out() {
+    fn an_unnamed_column_is_ignored() {
         let expected = Ok(vec!["write 1".into(), "read → 2".into()]);
         for mark in [",", ";", "\t", "|"] {
             for (header, before, after) in [

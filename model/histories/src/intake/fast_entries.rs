@@ -11,12 +11,12 @@ use serde_json::Value;
 /// The maximum number of cached operation names. Most histories have only a few.
 const OPERATIONS_MAX: usize = 16;
 
-/// The next field of an entry, or its end.
+/// A field of an entry. `End` stands for the closing brace.
 #[derive(Clone, Copy)]
-enum Next {
+enum Field {
     Process,
     Type,
-    F,
+    Operation,
     Value,
     Index,
     Time,
@@ -32,7 +32,7 @@ enum Next {
 #[derive(Default)]
 pub(super) struct FastEntryParser {
     /// For each field of the previous entry, the bytes before its value and the field's meaning.
-    layout: Vec<(Literal, Next)>,
+    layout: Vec<(Literal, Field)>,
     /// Operation names as written, each with its canonical name.
     operations: Vec<(Literal, String)>,
 }
@@ -49,21 +49,21 @@ impl FastEntryParser {
             return None;
         }
         for at in 0.. {
-            let next = match self.layout.get(at) {
-                Some((before, next)) if cursor.consume_literal(before) => *next,
+            let field = match self.layout.get(at) {
+                Some((before, field)) if cursor.consume_literal(before) => *field,
                 _ => self.learn_field(cursor, at)?,
             };
-            match next {
-                Next::Process => process = Some(cursor.integer()?),
-                Next::Type => kind = Some(Kind::from_exact_name(cursor.name()?)?),
-                Next::F => f = Some(self.operation(cursor)?),
-                Next::Value => value = Some(cursor.value()?),
-                Next::Index => index = Some(cursor.integer()?),
-                Next::Time => time = Some(cursor.integer()?),
-                Next::Key => key = unless_nil(cursor.value()?),
-                Next::Error => error = unless_nil(cursor.value()?),
-                Next::Other => drop(cursor.value()?),
-                Next::End => break,
+            match field {
+                Field::Process => process = Some(cursor.integer()?),
+                Field::Type => kind = Some(Kind::from_exact_name(cursor.name()?)?),
+                Field::Operation => f = Some(self.operation(cursor)?),
+                Field::Value => value = Some(cursor.value()?),
+                Field::Index => index = Some(cursor.integer()?),
+                Field::Time => time = Some(cursor.integer()?),
+                Field::Key => key = unless_nil(cursor.value()?),
+                Field::Error => error = unless_nil(cursor.value()?),
+                Field::Other => drop(cursor.value()?),
+                Field::End => break,
             }
         }
         Some(Entry {
@@ -83,31 +83,31 @@ impl FastEntryParser {
     /// Parses the name of the next field, or the closing brace. Caches the consumed bytes as
     /// element `at` of `layout`.
     #[inline(never)]
-    fn learn_field(&mut self, cursor: &mut FastParser<'_>, at: usize) -> Option<Next> {
-        let (before, next) = cursor.literal(|cursor| {
+    fn learn_field(&mut self, cursor: &mut FastParser<'_>, at: usize) -> Option<Field> {
+        let (before, field) = cursor.literal(|cursor| {
             if cursor.consume_byte(b'}') {
-                return Some(Next::End);
+                return Some(Field::End);
             }
-            let next = match cursor.name()? {
-                b"process" => Next::Process,
-                b"type" => Next::Type,
-                b"f" => Next::F,
-                b"value" => Next::Value,
-                b"index" => Next::Index,
-                b"time" => Next::Time,
-                b"key" => Next::Key,
-                b"error" => Next::Error,
-                other if is_ignored_field(other) => Next::Other,
+            let field = match cursor.name()? {
+                b"process" => Field::Process,
+                b"type" => Field::Type,
+                b"f" => Field::Operation,
+                b"value" => Field::Value,
+                b"index" => Field::Index,
+                b"time" => Field::Time,
+                b"key" => Field::Key,
+                b"error" => Field::Error,
+                other if is_ignored_field(other) => Field::Other,
                 _ => return None,
             };
             // Require whitespace, so that the cached `:f` cannot match `:foo`.
-            cursor.skip_blanks().then_some(next)
+            cursor.skip_blanks().then_some(field)
         })?;
         match self.layout.get_mut(at) {
-            Some(known) => *known = (before, next),
-            None => self.layout.push((before, next)),
+            Some(known) => *known = (before, field),
+            None => self.layout.push((before, field)),
         }
-        Some(next)
+        Some(field)
     }
 
     /// Parses an operation name and returns its canonical form.

@@ -80,7 +80,7 @@ fn to_tab_separated(text: &str) -> Option<String> {
     let (mut cells, mut is_quoted, mut separator) = (vec![String::new()], false, None);
     let mut letters = text.trim().chars().peekable();
     while let Some(letter) = letters.next() {
-        let is_first = cells.len() == 1;
+        let is_first_cell = cells.len() == 1;
         let cell = cells.last_mut()?;
         match letter {
             '"' if is_quoted && letters.next_if_eq(&'"').is_some() => cell.push('"'),
@@ -90,7 +90,7 @@ fn to_tab_separated(text: &str) -> Option<String> {
             }
             // The first cell of a spreadsheet row is a process, which contains no spaces. This line
             // is therefore not such a row.
-            letter if is_first && letter.is_whitespace() => return None,
+            letter if is_first_cell && letter.is_whitespace() => return None,
             letter => cell.push(letter),
         }
     }
@@ -116,16 +116,16 @@ fn parse_value_and_error(text: &str, kind: Kind) -> Result<(Value, Option<Value>
     let value = reader.value()?.unwrap_or(Value::Null);
     let read = source.read() as usize;
     let following = text.get(read..).unwrap_or_default();
-    let (more, error) = following.split_once('\t').unwrap_or((following, ""));
+    let (extra_text, error) = following.split_once('\t').unwrap_or((following, ""));
     let error_text = |error: &str| (!error.trim().is_empty()).then(|| error.trim().into());
-    if more.trim().is_empty() {
+    if extra_text.trim().is_empty() {
         return Ok((value, error_text(error)));
     }
     if error.is_empty() && matches!(kind, Kind::Info | Kind::Fail) {
-        return Ok((value, error_text(more)));
+        return Ok((value, error_text(extra_text)));
     }
-    let whole = text[..read + more.len()].trim_end();
-    Ok((Value::String(whole.to_owned()), error_text(error)))
+    let value_text = text[..read + extra_text.len()].trim_end();
+    Ok((Value::String(value_text.to_owned()), error_text(error)))
 }
 
 #[cfg(test)]

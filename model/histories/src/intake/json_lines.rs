@@ -16,13 +16,13 @@ pub struct JsonLines<R> {
     input: R,
     /// Whether the input needs reformatting. `None` before the first read.
     is_changed: Option<bool>,
-    /// Reformatted output, of which `taken` bytes have been consumed.
+    /// Reformatted output, of which the caller has read `consumed` bytes.
     lines: Vec<u8>,
-    taken: usize,
+    consumed: usize,
     /// The current nesting depth, not counting the outer array.
     depth: u32,
     /// Whether the opening bracket of the outer array has been read.
-    in_list: bool,
+    in_outer_array: bool,
     in_string: bool,
     /// Whether the previous byte was a backslash that escapes the next byte of a string.
     is_escaped: bool,
@@ -79,9 +79,9 @@ impl<R: BufRead> JsonLines<R> {
             input,
             is_changed: None,
             lines: Vec::new(),
-            taken: 0,
+            consumed: 0,
             depth: 0,
-            in_list: false,
+            in_outer_array: false,
             in_string: false,
             is_escaped: false,
             is_multiline: None,
@@ -163,8 +163,8 @@ impl<R: BufRead> JsonLines<R> {
         }
         if self.depth == 0 {
             match byte {
-                b'[' if !self.in_list => {
-                    self.in_list = true;
+                b'[' if !self.in_outer_array => {
+                    self.in_outer_array = true;
                     self.lines.push(b' ');
                 }
                 b'{' | b'[' => self.begin_object(byte),
@@ -174,8 +174,8 @@ impl<R: BufRead> JsonLines<R> {
             self.indent = None;
             return;
         }
-        let is_next = |indent: usize| byte == b'{' && indent <= self.object_indent;
-        if self.indent.is_some_and(is_next) && self.is_multiline == Some(true) {
+        let starts_next_object = |indent: usize| byte == b'{' && indent <= self.object_indent;
+        if self.indent.is_some_and(starts_next_object) && self.is_multiline == Some(true) {
             self.end_object();
             self.begin_object(byte);
             self.indent = None;
@@ -202,7 +202,7 @@ impl<R: BufRead> JsonLines<R> {
     /// Refills the output buffer, which stays empty at the end of the input.
     fn refill(&mut self) -> io::Result<()> {
         self.lines.clear();
-        self.taken = 0;
+        self.consumed = 0;
         while self.lines.is_empty() {
             let bytes = self.input.fill_buf()?.to_vec();
             if bytes.is_empty() {
@@ -228,15 +228,15 @@ impl<R: BufRead> BufRead for JsonLines<R> {
         if !self.is_changed()? {
             return self.input.fill_buf();
         }
-        if self.taken == self.lines.len() {
+        if self.consumed == self.lines.len() {
             self.refill()?;
         }
-        Ok(&self.lines[self.taken..])
+        Ok(&self.lines[self.consumed..])
     }
 
     fn consume(&mut self, count: usize) {
         match self.is_changed {
-            Some(true) => self.taken += count,
+            Some(true) => self.consumed += count,
             _ => self.input.consume(count),
         }
     }
@@ -303,9 +303,8 @@ mod tests {
         assert_eq!(numbers("[{\"a\":1},{\"b\":2}]"), [1, 2]);
     }
 
-    /// A malformed object leaves the other objects intact.
     #[test]
-    fn damage_stays_in_its_object() {
+    fn a_malformed_object_leaves_the_others_intact() {
         let compact = "[\n{\"a\":[1]},\n{\"b\":[2]},\n{\"c\":[3]}\n]";
         let spread = "[\n  {\n    \"a\": [{}]\n  },\n  {\n    \"b\": \"2\"\n  },\n  {\n    \"c\": [\n      {\n      }\n    ]\n  }\n]";
         for (text, damaged) in [

@@ -44,8 +44,8 @@ pub fn left_behind(calls: &Calls, object: Object) -> Result<Vec<Left>, Fault> {
 fn leftovers_of_queue(part: String, group: &Group<'_>) -> Option<Left> {
     let completed =
         (group.iter()).filter(|(_, call)| call.f == "drain" && call.fate == CallOutcome::Ok);
-    let (drain, last) = completed.max_by_key(|(_, call)| call.call)?;
-    let mut taken: Lookup<String, usize> = Lookup::new();
+    let (drain, last_drain) = completed.max_by_key(|(_, call)| call.call)?;
+    let mut dequeue_counts: Lookup<String, usize> = Lookup::new();
     let mut unknown = 0;
     for (_, call) in group.iter().filter(|(_, call)| call.f != "enqueue") {
         let values = match (call.fate, call.result.as_array()) {
@@ -58,13 +58,13 @@ fn leftovers_of_queue(part: String, group: &Group<'_>) -> Option<Left> {
             (CallOutcome::Ok, _) => std::slice::from_ref(call.result),
         };
         for value in values {
-            *taken.entry(value.to_string()).or_default() += 1;
+            *dequeue_counts.entry(value.to_string()).or_default() += 1;
         }
     }
     let acknowledged = (group.iter()).filter(|(_, call)| {
-        call.f == "enqueue" && call.fate == CallOutcome::Ok && call.ret < last.call
+        call.f == "enqueue" && call.fate == CallOutcome::Ok && call.ret < last_drain.call
     });
-    let is_leftover = |value: &&Value| match taken.get_mut(&value.to_string()) {
+    let is_leftover = |value: &&Value| match dequeue_counts.get_mut(&value.to_string()) {
         Some(count) if *count > 0 => {
             *count -= 1;
             false

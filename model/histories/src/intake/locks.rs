@@ -11,8 +11,8 @@ use crate::linear::models::{ReentrantAction, ReentrantMutex, Semaphore, Semaphor
 use serde_json::Value;
 use zabsim_collections::Lookup;
 
-/// A lock that can be acquired again before it is released. It has the operations and keys of
-/// [`Object::Mutex`].
+/// The model of a lock that can be acquired again before it is released. Its histories have the
+/// same format as those of [`Object::Mutex`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum CountingLock {
@@ -46,15 +46,15 @@ impl CountingLock {
 
     /// The name for use in a sentence, after "a".
     pub fn title(self) -> String {
-        let with = |permits: u32| match permits {
+        let semaphore_title = |permits: u32| match permits {
             1 => "semaphore with 1 permit".to_owned(),
             _ => format!("semaphore with {permits} permits"),
         };
         match self {
             CountingLock::Reentrant => "reentrant mutex".to_owned(),
-            CountingLock::Semaphore(permits) => with(permits),
+            CountingLock::Semaphore(permits) => semaphore_title(permits),
             CountingLock::OwnerlessSemaphore(permits) => {
-                format!("{} that any process may release", with(permits))
+                format!("{} that any process may release", semaphore_title(permits))
             }
         }
     }
@@ -69,7 +69,8 @@ impl CountingLock {
         }
     }
 
-    /// The process that a call's acquisitions are counted for. `None` if locks have no owner.
+    /// The process whose acquisitions `call` adds to or releases. `None` for an ownerless
+    /// semaphore, which keeps one count for all processes.
     pub fn owner(self, call: &CallInput<'_>) -> Option<i64> {
         (!matches!(self, CountingLock::OwnerlessSemaphore(_))).then_some(call.process)
     }
@@ -129,32 +130,32 @@ pub(super) enum LockParts {
 /// semaphore, also fails if a call's number of permits is not a positive integer.
 pub fn bind_lock(calls: &Calls, model: CountingLock) -> Result<BoundLock, Fault> {
     if let Some(call) = (calls.calls.iter()).find(|call| !Object::Mutex.supports(&call.f)) {
-        let what = format!(
+        let message = format!(
             "unknown operation `{}` for the {} model; expected acquire or release",
             call.f,
             model.name()
         );
-        return Err(Fault::new(call.line, what));
+        return Err(Fault::new(call.line, message));
     }
     let groups = keys::by_key(calls, Object::Mutex)?;
-    let is_fenced = is_fenced(groups.values());
+    let has_tokens = is_fenced(groups.values());
     let groups = groups.into_iter();
     let parts = match model.permits() {
         None => {
-            let action = |call: &CallInput<'_>, client| match call.f.as_str() {
-                "acquire" => ReentrantAction::Acquire(client, call.token().filter(|_| is_fenced)),
-                _ => ReentrantAction::Release(client),
+            let to_action = |call: &CallInput<'_>, owner| match call.f.as_str() {
+                "acquire" => ReentrantAction::Acquire(owner, call.token().filter(|_| has_tokens)),
+                _ => ReentrantAction::Release(owner),
             };
-            let parts = groups.map(|group| bind_key(group, model, |_| ReentrantMutex, action));
+            let parts = groups.map(|group| bind_key(group, model, |_| ReentrantMutex, to_action));
             LockParts::Reentrant(parts.collect::<Result<_, _>>()?)
         }
         Some(permits) => {
-            let action = |call: &CallInput<'_>, client| match call.f.as_str() {
-                "acquire" => SemaphoreAction::Acquire(client, model.count(call)),
-                _ => SemaphoreAction::Release(client, model.count(call)),
+            let to_action = |call: &CallInput<'_>, owner| match call.f.as_str() {
+                "acquire" => SemaphoreAction::Acquire(owner, model.count(call)),
+                _ => SemaphoreAction::Release(owner, model.count(call)),
             };
-            let spec = |clients| Semaphore::new(permits, clients);
-            let parts = groups.map(|group| bind_key(group, model, spec, action));
+            let new_spec = |owners| Semaphore::new(permits, owners);
+            let parts = groups.map(|group| bind_key(group, model, new_spec, to_action));
             LockParts::Semaphore(parts.collect::<Result<_, _>>()?)
         }
     };
@@ -169,24 +170,24 @@ pub(super) fn is_fenced<'g, 'a: 'g>(groups: impl Iterator<Item = &'g Group<'a>>)
     acquired.peek().is_some() && acquired.all(|(_, call)| call.token().is_some())
 }
 
-/// Translates the calls of one key. `spec` builds the model from the number of clients. `action`
-/// translates one call, given the index of its client.
+/// Translates the calls of one key. `new_spec` builds the specification from the number of owners.
+/// `to_action` translates one call, given the index of its owner.
 fn bind_key<S: Spec>(
     (key, group): (String, Group<'_>),
     model: CountingLock,
-    spec: impl Fn(usize) -> S,
-    action: impl Fn(&CallInput<'_>, u32) -> S::Action,
+    new_spec: impl Fn(usize) -> S,
+    to_action: impl Fn(&CallInput<'_>, u32) -> S::Action,
 ) -> Result<Part<S>, Fault> {
-    let mut clients: Lookup<Option<i64>, u32> = Lookup::new();
+    let mut owners: Lookup<Option<i64>, u32> = Lookup::new();
     let actions = translate_each(&group, |call| {
         if model.permits().is_some() {
             check_permits_argument(&call)?;
         }
-        let next = clients.len() as u32;
-        let client = *clients.entry(model.owner(&call)).or_insert(next);
-        Ok(update_action(&call, action(&call, client)))
+        let next_index = owners.len() as u32;
+        let owner = *owners.entry(model.owner(&call)).or_insert(next_index);
+        Ok(update_action(&call, to_action(&call, owner)))
     })?;
-    Ok(part(key, spec(clients.len()), actions))
+    Ok(part(key, new_spec(owners.len()), actions))
 }
 
 #[cfg(test)]

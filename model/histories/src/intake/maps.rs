@@ -41,8 +41,8 @@ impl Fields {
         names.iter().any(|name| self.0.contains_key(*name))
     }
 
-    /// The fields among `ret` and `return` that hold a result in this entry. `return` may hold the
-    /// end time instead.
+    /// Which of `ret` and `return` hold a result in this entry. An entry with a start time may use
+    /// `return` for its end time instead.
     fn return_fields(&self) -> &'static [&'static str] {
         let is_other_end = |name: &&str| *name != "return" && self.0.contains_key(*name);
         match self.has(CALL) {
@@ -71,20 +71,20 @@ impl Fields {
 
     /// Takes the argument of an invocation or the result of a completion.
     fn take_value(&mut self, kind: Kind, f: &str) -> Option<Value> {
-        let is_call = kind == Kind::Invoke;
+        let is_invocation = kind == Kind::Invoke;
         // The result of an update, such as `"result": "OK"`, matters only if it reports a
         // rejection.
-        if !is_call && !required_fields::returns_value(f) {
+        if !is_invocation && !required_fields::returns_value(f) {
             let result = self.take(OUTPUT).or_else(|| self.take(RETURNED));
             let rejection = result.filter(|result| status::is_rejection(f, result));
             return rejection.or_else(|| self.take(VALUE));
         }
-        if is_call && self.has(VALUE) {
+        if is_invocation && self.has(VALUE) {
             return self.take(VALUE);
         }
         let (has_input, result_fields) = (self.has(INPUT), [VALUE, OUTPUT, RETURNED]);
         let has_result = result_fields.iter().any(|names| self.has(names));
-        match is_call && has_input || !has_result {
+        match is_invocation && has_input || !has_result {
             true => self.take(INPUT),
             false => result_fields.iter().find_map(|names| self.take(names)),
         }
@@ -303,7 +303,7 @@ fn single_entry_operation(mut fields: Fields, process: Value, line: u64) -> Resu
     // A recognized `type` determines the outcome. Other fields can override the outcome only if the
     // type is `ok`.
     let has_type = (fields.0.get("type").and_then(status::outcome_of_status)).is_some();
-    let named = fields.take_outcome(!has_type && end.is_some(), line)?;
+    let reported_outcome = fields.take_outcome(!has_type && end.is_some(), line)?;
     let input = fields.take(INPUT);
     let mut output = fields.take(OUTPUT).or(returned);
     let mut entry = Entry {
@@ -320,7 +320,7 @@ fn single_entry_operation(mut fields: Fields, process: Value, line: u64) -> Resu
     };
     // Read the outcome from the output now, because the code below replaces a missing output with
     // the argument.
-    let in_output = output.as_ref().and_then(status::outcome_of_result_map);
+    let outcome_in_output = output.as_ref().and_then(status::outcome_of_result_map);
     let mut f = fields.take(OPERATION);
     match input {
         Some(Value::Object(input)) if is_etcd(&input) => {
@@ -350,7 +350,7 @@ fn single_entry_operation(mut fields: Fields, process: Value, line: u64) -> Resu
         return Err(Fault::new(line, "the entry has no operation name `f`"));
     };
     entry.f = operation(&f);
-    entry.kind = match named {
+    entry.kind = match reported_outcome {
         _ if end.is_none() => Kind::Info,
         Some(kind) => kind,
         None => entry
@@ -363,7 +363,7 @@ fn single_entry_operation(mut fields: Fields, process: Value, line: u64) -> Resu
     let is_wrapper =
         |output: &Value| !required_fields::returns_value(&entry.f) || output.get("value").is_some();
     if entry.kind == Kind::Ok && entry.f != ETCD && output.as_ref().is_some_and(is_wrapper) {
-        entry.kind = in_output.unwrap_or(Kind::Ok);
+        entry.kind = outcome_in_output.unwrap_or(Kind::Ok);
     }
     let result = match output {
         Some(Value::Object(mut output)) if entry.f != ETCD && output.contains_key("value") => {

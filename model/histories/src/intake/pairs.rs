@@ -16,7 +16,7 @@ use serde_json::Value;
 pub struct Pairs {
     /// For each call so far, whether its result was a pair like its argument. `None` once the
     /// splitter has stopped splitting.
-    results: Option<Vec<bool>>,
+    result_was_pair: Option<Vec<bool>>,
 }
 
 impl Pairs {
@@ -24,7 +24,7 @@ impl Pairs {
     pub fn new(object: Option<Object>) -> Pairs {
         let may_be_registers = matches!(object, None | Some(Object::Register | Object::Cas));
         Pairs {
-            results: may_be_registers.then(Vec::new),
+            result_was_pair: may_be_registers.then(Vec::new),
         }
     }
 
@@ -71,7 +71,7 @@ impl Pairs {
         // Keep the split only if the history has both reads and other operations. Without reads,
         // the pairs may be ordinary values. With only reads, the model may not be a register.
         let has = |reads: bool| calls.calls.iter().any(|call| (call.f == "read") == reads);
-        match self.results.is_some() && has(true) && has(false) {
+        match self.result_was_pair.is_some() && has(true) && has(false) {
             true => calls.is_unpaired = true,
             false => self.restore_pairs(calls),
         }
@@ -82,7 +82,10 @@ impl Pairs {
     /// unchanged if the splitter has stopped splitting, or if the entry is not a register operation
     /// on such a pair.
     fn split_pair(&mut self, calls: &Calls, process: i64, entry: &mut Entry) -> Option<()> {
-        let results = self.results.as_mut().filter(|_| entry.whole.is_none())?;
+        let result_was_pair = self
+            .result_was_pair
+            .as_mut()
+            .filter(|_| entry.whole.is_none())?;
         if entry.kind != Kind::Invoke && entry.value.is_null() {
             return Some(());
         }
@@ -99,10 +102,10 @@ impl Pairs {
                 return None;
             }
             entry.key = Some(key.take());
-            results.push(false);
+            result_was_pair.push(false);
         } else {
             let has_key = |open: &usize| calls.calls[*open].key.as_ref() == Some(key);
-            results[calls.in_flight_call(process).filter(has_key)?] = true;
+            result_was_pair[calls.in_flight_call(process).filter(has_key)?] = true;
         }
         entry.value = value.take();
         Some(())
@@ -110,8 +113,8 @@ impl Pairs {
 
     /// Rebuilds every pair that was split, and stops splitting.
     fn restore_pairs(&mut self, calls: &mut Calls) {
-        let results = self.results.take().unwrap_or_default();
-        for (call, was_pair) in calls.calls.iter_mut().zip(results) {
+        let result_was_pair = self.result_was_pair.take().unwrap_or_default();
+        for (call, was_pair) in calls.calls.iter_mut().zip(result_was_pair) {
             let key = call
                 .key
                 .take()
@@ -172,7 +175,7 @@ mod tests {
         #[test]
         fn streaming_matches_batch_processing(operations in prop::collection::vec(operation(), 1..5)) {
             let text = operations.concat();
-            prop_assert_eq!(read(&text, Pairs::new(None)), read(&text, Pairs { results: None }));
+            prop_assert_eq!(read(&text, Pairs::new(None)), read(&text, Pairs { result_was_pair: None }));
         }
     }
 }

@@ -13,7 +13,7 @@ use zabsim_collections::CompactSort;
 
 /// Translates FIFO queues into one part for each key.
 pub(super) fn queues(groups: BTreeMap<String, Group<'_>>) -> Result<Bound, Fault> {
-    let drains = (groups.values().flatten()).any(|(_, call)| call.f == "drain");
+    let has_drains = (groups.values().flatten()).any(|(_, call)| call.f == "drain");
     let (mut plain, mut drained) = (Vec::new(), Vec::new());
     for (key, group) in groups {
         let mut elements = Interner::empty();
@@ -33,7 +33,7 @@ pub(super) fn queues(groups: BTreeMap<String, Group<'_>>) -> Result<Bound, Fault
                 },
             })
         })?;
-        match drains {
+        match has_drains {
             false => plain.push(part(key, Queue::new(enqueued), actions)),
             true => {
                 let element = |value: &Value| elements.of(value);
@@ -43,7 +43,7 @@ pub(super) fn queues(groups: BTreeMap<String, Group<'_>>) -> Result<Bound, Fault
             }
         }
     }
-    Ok(match drains {
+    Ok(match has_drains {
         false => Bound::Queue(plain),
         true => Bound::Drained(drained),
     })
@@ -62,31 +62,41 @@ pub(super) fn bags(groups: BTreeMap<String, Group<'_>>) -> Result<Bound, Fault> 
 /// A call's index in the whole history, the call, and the actions that the call expands to.
 type ExpandedCall<'a> = (u32, CallInput<'a>, Vec<ModelAction<BagAction>>);
 
+/// How often an element entered and left an unordered queue.
+#[derive(Clone, Default)]
+struct ElementCounts {
+    /// The enqueues that may have taken effect.
+    enqueues: usize,
+    /// The successful dequeues.
+    dequeues: usize,
+}
+
+/// The entry of `element` in `counts`. Extends `counts` if the element is new.
+fn counts_of(counts: &mut Vec<ElementCounts>, element: u32) -> &mut ElementCounts {
+    let index = element as usize;
+    counts.resize(counts.len().max(index + 1), ElementCounts::default());
+    &mut counts[index]
+}
+
 /// Translates the unordered queue of one key, and appends its parts to `parts`.
 fn translate_bag(key: String, group: &Group<'_>, parts: &mut Vec<Part<Bag>>) -> Result<(), Fault> {
     let mut elements = Interner::empty();
-    // For each element, the number of its enqueues (index 0) and of its successful dequeues (index
-    // 1).
-    let mut counts: Vec<[usize; 2]> = Vec::new();
-    let mut count = |element: u32, which: usize| {
-        let at = element as usize;
-        counts.resize(counts.len().max(at + 1), [0, 0]);
-        counts[at][which] += 1;
-    };
+    // Indexed by element.
+    let mut counts: Vec<ElementCounts> = Vec::new();
     let mut saw_empty = false;
     // Dequeues and drains with unknown outcome.
     let mut unknown: Vec<(u32, CallInput<'_>)> = Vec::new();
     let mut all: Vec<ExpandedCall<'_>> = Vec::new();
-    for (place, call) in group {
+    for (call_index, call) in group {
         let actions_of_call = match (call.f.as_str(), call.fate) {
             (_, CallOutcome::Refused) => continue,
             ("enqueue", _) => {
                 let element = elements.of(call.argument);
-                count(element, 0);
+                counts_of(&mut counts, element).enqueues += 1;
                 vec![(BagAction::Put(element), call.fate == CallOutcome::Ok)]
             }
             (_, CallOutcome::Unknown) => {
-                unknown.push((*place, *call));
+                unknown.push((*call_index, *call));
                 continue;
             }
             ("dequeue", _) if call.result.is_null() => {
@@ -95,7 +105,7 @@ fn translate_bag(key: String, group: &Group<'_>, parts: &mut Vec<Part<Bag>>) -> 
             }
             ("dequeue", _) => {
                 let element = elements.of(call.result);
-                count(element, 1);
+                counts_of(&mut counts, element).dequeues += 1;
                 vec![(BagAction::Take(element), true)]
             }
             _ => {
@@ -108,13 +118,13 @@ fn translate_bag(key: String, group: &Group<'_>, parts: &mut Vec<Part<Bag>>) -> 
                 };
                 let taken = list.iter().map(|value| {
                     let element = elements.of(value);
-                    count(element, 1);
+                    counts_of(&mut counts, element).dequeues += 1;
                     (BagAction::Take(element), true)
                 });
                 taken.collect()
             }
         };
-        all.push((*place, *call, actions_of_call));
+        all.push((*call_index, *call, actions_of_call));
     }
     if saw_empty && unknown.is_empty() {
         parts.push(expanded_part(key, Bag::new(counts.len()), all)?);
@@ -123,60 +133,63 @@ fn translate_bag(key: String, group: &Group<'_>, parts: &mut Vec<Part<Bag>>) -> 
     if saw_empty {
         // A dequeue with unknown outcome may have removed any element that no successful call
         // returned. Those elements are interchangeable, so give them all the same number.
-        let left: Vec<u32> = (0u32..)
+        let leftovers: Vec<u32> = (0u32..)
             .zip(&counts)
-            .filter(|(_, [put, taken])| put > taken)
+            .filter(|(_, count)| count.enqueues > count.dequeues)
             .map(|(element, _)| element)
             .collect();
-        let is_never_dequeued = |element: &u32| counts[*element as usize][1] == 0;
+        let is_never_dequeued = |element: &u32| counts[*element as usize].dequeues == 0;
         if let Some((_, call)) = unknown.first()
-            && !left.iter().all(is_never_dequeued)
+            && !leftovers.iter().all(is_never_dequeued)
         {
             let what = "has an unknown outcome, which is unsupported if an unordered queue has duplicate elements and was observed empty";
             return invalid_call(call, what, call.argument);
         }
-        let merged = left.first().copied();
+        let shared_number = leftovers.first().copied();
         for (_, _, actions_of_call) in &mut all {
             for (action, _) in actions_of_call {
                 if let BagAction::Put(element) = action
-                    && left.contains(element)
+                    && leftovers.contains(element)
                 {
-                    *element = merged.unwrap_or(*element);
+                    *element = shared_number.unwrap_or(*element);
                 }
             }
         }
-        for (place, call) in unknown {
+        for (call_index, call) in unknown {
             let takes_max = if call.f == "drain" {
-                left.len()
+                leftovers.len()
             } else {
-                left.len().min(1)
+                leftovers.len().min(1)
             };
-            let take = merged.map(|element| (BagAction::Take(element), false));
+            let take = shared_number.map(|element| (BagAction::Take(element), false));
             all.push((
-                place,
+                call_index,
                 call,
                 take.into_iter().cycle().take(takes_max).collect(),
             ));
         }
-        all.compact_sort_by_key(|(place, ..)| *place);
+        all.compact_sort_by_key(|(call_index, ..)| *call_index);
         parts.push(expanded_part(key, Bag::new(counts.len()), all)?);
         return Ok(());
     }
     // No dequeue found the queue empty, so each element is an independent part. Skip the elements
     // that no successful call dequeued, because they cannot cause a violation.
     let mut by_element: BTreeMap<u32, Vec<ExpandedCall<'_>>> = BTreeMap::new();
-    for (place, call, actions_of_call) in all {
+    for (call_index, call, actions_of_call) in all {
         for (action, known) in actions_of_call {
             let (element, action) = match action {
                 BagAction::Put(element) => (element, BagAction::Put(0)),
                 BagAction::Take(element) => (element, BagAction::Take(0)),
                 BagAction::Empty => continue,
             };
-            if counts[element as usize][1] > 0 {
+            if counts[element as usize].dequeues > 0 {
                 let element_calls = by_element.entry(element).or_default();
-                match element_calls.last_mut().filter(|(last, ..)| *last == place) {
+                match element_calls
+                    .last_mut()
+                    .filter(|(last, ..)| *last == call_index)
+                {
                     Some((_, _, actions_of_call)) => actions_of_call.push((action, known)),
-                    None => element_calls.push((place, call, vec![(action, known)])),
+                    None => element_calls.push((call_index, call, vec![(action, known)])),
                 }
             }
         }

@@ -66,9 +66,13 @@ enum Requirement {
     /// No entry has required the field yet.
     #[default]
     Unseen,
-    /// The field was missing from every entry that required it. Holds the first entry's line and
-    /// field names.
-    Lacking(u64, Vec<String>),
+    /// The field was missing from every entry that required it.
+    Missing {
+        /// The line of the first such entry.
+        line: u64,
+        /// The names of the fields that the first such entry had.
+        names: Vec<String>,
+    },
     /// At least one entry had the field.
     Met,
 }
@@ -76,26 +80,31 @@ enum Requirement {
 impl Requirement {
     /// Records an entry that requires the field. `is_present` is whether the entry has the field.
     #[inline]
-    fn record(&mut self, is_present: bool, entry: &Entry, has: &PresentFields) {
+    fn record(&mut self, is_present: bool, entry: &Entry, present: &PresentFields) {
         match self {
             Requirement::Met => {}
             _ if is_present => *self = Requirement::Met,
-            Requirement::Unseen => *self = Requirement::Lacking(entry.line, has.names.clone()),
-            Requirement::Lacking(..) => {}
+            Requirement::Unseen => {
+                *self = Requirement::Missing {
+                    line: entry.line,
+                    names: present.names.clone(),
+                }
+            }
+            Requirement::Missing { .. } => {}
         }
     }
 
-    /// Fails with the message `what` if the field is missing. `known` lists its accepted names.
-    fn check(&self, what: &str, known: &[&[&str]]) -> Result<(), Fault> {
-        let Requirement::Lacking(line, names) = self else {
+    /// Fails with `message` if the field is missing. `known` lists its accepted names.
+    fn check(&self, message: &str, known: &[&[&str]]) -> Result<(), Fault> {
+        let Requirement::Missing { line, names } = self else {
             return Ok(());
         };
-        let what = format!(
-            "{what}; the fields are {}\nhint: rename the field or column to one of {}",
+        let message = format!(
+            "{message}; the fields are {}\nhint: rename the field or column to one of {}",
             names.join(", "),
             known.concat().join(", ")
         );
-        Err(Fault::new(*line, what))
+        Err(Fault::new(*line, message))
     }
 }
 
@@ -113,24 +122,28 @@ pub(super) struct RequiredFields {
 impl RequiredFields {
     /// Records the fields of the next entry.
     #[inline]
-    pub fn push(&mut self, entry: &Entry, has: &PresentFields) {
+    pub fn push(&mut self, entry: &Entry, present: &PresentFields) {
         if entry.client().is_none() {
             return;
         }
         let is_single_entry = entry.whole.is_some();
         if is_single_entry {
-            self.end.record(has.end, entry, has);
+            self.end.record(present.end, entry, present);
         }
         let is_entry_operation = |f: &&str| *f == entry.f;
         if (is_single_entry || entry.kind == Kind::Invoke)
             && let Some(at) = OPERATIONS_WITH_ARGUMENT.iter().position(is_entry_operation)
         {
-            self.arguments[at].record(has.argument, entry, has);
+            self.arguments[at].record(present.argument, entry, present);
         }
         if entry.kind == Kind::Ok
             && let Some(at) = OPERATIONS_WITH_RESULT.iter().position(is_entry_operation)
         {
-            self.results[at].record(has.result || !has.has_unknown_field(), entry, has);
+            self.results[at].record(
+                present.result || !present.has_unknown_field(),
+                entry,
+                present,
+            );
         }
     }
 
@@ -141,8 +154,8 @@ impl RequiredFields {
             requirement.check(&format!("no `{f}` has a value"), &[VALUE, INPUT])?;
         }
         for (f, requirement) in OPERATIONS_WITH_RESULT.iter().zip(&self.results) {
-            let what = format!("no `{f}` has a result");
-            requirement.check(&what, &[VALUE, OUTPUT, RETURNED])?;
+            let message = format!("no `{f}` has a result");
+            requirement.check(&message, &[VALUE, OUTPUT, RETURNED])?;
         }
         Ok(())
     }

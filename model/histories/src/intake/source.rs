@@ -82,18 +82,18 @@ impl<'a> Source<'a> {
     /// Skips bytes that satisfy the predicate. Fails after [`ENTRY_BYTES_MAX`] bytes, so that a
     /// huge blank file is rejected quickly.
     pub fn skip_while(&mut self, predicate: impl Fn(u8) -> bool) -> Result<(), Fault> {
-        let began = self.read;
+        let start_offset = self.read;
         loop {
             let line = self.line;
             let bytes = self.input.fill_buf();
             let bytes = bytes.map_err(|error| read_error(line, &error))?;
-            let all = bytes.len();
-            let count = (bytes.iter().position(|byte| !predicate(*byte))).unwrap_or(all);
+            let buffered_count = bytes.len();
+            let count = (bytes.iter().position(|byte| !predicate(*byte))).unwrap_or(buffered_count);
             let lines = bytes[..count].iter().filter(|byte| **byte == b'\n').count();
             self.input.consume(count);
             self.read += count as u64;
             self.line += lines as u64;
-            if self.read - began > ENTRY_BYTES_MAX as u64 {
+            if self.read - start_offset > ENTRY_BYTES_MAX as u64 {
                 return Err(Fault::new(
                     self.line,
                     format!(
@@ -102,7 +102,7 @@ impl<'a> Source<'a> {
                     ),
                 ));
             }
-            if count < all || all == 0 {
+            if count < buffered_count || buffered_count == 0 {
                 return Ok(());
             }
         }
@@ -139,8 +139,9 @@ impl<'a> Source<'a> {
         // Skip digits as well as brackets, because an entry in vector form starts with its process
         // number.
         let lookahead = String::from_utf8_lossy(self.lookahead()?);
-        let is_before = |letter: char| letter.is_whitespace() || "{[-0123456789,".contains(letter);
-        let rest = lookahead.trim_start_matches(is_before);
+        let precedes_first_key =
+            |letter: char| letter.is_whitespace() || "{[-0123456789,".contains(letter);
+        let rest = lookahead.trim_start_matches(precedes_first_key);
         Ok(rest.starts_with(|letter| letter == '"' || is_quote(letter)))
     }
 

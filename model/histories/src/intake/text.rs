@@ -14,9 +14,9 @@ pub struct Utf8<R: Read> {
     input: Decompressed<R>,
     /// The detected encoding. `None` before the first read.
     encoding: Option<Encoding>,
-    /// Converted output, of which `taken` bytes have been consumed.
+    /// Converted output, of which the caller has read `consumed` bytes.
     decoded: Vec<u8>,
-    taken: usize,
+    consumed: usize,
     /// Whether the input started with a byte order mark.
     has_bom: bool,
     /// The decoder for UTF-16 input, which holds a character that is split across reads.
@@ -49,9 +49,9 @@ pub fn decode(bytes: &[u8], bytes_max: u64) -> Result<String, Fault> {
         return Err(Fault::new(0, what));
     }
     let text = String::from_utf8(decoded).map_err(|error| {
-        let good = &error.as_bytes()[..error.utf8_error().valid_up_to()];
-        let ends = good.iter().filter(|byte| **byte == b'\n').count();
-        Fault::new(ends as u64 + 1, NO_TEXT)
+        let valid_prefix = &error.as_bytes()[..error.utf8_error().valid_up_to()];
+        let line_breaks = valid_prefix.iter().filter(|byte| **byte == b'\n').count();
+        Fault::new(line_breaks as u64 + 1, NO_TEXT)
     })?;
     Ok(match text.contains("\r\n") {
         true => text.replace("\r\n", "\n"),
@@ -111,7 +111,7 @@ impl<R: Read> Utf8<R> {
             input: Decompressed::new(input),
             encoding: None,
             decoded: Vec::new(),
-            taken: 0,
+            consumed: 0,
             has_bom: false,
             utf16: None,
         }
@@ -129,9 +129,9 @@ impl<R: Read> Utf8<R> {
             return Ok(encoding);
         }
         self.input.check()?;
-        let (mut encoding, mark) = encoding_of(self.input.fill_buf()?);
-        self.input.consume(mark);
-        self.has_bom = mark > 0;
+        let (mut encoding, bom_length) = encoding_of(self.input.fill_buf()?);
+        self.input.consume(bom_length);
+        self.has_bom = bom_length > 0;
         if encoding == Encoding::Utf8 {
             let start = self.input.fill_buf()?;
             // A single CR at the end of the buffer may be the first half of a CRLF.
@@ -150,7 +150,7 @@ impl<R: Read> Utf8<R> {
     fn decode_utf16(&mut self, is_big_endian: bool) -> io::Result<()> {
         let encoding = if is_big_endian { UTF_16BE } else { UTF_16LE };
         self.decoded.clear();
-        self.taken = 0;
+        self.consumed = 0;
         while self.decoded.is_empty() {
             let bytes = self.input.fill_buf()?;
             let is_last = bytes.is_empty();
@@ -197,28 +197,28 @@ impl<R: Read> BufRead for Utf8<R> {
         match self.encoding()? {
             Encoding::Utf8 => self.input.fill_buf(),
             Encoding::Utf8WithCr => {
-                if self.taken == self.decoded.len() {
+                if self.consumed == self.decoded.len() {
                     let bytes = self.input.fill_buf()?;
-                    let ends = |byte: &u8| if *byte == b'\r' { b'\n' } else { *byte };
-                    self.decoded = bytes.iter().map(ends).collect();
-                    self.taken = 0;
+                    let cr_to_lf = |byte: &u8| if *byte == b'\r' { b'\n' } else { *byte };
+                    self.decoded = bytes.iter().map(cr_to_lf).collect();
+                    self.consumed = 0;
                     let count = self.decoded.len();
                     self.input.consume(count);
                 }
-                Ok(&self.decoded[self.taken..])
+                Ok(&self.decoded[self.consumed..])
             }
             Encoding::Utf16 { is_big_endian } => {
-                if self.taken == self.decoded.len() {
+                if self.consumed == self.decoded.len() {
                     self.decode_utf16(is_big_endian)?;
                 }
-                Ok(&self.decoded[self.taken..])
+                Ok(&self.decoded[self.consumed..])
             }
         }
     }
 
     fn consume(&mut self, count: usize) {
         match self.encoding {
-            Some(Encoding::Utf16 { .. } | Encoding::Utf8WithCr) => self.taken += count,
+            Some(Encoding::Utf16 { .. } | Encoding::Utf8WithCr) => self.consumed += count,
             _ => self.input.consume(count),
         }
     }
@@ -240,7 +240,7 @@ mod tests {
         let units = || text.encode_utf16();
         let little: Vec<u8> = units().flat_map(u16::to_le_bytes).collect();
         let big: Vec<u8> = units().flat_map(u16::to_be_bytes).collect();
-        for (mark, bytes) in [
+        for (bom, bytes) in [
             (&b""[..], text.as_bytes()),
             (b"\xef\xbb\xbf", text.as_bytes()),
             (b"\xff\xfe", &little),
@@ -248,8 +248,8 @@ mod tests {
             (b"", &little),
             (b"", &big),
         ] {
-            let saved = [mark, bytes].concat();
-            assert_eq!(read(&saved).expect("the text decodes"), text, "{mark:?}");
+            let saved = [bom, bytes].concat();
+            assert_eq!(read(&saved).expect("the text decodes"), text, "{bom:?}");
         }
         let returns = text.replace("\r\n", "\r");
         let ends = text.replace("\r\n", "\n");

@@ -54,9 +54,9 @@ pub(super) fn registers(
     groups: BTreeMap<String, Group<'_>>,
     initial: Option<&Value>,
 ) -> Result<Bound, Fault> {
-    let nothing = Map::new();
+    let empty_map = Map::new();
     let initial = match initial {
-        None => &nothing,
+        None => &empty_map,
         Some(Value::Object(initial)) => initial,
         Some(other) => {
             let what = format!(
@@ -70,7 +70,7 @@ pub(super) fn registers(
     for (key, group) in groups {
         // Infer the initial values from all calls of the key, because the components below omit
         // failed transactions.
-        let first = first_values(&group, initial)?;
+        let initial_values = first_values(&group, initial)?;
         for (name, component) in connected_components(&group)? {
             let name = match (key.is_empty(), component.len() == group.len()) {
                 (true, true) => String::new(),
@@ -78,7 +78,7 @@ pub(super) fn registers(
                 (false, true) => key.clone(),
                 (false, false) => format!("{key}, {name}"),
             };
-            parts.push(translate_component(name, &component, &first)?);
+            parts.push(translate_component(name, &component, &initial_values)?);
         }
     }
     Ok(Bound::Transactions(parts))
@@ -98,7 +98,7 @@ fn connected_components<'a>(group: &Group<'a>) -> Result<Vec<(String, Group<'a>)
     }
     let mut first_registers = Vec::with_capacity(group.len());
     for (_, call) in group {
-        let mut first = None;
+        let mut first_register = None;
         for step in done(call)? {
             let at = names.of(step.register) as usize;
             if at == parents.len() {
@@ -106,18 +106,18 @@ fn connected_components<'a>(group: &Group<'a>) -> Result<Vec<(String, Group<'a>)
             }
             let (one, other) = (
                 find_root(&parents, at),
-                find_root(&parents, *first.get_or_insert(at)),
+                find_root(&parents, *first_register.get_or_insert(at)),
             );
             parents[one.max(other)] = one.min(other);
         }
-        first_registers.push(first);
+        first_registers.push(first_register);
     }
     let mut parts: BTreeMap<usize, Group<'a>> = BTreeMap::new();
-    for (first, call) in first_registers.into_iter().zip(group) {
+    for (first_register, call) in first_registers.into_iter().zip(group) {
         // An empty transaction belongs to no part.
-        if let Some(first) = first {
+        if let Some(register) = first_register {
             parts
-                .entry(find_root(&parents, first))
+                .entry(find_root(&parents, register))
                 .or_default()
                 .push(*call);
         }
@@ -129,12 +129,12 @@ fn connected_components<'a>(group: &Group<'a>) -> Result<Vec<(String, Group<'a>)
         .collect())
 }
 
-/// Translates one group of transactions from `connected_components`. `first` holds the registers'
-/// initial values.
+/// Translates one group of transactions from `connected_components`. `initial_values` holds the
+/// registers' initial values.
 fn translate_component(
     name: String,
     group: &Group<'_>,
-    first: &BTreeMap<String, Value>,
+    initial_values: &BTreeMap<String, Value>,
 ) -> Result<Part<Registers>, Fault> {
     let mut registers = Interner::empty();
     let mut values = Interner::empty();
@@ -161,7 +161,7 @@ fn translate_component(
         let known = registers.count();
         let register = registers.of(step.register);
         if register as usize == known
-            && let Some(value) = first.get(&step.register.to_string())
+            && let Some(value) = initial_values.get(&step.register.to_string())
         {
             initial_contents.push((register, number(value)));
         }
@@ -175,7 +175,8 @@ fn translate_component(
                 // value.
                 Kind::Read if call.fate != CallOutcome::Ok => {}
                 Kind::Read
-                    if step.value.is_null() && first.contains_key(&step.register.to_string()) => {}
+                    if step.value.is_null()
+                        && initial_values.contains_key(&step.register.to_string()) => {}
                 Kind::Read => accesses.push(Access::Read(register, number(step.value))),
                 Kind::Write => accesses.push(Access::Write(register, number(step.value))),
                 Kind::Append => {
@@ -202,17 +203,17 @@ pub fn doubtful_initial_values(calls: &Calls) -> Vec<(String, Value)> {
         return Vec::new();
     };
     let doubtful_in_group = |group: &Group<'_>| {
-        let mut first = first_values(group, &Map::new()).unwrap_or_default();
+        let mut initial_values = first_values(group, &Map::new()).unwrap_or_default();
         let steps = group
             .iter()
             .flat_map(|(_, call)| done(call).unwrap_or_default());
         let written: LookupSet<String> = steps
             .filter(|step| step.kind == Kind::Write)
-            .filter(|step| first.get(&step.register.to_string()) == Some(step.value))
+            .filter(|step| initial_values.get(&step.register.to_string()) == Some(step.value))
             .map(|step| step.register.to_string())
             .collect();
-        first.retain(|register, _| written.contains(register));
-        first
+        initial_values.retain(|register, _| written.contains(register));
+        initial_values
     };
     groups.values().flat_map(doubtful_in_group).collect()
 }
@@ -239,7 +240,7 @@ pub fn first_values(
     // For each register and value, the position at which the first write of that value was invoked.
     let mut written: Lookup<(String, String), u32> = Lookup::new();
     let mut reads = Vec::new();
-    let mut first = BTreeMap::new();
+    let mut initial_values = BTreeMap::new();
     for (_, call) in group {
         // Count the writes of failed transactions too. Reading such a value is an anomaly (an
         // aborted read), so the value must not be taken for the initial one.
@@ -249,7 +250,7 @@ pub fn first_values(
                 .get(&name(step.register))
                 .filter(|value| !value.is_null())
             {
-                first.insert(register, value.clone());
+                initial_values.insert(register, value.clone());
                 continue;
             }
             match step.kind {
@@ -273,8 +274,10 @@ pub fn first_values(
     for (ret, register, value) in reads {
         let write_invoked = written.get(&(register.clone(), value.to_string()));
         if write_invoked.is_none_or(|write_invoked| *write_invoked > ret) {
-            first.entry(register).or_insert_with(|| value.clone());
+            initial_values
+                .entry(register)
+                .or_insert_with(|| value.clone());
         }
     }
-    Ok(first)
+    Ok(initial_values)
 }

@@ -25,31 +25,31 @@ pub(super) fn is_minus(letter: char) -> bool {
 pub(super) fn to_ascii_punctuation(json: &str) -> Option<String> {
     let (mut normalized, mut is_changed) = (String::with_capacity(json.len()), false);
     // The opening quote of the current string, and whether the next character is escaped.
-    let (mut open, mut is_escaped) = (None, false);
+    let (mut open_quote, mut is_escaped) = (None, false);
     for letter in json.chars() {
-        let is_plain = letter.is_ascii();
-        let ends =
+        let is_ascii = letter.is_ascii();
+        let closes_string =
             |opening_quote: char| letter == '"' || !opening_quote.is_ascii() && is_quote(letter);
-        let kept = match open {
+        let replacement = match open_quote {
             Some(_) if std::mem::take(&mut is_escaped) => letter,
             Some(_) if letter == '\\' => {
                 is_escaped = true;
                 letter
             }
-            Some(opening_quote) if ends(opening_quote) => {
-                open = None;
+            Some(opening_quote) if closes_string(opening_quote) => {
+                open_quote = None;
                 '"'
             }
             None if letter == '"' || is_quote(letter) => {
-                open = Some(letter);
+                open_quote = Some(letter);
                 '"'
             }
-            None if !is_plain && is_blank(letter) => ' ',
+            None if !is_ascii && is_blank(letter) => ' ',
             None if is_minus(letter) => '-',
             _ => letter,
         };
-        is_changed |= kept != letter;
-        normalized.push(kept);
+        is_changed |= replacement != letter;
+        normalized.push(replacement);
     }
     is_changed.then_some(normalized)
 }
@@ -57,9 +57,9 @@ pub(super) fn to_ascii_punctuation(json: &str) -> Option<String> {
 /// A buffered reader whose buffer never ends inside a UTF-8 character.
 pub(super) struct CharAligned<R> {
     input: R,
-    /// The buffer, of which `taken` bytes have been consumed.
+    /// The buffer, of which the caller has read `consumed` bytes.
     bytes: Vec<u8>,
-    taken: usize,
+    consumed: usize,
 }
 
 impl<R: BufRead> CharAligned<R> {
@@ -67,21 +67,21 @@ impl<R: BufRead> CharAligned<R> {
         CharAligned {
             input,
             bytes: Vec::new(),
-            taken: 0,
+            consumed: 0,
         }
     }
 
     /// The buffered bytes, without refilling.
     #[inline]
     pub fn buffered(&self) -> &[u8] {
-        &self.bytes[self.taken..]
+        &self.bytes[self.consumed..]
     }
 
     /// Refills the buffer, extending it to the next character boundary.
     #[cold]
     fn refill(&mut self) -> io::Result<()> {
         self.bytes.clear();
-        self.taken = 0;
+        self.consumed = 0;
         loop {
             let more = self.input.fill_buf()?;
             let count = match self.bytes.is_empty() {
@@ -122,7 +122,7 @@ impl<R: BufRead> Read for CharAligned<R> {
 impl<R: BufRead> BufRead for CharAligned<R> {
     #[inline]
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
-        if self.taken == self.bytes.len() {
+        if self.consumed == self.bytes.len() {
             self.refill()?;
         }
         Ok(self.buffered())
@@ -130,7 +130,7 @@ impl<R: BufRead> BufRead for CharAligned<R> {
 
     #[inline]
     fn consume(&mut self, count: usize) {
-        self.taken += count;
+        self.consumed += count;
     }
 }
 
@@ -171,10 +171,10 @@ mod tests {
             assert_eq!(read, text, "{size}");
         }
         let mut cut = Vec::new();
-        let ends = b"a\xe2\x80";
-        CharAligned::new(&ends[..])
+        let truncated = b"a\xe2\x80";
+        CharAligned::new(&truncated[..])
             .read_to_end(&mut cut)
             .expect("reading from memory succeeds");
-        assert_eq!(cut, ends, "invalid UTF-8 passes through unchanged");
+        assert_eq!(cut, truncated, "invalid UTF-8 passes through unchanged");
     }
 }

@@ -33,8 +33,9 @@ pub struct Generated {
     pub key: u32,
     /// The operation and its interval.
     pub call: Call<RegisterAction>,
-    /// The number of updates, on all keys, up to and including this operation's linearization
-    /// point. `None` if the operation never took effect.
+    /// The operation's sequence number in the linearization, as [`replay`](super::order::replay)
+    /// expects it. Updates are numbered from 1 across all keys. An operation that changes nothing
+    /// shares the number of the preceding update. `None` if the operation never took effect.
     pub turn: Option<u64>,
 }
 
@@ -66,15 +67,16 @@ fn stale_value(history: &[Generated], at: usize) -> Option<u32> {
     if !read.call.known || !matches!(read.call.action, RegisterAction::Read(_)) {
         return None;
     }
-    let changes = history[..at].iter().rev().filter(|other| {
+    let earlier_updates = history[..at].iter().rev().filter(|other| {
         other.key == read.key && other.call.known && written_value(&other.call.action).is_some()
     });
-    let mut later: Option<&Generated> = None;
-    for change in changes {
-        match later {
-            None if change.call.ret < read.call.call => later = Some(change),
-            Some(later) if change.call.ret < later.call.call => {
-                return written_value(&change.call.action);
+    // Find an update that precedes the read, and then an earlier update that it overwrote.
+    let mut overwriter: Option<&Generated> = None;
+    for update in earlier_updates {
+        match overwriter {
+            None if update.call.ret < read.call.call => overwriter = Some(update),
+            Some(overwriter) if update.call.ret < overwriter.call.call => {
+                return written_value(&update.call.action);
             }
             _ => {}
         }
@@ -103,14 +105,22 @@ enum Event {
     Timeout { client: usize },
 }
 
+/// A pending event. Events are ordered by time, and then by the order in which they were scheduled.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ScheduledEvent {
+    time: u64,
+    sequence: u64,
+    event: Event,
+}
+
 /// Simulates concurrent clients on atomic registers, and records their history.
 struct Generator<'a> {
     shape: &'a Shape,
     random: ChaCha8Rng,
-    /// The pending events, ordered by time and then by sequence number.
-    queue: BinaryHeap<Reverse<(u64, u64, Event)>>,
+    /// The pending events, earliest first.
+    queue: BinaryHeap<Reverse<ScheduledEvent>>,
     /// The number of events scheduled so far, which supplies the sequence numbers.
-    queued: u64,
+    events_scheduled: u64,
     /// The position of the next invocation or completion.
     position: Position,
     history: Vec<Generated>,
@@ -119,14 +129,16 @@ struct Generator<'a> {
     /// The last value that each client read from each key. Its next compare-and-set expects that
     /// value.
     last_seen: Vec<u32>,
-    /// The number of updates invoked so far.
-    written: u32,
+    /// The number of updates invoked so far, which supplies unique values to write.
+    updates_invoked: u32,
     /// The number of updates that have taken effect.
-    changes: u64,
+    updates_applied: u64,
 }
 
-/// The mean duration of an operation, in arbitrary time units.
+/// The approximate mean duration of an operation, in arbitrary time units.
 const MEAN_DURATION: u64 = 1_000_000;
+/// The minimum duration of an operation.
+const DURATION_MIN: u64 = MEAN_DURATION / 20;
 /// The maximum think time between a client's operations.
 const THINK_TIME_MAX: u64 = MEAN_DURATION / 5;
 
@@ -137,31 +149,35 @@ impl<'a> Generator<'a> {
             shape,
             random: ChaCha8Rng::seed_from_u64(shape.seed),
             queue: BinaryHeap::new(),
-            queued: 0,
+            events_scheduled: 0,
             position: 0,
             history: Vec::with_capacity(shape.operations),
             values: vec![0; keys],
             last_seen: vec![0; keys * shape.clients],
-            written: 0,
-            changes: 0,
+            updates_invoked: 0,
+            updates_applied: 0,
         };
         for client in 0..shape.clients {
-            let at = generator.below(MEAN_DURATION);
-            generator.push(at, Event::Call { client });
+            let at = generator.random_below(MEAN_DURATION);
+            generator.schedule(at, Event::Call { client });
         }
         generator
     }
 
-    /// Schedules `event` for time `at`.
-    fn push(&mut self, at: u64, event: Event) {
-        self.queued += 1;
-        self.queue.push(Reverse((at, self.queued, event)));
+    fn schedule(&mut self, time: u64, event: Event) {
+        self.events_scheduled += 1;
+        self.queue.push(Reverse(ScheduledEvent {
+            time,
+            sequence: self.events_scheduled,
+            event,
+        }));
     }
 
     /// Simulates all operations, and returns the history with its number of distinct values.
     fn run(mut self) -> (Vec<Generated>, u32) {
-        while let Some(Reverse((now, _, event))) = self.queue.pop() {
-            match event {
+        while let Some(Reverse(next)) = self.queue.pop() {
+            let now = next.time;
+            match next.event {
                 Event::Call { client } => self.invoke(now, client),
                 Event::Effect { call } => self.apply_effect(call),
                 Event::Return { client, call } => {
@@ -176,13 +192,13 @@ impl<'a> Generator<'a> {
                 Event::Timeout { client } => self.schedule_next_call(now, client),
             }
         }
-        let values = self.shape.domain.unwrap_or(self.written) + 1;
+        let values = self.shape.domain.unwrap_or(self.updates_invoked) + 1;
         (self.history, values)
     }
 
     fn schedule_next_call(&mut self, now: u64, client: usize) {
-        let pause = self.below(THINK_TIME_MAX);
-        self.push(now + pause, Event::Call { client });
+        let pause = self.random_below(THINK_TIME_MAX);
+        self.schedule(now + pause, Event::Call { client });
     }
 
     fn next_position(&mut self) -> Position {
@@ -191,17 +207,18 @@ impl<'a> Generator<'a> {
     }
 
     /// A random number below `limit`, with negligible bias.
-    fn below(&mut self, limit: u64) -> u64 {
+    fn random_below(&mut self, limit: u64) -> u64 {
         ((u128::from(self.random.next_u64()) * u128::from(limit)) >> 64) as u64
     }
 
-    /// A positive, roughly exponentially distributed duration.
-    fn duration(&mut self) -> u64 {
-        // `halvings` is geometrically distributed, and 7/10 approximates ln 2. The first term of
-        // the sum is the minimum duration.
-        let halvings = u64::from(self.random.next_u32().leading_zeros());
-        let rest = self.below(MEAN_DURATION);
-        MEAN_DURATION / 20 + (halvings * MEAN_DURATION + rest) * 7 / 10
+    /// A random duration of at least `DURATION_MIN`, with a roughly exponential distribution.
+    fn random_duration(&mut self) -> u64 {
+        // An exponential distribution loses half of its remaining probability in each half-life. So
+        // toss a coin for each whole half-life, and add a uniform fraction of one more. A half-life
+        // is the mean times ln 2, which is about 7/10.
+        let half_lives = u64::from(self.random.next_u32().leading_zeros());
+        let fraction = self.random_below(MEAN_DURATION);
+        DURATION_MIN + (half_lives * MEAN_DURATION + fraction) * 7 / 10
     }
 
     /// Invokes a random operation of `client` at time `now`, and schedules its effect and its
@@ -211,16 +228,16 @@ impl<'a> Generator<'a> {
         if self.history.len() == self.shape.operations {
             return;
         }
-        let key = self.below(u64::from(self.shape.keys)) as u32;
-        let kind = self.below(10);
+        let key = self.random_below(u64::from(self.shape.keys)) as u32;
+        let kind = self.random_below(10);
         let action = if kind < 5 {
             RegisterAction::Read(0)
         } else {
             let value = match self.shape.domain {
-                Some(domain) => 1 + self.below(u64::from(domain)) as u32,
-                None => self.written + 1,
+                Some(domain) => 1 + self.random_below(u64::from(domain)) as u32,
+                None => self.updates_invoked + 1,
             };
-            self.written += 1;
+            self.updates_invoked += 1;
             match kind {
                 5 => {
                     let seen = self.last_seen[client * self.values.len() + key as usize];
@@ -229,7 +246,7 @@ impl<'a> Generator<'a> {
                 _ => RegisterAction::Write(value),
             }
         };
-        let known = self.below(1_000_000) >= u64::from(self.shape.unknown_ppm);
+        let known = self.random_below(1_000_000) >= u64::from(self.shape.unknown_ppm);
         let call = self.history.len();
         let position = self.next_position();
         self.history.push(Generated {
@@ -242,17 +259,17 @@ impl<'a> Generator<'a> {
             },
             turn: None,
         });
-        let duration = self.duration();
+        let duration = self.random_duration();
         if known {
-            let effect = self.below(duration);
-            self.push(now + effect, Event::Effect { call });
-            self.push(now + duration, Event::Return { client, call });
+            let effect_delay = self.random_below(duration);
+            self.schedule(now + effect_delay, Event::Effect { call });
+            self.schedule(now + duration, Event::Return { client, call });
         } else {
-            if self.below(2) == 0 {
-                let effect = self.below(2 * duration);
-                self.push(now + effect, Event::Effect { call });
+            if self.random_below(2) == 0 {
+                let effect_delay = self.random_below(2 * duration);
+                self.schedule(now + effect_delay, Event::Effect { call });
             }
-            self.push(now + duration, Event::Timeout { client });
+            self.schedule(now + duration, Event::Timeout { client });
         }
     }
 
@@ -264,11 +281,11 @@ impl<'a> Generator<'a> {
             RegisterAction::Read(_) => operation.call.action = RegisterAction::Read(*value),
             RegisterAction::Write(new) => {
                 *value = new;
-                self.changes += 1;
+                self.updates_applied += 1;
             }
             RegisterAction::Swap(old, new) if *value == old => {
                 *value = new;
-                self.changes += 1;
+                self.updates_applied += 1;
             }
             // A mismatch is observable only if the outcome is known.
             RegisterAction::Swap(old, _) if operation.call.known => {
@@ -276,6 +293,6 @@ impl<'a> Generator<'a> {
             }
             RegisterAction::Swap(..) | RegisterAction::Refuse(_) => {}
         }
-        operation.turn = Some(self.changes);
+        operation.turn = Some(self.updates_applied);
     }
 }

@@ -204,12 +204,12 @@ proptest! {
     #![proptest_config(config())]
 
     #[test]
-    fn registers_with_small_budgets(actions in operations(register_action(3)), clients in 2usize..5, effort in 0u64..12, bytes in 0usize..2_000) {
+    fn a_small_budget_gives_no_wrong_register_verdict(actions in operations(register_action(3)), clients in 2usize..5, effort in 0u64..12, bytes in 0usize..2_000) {
         check_with_limits(&mut Register { values: 3 }, &schedule(actions, clients), effort, bytes)?;
     }
 
     #[test]
-    fn counters_with_small_budgets(actions in operations(prop_oneof![
+    fn a_small_budget_gives_no_wrong_counter_verdict(actions in operations(prop_oneof![
         3 => (-1i64..3).prop_map(CounterAction::Add),
         1 => (1i64..3, 0i64..5).prop_map(|(more, sum)| CounterAction::AddAndGet(more, sum)),
         3 => (0i64..4).prop_map(CounterAction::Read),

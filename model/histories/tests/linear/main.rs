@@ -190,12 +190,12 @@ proptest! {
     #![proptest_config(config())]
 
     #[test]
-    fn registers_of_few_values(actions in operations(register_action(3)), clients in 2usize..5) {
+    fn registers_of_few_values_match_brute_force(actions in operations(register_action(3)), clients in 2usize..5) {
         check_against_brute_force(&mut Register { values: 3 }, &schedule(actions, clients))?;
     }
 
     #[test]
-    fn registers_of_different_values(actions in operations(register_action(6)), clients in 2usize..5) {
+    fn registers_of_different_values_match_brute_force(actions in operations(register_action(6)), clients in 2usize..5) {
         // Give each write a distinct value, because the proofs of interleaved values apply only to
         // values with a single writer.
         let mut next = 0;
@@ -212,7 +212,7 @@ proptest! {
     }
 
     #[test]
-    fn counters(actions in operations(prop_oneof![
+    fn counters_match_brute_force(actions in operations(prop_oneof![
         3 => (-1i64..3).prop_map(CounterAction::Add),
         1 => (1i64..3, 0i64..5).prop_map(|(more, sum)| CounterAction::AddAndGet(more, sum)),
         3 => (0i64..4).prop_map(CounterAction::Read),
@@ -221,7 +221,7 @@ proptest! {
     }
 
     #[test]
-    fn mutexes(actions in operations(prop_oneof![
+    fn mutexes_match_brute_force(actions in operations(prop_oneof![
         4 => (1u32..4).prop_map(MutexAction::Acquire),
         4 => (1u32..4).prop_map(MutexAction::Release),
         1 => Just(MutexAction::Refused),
@@ -230,7 +230,7 @@ proptest! {
     }
 
     #[test]
-    fn fenced_mutexes(actions in operations(prop_oneof![
+    fn fenced_mutexes_match_brute_force(actions in operations(prop_oneof![
         4 => (1u32..4, 0i64..4).prop_map(|(client, token)| FencedAction::Acquire(client, token)),
         4 => (1u32..4).prop_map(FencedAction::Release),
         1 => Just(FencedAction::Refused),
@@ -239,7 +239,7 @@ proptest! {
     }
 
     #[test]
-    fn reentrant_mutexes(actions in operations(prop_oneof![
+    fn reentrant_mutexes_match_brute_force(actions in operations(prop_oneof![
         5 => (0u32..2, proptest::option::weighted(0.3, 0i64..3)).prop_map(|(client, token)| ReentrantAction::Acquire(client, token)),
         4 => (0u32..2).prop_map(ReentrantAction::Release),
     ]), clients in 2usize..5) {
@@ -247,7 +247,7 @@ proptest! {
     }
 
     #[test]
-    fn semaphores(actions in operations(prop_oneof![
+    fn semaphores_match_brute_force(actions in operations(prop_oneof![
         5 => (0u32..3, 1u32..3).prop_map(|(client, count)| SemaphoreAction::Acquire(client, count)),
         4 => (0u32..3, 1u32..3).prop_map(|(client, count)| SemaphoreAction::Release(client, count)),
     ]), permits in 1u32..6, clients in 2usize..5) {
@@ -255,7 +255,7 @@ proptest! {
     }
 
     #[test]
-    fn sets(actions in operations(prop_oneof![
+    fn sets_match_brute_force(actions in operations(prop_oneof![
         3 => (0u32..3, proptest::option::of(any::<bool>())).prop_map(|(element, new)| SetAction::Add(element, new)),
         2 => (0u32..3, proptest::option::of(any::<bool>())).prop_map(|(element, is_present)| SetAction::Remove(element, is_present)),
         2 => (0u32..3, any::<bool>()).prop_map(|(element, is_present)| SetAction::Contains(element, is_present)),
@@ -271,7 +271,7 @@ proptest! {
     }
 
     #[test]
-    fn queues(actions in operations(prop_oneof![
+    fn queues_match_brute_force(actions in operations(prop_oneof![
         4 => (0u32..3).prop_map(QueueAction::Enqueue),
         4 => (0u32..3).prop_map(QueueAction::Dequeue),
         1 => Just(QueueAction::Empty),
@@ -280,7 +280,7 @@ proptest! {
     }
 
     #[test]
-    fn queues_of_different_elements(actions in operations(prop_oneof![
+    fn queues_of_different_elements_match_brute_force(actions in operations(prop_oneof![
         5 => Just(QueueAction::Enqueue(0)),
         5 => (0u32..5).prop_map(QueueAction::Dequeue),
         1 => Just(QueueAction::Empty),
@@ -289,7 +289,7 @@ proptest! {
     }
 
     #[test]
-    fn queues_with_drains(actions in operations(prop_oneof![
+    fn queues_with_drains_match_brute_force(actions in operations(prop_oneof![
         4 => Just(QueueAction::Enqueue(0)),
         2 => (0u32..5).prop_map(QueueAction::Dequeue),
         1 => Just(QueueAction::Empty),
@@ -306,7 +306,7 @@ proptest! {
     }
 
     #[test]
-    fn banks(actions in operations(prop_oneof![
+    fn banks_match_brute_force(actions in operations(prop_oneof![
         3 => (0u32..3, 0u32..3, 1i64..3).prop_map(|(from, to, amount)| BankAction::Transfer { from, to, amount }),
         2 => (1i64..6, 1i64..6, 0i64..2).prop_map(|(one, two, lost)| BankAction::Read([(0, one), (1, two), (2, 9 - lost - one - two)].into())),
         1 => (0u32..3, 1i64..6).prop_map(|(account, balance)| BankAction::Read([(account, balance)].into())),
@@ -315,7 +315,7 @@ proptest! {
     }
 
     #[test]
-    fn sets_of_different_elements(actions in operations(prop_oneof![
+    fn sets_of_different_elements_match_brute_force(actions in operations(prop_oneof![
         6 => proptest::option::weighted(0.2, any::<bool>()).prop_map(|new| SetAction::Add(0, new)),
         1 => (0u32..5, proptest::option::of(any::<bool>())).prop_map(|(element, is_present)| SetAction::Remove(element, is_present)),
         2 => (0u32..5, any::<bool>()).prop_map(|(element, is_present)| SetAction::Contains(element, is_present)),
@@ -341,7 +341,7 @@ proptest! {
     }
 
     #[test]
-    fn texts(actions in operations(prop_oneof![
+    fn texts_match_brute_force(actions in operations(prop_oneof![
         3 => (1u32..4).prop_map(TextAction::Append),
         1 => (0u32..4).prop_map(TextAction::Put),
         4 => (0u32..8).prop_map(TextAction::Get),
@@ -353,7 +353,7 @@ proptest! {
     }
 
     #[test]
-    fn unordered_queues(actions in operations(prop_oneof![
+    fn unordered_queues_match_brute_force(actions in operations(prop_oneof![
         4 => (0u32..3).prop_map(BagAction::Put),
         4 => (0u32..3).prop_map(BagAction::Take),
         2 => Just(BagAction::Empty),
@@ -362,7 +362,7 @@ proptest! {
     }
 
     #[test]
-    fn transactions(actions in operations(proptest::collection::vec(prop_oneof![
+    fn transactions_match_brute_force(actions in operations(proptest::collection::vec(prop_oneof![
         5 => (0u32..2, 0usize..7).prop_map(|(register, value)| Access::Read(register, value as u32)),
         2 => (0u32..2, 1u32..3).prop_map(|(register, value)| Access::Write(register, value)),
         4 => (0u32..2, 1u32..3).prop_map(|(register, element)| Access::Append(register, element)),

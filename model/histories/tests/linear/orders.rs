@@ -160,12 +160,12 @@ proptest! {
     #![proptest_config(config())]
 
     #[test]
-    fn witnesses_of_registers(actions in operations(register_action(2)), clients in 2usize..5, turns in turn_samples()) {
+    fn replay_accepts_only_legal_register_orders(actions in operations(register_action(2)), clients in 2usize..5, turns in turn_samples()) {
         check_replay(&mut Register { values: 2 }, &schedule(actions, clients), &turns)?;
     }
 
     #[test]
-    fn witnesses_of_counters(actions in operations(prop_oneof![
+    fn replay_accepts_only_legal_counter_orders(actions in operations(prop_oneof![
         2 => (-1i64..2).prop_map(CounterAction::Add),
         3 => (-1i64..2).prop_map(CounterAction::Read),
     ]), clients in 2usize..5, turns in turn_samples()) {

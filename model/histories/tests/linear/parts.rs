@@ -33,7 +33,7 @@ proptest! {
     #![proptest_config(config())]
 
     #[test]
-    fn several_registers(
+    fn the_combined_verdict_matches_brute_force_on_each_part(
         all in proptest::collection::vec((operations(register_action(3)), 2usize..5), 1..4),
         effort in proptest::option::of(0u64..20),
     ) {
