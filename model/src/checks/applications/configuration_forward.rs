@@ -71,22 +71,19 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             _ => {}
         }
     }
-    for (
-        run,
-        Plan {
+    for (run, plan) in workflows.plans.in_order() {
+        let Plan {
             created,
             config_used,
-            newest,
-        },
-    ) in workflows.plans.in_order()
-    {
+            newest_config,
+        } = plan;
         finding.examined += 1;
-        if config_used != newest {
+        if config_used != newest_config {
             finding.fail(evidence.seen(*created), || {
                 diagnosis!(
                     "planned-with-older-configuration",
                     "{run} was planned at {created} with configuration {config_used}, but the \
-                     latest was {newest}"
+                     latest was {newest_config}"
                 )
             });
         }

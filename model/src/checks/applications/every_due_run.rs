@@ -3,9 +3,10 @@
 //!
 //! A *date* is a scheduled time, in seconds since the simulation started. A scheduler *plans* a
 //! workflow run by creating the run's node. It must not plan a run for a date outside the schedule,
-//! or before that date arrives. If the simulation ended with a fault-free period
-//! (`Options::quiet_end`) and a workflow has an end time, every task that was due by that end time
-//! has taken effect.
+//! or before that date arrives.
+//!
+//! A workflow may have an end time. Every task that was due by then must have taken effect. This
+//! rule applies only if the simulation ended with a fault-free period (`Options::quiet_end`).
 //!
 //! Source: Apache Airflow's `catchup`, which creates a run for each interval that has none.
 

@@ -35,8 +35,8 @@ struct Pipeline {
     results: BTreeMap<u64, Aggregate>,
     /// The result that a sequential execution produces for each window, up to the checkpoint.
     expected: BTreeMap<u64, Aggregate>,
-    /// The index of the first element after the checkpoint.
-    next: usize,
+    /// The number of elements before the checkpoint.
+    processed_count: usize,
 }
 
 fn run(evidence: &Evidence<'_>) -> Finding {
@@ -73,7 +73,9 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             continue;
         };
         let pipeline = pipelines.entry(path).or_default();
-        finding.examined += checkpoint.next.saturating_sub(pipeline.next as u64);
+        finding.examined += checkpoint
+            .next
+            .saturating_sub(pipeline.processed_count as u64);
         if let Some(reason) = pipeline.advance_to(checkpoint) {
             finding.fail(evidence.seen(txn.zxid), || {
                 reason.map_message(|reason| {
@@ -87,13 +89,14 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     }
     if evidence.options.quiet_end {
         let end = evidence.history.time(NEVER);
-        for (path, Pipeline { elements, next, .. }) in pipelines.in_order() {
-            if *next < elements.len() {
+        for (path, pipeline) in pipelines.in_order() {
+            let (processed_count, count) = (pipeline.processed_count, pipeline.elements.len());
+            if processed_count < count {
                 finding.fail(end, || {
-                    let count = elements.len();
                     diagnosis!(
                         "elements-unprocessed",
-                        "{path} has {count} elements, of which only {next} are in its results"
+                        "{path} has {count} elements, of which only {processed_count} are in its \
+                         results"
                     )
                 });
             }
@@ -106,19 +109,19 @@ impl Pipeline {
     /// Advances to `checkpoint`, and returns a violation if the results are wrong.
     fn advance_to(&mut self, checkpoint: Checkpoint) -> Option<Diagnosis> {
         let to = checkpoint.next as usize;
-        if to < self.next || to > self.elements.len() {
-            let (from, count) = (self.next, self.elements.len());
+        if to < self.processed_count || to > self.elements.len() {
+            let (from, count) = (self.processed_count, self.elements.len());
             return Some(diagnosis!(
                 "checkpoint-out-of-range",
                 "the previous checkpoint was at {from} and the input has {count} elements"
             ));
         }
-        for element in &self.elements[self.next..to] {
+        for element in &self.elements[self.processed_count..to] {
             let window = self.expected.entry(element.window(checkpoint.window_ms));
             let expected = window.or_default();
             *expected = expected.with(element);
         }
-        self.next = to;
+        self.processed_count = to;
         let windows = self.expected.keys().chain(self.results.keys());
         let mut wrong =
             windows.filter(|window| self.expected.get(window) != self.results.get(window));

@@ -38,14 +38,15 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         let Some(table) = Routing::parse(data.as_deref().unwrap_or_default()) else {
             continue;
         };
-        let before = tables.insert(path, table.clone()).unwrap_or_default();
+        let previous = tables.insert(path, table.clone()).unwrap_or_default();
         finding.examined += 1;
-        if let Some(reason) = find_imbalance(&table).or_else(|| find_needless_move(&before, &table))
+        if let Some(reason) =
+            find_imbalance(&table).or_else(|| find_needless_move(&previous, &table))
         {
             let zxid: Zxid = txn.zxid;
             finding.fail(evidence.seen(zxid), || {
                 reason.map_message(|reason| {
-                    format!("{path} changed from \"{before}\" to \"{table}\" at {zxid}: {reason}")
+                    format!("{path} changed from \"{previous}\" to \"{table}\" at {zxid}: {reason}")
                 })
             });
         }
@@ -57,30 +58,27 @@ fn run(evidence: &Evidence<'_>) -> Finding {
 /// than one.
 fn find_imbalance(table: &Routing) -> Option<Diagnosis> {
     let loads = table.nodes.iter().map(|node| (table.load(*node), *node));
-    let (most, least) = (loads.clone().max()?, loads.min()?);
+    let (max_load, busiest_node) = loads.clone().max()?;
+    let (min_load, idlest_node) = loads.min()?;
     let non_member = table.shards.iter().find(|node| !table.nodes.contains(node));
     match non_member {
         Some(node) => Some(diagnosis!(
             "shard-on-unknown-node",
             "node {node} is not a member"
         )),
-        None if most.0 > least.0 + 1 => Some(diagnosis!(
+        None if max_load > min_load + 1 => Some(diagnosis!(
             "unbalanced-shards",
-            "node {} has {} shards, and node {} has {}",
-            most.1,
-            most.0,
-            least.1,
-            least.0
+            "node {busiest_node} has {max_load} shards, and node {idlest_node} has {min_load}"
         )),
         None => None,
     }
 }
 
 /// Returns a violation if a shard moved between two nodes that are members of both tables.
-fn find_needless_move(before: &Routing, table: &Routing) -> Option<Diagnosis> {
-    let shards = before.shards.iter().zip(&table.shards).enumerate();
+fn find_needless_move(previous: &Routing, table: &Routing) -> Option<Diagnosis> {
+    let shards = previous.shards.iter().zip(&table.shards).enumerate();
     let mut needless = shards.filter(|(_, (from, to))| {
-        from != to && table.nodes.contains(from) && before.nodes.contains(to)
+        from != to && table.nodes.contains(from) && previous.nodes.contains(to)
     });
     let (shard, (from, to)) = needless.next()?;
     Some(diagnosis!(

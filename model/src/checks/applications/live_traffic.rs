@@ -23,6 +23,14 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
+/// A response to any client.
+struct Response {
+    time_ms: u64,
+    position: At,
+    /// The newest zxid in this or any earlier response.
+    newest_seen: Zxid,
+}
+
 fn run(evidence: &Evidence<'_>) -> Finding {
     let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
@@ -44,20 +52,22 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             _ => None,
         });
     let session_lifetime_ms = u64::from(timeouts_ms.max().unwrap_or_default());
-    // For each response: its time in milliseconds, the newest zxid seen so far, and its history
-    // position.
-    let mut newest = Zxid::ZERO;
+    let mut newest_seen = Zxid::ZERO;
     let responses = history.answered.iter().map(|at| {
         let call = &history.calls[*at as usize];
-        newest = newest.max(call.zxid);
-        (history.time(call.done).as_ms(), newest, call.done)
+        newest_seen = newest_seen.max(call.zxid);
+        Response {
+            time_ms: history.time(call.done).as_ms(),
+            position: call.done,
+            newest_seen,
+        }
     });
-    let newest: Vec<(u64, Zxid, At)> = responses.collect();
-    let newest_at = |ms: u64| {
-        let known = newest.partition_point(|(at, _, _)| *at <= ms);
-        known
-            .checked_sub(1)
-            .map_or(Zxid::ZERO, |last| newest[last].1)
+    let responses: Vec<Response> = responses.collect();
+    let newest_at = |time_ms: u64| {
+        let count = responses.partition_point(|response| response.time_ms <= time_ms);
+        responses[..count]
+            .last()
+            .map_or(Zxid::ZERO, |response| response.newest_seen)
     };
     let mut changes_by_path = None;
     for record in calls {
@@ -70,9 +80,11 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         if let Some((change, reason)) = find_unavailability(changes, since, newest_at(now)) {
             // Cite two events: the first response that reflected the change, and the call to the
             // instance.
-            let known = newest.partition_point(|(_, newest, _)| *newest < change);
-            let known = newest.get(known).map_or(record.at, |(_, _, done)| *done);
-            finding.fail_with_events(history.time(record.at), &[known, record.at], || {
+            let index = responses.partition_point(|response| response.newest_seen < change);
+            let revealed_at = responses
+                .get(index)
+                .map_or(record.at, |response| response.position);
+            finding.fail_with_events(history.time(record.at), &[revealed_at, record.at], || {
                 let client = history.clients()[record.client as usize].0;
                 reason.map_message(|reason| format!(
                     "client {client} called {node}, {reason}; the instance was not ready at any time \
@@ -92,16 +104,22 @@ fn find_unavailability(
     since: Zxid,
     until: Zxid,
 ) -> Option<(Zxid, Diagnosis)> {
-    let first = changes.partition_point(|(at, _)| *at <= since);
-    let last = changes.partition_point(|(at, _)| *at <= until);
+    let first = changes.partition_point(|change| change.zxid <= since);
+    let last = changes.partition_point(|change| change.zxid <= until);
     let states = &changes[first.saturating_sub(1)..last];
-    let is_ready = |(_, node_data): &Change<'_>| {
-        node_data.is_some_and(|data| data.as_deref() == Some(READY.as_bytes()))
+    let is_ready = |change: &Change<'_>| {
+        change
+            .data
+            .is_some_and(|data| data.as_deref() == Some(READY.as_bytes()))
     };
     if states.iter().any(is_ready) {
         return None;
     }
-    let Some((change, node_data)) = states.first() else {
+    let Some(Change {
+        zxid: change,
+        data: node_data,
+    }) = states.first()
+    else {
         return Some((
             Zxid::ZERO,
             diagnosis!("called-unknown-node", "which never existed"),

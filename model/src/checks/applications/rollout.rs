@@ -11,7 +11,7 @@
 //! controllers, which act on the latest state rather than on each change.
 
 use crate::checks::replay::history::{At, NEVER};
-use crate::checks::replay::node_lifetimes::lifetimes_of;
+use crate::checks::replay::node_lifetimes::{Change, lifetimes_of};
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::diagnosis;
@@ -70,7 +70,10 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             let last = changes_by_path
                 .get(object)
                 .and_then(|changes| changes.last());
-            if let Some((newest, Some(_))) = last
+            if let Some(Change {
+                zxid: newest,
+                data: Some(_),
+            }) = last
                 && newest != change
                 && closed_clients.contains(&client)
             {
@@ -108,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_release_is_installed_in_the_end_and_none_twice() {
+    fn a_missed_release_or_a_downgrade_is_a_violation() {
         let mut ensemble = TestEnsemble::new(2, 1);
         let first = ensemble.execute(1, create("/release"));
         record_install(&mut ensemble, first);

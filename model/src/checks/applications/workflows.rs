@@ -29,14 +29,14 @@ pub(crate) struct Plan {
     /// The zxid of the configuration with which the run was planned.
     pub config_used: Zxid,
     /// The zxid of the configuration that was newest when the plan was committed.
-    pub newest: Zxid,
+    pub newest_config: Zxid,
 }
 
 impl<'a> Workflows<'a> {
     /// Collects the workflows. Without a committed log, returns the reason to skip the check.
     pub fn new(evidence: &Evidence<'a>) -> Result<Workflows<'a>, &'static str> {
         let replay = evidence.replay.as_ref().ok_or(NO_COMMITTED_LOG)?;
-        let mut all = Workflows {
+        let mut workflows = Workflows {
             definitions: Lookup::new(),
             plans: Lookup::new(),
             effects: Lookup::new(),
@@ -44,11 +44,11 @@ impl<'a> Workflows<'a> {
         let history = &evidence.history;
         for (record, _) in effects(&history.recipes) {
             let task = history.objects[record.object as usize];
-            all.effects.entry(task).or_insert(record.at);
+            workflows.effects.entry(task).or_insert(record.at);
         }
         // Skip the log if the history has no workflows.
         if !history.recipes.iter().any(is_workflow_step) {
-            return Ok(all);
+            return Ok(workflows);
         }
         let configurations: LookupSet<&str> = history
             .recipes
@@ -56,7 +56,7 @@ impl<'a> Workflows<'a> {
             .filter(|record| matches!(record.step, RecipeStep::Follows { .. }))
             .map(|record| history.objects[record.object as usize])
             .collect();
-        let mut newest = Zxid::ZERO;
+        let mut newest_config = Zxid::ZERO;
         for txn in &replay.witness.txns {
             txn.what.each_part(&mut |part| {
                 let (TxnKind::Create { path, data, .. } | TxnKind::SetData { path, data }) = part
@@ -65,23 +65,24 @@ impl<'a> Workflows<'a> {
                 };
                 let data = data.as_deref().unwrap_or_default();
                 if configurations.contains(&**path) {
-                    newest = txn.zxid;
+                    newest_config = txn.zxid;
                 } else if let Some(workflow) = Workflow::parse(data) {
-                    all.definitions.insert(path, workflow);
-                } else if parent_of(path).is_some_and(|parent| all.definitions.contains_key(parent))
+                    workflows.definitions.insert(path, workflow);
+                } else if parent_of(path)
+                    .is_some_and(|parent| workflows.definitions.contains_key(parent))
                 {
                     let number = std::str::from_utf8(data).ok();
                     let number = number.and_then(|number| number.parse().ok());
                     let plan = Plan {
                         created: txn.zxid,
                         config_used: Zxid(number.unwrap_or(0)),
-                        newest,
+                        newest_config,
                     };
-                    all.plans.insert(path, plan);
+                    workflows.plans.insert(path, plan);
                 }
             });
         }
-        Ok(all)
+        Ok(workflows)
     }
 }
 

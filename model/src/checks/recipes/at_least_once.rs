@@ -8,6 +8,7 @@
 //! requests.
 
 use super::elements::{ChangeKind, each_change};
+use crate::checks::replay::history::RecipeRecord;
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::diagnosis;
@@ -25,13 +26,15 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         Err(reason) => return Finding::skipped(&reason),
     };
     let history = &evidence.history;
-    // For each queue and element, the client index and history position of each `ItemDone` step.
-    let mut done: Lookup<(u32, Zxid), Vec<(u32, u32)>> = Lookup::new();
+    // The `ItemDone` steps, by queue and element.
+    let mut done_steps: Lookup<(u32, Zxid), Vec<&RecipeRecord>> = Lookup::new();
     let mut queues: LookupSet<u32> = LookupSet::new();
     for record in &history.recipes {
         if let RecipeStep::ItemDone { item } = record.step {
-            let of_item = done.entry((record.object, item)).or_default();
-            of_item.push((record.client, record.at));
+            done_steps
+                .entry((record.object, item))
+                .or_default()
+                .push(record);
             queues.insert(record.object);
         }
     }
@@ -41,9 +44,11 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             return;
         };
         finding.examined += 1;
-        let done = done.get(&(change.queue, change.item)).into_iter().flatten();
-        let mut done = done.filter(|(client, at)| *client == call.client && *at < call.invoked);
-        if done.next().is_none() {
+        let mut steps = done_steps
+            .get(&(change.queue, change.item))
+            .into_iter()
+            .flatten();
+        if !steps.any(|step| step.client == call.client && step.at < call.invoked) {
             finding.fail_with_events(history.time(call.invoked), &[call.invoked], || {
                 let client = history.clients()[call.client as usize].0;
                 let path = change.path;

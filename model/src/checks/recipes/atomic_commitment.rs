@@ -21,22 +21,32 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
+/// The outcome of a transaction, as one client learned it.
+#[derive(Clone, Copy)]
+struct ReportedOutcome {
+    committed: bool,
+    /// The index of the client.
+    client: u32,
+}
+
 fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = evidence.finding();
-    // Both maps are keyed by the transaction's path. `votes` holds the paths of the yes votes.
-    // `outcomes` holds the first reported outcome (true for a commit) and the index of the client
-    // that reported it.
-    let mut votes: Lookup<&str, BTreeSet<&str>> = Lookup::new();
-    let mut outcomes: Lookup<&str, (bool, u32)> = Lookup::new();
+    // The paths of the yes votes, by the transaction's path.
+    let mut yes_votes: Lookup<&str, BTreeSet<&str>> = Lookup::new();
+    // The first reported outcome, by the transaction's path.
+    let mut outcomes: Lookup<&str, ReportedOutcome> = Lookup::new();
     for record in &history.recipes {
         let path = history.objects[record.object as usize];
         match record.step {
             RecipeStep::VoteCast { yes: true } => {
                 let transaction = parent_of(path).unwrap_or_default();
-                votes.entry(transaction).or_default().insert(path);
+                yes_votes.entry(transaction).or_default().insert(path);
             }
-            RecipeStep::OutcomeLearned { committed, of } => {
+            RecipeStep::OutcomeLearned {
+                committed,
+                of: participants,
+            } => {
                 finding.examined += 1;
                 let client = |index: u32| history.clients()[index as usize].0;
                 let outcome_name = |committed| if committed { "committed" } else { "aborted" };
@@ -53,21 +63,23 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                             .with("outcome", if committed { "committed" } else { "aborted" })
                     });
                 };
-                let (first, first_client) =
-                    *outcomes.entry(path).or_insert((committed, record.client));
-                if first != committed {
+                let first = *outcomes.entry(path).or_insert(ReportedOutcome {
+                    committed,
+                    client: record.client,
+                });
+                if first.committed != committed {
                     fail(diagnosis!(
                         "outcomes-differ",
                         "but client {} learned that it was {}",
-                        client(first_client),
-                        outcome_name(first)
+                        client(first.client),
+                        outcome_name(first.committed)
                     ));
                 }
-                let yes = votes.get(path).map_or(0, BTreeSet::len);
-                if committed && yes < of as usize {
+                let yes_count = yes_votes.get(path).map_or(0, BTreeSet::len);
+                if committed && yes_count < participants as usize {
                     fail(diagnosis!(
                         "committed-without-all-votes",
-                        "but only {yes} of {of} participants had voted to commit"
+                        "but only {yes_count} of {participants} participants had voted to commit"
                     ));
                 }
             }

@@ -6,8 +6,9 @@
 //! the newest zxid that its session has seen. A *round* is one use of the barrier, and nodes left
 //! over from earlier rounds do not count.
 //!
-//! A client may leave only if each client in its round has reported that it is done, or has lost
-//! its session by the newest zxid that the leaving client has seen.
+//! A client may leave only if every client in its round has finished. A client finishes when it
+//! reports that it is done. It also counts as finished once the leaving client has seen a state in
+//! which its session has ended.
 //!
 //! Source: the double barrier in ZooKeeper's recipes; Jordan, "A special purpose architecture for
 //! finite element analysis" (ICPP 1978), which named the barrier; CURATOR-233 and Curator #1290.
@@ -49,13 +50,13 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     if entries.is_empty() {
         return finding.with_detail("barrier entries".into());
     }
-    // `rounds` maps the creation zxid of a node to its round. `nodes` lists the nodes of each
-    // barrier, by its object index.
+    // The round of each node, by the node's creation zxid.
     let mut rounds: Lookup<Zxid, u32> = Lookup::new();
+    // The nodes of each barrier, by the barrier's object index.
     let mut nodes: Lookup<u32, Vec<&Contender>> = Lookup::new();
     for entry in &entries {
         rounds.insert(entry.hold.token, entry.round);
-        nodes.entry(entry.hold.place).or_default();
+        nodes.entry(entry.hold.object_index).or_default();
     }
     for node in &replay.contenders {
         if let Some(nodes) = nodes.get_mut(&node.object) {
@@ -65,9 +66,9 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     for entry in &entries {
         finding.examined += 1;
         let (hold, size) = (&entry.hold, entry.size);
-        let arrived = max_concurrent_nodes(entry, &nodes[&hold.place], &rounds);
+        let arrived = max_concurrent_nodes(entry, &nodes[&hold.object_index], &rounds);
         if arrived < size as usize {
-            finding.fail_with_events(hold.from, &[hold.first as u32], || {
+            finding.fail_with_events(hold.time, &[hold.claimed_at as u32], || {
                 let (client, object) = (hold.process.0, hold.object);
                 diagnosis!(
                     "entered-early",
@@ -80,14 +81,14 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let session_closes = session_close_zxids(replay);
     for exit in collect_holds(evidence, Recipe::BarrierExit) {
         finding.examined += 1;
-        let same_barrier = |entry: &&Entry<'_>| entry.hold.place == exit.place;
+        let same_barrier = |entry: &&Entry<'_>| entry.hold.object_index == exit.object_index;
         let same_round = |entry: &&Entry<'_>| {
             entry.round == rounds.get(&exit.token).copied().unwrap_or_default()
         };
         let is_unfinished = |entry: &&Entry<'_>| {
             let closed_at = session_closes.get(&entry.hold.session);
-            entry.hold.last > exit.first
-                && closed_at.is_none_or(|closed_at| *closed_at > exit.known)
+            entry.hold.is_unreleased_at(exit.claimed_at)
+                && closed_at.is_none_or(|closed_at| *closed_at > exit.newest_seen)
         };
         let mut others = entries
             .iter()
@@ -95,7 +96,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             .filter(same_round)
             .filter(is_unfinished);
         if let Some(other) = others.next() {
-            finding.fail_with_events(exit.from, &[exit.first as u32], || {
+            finding.fail_with_events(exit.time, &[exit.claimed_at as u32], || {
                 let (client, object) = (exit.process.0, exit.object);
                 let other = other.hold.process.0;
                 diagnosis!(
@@ -111,7 +112,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
 /// Adds the size and round from the `BarrierEntered` step that started `hold`. Returns `None` if
 /// another kind of step started it.
 fn barrier_entry<'a>(evidence: &Evidence<'a>, hold: Hold<'a>) -> Option<Entry<'a>> {
-    match &evidence.history.events[hold.first].kind {
+    match &evidence.history.events[hold.claimed_at].kind {
         HistoryKind::Recipe(RecipeEvent {
             step: RecipeStep::BarrierEntered { size, round, .. },
             ..
@@ -134,12 +135,12 @@ fn max_concurrent_nodes(
     nodes: &[&Contender],
     rounds: &Lookup<Zxid, u32>,
 ) -> usize {
-    let (token, known) = (entry.hold.token, entry.hold.known);
+    let (token, newest_seen) = (entry.hold.token, entry.hold.newest_seen);
     let counts_for_round = |node: &&&Contender| {
         let round = rounds.get(&node.created);
         round.is_none_or(|round| *round >= entry.round)
     };
-    let at = |state: Zxid| {
+    let count_at = |state: Zxid| {
         let exists = |node: &&&Contender| {
             node.created <= state && node.deleted.is_none_or(|deleted| state < deleted)
         };
@@ -152,8 +153,8 @@ fn max_concurrent_nodes(
         }
     };
     let arrivals = nodes.iter().map(|node| node.created);
-    let arrivals = arrivals.filter(|created| (token..=known).contains(created));
-    arrivals.map(at).max().unwrap_or_default()
+    let arrivals = arrivals.filter(|created| (token..=newest_seen).contains(created));
+    arrivals.map(count_at).max().unwrap_or_default()
 }
 
 #[cfg(test)]

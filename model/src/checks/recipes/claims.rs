@@ -79,32 +79,40 @@ pub(crate) struct Hold<'a> {
     /// The path of the lock, election or barrier.
     pub object: &'a str,
     /// The object's index in [`History::objects`].
-    pub place: u32,
+    pub object_index: u32,
     /// The fencing token or term: the zxid that created the claimant's node.
     pub token: Zxid,
     pub process: ProcessId,
     pub session: SessionId,
     /// The time of the claim.
-    pub from: Time,
+    pub time: Time,
     /// The history position of the claim.
-    pub first: usize,
-    /// The history position of the release, or `usize::MAX` if there is none.
-    pub last: usize,
+    pub claimed_at: usize,
+    /// The history position of the release, or `None` if there is none.
+    pub released_at: Option<usize>,
     /// The newest zxid that the session had seen when it made the claim.
-    pub known: Zxid,
+    pub newest_seen: Zxid,
     /// The history position of a disconnect notification after which the client kept the claim for
     /// some time. `None` if there was no such notification, or if the claim was never released.
     pub outlasted_disconnect: Option<At>,
 }
 
+impl Hold<'_> {
+    /// Whether the client had not yet released the claim at the history position `position`.
+    pub fn is_unreleased_at(&self, position: usize) -> bool {
+        self.released_at
+            .is_none_or(|released_at| released_at > position)
+    }
+}
+
 /// The zxid that closed each closed session.
 pub(crate) fn session_close_zxids(replay: &Replay<'_>) -> Lookup<SessionId, Zxid> {
-    let mut ends = Lookup::new();
+    let mut close_zxids = Lookup::new();
     let txns = replay.witness.txns.iter();
     for close in txns.filter(|txn| txn.what == TxnKind::CloseSession) {
-        ends.entry(close.session).or_insert(close.zxid);
+        close_zxids.entry(close.session).or_insert(close.zxid);
     }
-    ends
+    close_zxids
 }
 
 /// A claim that its client has not released.
@@ -116,19 +124,27 @@ struct OpenClaim {
     disconnected: Option<At>,
 }
 
+/// What a session has seen up to the current position in the history.
+#[derive(Clone, Copy, Default)]
+struct SessionProgress {
+    newest_seen: Zxid,
+    /// The number of the session's responses that `newest_seen` accounts for.
+    responses_examined: usize,
+}
+
 /// Returns all claims made with `recipe`, in history order.
 pub(crate) fn collect_holds<'a>(evidence: &Evidence<'a>, recipe: Recipe) -> Vec<Hold<'a>> {
     let history = &evidence.history;
-    // For each session, the newest zxid that it has seen, and the number of its responses examined
-    // so far.
-    let mut known: BySession<(Zxid, usize)> = BySession::new(history);
+    let mut sessions: BySession<SessionProgress> = BySession::new(history);
     let mut pending_notifications = history.notifications().peekable();
     // Keyed by client, object and token.
     let mut open: BTreeMap<(u32, u32, Zxid), OpenClaim> = BTreeMap::new();
     let mut holds: Vec<Hold<'a>> = Vec::new();
     for record in &history.recipes {
         let at = record.at as usize;
-        while let Some((place, event)) = pending_notifications.next_if(|(place, _)| *place < at) {
+        while let Some((position, event)) =
+            pending_notifications.next_if(|(position, _)| *position < at)
+        {
             match &event.kind {
                 HistoryKind::Watch {
                     zxid: Some(zxid), ..
@@ -136,16 +152,16 @@ pub(crate) fn collect_holds<'a>(evidence: &Evidence<'a>, recipe: Recipe) -> Vec<
                 | HistoryKind::Session {
                     change: SessionChange::WatchesSet { zxid, .. },
                 } => {
-                    let (known, _) = known.of(history, event.session);
-                    *known = (*zxid).max(*known);
+                    let progress = sessions.of(history, event.session);
+                    progress.newest_seen = progress.newest_seen.max(*zxid);
                 }
                 HistoryKind::Session {
                     change: SessionChange::Disconnected,
                 } => {
                     let client = history.client(event.process) as u32;
-                    let all = (client, 0, Zxid::ZERO)..(client + 1, 0, Zxid::ZERO);
-                    for (_, open_claim) in open.range_mut(all) {
-                        open_claim.disconnected.get_or_insert(place as At);
+                    let claims_of_client = (client, 0, Zxid::ZERO)..(client + 1, 0, Zxid::ZERO);
+                    for (_, open_claim) in open.range_mut(claims_of_client) {
+                        open_claim.disconnected.get_or_insert(position as At);
                     }
                 }
                 _ => {}
@@ -153,14 +169,14 @@ pub(crate) fn collect_holds<'a>(evidence: &Evidence<'a>, recipe: Recipe) -> Vec<
         }
         if let Some(token) = recipe.acquired_token(&record.step) {
             let event = &history.events[at];
-            let (known, examined_count) = known.of(history, event.session);
+            let progress = sessions.of(history, event.session);
             if let Some(slot) = history.slot(event.session) {
-                let answered = &history.sessions[slot].answered[*examined_count..];
+                let answered = &history.sessions[slot].answered[progress.responses_examined..];
                 let calls = answered.iter().map(|call| &history.calls[*call as usize]);
                 for call in calls.take_while(|call| call.done < record.at) {
-                    *examined_count += 1;
+                    progress.responses_examined += 1;
                     if call.is_ok() {
-                        *known = call.zxid.max(*known);
+                        progress.newest_seen = progress.newest_seen.max(call.zxid);
                     }
                 }
             }
@@ -171,14 +187,14 @@ pub(crate) fn collect_holds<'a>(evidence: &Evidence<'a>, recipe: Recipe) -> Vec<
             open_claim.claims.push(holds.len());
             holds.push(Hold {
                 object: history.objects[record.object as usize],
-                place: record.object,
+                object_index: record.object,
                 token,
                 process: event.process,
                 session: event.session,
-                from: event.time,
-                first: at,
-                last: usize::MAX,
-                known: *known,
+                time: event.time,
+                claimed_at: at,
+                released_at: None,
+                newest_seen: progress.newest_seen,
                 outlasted_disconnect: None,
             });
         } else if let Some(token) = recipe.released_token(&record.step)
@@ -189,7 +205,7 @@ pub(crate) fn collect_holds<'a>(evidence: &Evidence<'a>, recipe: Recipe) -> Vec<
             holds[*newest].outlasted_disconnect = disconnected
                 .filter(|disconnected| history.time(*disconnected) < history.time(record.at));
             for claim in open_claim.claims {
-                holds[claim].last = at;
+                holds[claim].released_at = Some(at);
             }
         }
     }
@@ -197,15 +213,15 @@ pub(crate) fn collect_holds<'a>(evidence: &Evidence<'a>, recipe: Recipe) -> Vec<
 }
 
 /// The zxid of the delete that removed the node created at `token`. Returns `None` if the log has
-/// no such delete up to and including `upto`.
-pub(crate) fn deletion_zxid(witness: &CommittedLog, token: Zxid, upto: Zxid) -> Option<Zxid> {
+/// no such delete up to and including `through`.
+pub(crate) fn deletion_zxid(witness: &CommittedLog, token: Zxid, through: Zxid) -> Option<Zxid> {
     let created = witness.position(token)?;
     let TxnKind::Create { path, .. } = &witness.txns[created].what else {
         return None;
     };
     let later = witness.txns[created..]
         .iter()
-        .take_while(|txn| txn.zxid <= upto);
+        .take_while(|txn| txn.zxid <= through);
     let mut deletes = later
         .filter(|txn| matches!(&txn.what, TxnKind::Delete { path: deleted } if deleted == path));
     deletes.next().map(|txn| txn.zxid)
@@ -258,20 +274,21 @@ impl<'a> ContenderIndex<'a> {
         recipe: Recipe,
         relevant_zxids: &[Zxid],
     ) -> Vec<At> {
-        let (first, recipes) = (hold.first as At, &self.history.recipes);
-        let earlier = &recipes[..recipes.partition_point(|record| record.at < first)];
-        let mut about = vec![first];
+        let (claimed_at, recipes) = (hold.claimed_at as At, &self.history.recipes);
+        let earlier = &recipes[..recipes.partition_point(|record| record.at < claimed_at)];
+        let mut cited = vec![claimed_at];
         for zxid in relevant_zxids {
             let author = self.replay.author(self.history, *zxid);
-            about.extend(author.map(|call| call.invoked));
+            cited.extend(author.map(|call| call.invoked));
             let mut claims = earlier.iter().rev();
             let claim = claims.find(|record| {
-                record.object == hold.place && recipe.acquired_token(&record.step) == Some(*zxid)
+                record.object == hold.object_index
+                    && recipe.acquired_token(&record.step) == Some(*zxid)
             });
-            about.extend(claim.map(|record| record.at));
+            cited.extend(claim.map(|record| record.at));
         }
-        about.compact_sort();
-        about
+        cited.compact_sort();
+        cited
     }
 
     /// The contender created at `token`, if any.
@@ -319,16 +336,16 @@ pub(crate) fn verify_claim(
     finding.examined += 1;
     let Hold {
         object,
-        place,
+        object_index,
         token,
         process,
-        known,
+        newest_seen,
         ..
     } = hold;
     let verb = recipe.verb();
     let claim = format_args!("client {} {verb} {object} with token {token}", process.0);
-    let Some(own) = contenders.by_token(*place, *token) else {
-        finding.fail_with_events(hold.from, &[hold.first as u32], || {
+    let Some(own) = contenders.by_token(*object_index, *token) else {
+        finding.fail_with_events(hold.time, &[hold.claimed_at as u32], || {
             diagnosis!(
                 "token-without-node",
                 "{claim}, but that transaction did not create a contender node"
@@ -337,8 +354,8 @@ pub(crate) fn verify_claim(
         return;
     };
     if own.owner != hold.session {
-        let about = contenders.evidence_positions(hold, recipe, &[*token]);
-        finding.fail_with_events(hold.from, &about, || {
+        let cited = contenders.evidence_positions(hold, recipe, &[*token]);
+        finding.fail_with_events(hold.time, &cited, || {
             let (owner, session) = (own.owner, hold.session);
             diagnosis!(
                 "node-of-other-session",
@@ -347,10 +364,10 @@ pub(crate) fn verify_claim(
             )
         });
     }
-    if let Some(disconnected) = hold.outlasted_disconnect {
-        let about = [hold.first as At, disconnected, hold.last as At];
+    if let (Some(disconnected), Some(released_at)) = (hold.outlasted_disconnect, hold.released_at) {
+        let cited = [hold.claimed_at as At, disconnected, released_at as At];
         let disconnected = contenders.history.time(disconnected);
-        finding.fail_with_events(disconnected, &about, || {
+        finding.fail_with_events(disconnected, &cited, || {
             diagnosis!(
                 "held-after-disconnect",
                 "{claim}, and continued after it was notified of a connection loss at \
@@ -358,32 +375,33 @@ pub(crate) fn verify_claim(
             )
         });
     }
-    if let Some(deleted) = own.deleted.filter(|deleted| deleted <= known) {
+    if let Some(deleted) = own.deleted.filter(|deleted| deleted <= newest_seen) {
         finding.fail_with_events(
-            hold.from,
+            hold.time,
             &contenders.evidence_positions(hold, recipe, &[*token, deleted]),
             || {
                 diagnosis!(
                     "held-after-node-deleted",
-                    "{claim}, but it had observed zxid {known}, at which {} was already deleted",
+                    "{claim}, but it had observed zxid {newest_seen}, at which {} was already \
+                     deleted",
                     own.path
                 )
             },
         );
     }
-    if let Some(older) = contenders.longest_lived_predecessor(*place, *token)
-        && older.deleted.is_none_or(|deleted| deleted > *known)
+    if let Some(older) = contenders.longest_lived_predecessor(*object_index, *token)
+        && older.deleted.is_none_or(|deleted| deleted > *newest_seen)
     {
-        let about = contenders.evidence_positions(hold, recipe, &[older.created, *token]);
-        finding.fail_with_events(hold.from, &about, || {
+        let cited = contenders.evidence_positions(hold, recipe, &[older.created, *token]);
+        finding.fail_with_events(hold.time, &cited, || {
             let until = match older.deleted {
                 Some(deleted) => format!("until {deleted}"),
                 None => "until the end of the run".to_owned(),
             };
             diagnosis!(
                 "held-out-of-turn",
-                "{claim} after observing zxid {known}, but {} (created at {}) was ahead of it \
-                 {until}",
+                "{claim} after observing zxid {newest_seen}, but {} (created at {}) was ahead \
+                 of it {until}",
                 older.path,
                 older.created
             )

@@ -1,13 +1,17 @@
-//! Convergence: a client's cached view of a subtree never reverts to an older version, and is up to
-//! date when it reports itself fresh. A version is the zxid of a change to a node.
+//! Convergence: a client's cache never reverts to an older state, and is current when it claims to
+//! be.
 //!
-//! - Each version that a view shows for a node is a transaction that changed that node, and is
-//!   newer than the versions shown before.
-//! - A client asks its view to refresh, and the view later reports itself fresh. The view must then
-//!   reflect the newest state that any client had seen at the time of the request. It must show no
-//!   version that had been replaced or deleted in that state, and must omit no node that has
-//!   existed continuously since.
-//! - A configuration setting that a client reads from a view has the version that the view shows.
+//! A *view* is one client's cache of a subtree. A *version* of a node is the zxid of a transaction
+//! that changed the node. The check enforces these rules:
+//!
+//! - Each version that a view caches belongs to a transaction that changed that node.
+//! - Each version is newer than the one that the view cached before.
+//! - A configuration setting that a client reads from a view has the cached version.
+//! - A view that reports itself fresh is at least as new as its *refresh point*.
+//!
+//! The refresh point is the newest zxid that any client had seen when the view was last asked to
+//! refresh. A fresh view must not cache a version that was already replaced or deleted at that
+//! point. It must also contain every node that has existed continuously since then.
 //!
 //! Source: Terry et al., "Session guarantees for weakly consistent replicated data" (PDIS'94),
 //! monotonic reads; Shapiro et al., "Conflict-free replicated data types" (SSS'11), eventual
@@ -34,12 +38,13 @@ struct View<'a> {
     root: &'a str,
     /// The number of levels below `root` that the view covers.
     levels: u32,
-    /// The version shown for each path, or zero for a node that is no longer shown.
-    shown: Lookup<&'a str, Zxid>,
-    /// The newest version ever shown for each path.
-    newest: Lookup<&'a str, Zxid>,
+    /// The cached version of each path. As in `RecipeStep::ViewShown`, zero means that the view
+    /// has dropped the node.
+    cached: Lookup<&'a str, Zxid>,
+    /// The newest version ever cached for each path.
+    newest_cached: Lookup<&'a str, Zxid>,
     /// The newest zxid that any client had seen when a refresh was last requested.
-    refresh_zxid: Zxid,
+    refresh_point: Zxid,
 }
 
 fn run(evidence: &Evidence<'_>) -> Finding {
@@ -53,32 +58,32 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let mut views: Lookup<(u32, u64), View<'_>> = Lookup::new();
     let mut changes_by_path = None;
     for (record, newest_seen) in history.records() {
-        let object = history.objects[record.object as usize];
+        let path = history.objects[record.object as usize];
         let client = || history.clients()[record.client as usize].0;
         match record.step {
             RecipeStep::ViewBegun { view, levels } => {
-                let begun = View {
-                    root: object,
+                let empty_view = View {
+                    root: path,
                     levels,
-                    shown: Lookup::new(),
-                    newest: Lookup::new(),
-                    refresh_zxid: Zxid::ZERO,
+                    cached: Lookup::new(),
+                    newest_cached: Lookup::new(),
+                    refresh_point: Zxid::ZERO,
                 };
-                views.insert((record.client, view), begun);
+                views.insert((record.client, view), empty_view);
             }
             RecipeStep::ViewShown { view, version } => {
                 let Some(view) = views.get_mut(&(record.client, view)) else {
                     continue;
                 };
                 finding.examined += 1;
-                view.shown.insert(object, version);
-                let newest = view.newest.entry(object).or_default();
+                view.cached.insert(path, version);
+                let newest = view.newest_cached.entry(path).or_default();
                 if version <= *newest && version != Zxid::ZERO {
                     let newest = *newest;
                     finding.fail_with_events(history.time(record.at), &[record.at], || {
                         diagnosis!(
                             "view-went-back",
-                            "client {} cached version {version} of {object} after caching version \
+                            "client {} cached version {version} of {path} after caching version \
                              {newest}",
                             client()
                         )
@@ -86,13 +91,13 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 }
                 *newest = version.max(*newest);
                 let changes_by_path = changes_by_path.get_or_insert_with(|| lifetimes_of(replay));
-                let changes = changes_by_path.get(object).map_or(&[][..], Vec::as_slice);
-                let created = changes.binary_search_by_key(&version, |(at, _)| *at);
-                if version != Zxid::ZERO && created.is_err() {
+                let changes = changes_by_path.get(path).map_or(&[][..], Vec::as_slice);
+                let change_index = changes.binary_search_by_key(&version, |change| change.zxid);
+                if version != Zxid::ZERO && change_index.is_err() {
                     finding.fail_with_events(history.time(record.at), &[record.at], || {
                         diagnosis!(
                             "view-of-unrelated-transaction",
-                            "client {} cached version {version} of {object}, but that transaction \
+                            "client {} cached version {version} of {path}, but that transaction \
                              did not modify the node",
                             client()
                         )
@@ -104,13 +109,13 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     continue;
                 };
                 finding.examined += 1;
-                let shown = view.shown.get(object).copied().unwrap_or_default();
-                if shown != version {
+                let cached = view.cached.get(path).copied().unwrap_or_default();
+                if cached != version {
                     finding.fail_with_events(history.time(record.at), &[record.at], || {
                         diagnosis!(
                             "used-older-version",
-                            "client {} used version {version} of {object}, but its view has \
-                             version {shown}",
+                            "client {} used version {version} of {path}, but its view has \
+                             version {cached}",
                             client()
                         )
                     });
@@ -118,7 +123,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             }
             RecipeStep::ViewAsked { view } => {
                 if let Some(view) = views.get_mut(&(record.client, view)) {
-                    view.refresh_zxid = newest_seen;
+                    view.refresh_point = newest_seen;
                 }
             }
             RecipeStep::ViewFresh { view } => {
@@ -128,12 +133,12 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 finding.examined += 1;
                 let changes_by_path = changes_by_path.get_or_insert_with(|| lifetimes_of(replay));
                 if let Some(reason) = find_stale_node(view, changes_by_path, newest_seen) {
-                    let (root, refresh_zxid) = (view.root, view.refresh_zxid);
+                    let (root, refresh_point) = (view.root, view.refresh_point);
                     finding.fail_with_events(history.time(record.at), &[record.at], || {
                         reason.map_message(|reason| {
                             format!(
                                 "client {} reported that its view of {root} is current as of \
-                                 {refresh_zxid}, {reason}",
+                                 {refresh_point}, {reason}",
                                 client()
                             )
                         })
@@ -149,45 +154,48 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     ))
 }
 
-/// Returns a violation if the view is older than `view.refresh_zxid`. `newest_seen` is the newest
+/// Returns a violation if the view is older than its refresh point. `newest_seen` is the newest
 /// zxid that any client has seen so far.
 fn find_stale_node(
     view: &View<'_>,
     changes_by_path: &BTreeMap<&str, NodeChanges<'_>>,
     newest_seen: Zxid,
 ) -> Option<Diagnosis> {
-    let from = changes_by_path.range(view.root..);
-    let with_prefix = from.take_while(|(path, _)| path.starts_with(view.root));
+    let with_prefix = changes_by_path
+        .range(view.root..)
+        .take_while(|(path, _)| path.starts_with(view.root));
     for (path, changes) in with_prefix.filter(|(path, _)| is_covered_by_view(view, path)) {
-        let shown = view.shown.get(path).copied().unwrap_or_default();
-        let known = changes.partition_point(|(at, _)| *at <= view.refresh_zxid);
-        let state_at_request = known.checked_sub(1).map(|last| changes[last]);
-        let (changed, data_at_request) = state_at_request.unwrap_or_default();
-        if shown != Zxid::ZERO && shown < changed {
-            return Some(match data_at_request {
+        let cached = view.cached.get(path).copied().unwrap_or_default();
+        let applied_count = changes.partition_point(|change| change.zxid <= view.refresh_point);
+        let (before_refresh, after_refresh) = changes.split_at(applied_count);
+        let at_refresh = before_refresh.last().copied().unwrap_or_default();
+        let required_version = at_refresh.zxid;
+        if cached != Zxid::ZERO && cached < required_version {
+            return Some(match at_refresh.data {
                 Some(_) => {
                     diagnosis!(
                         "view-has-stale-node",
-                        "but the view has version {shown} of {path}, which transaction {changed} \
-                         had modified"
+                        "but the view has version {cached} of {path}, which transaction \
+                         {required_version} had modified"
                     )
                 }
                 None => diagnosis!(
                     "view-has-deleted-node",
-                    "but the view contains {path}, which transaction {changed} had deleted"
+                    "but the view contains {path}, which transaction {required_version} had \
+                     deleted"
                 ),
             });
         }
-        let mut later = changes[known..]
+        let mut seen_since = after_refresh
             .iter()
-            .take_while(|(at, _)| *at <= newest_seen);
-        if shown == Zxid::ZERO
-            && data_at_request.is_some()
-            && later.all(|(_, node_data)| node_data.is_some())
+            .take_while(|change| change.zxid <= newest_seen);
+        if cached == Zxid::ZERO
+            && at_refresh.data.is_some()
+            && seen_since.all(|change| change.data.is_some())
         {
             return Some(diagnosis!(
                 "view-lacks-node",
-                "but the view lacks {path}, which existed at version {changed}"
+                "but the view lacks {path}, which existed at version {required_version}"
             ));
         }
     }
@@ -215,18 +223,24 @@ mod tests {
         ensemble.step(2, path, RecipeStep::ViewShown { view: 1, version });
     }
 
-    /// Lets client 2 report its view as fresh. Returns whether the check passes, and the report's
-    /// detail.
-    fn check_freshness(ensemble: &TestEnsemble) -> (bool, String) {
+    /// Lets client 2 report its view as fresh. Returns the violation's detail, or `None` if the
+    /// check passes.
+    fn violation_if_fresh(ensemble: &TestEnsemble) -> Option<String> {
         let mut ensemble = ensemble.clone();
         ensemble.step(2, "/tree", RecipeStep::ViewFresh { view: 1 });
         let report = report(&ensemble.finish(), NAME);
-        (report.ok(), report.detail)
+        (!report.ok()).then_some(report.detail)
+    }
+
+    #[track_caller]
+    fn assert_stale(ensemble: &TestEnsemble, expected: &str) {
+        let detail = violation_if_fresh(ensemble).expect("the view is stale");
+        assert!(detail.contains(expected), "{detail}");
     }
 
     /// Client 1 creates `/tree` and `/tree/leaf`, and client 2 starts a view that is one level
     /// deep. Returns the ensemble and the zxids of the two creates.
-    fn tree() -> (TestEnsemble, Zxid, Zxid) {
+    fn ensemble_with_view() -> (TestEnsemble, Zxid, Zxid) {
         let mut ensemble = TestEnsemble::new(2, 1);
         let tree = ensemble.execute(1, create("/tree"));
         let leaf = ensemble.execute(1, create("/tree/leaf"));
@@ -238,66 +252,64 @@ mod tests {
 
     #[test]
     fn a_view_that_lacks_a_node_or_a_change_is_stale() {
-        let (mut ensemble, _, leaf) = tree();
+        let (mut ensemble, _, leaf) = ensemble_with_view();
         ensemble.step(2, "/tree", RecipeStep::ViewAsked { view: 1 });
-        assert!(check_freshness(&ensemble).1.contains("lacks /tree/leaf"));
+        assert_stale(&ensemble, "lacks /tree/leaf");
         record_cached_version(&mut ensemble, "/tree/leaf", leaf);
-        assert!(
-            check_freshness(&ensemble).0,
-            "{}",
-            check_freshness(&ensemble).1
-        );
+        assert_eq!(violation_if_fresh(&ensemble), None);
         let changed = ensemble.execute(1, set("/tree/leaf", "green"));
-        assert!(
-            check_freshness(&ensemble).0,
+        assert_eq!(
+            violation_if_fresh(&ensemble),
+            None,
             "the refresh was requested earlier"
         );
         ensemble.step(2, "/tree", RecipeStep::ViewAsked { view: 1 });
-        assert!(check_freshness(&ensemble).1.contains("had modified"));
+        assert_stale(&ensemble, "had modified");
         record_cached_version(&mut ensemble, "/tree/leaf", changed);
-        assert!(check_freshness(&ensemble).0);
+        assert_eq!(violation_if_fresh(&ensemble), None);
         ensemble.execute(1, create("/tree/leaf/vein"));
         ensemble.step(2, "/tree", RecipeStep::ViewAsked { view: 1 });
-        assert!(
-            check_freshness(&ensemble).0,
+        assert_eq!(
+            violation_if_fresh(&ensemble),
+            None,
             "the node is deeper than the view"
         );
     }
 
     #[test]
     fn a_view_that_keeps_a_deleted_node_is_stale() {
-        let (mut ensemble, _, leaf) = tree();
+        let (mut ensemble, _, leaf) = ensemble_with_view();
         let bud = ensemble.execute(1, ephemeral("/tree/bud"));
         record_cached_version(&mut ensemble, "/tree/leaf", leaf);
         record_cached_version(&mut ensemble, "/tree/bud", bud);
         ensemble.execute(2, delete("/tree/leaf"));
         ensemble.step(2, "/tree", RecipeStep::ViewAsked { view: 1 });
-        assert!(check_freshness(&ensemble).1.contains("/tree/leaf, which"));
+        assert_stale(&ensemble, "/tree/leaf, which");
         record_cached_version(&mut ensemble, "/tree/leaf", Zxid::ZERO);
-        assert!(check_freshness(&ensemble).0);
+        assert_eq!(violation_if_fresh(&ensemble), None);
         ensemble.disconnect(1);
         ensemble.expire(1);
         ensemble.execute(2, list("/tree"));
         ensemble.step(2, "/tree", RecipeStep::ViewAsked { view: 1 });
-        assert!(check_freshness(&ensemble).1.contains("/tree/bud, which"));
+        assert_stale(&ensemble, "/tree/bud, which");
     }
 
     #[test]
-    fn a_view_of_a_nonexistent_version_is_found() {
-        let (mut ensemble, tree, _) = tree();
+    fn caching_the_version_of_another_node_is_a_violation() {
+        let (mut ensemble, tree, _) = ensemble_with_view();
         record_cached_version(&mut ensemble, "/tree/leaf", tree);
-        let made_up = report(&ensemble.finish(), NAME).detail;
-        assert!(made_up.contains("did not modify the node"), "{made_up}");
+        let detail = report(&ensemble.finish(), NAME).detail;
+        assert!(detail.contains("did not modify the node"), "{detail}");
     }
 
     #[test]
-    fn a_view_that_goes_back_is_found() {
-        let (mut ensemble, _, leaf) = tree();
+    fn caching_an_older_version_is_a_violation() {
+        let (mut ensemble, _, leaf) = ensemble_with_view();
         let changed = ensemble.execute(1, set("/tree/leaf", "green"));
         record_cached_version(&mut ensemble, "/tree/leaf", changed);
         assert!(report(&ensemble.clone().finish(), NAME).ok());
         record_cached_version(&mut ensemble, "/tree/leaf", leaf);
-        let back = report(&ensemble.finish(), NAME).detail;
-        assert!(back.contains("after caching version"), "{back}");
+        let detail = report(&ensemble.finish(), NAME).detail;
+        assert!(detail.contains("after caching version"), "{detail}");
     }
 }

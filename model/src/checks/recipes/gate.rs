@@ -22,6 +22,13 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
+/// The start of a visit.
+struct Arrival {
+    position: At,
+    /// The newest zxid that any client had seen by then.
+    newest_seen: Zxid,
+}
+
 fn run(evidence: &Evidence<'_>) -> Finding {
     let replay = match evidence.completed_replay() {
         Ok(replay) => replay,
@@ -29,38 +36,47 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     };
     let history = &evidence.history;
     let mut finding = evidence.finding();
-    // For each client and visit, its start position and the newest zxid seen by then.
-    let mut visits: Lookup<(u32, u64), (At, Zxid)> = Lookup::new();
+    // The arrivals that have no report yet, by client index and visit number.
+    let mut arrivals: Lookup<(u32, u64), Arrival> = Lookup::new();
     let mut changes_by_path = None;
     for (record, newest_seen) in history.records() {
         match record.step {
             RecipeStep::GateReached { visit } => {
-                visits.insert((record.client, visit), (record.at, newest_seen));
+                arrivals.insert(
+                    (record.client, visit),
+                    Arrival {
+                        position: record.at,
+                        newest_seen,
+                    },
+                );
             }
             RecipeStep::GateFound { visit, closed } => {
-                let Some((arrival, since)) = visits.remove(&(record.client, visit)) else {
+                let Some(arrival) = arrivals.remove(&(record.client, visit)) else {
                     continue;
                 };
                 finding.examined += 1;
                 let object = history.objects[record.object as usize];
                 let changes_by_path = changes_by_path.get_or_insert_with(|| lifetimes_of(replay));
                 let changes = changes_by_path.get(object).map_or(&[][..], Vec::as_slice);
-                let known = changes.partition_point(|(at, _)| *at <= since);
-                let state_at_arrival = known.checked_sub(1).map(|last| changes[last]);
-                let (last_change, node_data) = state_at_arrival.unwrap_or_default();
-                let meanwhile = changes[known..].iter();
-                let mut meanwhile = meanwhile.take_while(|(at, _)| *at <= newest_seen);
+                let applied_count =
+                    changes.partition_point(|change| change.zxid <= arrival.newest_seen);
+                let (before_arrival, after_arrival) = changes.split_at(applied_count);
+                let at_arrival = before_arrival.last().copied().unwrap_or_default();
+                let (last_change, node_data) = (at_arrival.zxid, at_arrival.data);
+                let mut meanwhile = after_arrival
+                    .iter()
+                    .take_while(|change| change.zxid <= newest_seen);
                 let matches_report = |node_data: Option<&Data>| is_closed(node_data) == closed;
                 if !matches_report(node_data)
-                    && !meanwhile.any(|(_, node_data)| matches_report(*node_data))
+                    && !meanwhile.any(|change| matches_report(change.data))
                 {
                     let author_position =
                         replay.author(history, last_change).map(|call| call.invoked);
-                    let about: Vec<At> = author_position
+                    let cited_events: Vec<At> = author_position
                         .into_iter()
-                        .chain([arrival, record.at])
+                        .chain([arrival.position, record.at])
                         .collect();
-                    finding.fail_with_events(history.time(record.at), &about, || {
+                    finding.fail_with_events(history.time(record.at), &cited_events, || {
                         let client = history.clients()[record.client as usize].0;
                         let (reported, actual) = match closed {
                             true => ("closed", "open"),

@@ -33,7 +33,7 @@ struct Claim<'a> {
     /// The claim's client, token and period.
     hold: &'a Hold<'a>,
     /// The maximum number of concurrent holders that the claim allows, or `None` for no limit.
-    most: Option<u32>,
+    limit: Option<u32>,
     /// The zxid that closed the claim's session, if any.
     session_closed: Option<Zxid>,
 }
@@ -41,7 +41,7 @@ struct Claim<'a> {
 impl Claim<'_> {
     /// Whether the claim is active in the state at zxid `state`.
     fn is_active_at(&self, state: Zxid) -> bool {
-        self.hold.known <= state
+        self.hold.newest_seen <= state
             && self
                 .session_closed
                 .is_none_or(|session_closed| state < session_closed)
@@ -61,27 +61,29 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let mut by_object: BTreeMap<u32, Vec<Claim<'_>>> = BTreeMap::new();
     for hold in &holds {
         finding.examined += 1;
-        let open = by_object.entry(hold.place).or_default();
+        let open = by_object.entry(hold.object_index).or_default();
         // A repeated claim counts once.
         let is_repetition =
             |other: &Hold<'_>| (other.process, other.token) == (hold.process, hold.token);
-        open.retain(|other| other.hold.last > hold.first && !is_repetition(other.hold));
+        open.retain(|other| {
+            other.hold.is_unreleased_at(hold.claimed_at) && !is_repetition(other.hold)
+        });
         open.push(Claim {
             hold,
-            most: holder_limit(evidence, hold),
+            limit: holder_limit(evidence, hold),
             session_closed: session_closes.get(&hold.session).copied(),
         });
-        if let Some((state, holders, most)) = find_excess_holders(open) {
+        if let Some((state, holders, limit)) = find_excess_holders(open) {
             // Cite the claims, and the requests that deleted a claimant's node.
             let claims = holders.iter().map(|claim| claim.hold);
             let deleted = claims
                 .clone()
                 .filter_map(|hold| deletion_zxid(replay.witness, hold.token, state));
             let deleters = deleted.filter_map(|zxid| replay.author(&evidence.history, zxid));
-            let mut about: Vec<At> = deleters.map(|call| call.invoked).collect();
-            about.extend(claims.map(|hold| hold.first as At));
-            about.compact_sort();
-            finding.fail_with_events(hold.from, &about, || {
+            let mut cited_events: Vec<At> = deleters.map(|call| call.invoked).collect();
+            cited_events.extend(claims.map(|hold| hold.claimed_at as At));
+            cited_events.compact_sort();
+            finding.fail_with_events(hold.time, &cited_events, || {
                 let clients = holders.iter().map(|claim| claim.hold.process.0);
                 let mut names: Vec<String> = clients.map(|id| format!("c{id}")).collect();
                 let last = names.pop().unwrap_or_default();
@@ -93,12 +95,12 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                         "all their sessions are",
                     ),
                 };
-                let limit = match most {
+                let limit_note = match limit {
                     1 => String::new(),
-                    _ => format!(" (the limit is {most})"),
+                    _ => format!(" (the limit is {limit})"),
                 };
                 let summary = format!(
-                    "{clients} {} concurrently{limit}, and {sessions} alive",
+                    "{clients} {} concurrently{limit_note}, and {sessions} alive",
                     hold.object
                 );
                 diagnosis!("too-many-holders", "{summary} at {state}")
@@ -111,11 +113,11 @@ fn run(evidence: &Evidence<'_>) -> Finding {
 
 /// The limit in the `ShareHeld` step that started `hold`, or `None` for no limit.
 fn holder_limit(evidence: &Evidence<'_>, hold: &Hold<'_>) -> Option<u32> {
-    match &evidence.history.events[hold.first].kind {
+    match &evidence.history.events[hold.claimed_at].kind {
         HistoryKind::Recipe(RecipeEvent {
-            step: RecipeStep::ShareHeld { most, .. },
+            step: RecipeStep::ShareHeld { most: limit, .. },
             ..
-        }) => *most,
+        }) => *limit,
         _ => None,
     }
 }
@@ -125,14 +127,14 @@ fn holder_limit(evidence: &Evidence<'_>, hold: &Hold<'_>) -> Option<u32> {
 /// a claim becomes active, so it suffices to examine those states.
 fn find_excess_holders<'c, 'a>(open: &'c [Claim<'a>]) -> Option<(Zxid, Vec<&'c Claim<'a>>, u32)> {
     let newest = open.last()?;
-    let states = open.iter().map(|claim| claim.hold.known);
+    let states = open.iter().map(|claim| claim.hold.newest_seen);
     states
         .filter(|state| newest.is_active_at(*state))
         .find_map(|state| {
             let active: Vec<&Claim<'_>> =
                 open.iter().filter(|one| one.is_active_at(state)).collect();
-            let most = active.iter().filter_map(|one| one.most).min()?;
-            (active.len() > most as usize).then_some((state, active, most))
+            let limit = active.iter().filter_map(|one| one.limit).min()?;
+            (active.len() > limit as usize).then_some((state, active, limit))
         })
 }
 

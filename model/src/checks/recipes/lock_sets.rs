@@ -26,19 +26,19 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     if !history.recipes.iter().any(|record| in_set(record.step)) {
         return Finding::skipped("no lock set was held");
     }
-    // `held` maps (client, lock) to the current token. `last` maps (client, set) to the most
-    // recently reported lock of the set, with its token.
-    let mut held: Lookup<(u32, u32), Zxid> = Lookup::new();
-    let mut last: Lookup<(u32, u64), (&RecipeRecord, Zxid)> = Lookup::new();
+    // The token of each held lock, by client index and path index.
+    let mut held_tokens: Lookup<(u32, u32), Zxid> = Lookup::new();
+    // The record and token of each set's last reported lock, by client index and set number.
+    let mut last_in_set: Lookup<(u32, u64), (&RecipeRecord, Zxid)> = Lookup::new();
     for record in &history.recipes {
         let hold = (record.client, record.object);
         let (set, token) = match record.step {
             RecipeStep::LockAcquired { token } => {
-                held.insert(hold, token);
+                held_tokens.insert(hold, token);
                 continue;
             }
             RecipeStep::LockReleased { .. } | RecipeStep::LockLost { .. } => {
-                held.remove(&hold);
+                held_tokens.remove(&hold);
                 continue;
             }
             RecipeStep::HeldInSet { set, token } => (set, token),
@@ -48,7 +48,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         let client = history.clients()[record.client as usize].0;
         let path = history.objects[record.object as usize];
         let at = history.time(record.at);
-        if held.get(&hold) != Some(&token) {
+        if held_tokens.get(&hold) != Some(&token) {
             finding.fail_with_events(at, &[record.at], || {
                 diagnosis!(
                     "lock-of-set-not-held",
@@ -57,17 +57,18 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 )
             });
         }
-        let Some((earlier, earlier_token)) = last.insert((record.client, set), (record, token))
+        let Some((earlier, earlier_token)) =
+            last_in_set.insert((record.client, set), (record, token))
         else {
             continue;
         };
-        let before = history.objects[earlier.object as usize];
-        if (before < path) != (earlier_token < token) {
+        let earlier_path = history.objects[earlier.object as usize];
+        if (earlier_path < path) != (earlier_token < token) {
             finding.fail_with_events(at, &[earlier.at, record.at], || {
                 diagnosis!(
                     "locks-out-of-order",
-                    "client {client} acquired {before} and {path} out of path order, which can \
-                     deadlock"
+                    "client {client} acquired {earlier_path} and {path} out of path order, which \
+                     can deadlock"
                 )
             });
         }
@@ -105,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn locks_taken_against_the_order_fail() {
+    fn acquiring_locks_out_of_path_order_is_a_violation() {
         let detail = run_check(["/b", "/a"], None).detail;
         assert!(
             detail.contains("acquired /b and /a out of path order"),
@@ -114,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lock_that_was_lost_meanwhile_fails() {
+    fn claiming_a_set_after_losing_one_of_its_locks_is_a_violation() {
         let token = Zxid::new(1, 5);
         let detail = run_check(["/a", "/b"], Some(RecipeStep::LockLost { token })).detail;
         assert!(detail.contains("does not hold /a"), "{detail}");

@@ -28,7 +28,7 @@ struct Increment {
     /// The history position of the announcement.
     at: At,
     /// The amount to add.
-    by: i64,
+    amount: i64,
     /// The counter's value after the increment, or `None` if it has not been applied.
     result: Option<i64>,
 }
@@ -39,7 +39,7 @@ struct Counter {
     object: u32,
     value: i64,
     /// The history position of the request that last changed the counter, if any.
-    last: Option<At>,
+    last_changed_at: Option<At>,
 }
 
 /// Announced increments in order, keyed by client and counter.
@@ -54,16 +54,16 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let mut increments: Increments = Lookup::new();
     let mut counters: Lookup<&str, Counter> = Lookup::new();
     for record in &history.recipes {
-        if let RecipeStep::AddWanted { by } = record.step {
+        if let RecipeStep::AddWanted { by: amount } = record.step {
             let (at, result) = (record.at, None);
             let client_increments = increments
                 .entry((record.client, record.object))
                 .or_default();
-            client_increments.push(Increment { at, by, result });
+            client_increments.push(Increment { at, amount, result });
             let counter = Counter {
                 object: record.object,
                 value: 0,
-                last: None,
+                last_changed_at: None,
             };
             counters.insert(history.objects[record.object as usize], counter);
         }
@@ -80,7 +80,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             continue;
         };
         let new_value = parse_counter(data);
-        let before = std::mem::replace(&mut counter.value, new_value);
+        let old_value = std::mem::replace(&mut counter.value, new_value);
         // Skip transactions without a known call. Creating the node is not an increment.
         let TxnOrigin::Call(call) = replay.origins[position] else {
             continue;
@@ -91,12 +91,12 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         finding.examined += 1;
         let call = &history.calls[call as usize];
         let client = history.clients()[call.client as usize].0;
-        let last = counter.last.replace(call.invoked);
-        let about: Vec<At> = last.into_iter().chain([call.invoked]).collect();
+        let previous_change = counter.last_changed_at.replace(call.invoked);
+        let about: Vec<At> = previous_change.into_iter().chain([call.invoked]).collect();
         let mut fail = |reason: Diagnosis| {
             finding.fail_with_events(history.time(call.invoked), &about, || {
                 reason.map_message(|reason| {
-                    format!("client {client} set {path} from {before} to {new_value}, {reason}")
+                    format!("client {client} set {path} from {old_value} to {new_value}, {reason}")
                 })
             });
         };
@@ -105,29 +105,29 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             let count = increments.partition_point(|increment| increment.at < call.invoked);
             &mut increments[..count]
         });
-        let by = new_value.wrapping_sub(before);
+        let amount = new_value.wrapping_sub(old_value);
         let is_unapplied = |increment: &Increment| increment.result.is_none();
         let exact_match = client_increments
             .iter()
-            .rposition(|w| is_unapplied(w) && w.by == by);
+            .rposition(|increment| is_unapplied(increment) && increment.amount == amount);
         let increment = exact_match.or_else(|| client_increments.iter().rposition(is_unapplied));
-        match (increment, client_increments.last().map(|last| last.by)) {
+        match (increment, client_increments.last().map(|last| last.amount)) {
             (_, None) => fail(diagnosis!(
                 "unannounced-update",
                 "but it had no increment in progress"
             )),
-            (None, Some(by)) => fail(diagnosis!(
+            (None, Some(amount)) => fail(diagnosis!(
                 "update-applied-twice",
-                "but it had already added {by}"
+                "but it had already added {amount}"
             )),
             (Some(at), _) => {
                 let increment = &mut client_increments[at];
                 increment.result = Some(new_value);
-                if increment.by != by {
+                if increment.amount != amount {
                     fail(diagnosis!(
                         "wrong-increment",
                         "but it intended to add {}",
-                        increment.by
+                        increment.amount
                     ));
                 }
             }

@@ -30,9 +30,9 @@ pub(crate) const CHECK: Check = Check {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum ClientState {
     /// The client is waiting for a lock or for leadership.
-    Waits(Recipe),
+    Waiting(Recipe),
     /// The client holds the lock or is the leader.
-    Holds,
+    Holding,
     /// The client released or lost the lock, or resigned as leader.
     Stopped,
 }
@@ -63,22 +63,22 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         }
     }
     // The last state of each client for each object.
-    let mut last: Lookup<(u32, u32), ClientState> = Lookup::default();
+    let mut final_states: Lookup<(u32, u32), ClientState> = Lookup::default();
     for record in &history.recipes {
         let state = match record.step {
-            RecipeStep::LockWanted => ClientState::Waits(Recipe::Lock),
-            RecipeStep::ElectionEntered => ClientState::Waits(Recipe::Election),
+            RecipeStep::LockWanted => ClientState::Waiting(Recipe::Lock),
+            RecipeStep::ElectionEntered => ClientState::Waiting(Recipe::Election),
             RecipeStep::LockAcquired { .. } | RecipeStep::LeaderElected { .. } => {
-                ClientState::Holds
+                ClientState::Holding
             }
             RecipeStep::LockReleased { .. }
             | RecipeStep::LockLost { .. }
             | RecipeStep::LeaderResigned { .. } => ClientState::Stopped,
             _ => continue,
         };
-        last.insert((record.object, record.client), state);
+        final_states.insert((record.object, record.client), state);
     }
-    for ((object, client), state) in last.into_any_order() {
+    for ((object, client), state) in final_states.into_any_order() {
         let client_states = states
             .entry((history.objects[object as usize], object))
             .or_default();
@@ -88,19 +88,19 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let end = history.time(NEVER);
     let mut finding = evidence.finding();
     for ((object, object_index), states) in states.in_order() {
-        let is_waiting = |state: &ClientState| matches!(state, ClientState::Waits(_));
+        let is_waiting = |state: &ClientState| matches!(state, ClientState::Waiting(_));
         let waiting = states
             .in_any_order()
             .filter(|(_, state)| is_waiting(state))
             .count();
         finding.examined += waiting as u64;
-        let Some(first) = contenders
+        let Some(oldest) = contenders
             .oldest_remaining(*object_index)
             .filter(|_| waiting > 0)
         else {
             continue;
         };
-        let owner = owners.get(&first.owner);
+        let owner = owners.get(&oldest.owner);
         if owner.is_some_and(|owner| connected.get(owner) == Some(&false)) {
             continue;
         }
@@ -108,9 +108,9 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             format!("client {}", owner.0)
         });
         match owner.and_then(|owner| states.get(owner)) {
-            Some(ClientState::Holds) => {}
-            Some(ClientState::Waits(recipe)) => finding.fail(end, || {
-                let (path, verb) = (&first.path, recipe.verb());
+            Some(ClientState::Holding) => {}
+            Some(ClientState::Waiting(recipe)) => finding.fail(end, || {
+                let (path, verb) = (&oldest.path, recipe.verb());
                 diagnosis!(
                     "first-waiter-not-woken",
                     "{client} is still waiting for {object}, although its node {path} is first: \
@@ -119,7 +119,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 .with("recipe", recipe.code())
             }),
             _ => finding.fail(end, || {
-                let path = &first.path;
+                let path = &oldest.path;
                 diagnosis!(
                     "blocked-by-abandoned-node",
                     "{waiting} clients waiting for {object} are blocked by {path}, which {client} \
@@ -142,7 +142,7 @@ mod tests {
     const NAME: &str = "no-lost-wakeup";
 
     #[test]
-    fn a_waiter_that_is_first_and_an_orphan_are_found() {
+    fn an_unwoken_first_waiter_or_an_orphaned_node_is_a_violation() {
         let mut ensemble = TestEnsemble::new(2, 1);
         ensemble.execute(1, create("/lock"));
         let token = ensemble.execute(1, ephemeral_sequential("/lock/x-"));

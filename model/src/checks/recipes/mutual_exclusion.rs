@@ -65,7 +65,7 @@ fn check_tokens_unshared(
         let owner = *owners.entry(hold.token).or_insert(hold.session);
         if owner != hold.session {
             let about = contenders.evidence_positions(hold, Recipe::Lock, &[hold.token]);
-            finding.fail_with_events(hold.from, &about, || {
+            finding.fail_with_events(hold.time, &about, || {
                 let (object, token) = (hold.object, hold.token);
                 diagnosis!(
                     "token-shared",
@@ -87,19 +87,19 @@ fn check_overlaps(
     let mut open: Vec<&Hold<'_>> = Vec::new();
     let mut legal = 0;
     for hold in claims {
-        open.retain(|other| other.last > hold.first);
+        open.retain(|other| other.is_unreleased_at(hold.claimed_at));
         for other in open.iter().filter(|other| other.token != hold.token) {
             let (older, newer) = if other.token < hold.token {
                 (*other, *hold)
             } else {
                 (*hold, *other)
             };
-            match contenders.by_token(older.place, older.token) {
+            match contenders.by_token(older.object_index, older.token) {
                 Some(node) if node.deleted.is_some() && !node.deleted_by_session_end => {
                     let deleted = node.deleted.unwrap_or_default();
                     let relevant_zxids = [older.token, newer.token, deleted];
                     let about = contenders.evidence_positions(hold, Recipe::Lock, &relevant_zxids);
-                    finding.fail_with_events(hold.from, &about, || {
+                    finding.fail_with_events(hold.time, &about, || {
                         diagnosis!(
                             "node-deleted-while-held",
                             "clients {} and {} both hold {}: {} was deleted at {} while its \

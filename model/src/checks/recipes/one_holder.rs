@@ -35,7 +35,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         events,
         &evidence.options.unaware,
         evidence.since,
-        &mut |overlap| match overlap.counts_from {
+        &mut |overlap| match overlap.violation_at {
             Some(at) => finding.fail_with_events(at, &overlap.claims(), || overlap.diagnosis()),
             None => excused += 1,
         },
@@ -52,7 +52,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
 pub fn excused_overlaps(history: &[HistoryEvent], unaware: &[Unaware]) -> Vec<(Time, String)> {
     let mut excused = Vec::new();
     each_overlap((0..).zip(history), unaware, Time::ZERO, &mut |overlap| {
-        if overlap.counts_from.is_none() {
+        if overlap.violation_at.is_none() {
             excused.push((overlap.from, overlap.to_string()));
         }
     });
@@ -104,10 +104,10 @@ struct Overlap<'s, 'a> {
     until: Time,
     /// The first time at which neither holder is excused, or `None` if the whole overlap is
     /// excused.
-    unexcused: Option<Time>,
-    /// Like `unexcused`, but ignoring times before the checked period. The overlap is a violation
-    /// if this is `Some`.
-    counts_from: Option<Time>,
+    unexcused_at: Option<Time>,
+    /// Like `unexcused_at`, but ignoring times before the checked period. The overlap is a
+    /// violation if this is `Some`.
+    violation_at: Option<Time>,
 }
 
 impl Overlap<'_, '_> {
@@ -129,7 +129,7 @@ impl Overlap<'_, '_> {
                     "ended"
                 },
             );
-        match self.unexcused.filter(|at| *at > self.from) {
+        match self.unexcused_at.filter(|at| *at > self.from) {
             Some(at) => found.with_context("excused-until-us", at.0),
             None => found,
         }
@@ -150,7 +150,7 @@ impl fmt::Display for Overlap<'_, '_> {
             ": {one} since {}, {other} since {}",
             self.older, self.newer
         )?;
-        match self.unexcused {
+        match self.unexcused_at {
             None => write!(
                 f,
                 "; excused, because one of them could not know that its claim was lost"
@@ -188,22 +188,22 @@ fn each_overlap<'a>(
             if from.max(since) >= until {
                 continue;
             }
-            let unexcused = unaware.first_unexcused_time(from, until, [older, newer]);
-            let counts_from = match unexcused {
+            let unexcused_at = unaware.first_unexcused_time(from, until, [older, newer]);
+            let violation_at = match unexcused_at {
                 Some(at) if at < since => {
                     unaware.first_unexcused_time(since, until, [older, newer])
                 }
-                unexcused => unexcused,
+                unexcused_at => unexcused_at,
             };
             visit(&Overlap {
                 older,
                 newer,
                 from,
                 until,
-                unexcused,
-                counts_from,
+                unexcused_at,
+                violation_at,
             });
-            if counts_from.is_some() {
+            if violation_at.is_some() {
                 break;
             }
         }
@@ -215,20 +215,20 @@ fn each_overlap<'a>(
 /// Builds the claim periods, in order. Repeating an active claim renews it.
 fn periods<'a>(events: impl Iterator<Item = (At, &'a HistoryEvent)>) -> Vec<ClaimPeriod<'a>> {
     let mut periods: Vec<ClaimPeriod<'a>> = Vec::new();
-    let mut last: Lookup<(&str, &str), usize> = Lookup::new();
+    let mut latest_period: Lookup<(&str, &str), usize> = Lookup::new();
     for (at, event) in events {
         let HistoryKind::Claim(claim) = &event.kind else {
             continue;
         };
-        let own = last.get(&(&*claim.what, &*claim.who)).copied();
-        let own = own.filter(|index| periods[*index].until > event.time);
+        let active_period = latest_period.get(&(&*claim.what, &*claim.who)).copied();
+        let active_period = active_period.filter(|index| periods[*index].until > event.time);
         let ends = claim.lasts_us.map(|us| event.time.plus(us));
         let until = ends.unwrap_or(END_OF_RUN);
-        match (own, claim.held) {
+        match (active_period, claim.held) {
             (Some(index), true) => periods[index].until = until,
             (Some(index), false) => periods[index].until = event.time,
             (None, true) => {
-                last.insert((&claim.what, &claim.who), periods.len());
+                latest_period.insert((&claim.what, &claim.who), periods.len());
                 periods.push(ClaimPeriod {
                     claim,
                     at,
@@ -251,11 +251,11 @@ impl<'a> UnawareSpans<'a> {
     fn new(unaware: &'a [Unaware]) -> UnawareSpans<'a> {
         let mut spans: Lookup<_, Vec<(Time, Time)>> = Lookup::new();
         for one in unaware {
-            let own = spans.entry(one.who.as_deref()).or_default();
-            match own.last_mut() {
+            let own_spans = spans.entry(one.who.as_deref()).or_default();
+            match own_spans.last_mut() {
                 // Merge overlapping periods, so that a lookup needs only the one that began last.
                 Some((_, until)) if one.from <= *until => *until = one.until.max(*until),
-                _ => own.push((one.from, one.until)),
+                _ => own_spans.push((one.from, one.until)),
             }
         }
         UnawareSpans(spans)

@@ -32,20 +32,20 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     };
     let contenders = ContenderIndex::new(&evidence.history, replay);
     let mut finding = evidence.finding();
-    // `leaders` holds the leader of each election and term, and `terms` each client's last term in
-    // each election. `newest` holds each election's highest term so far, and `late` counts the
-    // claims on a lower term.
+    // The leader of each election and term.
     let mut leaders = Lookup::new();
-    let mut terms = Lookup::new();
-    let mut late = 0;
-    let mut newest = Lookup::new();
+    // The last term of each election and client.
+    let mut last_terms = Lookup::new();
+    // The highest term of each election so far, and the number of claims on a lower one.
+    let mut highest_terms = Lookup::new();
+    let mut late_claims = 0;
     for hold in collect_holds(evidence, Recipe::Election) {
         verify_claim(&hold, &contenders, Recipe::Election, &mut finding);
         let (object, term) = (hold.object, hold.token);
         let leader = *leaders.entry((object, term)).or_insert(hold.process);
         if leader != hold.process {
             let about = contenders.evidence_positions(&hold, Recipe::Election, &[term]);
-            finding.fail_with_events(hold.from, &about, || {
+            finding.fail_with_events(hold.time, &about, || {
                 diagnosis!(
                     "two-leaders-in-term",
                     "term {term} of {object} is led by clients {} and {}",
@@ -55,23 +55,23 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             });
         }
         // An equal term is legal, because a session may resume leading after a disconnect.
-        let before = terms.insert((object, hold.process), term);
-        if let Some(before) = before.filter(|before| *before > term) {
-            let about = contenders.evidence_positions(&hold, Recipe::Election, &[before, term]);
-            finding.fail_with_events(hold.from, &about, || {
+        let previous = last_terms.insert((object, hold.process), term);
+        if let Some(previous) = previous.filter(|previous| *previous > term) {
+            let about = contenders.evidence_positions(&hold, Recipe::Election, &[previous, term]);
+            finding.fail_with_events(hold.time, &about, || {
                 diagnosis!(
                     "term-decreased",
-                    "client {} leads {object} in term {term} after leading in term {before}",
+                    "client {} leads {object} in term {term} after leading in term {previous}",
                     hold.process.0
                 )
             });
         }
-        let newest = newest.entry(object).or_insert(term);
-        late += u64::from(term < *newest);
-        *newest = term.max(*newest);
+        let highest = highest_terms.entry(object).or_insert(term);
+        late_claims += u64::from(term < *highest);
+        *highest = term.max(*highest);
     }
     finding.with_detail(format!(
-        "claims on {} terms, {late} announced after a newer term began",
+        "claims on {} terms, {late_claims} announced after a newer term began",
         leaders.len()
     ))
 }

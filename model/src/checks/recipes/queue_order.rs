@@ -54,7 +54,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     for (record, item, _) in taken() {
         finding.examined += 1;
         let queue = history.objects[record.object as usize];
-        let client = |place: u32| history.clients()[place as usize].0;
+        let client = |index: u32| history.clients()[index as usize].0;
         let claim = format_args!(
             "client {} dequeued {item} from {queue}",
             client(record.client)
@@ -108,16 +108,16 @@ fn collect_deletions(
     each_change(evidence, replay, queues, |change| {
         let (queue, item) = (change.queue, change.item);
         let waiting = waiting.entry(queue).or_default();
-        let place = (rank(change.path), item);
+        let sort_key = (rank(change.path), item);
         let ChangeKind::Deleted(deleter) = change.what else {
-            waiting.insert(place);
+            waiting.insert(sort_key);
             return;
         };
-        waiting.remove(&place);
+        waiting.remove(&sort_key);
         let seen = deleter.and_then(|call| seen.get(&(call.client, queue, item)));
         let seen = seen.copied().unwrap_or_default();
-        let mut first = waiting.range(..place).map(|(_, other)| *other);
-        let skipped_element = first.find(|other| *other < item || *other <= seen);
+        let mut elements_ahead = waiting.range(..sort_key).map(|(_, other)| *other);
+        let skipped_element = elements_ahead.find(|other| *other < item || *other <= seen);
         let deleter = deleter.map(|call| call.client);
         deletions.insert(
             (queue, item),

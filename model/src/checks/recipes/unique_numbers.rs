@@ -1,7 +1,7 @@
 //! Unique numbers: an ID generator never issues a number twice.
 //!
-//! Numbers must be unique among all clients that use the same path. A client may have several
-//! generator instances, called *sources*, and the numbers from each source must increase.
+//! Numbers must be unique among all clients that use the same path. A client may run several
+//! generators, and the numbers from each generator must increase.
 //!
 //! Source: the ticket numbers in Lamport, "A new solution of Dijkstra's concurrent programming
 //! problem" (CACM 1974).
@@ -20,37 +20,38 @@ pub(crate) const CHECK: Check = Check {
 fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = evidence.finding();
-    // `owners` maps (path, number) to the client that received the number. `last` maps (client,
-    // source) to the last number from that source.
-    let mut owners: Lookup<(u32, i64), u32> = Lookup::new();
-    let mut last: Lookup<(u32, u64), i64> = Lookup::new();
+    // The client that received each number, by path index and number.
+    let mut recipients: Lookup<(u32, i64), u32> = Lookup::new();
+    // The last number from each generator, by client index and generator.
+    let mut last_numbers: Lookup<(u32, u64), i64> = Lookup::new();
     for record in &history.recipes {
-        let RecipeStep::NumberDrawn { source, number } = record.step else {
+        let RecipeStep::NumberDrawn {
+            source: generator,
+            number,
+        } = record.step
+        else {
             continue;
         };
         finding.examined += 1;
-        let client = |index: u32| history.clients()[index as usize].0;
-        if let Some(other) = owners.insert((record.object, number), record.client) {
+        let client_id = |index: u32| history.clients()[index as usize].0;
+        let path = history.objects[record.object as usize];
+        if let Some(other) = recipients.insert((record.object, number), record.client) {
             finding.fail_with_events(history.time(record.at), &[record.at], || {
-                let source = history.objects[record.object as usize];
-                let (one, other) = (client(record.client), client(other));
+                let (client, other) = (client_id(record.client), client_id(other));
                 diagnosis!(
                     "number-reused",
-                    "client {one} received ID {number} from {source}, which client {other} also \
+                    "client {client} received ID {number} from {path}, which client {other} also \
                      received"
                 )
             });
         }
-        let before = last.insert((record.client, source), number);
-        if let Some(before) = before.filter(|before| *before > number) {
+        let previous = last_numbers.insert((record.client, generator), number);
+        if let Some(previous) = previous.filter(|previous| *previous > number) {
             finding.fail_with_events(history.time(record.at), &[record.at], || {
-                let (one, source) = (
-                    client(record.client),
-                    history.objects[record.object as usize],
-                );
+                let client = client_id(record.client);
                 diagnosis!(
                     "number-decreased",
-                    "client {one} received ID {number} from {source} after receiving {before}"
+                    "client {client} received ID {number} from {path} after receiving {previous}"
                 )
             });
         }
@@ -66,9 +67,10 @@ mod tests {
     const NAME: &str = "unique-numbers";
 
     #[test]
-    fn reused_and_decreasing_numbers_are_found() {
+    fn reused_and_decreasing_numbers_are_violations() {
         let mut ensemble = TestEnsemble::new(2, 1);
         let record_number = |ensemble: &mut TestEnsemble, client, number| {
+            // One generator issues the one-digit numbers, and another issues the rest.
             let source = u64::from(number > 9);
             ensemble.step(client, "/ids", RecipeStep::NumberDrawn { source, number });
         };

@@ -6,8 +6,14 @@ use crate::committed_log::TxnKind;
 use std::collections::BTreeMap;
 use zabsim_types::{Data, SessionId, Zxid};
 
-/// The zxid of a change and the node's data afterward, or `None` if the node was deleted.
-pub(crate) type Change<'a> = (Zxid, Option<&'a Data>);
+/// A creation, data change or deletion of a node. The default stands for a node that has never
+/// existed.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Change<'a> {
+    pub zxid: Zxid,
+    /// The node's data after the change, or `None` if the node was deleted.
+    pub data: Option<&'a Data>,
+}
 
 /// The changes of a node, in order.
 pub(crate) type NodeChanges<'a> = Vec<Change<'a>>;
@@ -39,10 +45,10 @@ pub(crate) fn lifetimes_of<'a>(replay: &Replay<'a>) -> BTreeMap<&'a str, NodeCha
                     ephemerals.retain(|path, owner| {
                         let survives = *owner != txn.session;
                         if !survives {
-                            changes_by_path
-                                .entry(path)
-                                .or_default()
-                                .push((txn.zxid, None));
+                            changes_by_path.entry(path).or_default().push(Change {
+                                zxid: txn.zxid,
+                                data: None,
+                            });
                         }
                         survives
                     });
@@ -50,10 +56,10 @@ pub(crate) fn lifetimes_of<'a>(replay: &Replay<'a>) -> BTreeMap<&'a str, NodeCha
                 }
                 _ => return,
             };
-            changes_by_path
-                .entry(path)
-                .or_default()
-                .push((txn.zxid, new_data));
+            changes_by_path.entry(path).or_default().push(Change {
+                zxid: txn.zxid,
+                data: new_data,
+            });
         });
     }
     changes_by_path

@@ -33,7 +33,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let mut finding = evidence.finding();
     // Cache the last zxid found in the log, because consecutive responses often carry the same
     // zxid.
-    let mut last = None;
+    let mut last_committed = None;
     for at in &history.answered {
         let call = &history.calls[*at as usize];
         let zxid = call.zxid;
@@ -42,11 +42,11 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         if is_update && replay.txn_of[*at as usize].is_some() {
             continue;
         }
-        if Some(zxid) == last || (!is_update && zxid.counter() == 0) {
+        if Some(zxid) == last_committed || (!is_update && zxid.counter() == 0) {
             continue;
         }
         if is_committed(zxid) {
-            last = Some(zxid);
+            last_committed = Some(zxid);
             continue;
         }
         finding.fail_with_events(history.time(call.done), &[call.done], || {
@@ -58,7 +58,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         });
     }
     for (at, event) in history.notifications() {
-        let (source, what, zxid) = match &event.kind {
+        let (source, message_kind, zxid) = match &event.kind {
             HistoryKind::Watch {
                 zxid: Some(zxid), ..
             } => ("event", "a watch event", *zxid),
@@ -73,8 +73,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 let client = event.process.0;
                 diagnosis!(
                     "notification-not-in-log",
-                    "client {client} received {what} with zxid {zxid}, which is not in the \
-                     committed log"
+                    "client {client} received {message_kind} with zxid {zxid}, which is not in \
+                     the committed log"
                 )
                 .with("source", source)
             });

@@ -23,17 +23,19 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     for session in &history.sessions {
-        // `seen` is the highest zxid in any response so far, and `written` the highest in a
-        // response to an update.
-        let (mut seen, mut written) = (Zxid::ZERO, Zxid::ZERO);
+        // The highest zxids in the responses so far.
+        let (mut newest_response, mut newest_update) = (Zxid::ZERO, Zxid::ZERO);
         // The client index and call index of each client's last response. Order is checked per
         // client, because a session can move to another client, and connection numbers of different
         // clients are not comparable.
-        let mut last: Vec<(u32, u32)> = Vec::new();
+        let mut last_responses: Vec<(u32, u32)> = Vec::new();
         for at in &session.answered {
             let call = &history.calls[*at as usize];
             finding.examined += 1;
-            if let Some((_, before)) = last.iter_mut().find(|(client, _)| *client == call.client) {
+            if let Some((_, before)) = last_responses
+                .iter_mut()
+                .find(|(client, _)| *client == call.client)
+            {
                 let other = &history.calls[*before as usize];
                 *before = *at;
                 let xids_out_of_order = (other.conn, other.xid) >= (call.conn, call.xid)
@@ -55,9 +57,13 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     });
                 }
             } else {
-                last.push((call.client, *at));
+                last_responses.push((call.client, *at));
             }
-            let floor = if call.is_update() { seen } else { written };
+            let floor = if call.is_update() {
+                newest_response
+            } else {
+                newest_update
+            };
             if (call.is_update() && call.zxid <= floor) || call.zxid < floor {
                 finding.fail_with_events(history.time(call.done), &[call.done], || {
                     diagnosis!(
@@ -69,11 +75,11 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 });
                 // Discard the earlier zxids, so that a single zxid that is too high does not make
                 // every later response a violation.
-                (seen, written) = (Zxid::ZERO, Zxid::ZERO);
+                (newest_response, newest_update) = (Zxid::ZERO, Zxid::ZERO);
             }
-            seen = seen.max(call.zxid);
+            newest_response = newest_response.max(call.zxid);
             if call.is_update() {
-                written = written.max(call.zxid);
+                newest_update = newest_update.max(call.zxid);
             }
         }
     }

@@ -81,8 +81,8 @@ fn check_one_txn_per_update(evidence: &Evidence<'_>, finding: &mut Finding) {
         match origin {
             TxnOrigin::Missing(Blame::Twice(call)) => {
                 let call = &history.calls[*call as usize];
-                let (shown, at) = (evidence.seen(txn.zxid), history.time(call.done));
-                finding.fail_detected_at(shown, at, &[call.done], || {
+                let (detected_at, at) = (evidence.seen(txn.zxid), history.time(call.done));
+                finding.fail_detected_at(detected_at, at, &[call.done], || {
                     diagnosis!(
                         "applied-twice",
                         "{} was applied twice, as transactions {} and {}",
@@ -165,28 +165,29 @@ fn describe_stale_write(call: &Call<'_>, wrong: &Mismatch) -> Option<String> {
 fn check_real_time_order(evidence: &Evidence<'_>, finding: &mut Finding) {
     let history = &evidence.history;
     let replay = evidence.replay.as_ref().expect("checked by the caller");
-    let mut latest: Option<(&Call<'_>, Zxid)> = None;
+    // Among the transactions so far, the call that was invoked last, and its zxid.
+    let mut last_invoked: Option<(&Call<'_>, Zxid)> = None;
     for (origin, txn) in replay.origins.iter().zip(&replay.witness.txns) {
         let TxnOrigin::Call(at) = origin else {
             continue;
         };
         let call = &history.calls[*at as usize];
-        match latest {
-            Some((before, zxid)) if call.answered() < before.invoked => {
-                let about = [call.invoked, before.invoked];
-                finding.fail_with_events(history.time(before.invoked), &about, || {
+        match last_invoked {
+            Some((other, zxid)) if call.answered() < other.invoked => {
+                let about = [call.invoked, other.invoked];
+                finding.fail_with_events(history.time(other.invoked), &about, || {
                     diagnosis!(
                         "real-time-order",
                         "{} returned before {} was invoked, but its transaction {} is ordered \
                          after {zxid}",
                         describe_call(call),
-                        describe_call(before),
+                        describe_call(other),
                         txn.zxid
                     )
                 });
             }
-            Some((before, _)) if call.invoked <= before.invoked => {}
-            _ => latest = Some((call, txn.zxid)),
+            Some((other, _)) if call.invoked <= other.invoked => {}
+            _ => last_invoked = Some((call, txn.zxid)),
         }
     }
 }
@@ -352,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_applied_twice() {
+    fn a_request_applied_twice_is_found() {
         let mut ensemble = TestEnsemble::new(1, 1);
         ensemble.execute(1, create("/a"));
         ensemble.execute(1, set("/a", "x"));

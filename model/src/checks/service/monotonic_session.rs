@@ -1,10 +1,14 @@
 //! Monotonic session: a session never sees an older state than before, even after moving to another
 //! server.
 //!
-//! The zxid of each reply, including the reply to `SetWatches`, is at least the zxid of every
-//! earlier reply and watch event in the session. For external clients, which use their own client
-//! library, watch events count only until the next connection. A session created in read-only mode
-//! ends with its connection, and the client's next session counts as its continuation.
+//! The zxid of each reply must be at least that of every earlier reply and watch event in the
+//! session. There are three special cases:
+//!
+//! - The reply to `SetWatches` counts like any other reply.
+//! - An external client uses its own client library. Its watch events count only until it
+//!   reconnects.
+//! - A session created in read-only mode ends with its connection. The client's next session
+//!   continues from the same zxid.
 //!
 //! Differs from ZooKeeper: ZooKeeper's client tracks only the zxids of replies. It can therefore
 //! receive an event, reconnect to a lagging server and read the state from before that event.
@@ -31,37 +35,37 @@ struct Seen {
     /// The highest zxid in a reply or watch event.
     newest: Option<Zxid>,
     /// The highest zxid in a reply.
-    replied: Option<Zxid>,
+    newest_reply: Option<Zxid>,
 }
 
 impl Seen {
     fn record_reply(&mut self, zxid: Zxid) {
-        self.replied = Some(zxid).max(self.replied);
-        self.newest = self.replied.max(self.newest);
+        self.newest_reply = Some(zxid).max(self.newest_reply);
+        self.newest = self.newest_reply.max(self.newest);
     }
 }
 
 fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = evidence.finding();
-    let mut seen: BySession<Seen> = BySession::new(history);
+    let mut seen_by_session: BySession<Seen> = BySession::new(history);
     // Each client's current session, if that session was created in read-only mode. The client's
     // next session inherits the zxid that it has seen.
-    let mut provisional: Lookup<ProcessId, SessionId> = Lookup::new();
+    let mut read_only_sessions: Lookup<ProcessId, SessionId> = Lookup::new();
     for (at, step) in history.steps() {
-        let (source, what, seen, zxid) = match step {
+        let (reply_kind, action, seen, zxid) = match step {
             Step::Done(call) => {
                 let call = &history.calls[call as usize];
                 // Skip responses that reflect no state of the tree, such as the response to
                 // `addAuth`.
-                let stateless = call.zxid == Zxid::ZERO && !call.has_state_zxid();
-                if !call.is_definite() || call.is_add_auth() || stateless {
+                let is_stateless = call.zxid == Zxid::ZERO && !call.has_state_zxid();
+                if !call.is_definite() || call.is_add_auth() || is_stateless {
                     continue;
                 }
                 (
                     "reply",
                     "received a response",
-                    seen.of_call(call),
+                    seen_by_session.of_call(call),
                     call.zxid,
                 )
             }
@@ -71,7 +75,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 } => (
                     "set-watches",
                     "restored its watches",
-                    seen.of(history, event.session),
+                    seen_by_session.of(history, event.session),
                     *zxid,
                 ),
                 HistoryKind::Session {
@@ -82,13 +86,16 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                             ..
                         },
                 } => {
-                    let former = provisional.remove(&event.process);
-                    if let Some(zxid) = former.and_then(|session| seen.of(history, session).newest)
+                    let former = read_only_sessions.remove(&event.process);
+                    if let Some(zxid) =
+                        former.and_then(|session| seen_by_session.of(history, session).newest)
                     {
-                        seen.of(history, event.session).record_reply(zxid);
+                        seen_by_session
+                            .of(history, event.session)
+                            .record_reply(zxid);
                     }
                     if *read_only {
-                        provisional.insert(event.process, event.session);
+                        read_only_sessions.insert(event.process, event.session);
                     }
                     continue;
                 }
@@ -96,14 +103,15 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     change:
                         SessionChange::Expired | SessionChange::Closed | SessionChange::AuthFailed,
                 } => {
-                    provisional.remove(&event.process);
+                    read_only_sessions.remove(&event.process);
                     continue;
                 }
                 HistoryKind::Session {
                     change: SessionChange::WatchesNamed(_),
                 } => {
-                    let seen = seen.of(history, event.session);
-                    seen.newest = seen.replied;
+                    // An external client has reconnected, so forget its watch events.
+                    let seen = seen_by_session.of(history, event.session);
+                    seen.newest = seen.newest_reply;
                     continue;
                 }
                 HistoryKind::Watch {
@@ -111,7 +119,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 } => {
                     // Only record the event's zxid. The `watches` check reports events that arrive
                     // late.
-                    let seen = seen.of(history, event.session);
+                    let seen = seen_by_session.of(history, event.session);
                     seen.newest = Some(*zxid).max(seen.newest);
                     continue;
                 }
@@ -119,14 +127,14 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             },
         };
         finding.examined += 1;
-        if let Some(before) = seen.newest.filter(|before| zxid < *before) {
+        if let Some(newest) = seen.newest.filter(|newest| zxid < *newest) {
             finding.fail_with_events(history.time(at), &[at], || {
                 let client = history.events[at as usize].process.0;
                 diagnosis!(
                     "state-went-back",
-                    "client {client} {what} at zxid {zxid} after it had observed {before}"
+                    "client {client} {action} at zxid {zxid} after it had observed {newest}"
                 )
-                .with("source", source)
+                .with("source", reply_kind)
             });
             // Discard the earlier zxids, so that later responses do not repeat this violation.
             *seen = Seen::default();
@@ -135,7 +143,10 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     }
     finding.with_detail(format!(
         "responses in {} sessions",
-        seen.values().filter_map(|seen| seen.newest).count()
+        seen_by_session
+            .values()
+            .filter_map(|seen| seen.newest)
+            .count()
     ))
 }
 
@@ -149,7 +160,7 @@ mod tests {
 
     /// A client moves to a server that has not yet applied a transaction that the client has seen.
     #[test]
-    fn moving_to_a_lagging_server_is_found() {
+    fn moving_to_a_lagging_server_is_a_violation() {
         let mut ensemble = TestEnsemble::new(1, 2);
         ensemble.execute(1, create("/a"));
         ensemble.execute(1, set("/a", "x"));
@@ -177,7 +188,7 @@ mod tests {
         let (scheme, auth) = ("digest".into(), "me:secret".into());
         ensemble.execute(1, Op::AddAuth { scheme, auth });
         ensemble.execute(1, get("/a"));
-        let answered = |run: &mut Run, nth: usize| {
+        let clear_reply_zxid = |run: &mut Run, nth: usize| {
             let mut zxids = run
                 .history
                 .iter_mut()
@@ -188,16 +199,16 @@ mod tests {
             *zxids.nth(nth).expect("enough calls have responses") = Zxid::ZERO;
         };
         let mut run = ensemble.finish();
-        answered(&mut run, 1);
+        clear_reply_zxid(&mut run, 1);
         assert!(report(&run, NAME).ok());
-        answered(&mut run, 2);
+        clear_reply_zxid(&mut run, 2);
         assert!(!report(&run, NAME).ok());
     }
 
     /// A client receives an event, and then reads the earlier state from a lagging server. Real
     /// ZooKeeper would allow that connection.
     #[test]
-    fn an_event_counts_on_the_next_connection() {
+    fn reading_a_state_older_than_a_watch_event_is_a_violation() {
         let mut ensemble = TestEnsemble::new(2, 2);
         ensemble.execute(1, create("/a"));
         ensemble.execute(1, watch("/a"));

@@ -29,7 +29,7 @@ pub(crate) const CHECK: Check = Check {
 fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = evidence.finding();
-    let mut done = Vec::new();
+    let mut valid_multis = Vec::new();
     for at in &history.answered {
         let call = &history.calls[*at as usize];
         if !call.is_multi() {
@@ -48,30 +48,30 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             // The multi's effect is unknown, so do not check later responses against it.
             continue;
         }
-        done.push((call.zxid, ops, reply));
+        valid_multis.push((call.zxid, ops, reply));
     }
-    let multis = done.len();
-    done.compact_sort_by_key(|(zxid, ..)| *zxid);
-    let mut touched: Touched<'_> = Lookup::default();
-    for (zxid, ops, reply) in done {
+    let multi_count = valid_multis.len();
+    valid_multis.compact_sort_by_key(|(zxid, ..)| *zxid);
+    let mut multis_by_path: MultisByPath<'_> = Lookup::default();
+    for (zxid, ops, reply) in valid_multis {
         let Reply::Multi { results } = reply else {
             continue;
         };
         let parts = ops.iter().zip(results);
         for path in parts.filter_map(|(op, reply)| path_changed(op, reply)) {
-            touched.entry(path).or_default().push(zxid);
+            multis_by_path.entry(path).or_default().push(zxid);
         }
     }
     for summary in &history.stat_summaries {
-        check_visibility(evidence, summary, &touched, &mut finding);
+        check_visibility(evidence, summary, &multis_by_path, &mut finding);
     }
     finding.with_detail(format!(
-        "{multis} multis and the responses that could observe them"
+        "{multi_count} multis and the responses that could observe them"
     ))
 }
 
 /// For each path, the zxids of the multis that created, set or deleted it.
-type Touched<'a> = Lookup<&'a str, Vec<Zxid>>;
+type MultisByPath<'a> = Lookup<&'a str, Vec<Zxid>>;
 
 /// Returns a violation if `reply` does not have one well-formed result for each of `ops`.
 fn find_malformed_reply(ops: &[Op], reply: &Reply) -> Option<Diagnosis> {
@@ -163,7 +163,7 @@ fn path_changed<'a>(op: &'a Op, reply: &'a Reply) -> Option<&'a str> {
 fn check_visibility(
     evidence: &Evidence<'_>,
     summary: &StatSummary,
-    touched: &Touched<'_>,
+    multis_by_path: &MultisByPath<'_>,
     finding: &mut Finding,
 ) {
     let newest = summary.newest;
@@ -182,7 +182,7 @@ fn check_visibility(
             )
         });
     }
-    if !call.is_read() || touched.is_empty() {
+    if !call.is_read() || multis_by_path.is_empty() {
         return;
     }
     let (Op::GetData { path, .. } | Op::Exists { path, .. } | Op::GetChildren { path, .. }) =
@@ -193,11 +193,11 @@ fn check_visibility(
     let Some(stat) = call.observed().and_then(Result::ok).and_then(stat_of) else {
         return;
     };
-    let Some(multis) = touched.get(&**path) else {
+    let Some(multis) = multis_by_path.get(&**path) else {
         return;
     };
-    let upto = multis.partition_point(|zxid| *zxid <= call.zxid);
-    let Some(last) = upto.checked_sub(1).map(|at| multis[at]) else {
+    let applied_count = multis.partition_point(|zxid| *zxid <= call.zxid);
+    let Some(last) = applied_count.checked_sub(1).map(|at| multis[at]) else {
         return;
     };
     finding.examined += 1;

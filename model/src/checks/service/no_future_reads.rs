@@ -23,23 +23,40 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
+/// The updates up to some zxid.
+#[derive(Clone, Copy)]
+struct LogPrefix {
+    /// The zxid of the prefix's last update.
+    end: Zxid,
+    /// The call index of the update that was invoked last.
+    last_invoked_call: u32,
+    /// The history position of that invocation.
+    last_invoked_at: At,
+}
+
 fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let updates = updates_in_order(evidence);
-    // One entry for each update: its zxid, and the latest invocation among the updates up to that
-    // zxid. The invocation is given as a history position and a call index.
-    let mut latest: Vec<(Zxid, At, u32)> = Vec::with_capacity(updates.len());
-    for (zxid, at) in updates {
-        let invoked = history.calls[at as usize].invoked;
-        latest.push(match latest.last() {
-            Some((_, before, other)) if *before > invoked => (zxid, *before, *other),
-            _ => (zxid, invoked, at),
+    // One entry for each update, in zxid order.
+    let mut prefixes: Vec<LogPrefix> = Vec::with_capacity(updates.len());
+    for (zxid, call_index) in updates {
+        let invoked = history.calls[call_index as usize].invoked;
+        prefixes.push(match prefixes.last() {
+            Some(shorter) if shorter.last_invoked_at > invoked => LogPrefix {
+                end: zxid,
+                ..*shorter
+            },
+            _ => LogPrefix {
+                end: zxid,
+                last_invoked_call: call_index,
+                last_invoked_at: invoked,
+            },
         });
     }
     let mut search_hint = 0;
-    let mut newest = |zxid: Zxid| {
-        search_hint = partition_near(&latest, search_hint, |(other, ..)| *other <= zxid);
-        search_hint.checked_sub(1).map(|last| latest[last])
+    let mut prefix_through = |zxid: Zxid| {
+        search_hint = partition_near(&prefixes, search_hint, |prefix| prefix.end <= zxid);
+        search_hint.checked_sub(1).map(|last| prefixes[last])
     };
     let mut finding = evidence.finding();
     for at in &history.answered {
@@ -48,9 +65,10 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             continue;
         }
         finding.examined += 1;
-        if let Some((_, invoked, other)) = newest(call.zxid)
-            && invoked > call.done
+        if let Some(prefix) = prefix_through(call.zxid)
+            && prefix.last_invoked_at > call.done
         {
+            let invoked = prefix.last_invoked_at;
             let about = [call.done, invoked];
             let detected_at = history.time(invoked);
             finding.fail_detected_at(detected_at, history.time(call.done), &about, || {
@@ -59,7 +77,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     "{} returned at zxid {}, which includes {}, but that was not invoked until {}",
                     describe_call(call),
                     call.zxid,
-                    describe_call(&history.calls[other as usize]),
+                    describe_call(&history.calls[prefix.last_invoked_call as usize]),
                     history.time(invoked)
                 )
             });
@@ -76,9 +94,10 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             _ => continue,
         };
         finding.examined += 1;
-        if let Some((_, invoked, other)) = newest(zxid)
-            && invoked as usize > at
+        if let Some(prefix) = prefix_through(zxid)
+            && prefix.last_invoked_at as usize > at
         {
+            let invoked = prefix.last_invoked_at;
             let detected_at = history.time(invoked);
             finding.fail_detected_at(detected_at, event.time, &[at as At, invoked], || {
                 diagnosis!(
@@ -86,7 +105,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     "client {} {what} at zxid {zxid}, which includes {}, but that was not invoked \
                      until {}",
                     event.process.0,
-                    describe_call(&history.calls[other as usize]),
+                    describe_call(&history.calls[prefix.last_invoked_call as usize]),
                     history.time(invoked)
                 )
                 .with("source", source)

@@ -31,6 +31,16 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
+/// A write that took effect, but whose connection broke before the response.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct LostWrite {
+    /// The history position of the connection loss.
+    lost_at: At,
+    zxid: Zxid,
+    /// The write's call index.
+    call: u32,
+}
+
 fn run(evidence: &Evidence<'_>) -> Finding {
     if !evidence.options.own_writes_first {
         return Finding::skipped(
@@ -44,35 +54,38 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     let read_only = history.read_only_connections();
-    // The current session's lost writes. Each is the history position of the connection loss, the
-    // write's zxid and its call index.
-    let mut lost: Vec<(At, Zxid, u32)> = Vec::new();
+    // The current session's lost writes.
+    let mut lost_writes: Vec<LostWrite> = Vec::new();
     for session in &history.sessions {
-        lost.clear();
+        lost_writes.clear();
         for at in &session.invoked_calls {
             let call = &history.calls[*at as usize];
             // Consider only writes with a known xid. Without one, the replay may have matched the
             // write to the transaction of an identical request.
             let is_certain = call.is_unknown() && call.done != NEVER && call.xid != Xid(0);
             if let Some(position) = replay.txn_of[*at as usize].filter(|_| is_certain) {
-                lost.push((call.done, replay.witness.txns[position as usize].zxid, *at));
+                lost_writes.push(LostWrite {
+                    lost_at: call.done,
+                    zxid: replay.witness.txns[position as usize].zxid,
+                    call: *at,
+                });
             }
         }
-        if lost.is_empty() {
+        if lost_writes.is_empty() {
             continue;
         }
-        lost.compact_sort();
-        let mut after = lost.iter().peekable();
+        lost_writes.compact_sort();
+        let mut pending_losses = lost_writes.iter().peekable();
         // The zxid and call index of the newest lost write in each epoch.
-        let mut newest: BTreeMap<u32, (Zxid, u32)> = BTreeMap::new();
+        let mut newest_by_epoch: BTreeMap<u32, (Zxid, u32)> = BTreeMap::new();
         for at in &session.answered {
             let call = &history.calls[*at as usize];
-            while let Some((_, zxid, write)) = after.next_if(|(done, ..)| *done < call.done) {
-                let of_epoch = newest.entry(zxid.epoch()).or_default();
-                *of_epoch = (*of_epoch).max((*zxid, *write));
+            while let Some(write) = pending_losses.next_if(|write| write.lost_at < call.done) {
+                let of_epoch = newest_by_epoch.entry(write.zxid.epoch()).or_default();
+                *of_epoch = (*of_epoch).max((write.zxid, write.call));
             }
-            let before = newest.range(..=call.zxid.epoch()).next_back();
-            let Some((_, &(written, write))) = before else {
+            let required = newest_by_epoch.range(..=call.zxid.epoch()).next_back();
+            let Some((_, &(written, write))) = required else {
                 continue;
             };
             if !call.has_state_zxid() || read_only.contains(&(call.process(), call.conn)) {

@@ -69,31 +69,31 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     }
     nodes.compact_sort_by_key(|node| (node.zxid, node.part));
     let mut parents = Parents::default();
-    let above: Vec<usize> = nodes
+    let parent_indexes: Vec<usize> = nodes
         .iter()
         .map(|node| parents.add(parent(node.path)))
         .collect();
     let creations = incarnations(evidence, &parents);
     let mut finding = evidence.finding();
     // For each parent, the incarnation of its latest sequential child, and that child.
-    let mut last: Vec<Option<(usize, &SequentialNode<'_>)>> = vec![None; creations.len()];
-    let mut incarnations = 0;
-    for (node, above) in nodes.iter().zip(above) {
-        let Some(creations) = &creations[above] else {
+    let mut latest_children: Vec<Option<(usize, &SequentialNode<'_>)>> =
+        vec![None; creations.len()];
+    let mut incarnation_count = 0;
+    for (node, parent_index) in nodes.iter().zip(parent_indexes) {
+        let Some(creations) = &creations[parent_index] else {
             continue;
         };
         finding.examined += 1;
-        let incarnation =
-            creations.partition_point(|creations| *creations < (node.zxid, node.part));
-        let before = last[above].replace((incarnation, node));
-        let Some((_, before)) = before.filter(|(before, _)| *before == incarnation) else {
-            incarnations += 1;
+        let incarnation = creations.partition_point(|creation| *creation < (node.zxid, node.part));
+        let previous = latest_children[parent_index].replace((incarnation, node));
+        let Some((_, previous)) = previous.filter(|(other, _)| *other == incarnation) else {
+            incarnation_count += 1;
             continue;
         };
-        if node.number.wrapping_sub(before.number) <= 0 {
+        if node.number.wrapping_sub(previous.number) <= 0 {
             finding.fail_with_events(
                 history.time(node.call.done),
-                &[before.call.done, node.call.done],
+                &[previous.call.done, node.call.done],
                 || {
                     diagnosis!(
                         "sequence-not-increasing",
@@ -101,20 +101,22 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                         describe_call(node.call),
                         node.path,
                         node.zxid,
-                        before.path,
-                        before.zxid
+                        previous.path,
+                        previous.zxid
                     )
                 },
             );
         }
     }
-    finding.with_detail(format!("sequential nodes under {incarnations} parents"))
+    finding.with_detail(format!(
+        "sequential nodes under {incarnation_count} parents"
+    ))
 }
 
 /// Calls `visit` for each successful sequential create in `call`, with the create's index in the
 /// multi (or 0), the requested path and the created path.
 fn each_create<'a>(call: &Call<'a>, visit: &mut impl FnMut(usize, &'a str, &'a str)) {
-    let mut one = |part, op: &'a Op, reply: &'a Reply| {
+    let mut visit_if_sequential = |part, op: &'a Op, reply: &'a Reply| {
         if let (Op::Create { path, mode, .. }, Reply::Created { path: created, .. }) = (op, reply)
             && mode.is_sequential()
         {
@@ -124,10 +126,10 @@ fn each_create<'a>(call: &Call<'a>, visit: &mut impl FnMut(usize, &'a str, &'a s
     match (call.op(), call.outcome()) {
         (Op::Multi { ops }, Outcome::Ok(Reply::Multi { results })) => {
             for (part, (op, reply)) in ops.iter().zip(results).enumerate() {
-                one(part, op, reply);
+                visit_if_sequential(part, op, reply);
             }
         }
-        (op, Outcome::Ok(reply)) => one(0, op, reply),
+        (op, Outcome::Ok(reply)) => visit_if_sequential(0, op, reply),
         _ => {}
     }
 }
@@ -155,7 +157,7 @@ impl<'a> Parents<'a> {
     }
 
     /// The index of `path`, or `None` if it was never added.
-    fn place(&self, path: &str) -> Option<usize> {
+    fn index_of(&self, path: &str) -> Option<usize> {
         if self.lengths & 1 << (path.len() % 64) == 0 {
             return None;
         }
@@ -172,8 +174,8 @@ type Incarnations = Option<Vec<(Zxid, usize)>>;
 fn incarnations(evidence: &Evidence<'_>, parents: &Parents<'_>) -> Vec<Incarnations> {
     let mut creations: Vec<Incarnations> = vec![Some(Vec::new()); parents.indexes.len()];
     let mut record_creation = |path: &str, zxid, part| {
-        if let Some(place) = parents.place(path)
-            && let Some(creations) = &mut creations[place]
+        if let Some(parent_index) = parents.index_of(path)
+            && let Some(creations) = &mut creations[parent_index]
         {
             creations.push((zxid, part));
         }
@@ -212,14 +214,14 @@ fn incarnations(evidence: &Evidence<'_>, parents: &Parents<'_>) -> Vec<Incarnati
             match call.outcome() {
                 Outcome::Ok(Reply::MultiFailed { .. }) | Outcome::Fail(_) => {}
                 Outcome::Ok(_) => record_creation(path, call.zxid, part),
-                Outcome::Unknown => uncertain.extend(parents.place(path)),
+                Outcome::Unknown => uncertain.extend(parents.index_of(path)),
                 Outcome::Refused | Outcome::Unsent => {}
             }
         }
     }
-    for (place, creations) in creations.iter_mut().enumerate() {
+    for (parent_index, creations) in creations.iter_mut().enumerate() {
         match creations {
-            Some(_) if uncertain.contains(&place) => *creations = None,
+            Some(_) if uncertain.contains(&parent_index) => *creations = None,
             Some(creations) => creations.compact_sort(),
             None => {}
         }
@@ -245,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn a_number_given_twice_is_found_with_and_without_a_log() {
+    fn a_duplicate_number_is_found_with_and_without_a_log() {
         let mut run = run();
         let good = report(&run, NAME);
         assert!(good.ok() && good.examined == 2, "{}", good.detail);

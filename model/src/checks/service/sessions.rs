@@ -67,7 +67,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let lifetimes = collect_lifetimes(evidence, replay.witness, &handshakes, &mut finding);
     check_responses(evidence, &lifetimes, &handshakes, &mut finding);
     check_notifications(evidence, &lifetimes, &handshakes, &mut finding);
-    let closed = (lifetimes.in_any_order()).filter(|(_, life)| life.closed.is_some());
+    let closed = (lifetimes.in_any_order()).filter(|(_, lifetime)| lifetime.closed.is_some());
     let closed = closed.count();
     let detail = format!(
         "events of {} sessions, {closed} of them closed",
@@ -170,9 +170,9 @@ fn collect_lifetimes(
                 finding.examined += 1;
                 lifetimes.insert(txn.session.0, Lifetime { created, closed });
             }
-            (TxnKind::CreateSession { .. }, Some(life)) => {
+            (TxnKind::CreateSession { .. }, Some(lifetime)) => {
                 finding.fail(evidence.seen(txn.zxid), || {
-                    let first = life.created;
+                    let first = lifetime.created;
                     diagnosis!(
                         "session-created-twice",
                         "session {} was created at {first} and again at {}",
@@ -181,9 +181,9 @@ fn collect_lifetimes(
                     )
                 });
             }
-            (TxnKind::CloseSession, Some(life)) if life.closed.is_none() => {
+            (TxnKind::CloseSession, Some(lifetime)) if lifetime.closed.is_none() => {
                 finding.examined += 1;
-                life.closed = Some(txn.zxid);
+                lifetime.closed = Some(txn.zxid);
             }
             (
                 TxnKind::Error {
@@ -191,11 +191,11 @@ fn collect_lifetimes(
                 },
                 _,
             ) => {}
-            (_, Some(life)) if !life.is_closed_at(txn.zxid) => {}
+            (_, Some(lifetime)) if !lifetime.is_closed_at(txn.zxid) => {}
             // A local session may write. The replay verifies that it creates no ephemerals.
             (what, None) if handshakes.local_sessions && *what != TxnKind::CloseSession => {}
-            (_, life) => {
-                let when = match life {
+            (_, lifetime) => {
+                let when = match lifetime {
                     Some(_) => "after it ended",
                     None => "before it was created",
                 };
@@ -208,7 +208,7 @@ fn collect_lifetimes(
                     )
                     .with(
                         "session",
-                        if life.is_some() {
+                        if lifetime.is_some() {
                             "ended"
                         } else {
                             "not-created"
@@ -231,7 +231,7 @@ fn check_responses(
 ) {
     let history = &evidence.history;
     for session in &history.sessions {
-        let life = lifetimes.get(&session.session.0);
+        let lifetime = lifetimes.get(&session.session.0);
         let calls = || {
             session
                 .answered
@@ -239,20 +239,20 @@ fn check_responses(
                 .map(|at| &history.calls[*at as usize])
         };
         // A read that was in flight during the session's close may still succeed.
-        let ended = calls()
+        let close_done_at = calls()
             .filter(|call| call.is_close())
             .map(|call| call.done)
             .min();
         for at in &session.answered {
             let call = &history.calls[*at as usize];
-            let is_outside_lifetime = match life {
-                Some(life) => life.is_closed_at(call.zxid),
+            let is_outside_lifetime = match lifetime {
+                Some(lifetime) => lifetime.is_closed_at(call.zxid),
                 None => !handshakes.may_be_unlogged(call.session),
             };
             finding.examined += 1;
             let connection = (call.process(), call.conn);
-            let was_in_flight =
-                !call.op().is_update() && ended.is_some_and(|ended| call.invoked < ended);
+            let was_in_flight = !call.op().is_update()
+                && close_done_at.is_some_and(|close_done_at| call.invoked < close_done_at);
             if is_outside_lifetime
                 && !was_in_flight
                 && *call.op() != Op::CloseSession
@@ -271,12 +271,13 @@ fn check_responses(
         }
     }
     let owned = history.stat_summaries.iter();
-    for StatSummary { call, owner, .. } in owned.filter(|shown| shown.owner != SessionId::NONE) {
+    for StatSummary { call, owner, .. } in owned.filter(|summary| summary.owner != SessionId::NONE)
+    {
         let call = &history.calls[*call as usize];
         finding.examined += 1;
         if lifetimes
             .get(&owner.0)
-            .is_none_or(|life| life.is_closed_at(call.zxid))
+            .is_none_or(|lifetime| lifetime.is_closed_at(call.zxid))
         {
             finding.fail_with_events(history.time(call.done), &[call.done], || {
                 diagnosis!(
@@ -302,11 +303,11 @@ fn check_notifications(
     let mut home_servers: Lookup<SessionId, ServerId> = Lookup::new();
     let mut read_only_clients: LookupSet<ProcessId> = LookupSet::new();
     let history = &evidence.history;
-    for (now, step) in history.steps() {
+    for (position, step) in history.steps() {
         let event = match step {
             Step::Event(event) => event,
             Step::Done(call) if history.calls[call as usize].is_refused() => {
-                &history.events[now as usize]
+                &history.events[position as usize]
             }
             _ => continue,
         };
@@ -323,7 +324,7 @@ fn check_notifications(
             } => {
                 finding.examined += 1;
                 if !read_only_clients.contains(&event.process) {
-                    finding.fail_with_events(event.time, &[now], || {
+                    finding.fail_with_events(event.time, &[position], || {
                         let client = event.process.0;
                         diagnosis!(
                             "read-only-not-announced",
@@ -335,16 +336,16 @@ fn check_notifications(
             }
             _ => {}
         }
-        let life = || lifetimes.get(&event.session.0);
+        let lifetime = || lifetimes.get(&event.session.0);
         let change = match &event.kind {
             HistoryKind::Session { change } => change,
             HistoryKind::Watch {
                 zxid: Some(zxid), ..
             } => {
                 finding.examined += 1;
-                let end = life().and_then(|life| life.closed);
+                let end = lifetime().and_then(|lifetime| lifetime.closed);
                 if let Some(end) = end.filter(|end| end < zxid) {
-                    finding.fail_with_events(event.time, &[now], || {
+                    finding.fail_with_events(event.time, &[position], || {
                         let (client, session) = (event.process.0, event.session);
                         diagnosis!(
                             "event-after-session-end",
@@ -357,7 +358,7 @@ fn check_notifications(
             }
             _ => continue,
         };
-        let unlogged = life().is_none() && handshakes.may_be_unlogged(event.session);
+        let unlogged = lifetime().is_none() && handshakes.may_be_unlogged(event.session);
         if let SessionChange::Connected {
             server, read_only, ..
         } = change
@@ -372,7 +373,7 @@ fn check_notifications(
             finding.examined += 1;
             let home = *home_servers.entry(event.session).or_insert(*server);
             if home != *server || provisional && !read_only {
-                finding.fail_with_events(event.time, &[now], || {
+                finding.fail_with_events(event.time, &[position], || {
                     let (client, session) = (event.process.0, event.session);
                     diagnosis!(
                         "local-session-moved",
@@ -384,13 +385,13 @@ fn check_notifications(
             continue;
         }
         let unlogged_state = match change {
-            SessionChange::Connected { .. } => life().is_none().then_some("connected"),
+            SessionChange::Connected { .. } => lifetime().is_none().then_some("connected"),
             SessionChange::Expired if unlogged => None,
             SessionChange::Expired if event.session != SessionId::NONE => {
                 // A client declares its own session expired after 4/3 of the timeout without
                 // contact (ZOOKEEPER-4508). The leader may close the session later, so the close is
                 // required only if the run ended with a fault-free period.
-                let closed = life().is_some_and(|life| life.closed.is_some());
+                let closed = lifetime().is_some_and(|lifetime| lifetime.closed.is_some());
                 (!closed && evidence.options.quiet_end).then_some("expired")
             }
             _ => continue,
@@ -399,7 +400,7 @@ fn check_notifications(
         if let Some(reported_state) = unlogged_state {
             // `reported_state` is also the value of a structured field, so do not reword its
             // values.
-            finding.fail_with_events(event.time, &[now], || {
+            finding.fail_with_events(event.time, &[position], || {
                 let (client, session) = (event.process.0, event.session);
                 diagnosis!(
                     "session-state-not-in-log",

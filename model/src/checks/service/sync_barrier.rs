@@ -28,22 +28,35 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
+/// The response with the highest zxid so far.
+#[derive(Clone, Copy, Default)]
+struct NewestResponse {
+    zxid: Zxid,
+    /// The index of the call that received the response.
+    call: u32,
+}
+
+/// The lowest zxid that a session may still see.
+#[derive(Clone, Copy, Default)]
+struct Floor {
+    zxid: Zxid,
+    /// The call index of the sync that guaranteed `zxid`. `None` if no sync has raised the floor.
+    sync: Option<u32>,
+}
+
 fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = evidence.finding();
-    // `newest` is the highest zxid in any response so far, with the index of the call that returned
-    // it. `newest_at_sync` holds the value of `newest` at each sync's invocation. `floors` holds
-    // the lowest zxid that each session may still see, with the sync that guaranteed it.
-    let mut newest = (Zxid::ZERO, 0);
-    let mut newest_at_sync: Lookup<u32, (Zxid, u32)> = Lookup::default();
+    let mut newest = NewestResponse::default();
+    // The value of `newest` at each sync's invocation, by the sync's call index.
+    let mut newest_at_sync: Lookup<u32, NewestResponse> = Lookup::default();
     let mut syncs = history.syncs.iter().peekable();
-    let mut floors = vec![(Zxid::ZERO, None); history.sessions.len()];
-    // The numbers of stale syncs that were excused because the leader was deposed, and because the
-    // leader lagged its followers.
-    let (mut deposed, mut lagging) = (0, 0);
+    let mut floors = vec![Floor::default(); history.sessions.len()];
+    // The numbers of stale syncs that were excused, by cause.
+    let (mut deposed_leader_count, mut lagging_leader_count) = (0, 0);
     // Each client's current server, and the server whose lag was excused in each epoch.
     let mut servers: Lookup<ProcessId, ServerId> = Lookup::new();
-    let mut leaders: Lookup<u32, ServerId> = Lookup::new();
+    let mut lagging_leaders: Lookup<u32, ServerId> = Lookup::new();
     let mut pending_notifications = history.notifications().peekable();
     for at in &history.answered {
         let call = &history.calls[*at as usize];
@@ -53,7 +66,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             newest_at_sync.insert(*sync, newest);
         }
         while let Some((_, event)) =
-            pending_notifications.next_if(|(place, _)| *place < call.done as usize)
+            pending_notifications.next_if(|(position, _)| *position < call.done as usize)
         {
             if let HistoryKind::Session {
                 change: SessionChange::Connected { server, .. },
@@ -62,31 +75,37 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 servers.insert(event.process, *server);
             }
         }
-        if call.zxid > newest.0 {
-            newest = (call.zxid, *at);
+        if call.zxid > newest.zxid {
+            newest = NewestResponse {
+                zxid: call.zxid,
+                call: *at,
+            };
         }
-        let slot = call.slot as usize;
+        let session_index = call.slot as usize;
         if call.is_sync()
             && let Op::Sync { mode, .. } = call.op()
         {
-            let (required, _) = newest_at_sync[at];
+            let required = newest_at_sync[at].zxid;
             let excused = *mode == SyncMode::Leader
                 && call.zxid.epoch() < required.epoch()
                 && call.zxid < required;
-            deposed += u64::from(excused);
+            deposed_leader_count += u64::from(excused);
             let lags = evidence.options.leader_may_lag && !excused && call.zxid < required;
             let server = servers.get(&call.process()).copied();
             let excused = excused
                 || lags
                     && server.is_some_and(|server| {
-                        *leaders.entry(call.zxid.epoch()).or_insert(server) == server
+                        *lagging_leaders.entry(call.zxid.epoch()).or_insert(server) == server
                     });
-            lagging += u64::from(lags && excused);
-            if !excused && floors[slot].0 < required {
-                floors[slot] = (required, Some(*at));
+            lagging_leader_count += u64::from(lags && excused);
+            if !excused && floors[session_index].zxid < required {
+                floors[session_index] = Floor {
+                    zxid: required,
+                    sync: Some(*at),
+                };
             }
         }
-        let (floor, sync) = floors[slot];
+        let Floor { zxid: floor, sync } = floors[session_index];
         let Some(sync) = sync else { continue };
         finding.examined += 1;
         if call.zxid < floor {
@@ -94,7 +113,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             // Cite the call that set the floor: the earlier response with the newer zxid if the
             // sync itself is stale, and otherwise the sync.
             let earlier = match is_own_response {
-                true => &history.calls[newest_at_sync[at].1 as usize],
+                true => &history.calls[newest_at_sync[at].call as usize],
                 false => &history.calls[sync as usize],
             };
             finding.fail_with_events(history.time(call.done), &[earlier.done, call.done], || {
@@ -117,13 +136,16 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             });
             // Lower the bounds to this response's zxid, so that later responses do not repeat this
             // violation.
-            floors[slot] = (call.zxid, Some(sync));
-            newest = (call.zxid, *at);
+            floors[session_index].zxid = call.zxid;
+            newest = NewestResponse {
+                zxid: call.zxid,
+                call: *at,
+            };
         }
     }
     finding.with_detail(format!(
-        "syncs and subsequent responses; {deposed} syncs were served by a deposed leader \
-         (ZOOKEEPER-1675), {lagging} by a leader lagging its followers"
+        "syncs and subsequent responses; {deposed_leader_count} syncs were served by a deposed \
+         leader (ZOOKEEPER-1675), {lagging_leader_count} by a leader lagging its followers"
     ))
 }
 

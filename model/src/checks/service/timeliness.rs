@@ -30,27 +30,27 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     let read_only = history.read_only_connections();
-    // `old` trails the main loop by the bound. `newest` is the highest zxid in the responses that
-    // `old` has passed, so the current response must be at least that new.
-    let mut old = history
+    // Trails the main loop by the bound.
+    let mut trailing_responses = history
         .answered
         .iter()
         .map(|at| &history.calls[*at as usize])
         .peekable();
-    let mut newest = Zxid::ZERO;
+    // The highest zxid in the responses that are older than the bound.
+    let mut required = Zxid::ZERO;
     // The periods in which a fault was active, each as (start, end).
-    let mut unrest = staleness.unrest.clone();
-    unrest.compact_sort();
-    let mut unrest = unrest.into_iter().peekable();
+    let mut fault_periods = staleness.unrest.clone();
+    fault_periods.compact_sort();
+    let mut fault_periods = fault_periods.into_iter().peekable();
     let mut excused_until = Time::ZERO;
     for at in &history.answered {
         let call = &history.calls[*at as usize];
         let now = history.time(call.done);
         let is_old = |done| history.time(done).plus(bound_ms * 1_000) <= now;
-        while let Some(other) = old.next_if(|other| is_old(other.done)) {
-            newest = newest.max(other.zxid);
+        while let Some(other) = trailing_responses.next_if(|other| is_old(other.done)) {
+            required = required.max(other.zxid);
         }
-        while let Some((_, until)) = unrest.next_if(|(from, _)| *from <= now) {
+        while let Some((_, until)) = fault_periods.next_if(|(from, _)| *from <= now) {
             excused_until = excused_until.max(until.plus(bound_ms * 1_000));
         }
         if now <= excused_until && excused_until > Time::ZERO {
@@ -60,11 +60,11 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             continue;
         }
         finding.examined += 1;
-        if call.zxid < newest {
+        if call.zxid < required {
             finding.fail_with_events(now, &[call.done], || {
                 diagnosis!(
                     "stale-reply",
-                    "{} returned at zxid {}, but a client had observed {newest} at least \
+                    "{} returned at zxid {}, but a client had observed {required} at least \
                      {bound_ms} ms earlier and no fault was active since",
                     describe_call(call),
                     call.zxid
@@ -72,13 +72,13 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             });
             // Lower the bound to this response's zxid, so that later responses do not repeat this
             // violation.
-            newest = call.zxid;
+            required = call.zxid;
         }
     }
-    let others = history.answered.len() as u64 - finding.examined;
+    let skipped = history.answered.len() as u64 - finding.examined;
     finding.with_detail(format!(
-        "responses in fault-free periods, none stale by more than {bound_ms} ms; skipped {others} \
-         that closely followed a fault or came from a read-only server"
+        "responses in fault-free periods, none stale by more than {bound_ms} ms; skipped \
+         {skipped} that closely followed a fault or came from a read-only server"
     ))
 }
 

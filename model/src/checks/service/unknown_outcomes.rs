@@ -81,22 +81,22 @@ fn check_prefixes(evidence: &Evidence<'_>, replay: &Replay<'_>, finding: &mut Fi
     let history = &evidence.history;
     // The transactions without a reply, in the groups that the module documentation describes. The
     // key is the session's index and the index of the group's first call in that session.
-    let mut gaps: Lookup<(u32, u32), Vec<&Unanswered>> = Lookup::new();
+    let mut groups: Lookup<(u32, u32), Vec<&Unanswered>> = Lookup::new();
     for txn in &replay.unanswered {
-        gaps.entry((txn.slot, txn.base)).or_default().push(txn);
+        groups.entry((txn.slot, txn.base)).or_default().push(txn);
     }
-    if gaps.is_empty() {
+    if groups.is_empty() {
         return;
     }
     let conns = connections(history);
-    for ((slot, base), txns) in gaps.into_order() {
+    for ((session_index, group_start), txns) in groups.into_order() {
         let missing = |txn: &&Unanswered| {
             matches!(replay.origins[txn.position as usize], TxnOrigin::Missing(_))
         };
         if txns.iter().any(missing) {
             continue;
         }
-        let calls = unanswered_updates(history, slot, base);
+        let calls = unanswered_updates(history, session_index, group_start);
         if prefixes_explain_txns(&calls, &conns, &txns, replay) {
             continue;
         }
@@ -104,11 +104,11 @@ fn check_prefixes(evidence: &Evidence<'_>, replay: &Replay<'_>, finding: &mut Fi
         let (first, last) = (zxid(txns[0]), zxid(txns[txns.len() - 1]));
         finding.fail(evidence.seen(first), || {
             match find_skipped_call(history, replay, &calls, &conns) {
-                Some((before, after, zxid)) => diagnosis!(
+                Some((skipped, executed, zxid)) => diagnosis!(
                     "earlier-request-skipped",
                     "{} took effect at {zxid}, but the earlier {} on the same connection did not",
-                    describe_call(after),
-                    describe_call(before)
+                    describe_call(executed),
+                    describe_call(skipped)
                 ),
                 None => diagnosis!(
                     "no-matching-requests",
@@ -116,7 +116,7 @@ fn check_prefixes(evidence: &Evidence<'_>, replay: &Replay<'_>, finding: &mut Fi
                      not match its {} requests without a response, given that each connection \
                      executes a prefix of its requests",
                     txns.len(),
-                    history.sessions[slot as usize].session,
+                    history.sessions[session_index as usize].session,
                     calls.len()
                 ),
             }
@@ -137,7 +137,7 @@ fn connections(history: &History<'_>) -> Lookup<u32, u32> {
     let mut conns = Lookup::new();
     for (done, at) in lost {
         while let Some((_, event)) =
-            pending_notifications.next_if(|(place, _)| *place < done as usize)
+            pending_notifications.next_if(|(position, _)| *position < done as usize)
         {
             if let HistoryKind::Session {
                 change: SessionChange::Connected { conn, .. },
@@ -153,17 +153,22 @@ fn connections(history: &History<'_>) -> Lookup<u32, u32> {
     conns
 }
 
-/// The call indexes of the updates without a reply in the session with index `slot`. Covers the
-/// session's calls from index `base` to its next completed update.
-fn unanswered_updates(history: &History<'_>, slot: u32, base: u32) -> Vec<u32> {
-    let invoked_calls = &history.sessions[slot as usize].invoked_calls[base as usize..];
+/// The call indexes of the updates without a reply in the session with index `session_index`.
+/// Covers the session's calls from index `group_start` to its next completed update.
+fn unanswered_updates(history: &History<'_>, session_index: u32, group_start: u32) -> Vec<u32> {
+    let invoked_calls =
+        &history.sessions[session_index as usize].invoked_calls[group_start as usize..];
     let call = |at: &u32| &history.calls[*at as usize];
     let until = invoked_calls
         .iter()
         .position(|at| call(at).is_definite() && call(at).is_update());
     let is_unanswered_update = |at: &&u32| call(at).is_unknown() && call(at).is_update();
-    let gap = &invoked_calls[..until.unwrap_or(invoked_calls.len())];
-    gap.iter().filter(is_unanswered_update).copied().collect()
+    let group_calls = &invoked_calls[..until.unwrap_or(invoked_calls.len())];
+    group_calls
+        .iter()
+        .filter(is_unanswered_update)
+        .copied()
+        .collect()
 }
 
 /// Whether `txns` can result from executing a prefix of each connection's `calls`, one connection

@@ -80,12 +80,12 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         finding: evidence.finding(),
         now: 0,
         watch_count: 0,
-        events: 0,
+        event_count: 0,
         since: evidence.since,
-        wrong: LookupSet::new(),
+        wrong_reads: LookupSet::new(),
     };
-    let wrong = replay.wrong_reads.iter().filter_map(|wrong| wrong.call);
-    scan.wrong.extend(wrong);
+    let wrong_reads = replay.wrong_reads.iter().filter_map(|read| read.call);
+    scan.wrong_reads.extend(wrong_reads);
     let history = &evidence.history;
     let processes = history.clients().iter();
     let mut clients: Vec<Client<'_>> = processes.map(|process| Client::new(*process)).collect();
@@ -112,10 +112,10 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let Scan {
         finding,
         watch_count,
-        events,
+        event_count,
         ..
     } = scan;
-    finding.with_detail(format!("{watch_count} watches set, {events} events"))
+    finding.with_detail(format!("{watch_count} watches set, {event_count} events"))
 }
 
 /// Whether a client's permissions let it receive an event.
@@ -123,7 +123,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
 enum Visibility {
     Yes,
     /// The client needs an identity from an `addAuth`, which may not have taken effect in time.
-    Perhaps,
+    Maybe,
     No,
 }
 
@@ -141,12 +141,12 @@ struct Scan<'r, 'a> {
     /// The number of watches that clients set.
     watch_count: u64,
     /// The number of watch events that clients received.
-    events: u64,
+    event_count: u64,
     /// Violations before this time are ignored. The scan then treats the watches involved as
     /// uncertain: they may or may not be set.
     since: Time,
     /// The call indexes of the reads whose responses contradict the model.
-    wrong: LookupSet<u32>,
+    wrong_reads: LookupSet<u32>,
 }
 
 impl<'a> Scan<'_, 'a> {
@@ -158,7 +158,7 @@ impl<'a> Scan<'_, 'a> {
                 event: watch_event,
                 ..
             } => {
-                self.events += 1;
+                self.event_count += 1;
                 self.finding.examined += 1;
                 // An event without a zxid is normally a catch-up event. If clients never restore
                 // watches, or if the servers omit zxids (before 3.9), first try to match the event
@@ -300,7 +300,7 @@ impl<'a> Scan<'_, 'a> {
         // `Replay::asked` holds the one-shot watch that each read requests, if any.
         if let Some(requested) = self.replay.asked[index] {
             let key = (Kind::OneShot(requested.list), requested.place);
-            if at < self.since && self.wrong.contains(&(index as u32)) {
+            if at < self.since && self.wrong_reads.contains(&(index as u32)) {
                 client.uncertain.insert(key);
                 return;
             }
@@ -461,15 +461,15 @@ impl<'a> Scan<'_, 'a> {
     }
 
     /// Checks that a watch was due to report `watch_event` at `zxid`, and then consumes or advances
-    /// every such watch. `at` is the history event that holds `watch_event`.
+    /// every such watch.
     fn check_event(
         &mut self,
         client: &mut Client<'a>,
         zxid: Zxid,
         watch_event: &'a WatchEvent,
-        at: &HistoryEvent,
+        history_event: &HistoryEvent,
     ) {
-        self.report_late_events(client, zxid, false, at.time);
+        self.report_late_events(client, zxid, false, history_event.time);
         let fired = &self.replay.fired;
         let from = Due {
             zxid,
@@ -487,7 +487,7 @@ impl<'a> Scan<'_, 'a> {
             let fired = &fired[due.trigger_index as usize];
             fired.kind == watch_event.kind
                 && fired.path == watch_event.path
-                && self.visibility(*due, at.process) != Visibility::No
+                && self.visibility(*due, history_event.process) != Visibility::No
         };
         let first = due_at_zxid.clone().map(|(due, _)| *due).find(is_match);
         let Some(due) = first.filter(|_| !client.detached) else {
@@ -499,7 +499,7 @@ impl<'a> Scan<'_, 'a> {
             if client.consume_uncertain_watches(self.replay, watch_event) {
                 return;
             }
-            self.report_unexpected_event(client, Some(zxid), watch_event, at);
+            self.report_unexpected_event(client, Some(zxid), watch_event, history_event);
             // After an unexpected event, the state of the matching watches is unknown.
             for key in keys_of(self.replay, watch_event) {
                 client.disarm(key);
@@ -572,58 +572,58 @@ impl<'a> Scan<'_, 'a> {
             {
                 Visibility::Yes
             }
-            Some(_) => Visibility::Perhaps,
+            Some(_) => Visibility::Maybe,
         }
     }
 
-    /// Reports that no watch was due to report `watch_event`. `at` is the history event that holds
-    /// `watch_event`.
+    /// Reports that no watch was due to report `watch_event`.
     fn report_unexpected_event(
         &mut self,
         client: &Client<'a>,
         zxid: Option<Zxid>,
         watch_event: &WatchEvent,
-        at: &HistoryEvent,
+        history_event: &HistoryEvent,
     ) {
         let watch = keys_of(self.replay, watch_event).find_map(|key| client.active.get(&key));
         let about = self.evidence_positions(watch.map_or(self.now, |watch| watch.set_at), zxid);
-        self.finding.fail_with_events(at.time, &about, || {
-            let active_watch =
-                keys_of(self.replay, watch_event).find_map(|key| client.active.get(&key));
-            let (watch, reason) = match (active_watch, client.detached) {
-                (None, _) => (
-                    "none".to_owned(),
-                    "no watch was set on that path".to_owned(),
-                ),
-                (Some(_), true) if zxid.is_some() => (
-                    "detached".to_owned(),
-                    "its watches were not restored yet".to_owned(),
-                ),
-                (Some(watch), _) => match watch.due.first() {
-                    Some(due) => {
-                        let kind = self.replay.fired[due.trigger_index as usize].kind;
-                        (
-                            kind.to_string(),
-                            format!("its watch should have fired at {} with {kind}", due.zxid),
-                        )
-                    }
-                    None => ("idle".to_owned(), "the node did not change".to_owned()),
-                },
-            };
-            let of = zxid.map_or("without a zxid".to_owned(), |zxid| {
-                format!("at zxid {zxid}")
+        self.finding
+            .fail_with_events(history_event.time, &about, || {
+                let active_watch =
+                    keys_of(self.replay, watch_event).find_map(|key| client.active.get(&key));
+                let (watch, reason) = match (active_watch, client.detached) {
+                    (None, _) => (
+                        "none".to_owned(),
+                        "no watch was set on that path".to_owned(),
+                    ),
+                    (Some(_), true) if zxid.is_some() => (
+                        "detached".to_owned(),
+                        "its watches were not restored yet".to_owned(),
+                    ),
+                    (Some(watch), _) => match watch.due.first() {
+                        Some(due) => {
+                            let kind = self.replay.fired[due.trigger_index as usize].kind;
+                            (
+                                kind.to_string(),
+                                format!("its watch should have fired at {} with {kind}", due.zxid),
+                            )
+                        }
+                        None => ("idle".to_owned(), "the node did not change".to_owned()),
+                    },
+                };
+                let zxid_text = zxid.map_or("without a zxid".to_owned(), |zxid| {
+                    format!("at zxid {zxid}")
+                });
+                diagnosis!(
+                    "unexpected-event",
+                    "client {} received {} for {} {zxid_text}, but {reason}",
+                    history_event.process.0,
+                    watch_event.kind,
+                    watch_event.path
+                )
+                .with("event", watch_event.kind)
+                .with("watch", watch)
+                .with("zxid", if zxid.is_some() { "known" } else { "none" })
             });
-            diagnosis!(
-                "unexpected-event",
-                "client {} received {} for {} {of}, but {reason}",
-                at.process.0,
-                watch_event.kind,
-                watch_event.path
-            )
-            .with("event", watch_event.kind)
-            .with("watch", watch)
-            .with("zxid", if zxid.is_some() { "known" } else { "none" })
-        });
     }
 
     /// Sets the watch's due changes to its first trigger after `zxid`. For a persistent watch, also

@@ -17,6 +17,14 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
+/// A client's most recent connection.
+#[derive(Clone, Copy, Default)]
+struct LatestConnection {
+    /// The connection's number, or 0 before the client's first connection.
+    number: u32,
+    open: bool,
+}
+
 fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = Finding {
@@ -35,8 +43,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             });
         }
     }
-    // Each client's latest connection, and whether it is open.
-    let mut conns = vec![(0, false); history.clients().len()];
+    // Indexed by client.
+    let mut conns = vec![LatestConnection::default(); history.clients().len()];
     for (at, step) in history.steps() {
         let (client, used_conn) = match step {
             Step::Done(call) => {
@@ -54,7 +62,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 HistoryKind::Session {
                     change: SessionChange::Connected { conn, .. },
                 } => {
-                    let (last, open) = &mut conns[history.client(event.process)];
+                    let LatestConnection { number: last, open } =
+                        &mut conns[history.client(event.process)];
                     if conn <= last {
                         finding.fail(event.time, || {
                             let client = event.process.0;
@@ -71,13 +80,13 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     change: SessionChange::WatchesNamed(_),
                 } => continue,
                 HistoryKind::Session { .. } => {
-                    conns[history.client(event.process)].1 = false;
+                    conns[history.client(event.process)].open = false;
                     continue;
                 }
                 _ => continue,
             },
         };
-        let (last, open) = conns[client];
+        let LatestConnection { number: last, open } = conns[client];
         if !open || used_conn != last {
             finding.fail(history.time(at), || {
                 let client = history.events[at as usize].process.0;
