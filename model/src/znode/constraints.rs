@@ -1,9 +1,13 @@
 //! Derives constraints on the transaction log from a history, before the search for that log
 //! starts.
 //!
-//! Replies to updates reveal most of the log. A *gap* is a zxid that appears in no update's reply.
-//! The constraints list the known zxids, the changes and times that clients observed at gaps, and
-//! the range of zxids that each update with an unknown outcome can have.
+//! The reply to an update carries the update's zxid, so replies reveal most of the log. Two terms
+//! describe the rest:
+//!
+//! - A *gap* is a zxid that appears in no update's reply.
+//! - An *unanswered update* is an update whose zxid is unknown. It may fill a gap.
+//!
+//! A *position* is the index of an event in the history.
 
 mod initial;
 pub(super) mod local_sessions;
@@ -15,6 +19,7 @@ use crate::reference::Settings;
 pub(super) use initial::Reach;
 use local_sessions::SessionLifetime;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
 use zabsim_types::{
     HistoryEvent, HistoryKind, Op, Reply, SessionChange, SessionId, Stat, WatchKind, ZPath, Zxid,
@@ -28,35 +33,45 @@ pub(super) struct ObservedChange {
     pub path: ZPath,
 }
 
-/// An update with unknown outcome.
+/// An update that was sent, but for which the client received no zxid.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct UnansweredUpdate {
     /// The update's index in `History::calls`.
     pub call: u32,
     /// The index of the update's session in `History::sessions`.
-    pub slot: u32,
+    pub session_index: u32,
     /// An exclusive lower bound on the update's zxid. The update must follow every zxid that
     /// clients had seen when it was invoked, and every earlier update of its session.
-    pub above: Zxid,
+    pub after_zxid: Zxid,
     /// An exclusive upper bound on the update's zxid, from a later update of its session.
-    /// `NO_STATE` means no bound.
-    pub below: Zxid,
+    /// `Zxid::NO_STATE`, the highest zxid, if there is no such update.
+    pub before_zxid: Zxid,
     /// The number of the connection on which the update was sent.
     pub conn: u32,
-    /// Whether the session later moved to another connection, so that the leader may have rejected
+    /// Whether the session later moved to another connection. If so, the leader may have rejected
     /// the update.
-    pub moved: bool,
-    /// Whether the server rejected the update, for example because the session had expired. The
-    /// update may still have consumed a zxid.
+    pub session_moved: bool,
+    /// Whether the client received an error without a zxid, for example because the session had
+    /// expired. Such an update changed nothing, but may have consumed a zxid.
     pub refused: bool,
-    /// The index in `Constraints::unanswered` of the previous update on the same connection that
-    /// was not rejected, if any.
+    /// The previous update on the same connection, as an index into `Constraints::unanswered`.
+    /// Refused updates are skipped. `None` if there is no previous update.
     pub previous: Option<u32>,
-    /// The index in `Constraints::unanswered` just after the session's last update.
+    /// The exclusive end of this session's range in `Constraints::unanswered`.
     pub session_end: u32,
-    /// The index of the session in `Constraints::lifetimes`, or `u32::MAX` if it is not listed
-    /// there.
-    pub life: u32,
+    /// The index of the session in `Constraints::lifetimes`. `None` if it is not listed there.
+    pub lifetime_index: Option<u32>,
+}
+
+/// What one response or notification shows about when transactions were committed.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct CommitBound {
+    /// The zxid in the response or notification.
+    zxid: Zxid,
+    /// The position by which all answered updates up to `zxid` had been invoked.
+    invoked_by: u32,
+    /// The position at which a client first saw `zxid` or a later zxid.
+    first_seen_at: u32,
 }
 
 /// The constraints that a history places on the log.
@@ -68,34 +83,31 @@ pub(super) struct Constraints {
     pub reads: Vec<(Zxid, u32)>,
     /// The highest observed zxid counter, by epoch.
     pub epochs: BTreeMap<u32, u32>,
-    /// The changes observed at gaps, sorted by zxid.
+    /// The changes that `Stat`s and watch events attribute to gaps, sorted by zxid.
     pub gap_changes: Vec<ObservedChange>,
-    /// The changes that watch events report for updates with a reply, sorted by zxid.
-    pub notified: Vec<ObservedChange>,
+    /// The changes that watch events attribute to the zxids in `updates`, sorted by zxid.
+    pub notified_changes: Vec<ObservedChange>,
     /// The zxids of updates outside the subtree being checked.
     pub outside_zxids: Vec<Zxid>,
     /// The ephemeral nodes that each session may have created.
     pub ephemerals: Lookup<SessionId, Vec<ZPath>>,
-    /// Whether only a subtree is checked, so that any gap may be an update outside it.
+    /// Whether only a subtree is checked. If so, any gap may be an update outside that subtree.
     pub is_subtree: bool,
     /// The leader's timestamp of each transaction in milliseconds, where a `Stat` reveals it.
     pub times: Lookup<Zxid, i64>,
-    /// The updates with unknown outcome, grouped by session and in session order.
+    /// The unanswered updates, grouped by session and in session order.
     pub unanswered: Vec<UnansweredUpdate>,
-    /// The sessions, ordered by the latest zxid that can have created them.
+    /// The sessions, sorted by `SessionLifetime::created_by`. Those of the initial tree come first.
     pub lifetimes: Vec<SessionLifetime>,
-    /// The number of sessions at the start of `lifetimes` that come from the initial tree.
+    /// The number of sessions in `lifetimes` that come from the initial tree.
     pub initial_sessions: usize,
     /// The part of the initial tree that the history can observe.
     pub reach: Reach,
-    /// Bounds on when each transaction was committed, for `span_of`. There is one entry
-    /// `(zxid, invoked, observed)` per observation of a zxid, in zxid order. `invoked` is the
-    /// history position of the latest invocation among the updates up to `zxid`. `observed` is the
-    /// position at which a client first saw `zxid` or a later zxid.
-    spans: Vec<(Zxid, u32, u32)>,
-    /// The intervals of history positions in which some client had no session. During those
-    /// intervals, servers may have created sessions that no client learned of.
-    pub without_session: Vec<(u32, u32)>,
+    /// One bound for each response and notification with a zxid, sorted by zxid.
+    commit_bounds: Vec<CommitBound>,
+    /// The intervals of positions in which some client had no session. During those intervals,
+    /// servers may have created sessions that no client learned of.
+    pub sessionless_intervals: Vec<RangeInclusive<u32>>,
 }
 
 impl Constraints {
@@ -107,7 +119,7 @@ impl Constraints {
             reads: Vec::new(),
             epochs: BTreeMap::new(),
             gap_changes: Vec::new(),
-            notified: Vec::new(),
+            notified_changes: Vec::new(),
             outside_zxids: Vec::new(),
             ephemerals: Lookup::new(),
             is_subtree: false,
@@ -116,30 +128,31 @@ impl Constraints {
             lifetimes: Vec::new(),
             initial_sessions: 0,
             reach: Reach::of(history),
-            without_session: Vec::new(),
-            spans: Vec::new(),
+            sessionless_intervals: sessionless_intervals(history, from_start),
+            commit_bounds: commit_bounds(history),
         };
+        let mut changes: Vec<ObservedChange> = Vec::new();
         for at in &history.answered {
             let call = &history.calls[*at as usize];
-            constraints.record_response(call, *at);
+            constraints.record_response(call, *at, &mut changes);
         }
         constraints.updates.compact_sort();
         constraints.updates.dedup_by_key(|(zxid, _)| *zxid);
         constraints.reads.compact_sort();
-        constraints.record_events(history, from_start);
+        constraints.record_notifications(history, &mut changes);
         let updates = &constraints.updates;
-        let is_known = |zxid: Zxid| updates.binary_search_by_key(&zxid, |(z, _)| *z).is_ok();
-        constraints.notified.retain(|change| is_known(change.zxid));
-        constraints.notified.compact_sort();
-        constraints.notified.dedup();
+        let is_answered = |zxid: Zxid| updates.binary_search_by_key(&zxid, |(z, _)| *z).is_ok();
+        constraints
+            .notified_changes
+            .retain(|change| is_answered(change.zxid));
+        constraints.notified_changes.compact_sort();
+        constraints.notified_changes.dedup();
         let initial_zxid = history.initial_zxid();
         let is_initial = |zxid| history.initial.is_some() && zxid <= initial_zxid;
-        constraints
-            .gap_changes
-            .retain(|change| !is_known(change.zxid) && !is_initial(change.zxid));
-        constraints.gap_changes.compact_sort();
-        constraints.gap_changes.dedup();
-        constraints.fill_spans(history);
+        changes.retain(|change| !is_answered(change.zxid) && !is_initial(change.zxid));
+        changes.compact_sort();
+        changes.dedup();
+        constraints.gap_changes = changes;
         for call in &history.calls {
             constraints.record_ephemerals(call.op(), call.session);
         }
@@ -160,13 +173,18 @@ impl Constraints {
         *last = zxid.counter().max(*last);
     }
 
-    /// Records the zxid and the `Stat`s in the response to `call`, whose index is `at`.
-    fn record_response(&mut self, call: &Call<'_>, at: u32) {
+    /// Records the response to `call`, and adds the changes that it reveals to `changes`.
+    fn record_response(
+        &mut self,
+        call: &Call<'_>,
+        call_index: u32,
+        changes: &mut Vec<ObservedChange>,
+    ) {
         self.record_zxid(call.zxid);
         if call.is_update() {
-            self.updates.push((call.zxid, at));
+            self.updates.push((call.zxid, call_index));
         } else if call.is_read() {
-            self.reads.push((call.zxid, at));
+            self.reads.push((call.zxid, call_index));
         }
         let Outcome::Ok(reply) = call.outcome() else {
             return;
@@ -174,22 +192,23 @@ impl Constraints {
         match (call.op(), reply) {
             (Op::Multi { ops }, Reply::Multi { results }) => {
                 for (op, reply) in ops.iter().zip(results) {
-                    self.record_stat(op, reply);
+                    self.record_stat(op, reply, changes);
                 }
             }
             (Op::MultiRead { ops }, Reply::MultiRead { results }) => {
                 for (op, result) in ops.iter().zip(results) {
                     if let Ok(reply) = result {
-                        self.record_stat(op, reply);
+                        self.record_stat(op, reply, changes);
                     }
                 }
             }
-            (op, reply) => self.record_stat(op, reply),
+            (op, reply) => self.record_stat(op, reply, changes),
         }
     }
 
-    /// Records the changes and timestamps that the `Stat` in `reply` reveals, if it has one.
-    fn record_stat(&mut self, op: &Op, reply: &Reply) {
+    /// Records the zxids and timestamps of the `Stat` in `reply`, and adds the changes that it
+    /// reveals to `changes`. Does nothing if `reply` has no `Stat`.
+    fn record_stat(&mut self, op: &Op, reply: &Reply, changes: &mut Vec<ObservedChange>) {
         if let (Op::Reconfig { .. }, Reply::Reconfigured { stat, .. }) = (op, reply) {
             self.times.entry(stat.mzxid).or_insert(stat.mtime);
             return;
@@ -206,16 +225,16 @@ impl Constraints {
         if czxid > Zxid::ZERO {
             self.record_zxid(czxid);
             self.times.entry(czxid).or_insert(stat.ctime);
-            self.record_change(czxid, WatchKind::NodeCreated, path);
+            add_change(changes, czxid, WatchKind::NodeCreated, path);
         }
         if mzxid > czxid {
             self.record_zxid(mzxid);
             self.times.entry(mzxid).or_insert(stat.mtime);
-            self.record_change(mzxid, WatchKind::NodeDataChanged, path);
+            add_change(changes, mzxid, WatchKind::NodeDataChanged, path);
         }
         if pzxid > czxid {
             self.record_zxid(pzxid);
-            self.record_change(pzxid, WatchKind::NodeChildrenChanged, path);
+            add_change(changes, pzxid, WatchKind::NodeChildrenChanged, path);
         }
     }
 
@@ -228,38 +247,18 @@ impl Constraints {
             // For a sequential node, this records the requested path instead of the unknown final
             // name. Both have the same parent, which is all that the search needs.
             Op::Create { path, mode, .. } if mode.is_ephemeral() => {
-                let made = self.ephemerals.entry(session).or_default();
-                if !made.contains(path) {
-                    made.push(path.clone());
+                let paths = self.ephemerals.entry(session).or_default();
+                if !paths.contains(path) {
+                    paths.push(path.clone());
                 }
             }
             _ => {}
         }
     }
 
-    /// Adds an observed change to `gap_changes`. `new` later removes those that are not at a gap.
-    fn record_change(&mut self, zxid: Zxid, kind: WatchKind, path: &ZPath) {
-        // Most `Stat`s repeat a recent change, so comparing with the last few entries removes most
-        // duplicates.
-        let is_duplicate = |change: &ObservedChange| {
-            change.zxid == zxid && change.kind == kind && change.path == *path
-        };
-        if self.gap_changes.iter().rev().take(8).any(is_duplicate) {
-            return;
-        }
-        let path = path.clone();
-        self.gap_changes.push(ObservedChange { zxid, kind, path });
-    }
-
-    /// Records the zxids and changes in notifications, and fills `without_session`.
-    fn record_events(&mut self, history: &History<'_>, from_start: bool) {
-        // For each client, the history position since which it has had no session, or `None` while
-        // it has one.
-        let mut sessionless_since: Lookup<u32, Option<u32>> = Lookup::new();
-        for (at, event) in history.events.iter().enumerate() {
-            let since = sessionless_since
-                .entry(event.process.0)
-                .or_insert(from_start.then_some(0));
+    /// Records the zxids in notifications, and adds the changes that they report to `changes`.
+    fn record_notifications(&mut self, history: &History<'_>, changes: &mut Vec<ObservedChange>) {
+        for event in history.events {
             match &event.kind {
                 HistoryKind::Watch {
                     zxid: Some(zxid),
@@ -267,26 +266,16 @@ impl Constraints {
                     ..
                 } => {
                     self.record_zxid(*zxid);
-                    self.record_change(*zxid, event.kind, &event.path);
-                    self.notified.push(ObservedChange {
+                    add_change(changes, *zxid, event.kind, &event.path);
+                    self.notified_changes.push(ObservedChange {
                         zxid: *zxid,
                         kind: event.kind,
                         path: event.path.clone(),
                     });
                 }
-                HistoryKind::Session { change } => match change {
-                    SessionChange::WatchesSet { zxid, .. } => self.record_zxid(*zxid),
-                    SessionChange::Connected { .. } => {
-                        if let Some(from) = since.take() {
-                            self.without_session.push((from, at as u32));
-                        }
-                    }
-                    SessionChange::Expired => *since = Some(at as u32),
-                    SessionChange::Closed
-                    | SessionChange::WatchesNamed(_)
-                    | SessionChange::AuthFailed
-                    | SessionChange::Disconnected => {}
-                },
+                HistoryKind::Session {
+                    change: SessionChange::WatchesSet { zxid, .. },
+                } => self.record_zxid(*zxid),
                 _ => {}
             }
         }
@@ -295,55 +284,47 @@ impl Constraints {
     /// Computes each session's lifetime, including the deadline for its creation.
     fn collect_lifetimes(&mut self, history: &History<'_>, settings: &Settings) {
         // For each call index, the lowest zxid among the completed updates from that call on.
-        let mut from = vec![Zxid::NO_STATE; history.calls.len() + 1];
+        let mut lowest_zxid_from = vec![Zxid::NO_STATE; history.calls.len() + 1];
         for (at, call) in history.calls.iter().enumerate().rev() {
             let is_completed_update = call.is_update() && call.is_definite();
-            from[at] = if is_completed_update {
-                from[at + 1].min(call.zxid)
+            lowest_zxid_from[at] = if is_completed_update {
+                lowest_zxid_from[at + 1].min(call.zxid)
             } else {
-                from[at + 1]
+                lowest_zxid_from[at + 1]
             };
         }
-        let before = |zxid: Zxid| Zxid(zxid.0.saturating_sub(1));
+        let preceding = |zxid: Zxid| Zxid(zxid.0.saturating_sub(1));
         let mut lifetimes: Lookup<SessionId, SessionLifetime> = Lookup::new();
-        let new_lifetime = |session| SessionLifetime {
-            session,
-            created_by: Zxid::NO_STATE,
-            last: Zxid::ZERO,
-            notified: Zxid::ZERO,
-            expired: false,
-            closes: false,
-            connected: u32::MAX,
-            timeout_ms: 0,
-        };
         for (at, event) in history.events.iter().enumerate() {
             if let HistoryKind::Session {
                 change: SessionChange::Connected { timeout_ms, .. },
             } = &event.kind
             {
-                let life = lifetimes
+                let lifetime = lifetimes
                     .entry(event.session)
-                    .or_insert_with(|| new_lifetime(event.session));
+                    .or_insert_with(|| SessionLifetime::unconstrained(event.session));
                 // The session was created before every update that any client invoked after this
                 // event.
                 let calls = &history.calls;
-                let later = calls.partition_point(|call| call.invoked < at as u32);
-                if from[later] != Zxid::NO_STATE {
-                    life.created_by = life.created_by.min(before(from[later]));
+                let next_call = calls.partition_point(|call| call.invoked < at as u32);
+                if lowest_zxid_from[next_call] != Zxid::NO_STATE {
+                    lifetime.created_by = lifetime
+                        .created_by
+                        .min(preceding(lowest_zxid_from[next_call]));
                 }
-                life.connected = life.connected.min(at as u32);
-                life.timeout_ms = life.timeout_ms.max(*timeout_ms);
+                lifetime.first_connected_at.get_or_insert(at as u32);
+                lifetime.timeout_ms = lifetime.timeout_ms.max(*timeout_ms);
             }
-            let Some(life) = lifetimes.get_mut(&event.session) else {
+            let Some(lifetime) = lifetimes.get_mut(&event.session) else {
                 continue;
             };
             match &event.kind {
                 HistoryKind::Watch {
                     zxid: Some(zxid), ..
-                } => life.notified = life.notified.max(*zxid),
+                } => lifetime.last_event_zxid = lifetime.last_event_zxid.max(*zxid),
                 HistoryKind::Session {
                     change: SessionChange::Expired,
-                } => life.expired = true,
+                } => lifetime.expired = true,
                 _ => {}
             }
         }
@@ -352,9 +333,9 @@ impl Constraints {
             .iter()
             .filter(|s| s.session != SessionId::NONE)
         {
-            let life = lifetimes
+            let lifetime = lifetimes
                 .entry(session.session)
-                .or_insert_with(|| new_lifetime(session.session));
+                .or_insert_with(|| SessionLifetime::unconstrained(session.session));
             for at in &session.answered {
                 let call = &history.calls[*at as usize];
                 if call.zxid == Zxid::NO_STATE {
@@ -363,24 +344,29 @@ impl Constraints {
                 // Only an update proves that the session was created before its zxid. A lagging
                 // server may serve a session's reads before it applies the session's creation.
                 if call.is_update() {
-                    life.created_by = life.created_by.min(before(call.zxid));
+                    lifetime.created_by = lifetime.created_by.min(preceding(call.zxid));
                 }
-                life.last = life.last.max(call.zxid);
-                life.closes |= *call.op() == Op::CloseSession;
+                lifetime.last_response_zxid = lifetime.last_response_zxid.max(call.zxid);
+                lifetime.closed |= *call.op() == Op::CloseSession;
             }
         }
         // A session created by a read-only server has no transaction.
-        let provisional = provisional_sessions(history);
-        lifetimes.retain(|session, _| !provisional.contains(session));
-        self.lifetimes = lifetimes.into_order().map(|(_, life)| life).collect();
+        let read_only = read_only_sessions(history);
+        lifetimes.retain(|session, _| !read_only.contains(session));
+        self.lifetimes = lifetimes
+            .into_order()
+            .map(|(_, lifetime)| lifetime)
+            .collect();
         if settings.local_sessions {
             let all = std::mem::take(&mut self.lifetimes);
             if settings.upgrade_local_sessions {
                 self.lifetimes = local_sessions::lifetimes(history, all);
             }
         }
-        self.lifetimes
-            .compact_sort_by_key(|life| (life.created_by, life.connected, life.session));
+        self.lifetimes.compact_sort_by_key(|lifetime| {
+            let connected_at = lifetime.first_connected_at.unwrap_or(u32::MAX);
+            (lifetime.created_by, connected_at, lifetime.session)
+        });
     }
 
     /// Fills `unanswered`, with the bounds that real-time order and session order imply.
@@ -405,22 +391,21 @@ impl Constraints {
             }
             newest_at_invocation.push(newest);
         }
-        let conns = connections(history);
-        for (slot, session) in history.sessions.iter().enumerate() {
-            // The zxid of the session's last completed update so far.
-            let mut last = Zxid::ZERO;
-            let from = self.unanswered.len();
+        let conns = connections_of_lost_calls(history);
+        for (session_index, session) in history.sessions.iter().enumerate() {
+            let mut last_update = Zxid::ZERO;
+            let session_start = self.unanswered.len();
             for at in &session.invoked_calls {
                 let call = &history.calls[*at as usize];
                 if !call.is_update() {
                     continue;
                 }
                 if call.is_definite() {
-                    for unanswered in &mut self.unanswered[from..] {
-                        unanswered.moved |= unanswered.conn != call.conn;
-                        unanswered.below = unanswered.below.min(call.zxid);
+                    for unanswered in &mut self.unanswered[session_start..] {
+                        unanswered.session_moved |= unanswered.conn != call.conn;
+                        unanswered.before_zxid = unanswered.before_zxid.min(call.zxid);
                     }
-                    last = last.max(call.zxid);
+                    last_update = last_update.max(call.zxid);
                     continue;
                 }
                 if call.outcome() == Outcome::Unsent {
@@ -429,111 +414,170 @@ impl Constraints {
                 let refused = call.is_refused();
                 self.unanswered.push(UnansweredUpdate {
                     call: *at,
-                    slot: slot as u32,
-                    above: newest_at_invocation[*at as usize].max(if refused {
+                    session_index: session_index as u32,
+                    after_zxid: newest_at_invocation[*at as usize].max(if refused {
                         Zxid::ZERO
                     } else {
-                        last
+                        last_update
                     }),
-                    below: Zxid::NO_STATE,
+                    before_zxid: Zxid::NO_STATE,
                     conn: conns.get(at).copied().unwrap_or(call.conn),
-                    moved: false,
+                    session_moved: false,
                     refused,
                     previous: None,
                     session_end: 0,
-                    life: u32::MAX,
+                    lifetime_index: None,
                 });
             }
         }
     }
 
-    /// Sets `previous`, `session_end` and `life` of each unanswered update. Their `conn` fields
-    /// must already be set.
+    /// Sets `previous`, `session_end` and `lifetime_index` of each unanswered update. Their `conn`
+    /// fields must already be set.
     pub(super) fn link_unanswered(&mut self, history: &History<'_>) {
         let lifetimes = (0..).zip(&self.lifetimes);
-        let lifetimes: Lookup<SessionId, u32> =
-            lifetimes.map(|(at, life)| (life.session, at)).collect();
-        let mut from = 0;
-        for of_session in self
+        let lifetime_indexes: Lookup<SessionId, u32> = lifetimes
+            .map(|(at, lifetime)| (lifetime.session, at))
+            .collect();
+        let mut session_start = 0;
+        for session_updates in self
             .unanswered
-            .chunk_by_mut(|one, other| one.slot == other.slot)
+            .chunk_by_mut(|one, other| one.session_index == other.session_index)
         {
-            let end = from + of_session.len() as u32;
-            // For each connection, the index of its last update so far that was not rejected.
-            let mut last: Lookup<u32, u32> = Lookup::new();
-            for (at, unanswered) in (from..).zip(of_session) {
-                unanswered.session_end = end;
+            let session_end = session_start + session_updates.len() as u32;
+            // For each connection, the index of its last update so far that was not refused.
+            let mut last_by_conn: Lookup<u32, u32> = Lookup::new();
+            for (at, unanswered) in (session_start..).zip(session_updates) {
+                unanswered.session_end = session_end;
                 let session = history.calls[unanswered.call as usize].session;
-                unanswered.life = lifetimes.get(&session).copied().unwrap_or(u32::MAX);
-                unanswered.previous = last.get(&unanswered.conn).copied();
+                unanswered.lifetime_index = lifetime_indexes.get(&session).copied();
+                unanswered.previous = last_by_conn.get(&unanswered.conn).copied();
                 if !unanswered.refused {
-                    last.insert(unanswered.conn, at);
+                    last_by_conn.insert(unanswered.conn, at);
                 }
             }
-            from = end;
+            session_start = session_end;
         }
     }
 
-    /// Computes `spans` from the responses and notifications.
-    fn fill_spans(&mut self, history: &History<'_>) {
-        let calls = history
-            .answered
-            .iter()
-            .map(|at| &history.calls[*at as usize]);
-        let calls = calls.filter(|call| call.zxid != Zxid::NO_STATE);
-        let invoked = |call: &Call<'_>| if call.is_update() { call.invoked } else { 0 };
-        let answers = calls.map(|call| (call.zxid, invoked(call), call.done));
-        let notified = history.notifications();
-        let notified =
-            notified.filter_map(|(at, event)| Some((revealed_zxid(event)?, 0, at as u32)));
-        self.spans = answers.chain(notified).collect();
-        self.spans.compact_sort();
-        let mut latest = 0;
-        for (_, invoked, _) in &mut self.spans {
-            latest = latest.max(*invoked);
-            *invoked = latest;
-        }
-        let mut earliest = u32::MAX;
-        for (_, _, done) in self.spans.iter_mut().rev() {
-            earliest = earliest.min(*done);
-            *done = earliest;
-        }
+    /// The positions at which `zxid` can have been committed: after all updates with lower zxids
+    /// were invoked, and before any client observed `zxid`.
+    pub fn commit_interval(&self, zxid: Zxid) -> RangeInclusive<u32> {
+        let split = self
+            .commit_bounds
+            .partition_point(|bound| bound.zxid < zxid);
+        let (earlier, later) = self.commit_bounds.split_at(split);
+        let start = earlier.last().map_or(0, |bound| bound.invoked_by);
+        let end = later.first().map_or(u32::MAX, |bound| bound.first_seen_at);
+        start..=end
     }
 
-    /// The range of history positions in which `zxid` was committed: after all updates with lower
-    /// zxids were invoked, and before any client observed `zxid`.
-    pub fn span_of(&self, zxid: Zxid) -> (u32, u32) {
-        let at = self.spans.partition_point(|(other, ..)| *other < zxid);
-        let from = at.checked_sub(1).map_or(0, |before| self.spans[before].1);
-        (from, self.spans.get(at).map_or(u32::MAX, |span| span.2))
-    }
-
-    /// The changes observed at a zxid that has no reply.
+    /// The changes observed at `zxid`. Empty unless `zxid` is a gap.
     pub fn gap_changes_at(&self, zxid: Zxid) -> &[ObservedChange] {
         changes_at(&self.gap_changes, zxid)
     }
 
-    /// Whether a change that satisfies `is_match` is observed at a gap after `at`, up to and
-    /// including `by`. Examines only a limited number of changes, all in the epoch of `at`.
-    pub fn is_seen_later(
+    /// Whether a gap later than `after` and no later than `through` has a change that satisfies
+    /// `is_match`. Examines only a limited number of changes, all in the epoch of `after`.
+    pub fn has_gap_change_between(
         &self,
-        at: Zxid,
-        by: Zxid,
+        after: Zxid,
+        through: Zxid,
         is_match: impl Fn(&ObservedChange) -> bool,
     ) -> bool {
         const CHANGES_EXAMINED_MAX: usize = 64;
-        let from = self.gap_changes.partition_point(|change| change.zxid <= at);
-        let next = self.gap_changes[from..].iter().take(CHANGES_EXAMINED_MAX);
-        let mut next =
-            next.take_while(|change| change.zxid <= by && change.zxid.epoch() == at.epoch());
-        next.any(is_match)
+        let start = self
+            .gap_changes
+            .partition_point(|change| change.zxid <= after);
+        self.gap_changes[start..]
+            .iter()
+            .take(CHANGES_EXAMINED_MAX)
+            .take_while(|change| change.zxid <= through && change.zxid.epoch() == after.epoch())
+            .any(is_match)
     }
 
-    /// The changes that watch events report for `zxid`, if it is the zxid of an update with a
-    /// reply.
-    pub fn observed_at(&self, zxid: Zxid) -> &[ObservedChange] {
-        changes_at(&self.notified, zxid)
+    /// The changes that watch events report for `zxid`. Empty if `zxid` is a gap.
+    pub fn notified_at(&self, zxid: Zxid) -> &[ObservedChange] {
+        changes_at(&self.notified_changes, zxid)
     }
+}
+
+/// Appends a change to `changes`, unless one of the last few entries equals it. Most `Stat`s repeat
+/// a recent change, so this cheap test removes most duplicates.
+fn add_change(changes: &mut Vec<ObservedChange>, zxid: Zxid, kind: WatchKind, path: &ZPath) {
+    const ENTRIES_COMPARED: usize = 8;
+    let is_duplicate = |change: &ObservedChange| {
+        change.zxid == zxid && change.kind == kind && change.path == *path
+    };
+    if !changes
+        .iter()
+        .rev()
+        .take(ENTRIES_COMPARED)
+        .any(is_duplicate)
+    {
+        let path = path.clone();
+        changes.push(ObservedChange { zxid, kind, path });
+    }
+}
+
+/// Computes `Constraints::sessionless_intervals`. `from_start` is as for `Constraints::new`.
+fn sessionless_intervals(history: &History<'_>, from_start: bool) -> Vec<RangeInclusive<u32>> {
+    let mut intervals = Vec::new();
+    // For each client, the position since which it has had no session, or `None` while it has one.
+    let mut sessionless_since: Lookup<u32, Option<u32>> = Lookup::new();
+    for (position, event) in (0u32..).zip(history.events) {
+        let HistoryKind::Session { change } = &event.kind else {
+            continue;
+        };
+        let since = sessionless_since
+            .entry(event.process.0)
+            .or_insert(from_start.then_some(0));
+        match change {
+            SessionChange::Connected { .. } => {
+                if let Some(start) = since.take() {
+                    intervals.push(start..=position);
+                }
+            }
+            SessionChange::Expired => *since = Some(position),
+            _ => {}
+        }
+    }
+    intervals
+}
+
+/// Computes `Constraints::commit_bounds` from the responses and notifications.
+fn commit_bounds(history: &History<'_>) -> Vec<CommitBound> {
+    let of_responses = history
+        .answered
+        .iter()
+        .map(|at| &history.calls[*at as usize])
+        .filter(|call| call.zxid != Zxid::NO_STATE)
+        .map(|call| CommitBound {
+            zxid: call.zxid,
+            invoked_by: if call.is_update() { call.invoked } else { 0 },
+            first_seen_at: call.done,
+        });
+    let of_notifications = history.notifications().filter_map(|(at, event)| {
+        Some(CommitBound {
+            zxid: revealed_zxid(event)?,
+            invoked_by: 0,
+            first_seen_at: at as u32,
+        })
+    });
+    let mut bounds: Vec<CommitBound> = of_responses.chain(of_notifications).collect();
+    bounds.compact_sort();
+    // Transactions commit in zxid order, so each bound also tightens its neighbors.
+    let mut latest_invocation = 0;
+    for bound in &mut bounds {
+        latest_invocation = bound.invoked_by.max(latest_invocation);
+        bound.invoked_by = latest_invocation;
+    }
+    let mut earliest_observation = u32::MAX;
+    for bound in bounds.iter_mut().rev() {
+        earliest_observation = bound.first_seen_at.min(earliest_observation);
+        bound.first_seen_at = earliest_observation;
+    }
+    bounds
 }
 
 /// The zxid that a watch event or `setWatches` reply reveals.
@@ -548,8 +592,8 @@ fn revealed_zxid(event: &HistoryEvent) -> Option<Zxid> {
 }
 
 /// The sessions that read-only servers created. They have no transactions.
-fn provisional_sessions(history: &History<'_>) -> LookupSet<SessionId> {
-    let made = history.events.iter().filter(|event| {
+fn read_only_sessions(history: &History<'_>) -> LookupSet<SessionId> {
+    let creations = history.events.iter().filter(|event| {
         matches!(
             event.kind,
             HistoryKind::Session {
@@ -561,19 +605,19 @@ fn provisional_sessions(history: &History<'_>) -> LookupSet<SessionId> {
             }
         )
     });
-    made.map(|event| event.session).collect()
+    creations.map(|event| event.session).collect()
 }
 
-/// The changes at `zxid`. `gap_changes` must be sorted by zxid.
-fn changes_at(gap_changes: &[ObservedChange], zxid: Zxid) -> &[ObservedChange] {
-    let from = gap_changes.partition_point(|change| change.zxid < zxid);
-    let to = gap_changes.partition_point(|change| change.zxid <= zxid);
-    &gap_changes[from..to]
+/// The entries of `changes` at `zxid`. `changes` must be sorted by zxid.
+fn changes_at(changes: &[ObservedChange], zxid: Zxid) -> &[ObservedChange] {
+    let start = changes.partition_point(|change| change.zxid < zxid);
+    let end = changes.partition_point(|change| change.zxid <= zxid);
+    &changes[start..end]
 }
 
 /// The connection number of each call that lost its response, by call index. It is the client's
 /// connection at the time when the loss was reported.
-fn connections(history: &History<'_>) -> Lookup<u32, u32> {
+fn connections_of_lost_calls(history: &History<'_>) -> Lookup<u32, u32> {
     let mut current_conns: Lookup<u32, u32> = Lookup::new();
     let mut conns = Lookup::new();
     for event in history.events {
@@ -616,7 +660,10 @@ fn path_of<'a>(op: &'a Op, reply: &'a Reply) -> Option<&'a ZPath> {
 /// All sessions in the history or the constraints.
 pub(super) fn sessions(history: &History<'_>, constraints: &Constraints) -> Vec<SessionId> {
     let sessions = history.sessions.iter().map(|session| session.session);
-    let lifetimes = constraints.lifetimes.iter().map(|life| life.session);
+    let lifetimes = constraints
+        .lifetimes
+        .iter()
+        .map(|lifetime| lifetime.session);
     let all: BTreeSet<SessionId> = sessions.chain(lifetimes).collect();
     all.into_iter().collect()
 }

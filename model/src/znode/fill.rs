@@ -144,7 +144,7 @@ impl<'s> SearchOptions<'s> {
     fn constraints(self, history: &History<'_>) -> Constraints {
         let mut constraints = Constraints::new(history, self.settings, self.from_start);
         if self.unrecorded_clients {
-            constraints.without_session.push((0, u32::MAX));
+            constraints.sessionless_intervals.push(0..=u32::MAX);
         }
         constraints
     }

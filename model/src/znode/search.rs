@@ -355,7 +355,7 @@ impl<'h, 'a> Search<'h, 'a> {
     fn append_unobserved_txns(&mut self, state: &mut State) {
         let all = &self.constraints.lifetimes;
         for life in all.iter().skip(state.sessions_created) {
-            if life.connected == u32::MAX || self.settings.local_sessions {
+            if life.first_connected_at.is_none() || self.settings.local_sessions {
                 continue;
             }
             state.at = Zxid(state.at.0 + 1);
@@ -681,7 +681,7 @@ impl<'h, 'a> Search<'h, 'a> {
         };
         let wrong = match self
             .constraints
-            .observed_at(zxid)
+            .notified_at(zxid)
             .iter()
             .find(is_not_triggered)
         {

@@ -512,7 +512,12 @@ impl Constraints {
         self.outside_zxids = subtree.outside_zxids.clone();
         let inside = |change: &&ObservedChange| subtree.contains(&change.path);
         self.gap_changes = whole.gap_changes.iter().filter(inside).cloned().collect();
-        self.notified = whole.notified.iter().filter(inside).cloned().collect();
+        self.notified_changes = whole
+            .notified_changes
+            .iter()
+            .filter(inside)
+            .cloned()
+            .collect();
         let updates_by_call_id: Lookup<u64, &UnansweredUpdate> = whole
             .unanswered
             .iter()
@@ -525,16 +530,11 @@ impl Constraints {
             .collect();
         for unanswered in &mut self.unanswered {
             let id = history.calls[unanswered.call as usize].id();
-            if let Some(UnansweredUpdate {
-                above,
-                below,
-                conn,
-                moved,
-                ..
-            }) = updates_by_call_id.get(&id.0)
-            {
-                (unanswered.above, unanswered.below) = (*above, *below);
-                (unanswered.conn, unanswered.moved) = (*conn, *moved);
+            if let Some(in_whole) = updates_by_call_id.get(&id.0) {
+                unanswered.after_zxid = in_whole.after_zxid;
+                unanswered.before_zxid = in_whole.before_zxid;
+                unanswered.conn = in_whole.conn;
+                unanswered.session_moved = in_whole.session_moved;
             }
         }
         self.link_unanswered(history);

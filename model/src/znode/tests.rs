@@ -377,10 +377,10 @@ fn a_notified_change_precedes_later_requests() {
     let history =
         History::new(&recording.events, &[], None).expect("completions match invocations");
     let known = super::constraints::Constraints::new(&history, &Default::default(), true);
-    let above: Vec<Zxid> = known
+    let lower_bounds: Vec<Zxid> = known
         .unanswered
         .iter()
-        .map(|unanswered| unanswered.above)
+        .map(|unanswered| unanswered.after_zxid)
         .collect();
-    assert_eq!(above, [Zxid(6)]);
+    assert_eq!(lower_bounds, [Zxid(6)]);
 }

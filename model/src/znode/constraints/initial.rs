@@ -14,8 +14,8 @@ use zabsim_types::{Op, SessionId, ZPath, Zxid, parent_of};
 #[derive(Default)]
 pub(crate) struct Reach {
     /// The paths in requests. A request can observe the node at its path and that node's children.
-    named: LookupSet<ZPath>,
-    /// The ancestors of the paths in `named`. A create fails if one of its ancestors is removed.
+    requested: LookupSet<ZPath>,
+    /// The ancestors of the paths in `requested`. A create fails if an ancestor is removed.
     ancestors: LookupSet<ZPath>,
     /// The paths of requests that may observe all descendants: `addWatch` and
     /// `getAllChildrenNumber`.
@@ -40,7 +40,7 @@ impl Reach {
         if matches!(op, Op::AddWatch { .. } | Op::GetAllChildrenNumber { .. }) {
             self.subtrees.insert(path.clone());
         }
-        if self.named.insert(path.clone()) {
+        if self.requested.insert(path.clone()) {
             for ancestor in ancestors(path) {
                 if self.ancestors.contains(ancestor) {
                     break;
@@ -57,11 +57,11 @@ impl Reach {
     /// the exception: it cannot be removed, so a request on the root observes only the root's
     /// children.
     pub fn contains(&self, path: &str) -> bool {
-        let is_used = |path: &str| self.named.contains(path) || self.ancestors.contains(path);
+        let is_used = |path: &str| self.requested.contains(path) || self.ancestors.contains(path);
         is_used(path)
             || self.subtrees.contains("/")
-            || self.named.contains("/") && ancestors(path).count() == 1
-            || ancestors(path).any(|above| above != "/" && is_used(above))
+            || self.requested.contains("/") && ancestors(path).count() == 1
+            || ancestors(path).any(|ancestor| ancestor != "/" && is_used(ancestor))
     }
 }
 
@@ -73,7 +73,7 @@ fn ancestors(path: &str) -> impl Iterator<Item = &str> {
 /// relevant if a client resumes it, or if it owns an observable ephemeral node.
 pub(super) fn add_sessions(constraints: &mut Constraints, history: &History<'_>) {
     let Some(tree) = history.initial else { return };
-    let is_initial = |life: &SessionLifetime| tree.sessions().contains_key(&life.session);
+    let is_initial = |lifetime: &SessionLifetime| tree.sessions().contains_key(&lifetime.session);
     let lifetimes = std::mem::take(&mut constraints.lifetimes).into_iter();
     let (mut initial, created): (Vec<_>, Vec<_>) = lifetimes.partition(is_initial);
     let mut owners = BTreeSet::new();
@@ -86,14 +86,8 @@ pub(super) fn add_sessions(constraints: &mut Constraints, history: &History<'_>)
         owners.remove(&resumed.session);
     }
     initial.extend(owners.into_iter().map(|session| SessionLifetime {
-        session,
         created_by: tree.zxid(),
-        last: Zxid::ZERO,
-        notified: Zxid::ZERO,
-        expired: false,
-        closes: false,
-        connected: u32::MAX,
-        timeout_ms: 0,
+        ..SessionLifetime::unconstrained(session)
     }));
     constraints.initial_sessions = initial.len();
     initial.extend(created);

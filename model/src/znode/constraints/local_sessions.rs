@@ -19,18 +19,34 @@ pub(crate) struct SessionLifetime {
     /// bound.
     pub created_by: Zxid,
     /// The highest zxid in a response to the session.
-    pub last: Zxid,
+    pub last_response_zxid: Zxid,
     /// The highest zxid in the session's watch events. The session ends at that zxid or later.
-    pub notified: Zxid,
+    pub last_event_zxid: Zxid,
     /// Whether the client was notified that the session expired.
     pub expired: bool,
     /// Whether the client closed the session and received a reply.
-    pub closes: bool,
-    /// The history position of the session's first connection, or `u32::MAX` if it has none. This
+    pub closed: bool,
+    /// The history position of the session's first connection, or `None` if it has none. This
     /// breaks ties in the order of creation.
-    pub connected: u32,
+    pub first_connected_at: Option<u32>,
     /// The negotiated timeout, or 0 if it is unknown.
     pub timeout_ms: u32,
+}
+
+impl SessionLifetime {
+    /// The lifetime of a session about which the history has shown nothing yet.
+    pub fn unconstrained(session: SessionId) -> SessionLifetime {
+        SessionLifetime {
+            session,
+            created_by: Zxid::NO_STATE,
+            last_response_zxid: Zxid::ZERO,
+            last_event_zxid: Zxid::ZERO,
+            expired: false,
+            closed: false,
+            first_connected_at: None,
+            timeout_ms: 0,
+        }
+    }
 }
 
 /// The latest possible zxid of each session's upgrade, for the sessions that tried to create an
@@ -63,19 +79,20 @@ pub(crate) fn mark_closes(history: &mut History<'_>) {
         .answered
         .iter()
         .map(|at| &history.calls[*at as usize]);
-    // The number of responses that carry each zxid, and the zxid in the reply to each close.
-    let mut zxids: Lookup<Zxid, u32> = Lookup::new();
-    let mut closes: Lookup<SessionId, Zxid> = Lookup::new();
+    let mut response_counts: Lookup<Zxid, u32> = Lookup::new();
+    let mut close_zxids: Lookup<SessionId, Zxid> = Lookup::new();
     for call in answered {
-        *zxids.entry(call.zxid).or_default() += 1;
+        *response_counts.entry(call.zxid).or_default() += 1;
         if *call.op() == Op::CloseSession {
-            closes.insert(call.session, call.zxid);
+            close_zxids.insert(call.session, call.zxid);
         }
     }
     let logged: LookupSet<SessionId> = upgrades
         .into_iter()
         .filter(|(session, deadline)| {
-            let has_unique_zxid = closes.get(session).is_some_and(|zxid| zxids[zxid] == 1);
+            let has_unique_zxid = close_zxids
+                .get(session)
+                .is_some_and(|zxid| response_counts[zxid] == 1);
             *deadline != Zxid::NO_STATE || has_unique_zxid
         })
         .map(|(session, _)| session)
@@ -87,9 +104,12 @@ pub(crate) fn mark_closes(history: &mut History<'_>) {
 /// the latest possible zxid of the upgrade.
 pub(crate) fn lifetimes(history: &History<'_>, all: Vec<SessionLifetime>) -> Vec<SessionLifetime> {
     let upgrades = upgrade_deadlines(history);
-    let upgraded = |life: SessionLifetime| {
-        let created_by = *upgrades.get(&life.session)?;
-        Some(SessionLifetime { created_by, ..life })
+    let upgraded = |lifetime: SessionLifetime| {
+        let created_by = *upgrades.get(&lifetime.session)?;
+        Some(SessionLifetime {
+            created_by,
+            ..lifetime
+        })
     };
     all.into_iter().filter_map(upgraded).collect()
 }

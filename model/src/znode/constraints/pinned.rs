@@ -1,11 +1,11 @@
 //! Pins an update with an unknown outcome to a zxid, if no other update can explain that zxid.
 //!
-//! A response may show that a node was created or set at a *gap*: a zxid that appears in no
-//! update's reply. Usually only one unanswered update can have made that change. Without pinning,
-//! the search for a log would place that update at the first gap where it fits, and would backtrack
-//! only much later.
+//! A *gap* is a zxid that appears in no update's reply. A response may show that a node was created
+//! or set at a gap, and usually only one unanswered update can have made that change. Without
+//! pinning, the search for a log would place that update at the first gap where it fits, and would
+//! backtrack only much later.
 
-use super::{Constraints, UnansweredUpdate};
+use super::{Constraints, ObservedChange, UnansweredUpdate};
 use crate::checks::replay::history::{History, Outcome};
 use zabsim_collections::Lookup;
 use zabsim_types::{Data, Op, Reply, WatchKind, ZPath, Zxid};
@@ -19,44 +19,36 @@ pub(super) fn pin(constraints: &mut Constraints, history: &History<'_>) {
     let contents = observed_contents(history);
     let is_create_or_set =
         |kind| matches!(kind, WatchKind::NodeCreated | WatchKind::NodeDataChanged);
-    let gap_changes = constraints
+    let mut unpinned: Vec<&ObservedChange> = constraints
         .gap_changes
         .iter()
-        .filter(|change| is_create_or_set(change.kind));
-    // The changes that have no pinned update yet: the zxid, the path, and whether the change is a
-    // creation.
-    let mut unpinned: Vec<(Zxid, &ZPath, bool)> = gap_changes
-        .map(|change| {
-            (
-                change.zxid,
-                &change.path,
-                change.kind == WatchKind::NodeCreated,
-            )
-        })
+        .filter(|change| is_create_or_set(change.kind))
         .collect();
     // Pinning one update removes it as a candidate for other changes, so repeat until no further
     // update can be pinned.
     loop {
-        let before = unpinned.len();
-        unpinned.retain(|(zxid, path, creates)| {
-            let data = contents.get(&(*path, *zxid)).copied();
+        let unpinned_count = unpinned.len();
+        unpinned.retain(|change| {
+            let (zxid, path) = (change.zxid, &change.path);
+            let creates = change.kind == WatchKind::NodeCreated;
+            let data = contents.get(&(path, zxid)).copied();
             let is_candidate = |unanswered: &&mut UnansweredUpdate| {
                 let op = history.calls[unanswered.call as usize].op();
                 !unanswered.refused
-                    && unanswered.above < *zxid
-                    && *zxid < unanswered.below
-                    && could_write(op, path, *creates, data)
+                    && unanswered.after_zxid < zxid
+                    && zxid < unanswered.before_zxid
+                    && could_write(op, path, creates, data)
             };
-            let mut all = constraints.unanswered.iter_mut().filter(is_candidate);
-            let (Some(one), None) = (all.next(), all.next()) else {
+            let mut candidates = constraints.unanswered.iter_mut().filter(is_candidate);
+            let (Some(update), None) = (candidates.next(), candidates.next()) else {
                 return true;
             };
-            one.above = Zxid(zxid.0 - 1);
-            one.below = Zxid(zxid.0 + 1);
-            one.moved = false;
+            update.after_zxid = Zxid(zxid.0 - 1);
+            update.before_zxid = Zxid(zxid.0 + 1);
+            update.session_moved = false;
             false
         });
-        if unpinned.len() == before {
+        if unpinned.len() == unpinned_count {
             return;
         }
     }

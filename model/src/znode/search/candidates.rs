@@ -69,7 +69,7 @@ impl<'h, 'a> Search<'h, 'a> {
             all.push(Candidate::Elsewhere);
         }
         for (place, unanswered) in constraints.unanswered.iter().enumerate() {
-            if unanswered.above >= at || !self.is_next(place as u32) {
+            if unanswered.after_zxid >= at || !self.is_next(place as u32) {
                 continue;
             }
             let session = self.history.calls[unanswered.call as usize].session;
@@ -78,10 +78,14 @@ impl<'h, 'a> Search<'h, 'a> {
                 // In a subtree search, a rejected update matters only if it allows a later update
                 // on its connection to execute.
                 true => self.has_next(place as u32),
-                false if unanswered.refused || unanswered.moved || local => true,
+                false if unanswered.refused || unanswered.session_moved || local => true,
                 // Rejections of updates from ended sessions are interchangeable, so offer only one.
                 false if self.model.has_session(session) => false,
-                false if (unanswered.life as usize) < state.sessions_created => {
+                false
+                    if unanswered
+                        .lifetime_index
+                        .is_some_and(|index| (index as usize) < state.sessions_created) =>
+                {
                     !std::mem::replace(&mut offered_for_ended_session, true)
                 }
                 false => true,
@@ -89,7 +93,7 @@ impl<'h, 'a> Search<'h, 'a> {
             if may_be_rejected {
                 rejections.push(Candidate::RejectedUpdate(place as u32));
             }
-            if !unanswered.refused && at < unanswered.below {
+            if !unanswered.refused && at < unanswered.before_zxid {
                 all.push(Candidate::UnansweredUpdate(place as u32));
             }
         }
@@ -126,9 +130,9 @@ impl<'h, 'a> Search<'h, 'a> {
             .enumerate()
             .take(state.sessions_created)
         {
-            let cannot_expire = life.closes
-                || life.last >= at
-                || life.notified > at
+            let cannot_expire = life.closed
+                || life.last_response_zxid >= at
+                || life.last_event_zxid > at
                 || self.ended.contains(&(place as u32))
                 || !self.model.has_session(life.session);
             if !cannot_expire && place < constraints.initial_sessions {
@@ -194,9 +198,10 @@ impl<'h, 'a> Search<'h, 'a> {
 
     /// Whether some client had no session when transaction `at` was committed.
     fn may_be_unobserved_session(&self, at: Zxid) -> bool {
-        let (from, to) = self.constraints.span_of(at);
-        let mut spans = self.constraints.without_session.iter();
-        spans.any(|(start, end)| from <= *end && *start <= to)
+        let commit = self.constraints.commit_interval(at);
+        let mut intervals = self.constraints.sessionless_intervals.iter();
+        intervals
+            .any(|interval| commit.start() <= interval.end() && interval.start() <= commit.end())
     }
 
     /// Whether the unanswered update with index `at` is the next to execute on its connection. The
@@ -221,7 +226,9 @@ impl<'h, 'a> Search<'h, 'a> {
             [unanswered, after @ ..] => (unanswered, after),
             [] => return false,
         };
-        let mut own = after.iter().take_while(|next| next.slot == unanswered.slot);
+        let mut own = after
+            .iter()
+            .take_while(|next| next.session_index == unanswered.session_index);
         own.any(|next| next.conn == unanswered.conn && !next.refused)
     }
 
@@ -325,7 +332,7 @@ impl<'h, 'a> Search<'h, 'a> {
             Some(lookahead) if !self.lenient => lookahead.deadline(&self.model, at, triggers)?,
             _ => Zxid::NO_STATE,
         };
-        let is_observed_later = self.constraints.is_seen_later(at, by, |change| {
+        let is_observed_later = self.constraints.has_gap_change_between(at, by, |change| {
             let same =
                 |trigger: &Trigger| trigger.kind == change.kind && trigger.path == change.path;
             triggers.iter().any(same)
