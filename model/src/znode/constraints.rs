@@ -542,6 +542,11 @@ fn sessionless_intervals(history: &History<'_>, from_start: bool) -> Vec<RangeIn
             _ => {}
         }
     }
+    // A client that never connects again may still cause a session to be created.
+    let open_starts = sessionless_since
+        .into_order()
+        .filter_map(|(_, since)| since);
+    intervals.extend(open_starts.map(|start| start..=u32::MAX));
     intervals
 }
 

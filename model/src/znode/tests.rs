@@ -384,3 +384,19 @@ fn a_notified_change_precedes_later_requests() {
         .collect();
     assert_eq!(lower_bounds, [Zxid(6)]);
 }
+
+/// After an expiry, a client asks for a new session. The servers may create that session even if
+/// the history ends before the client learns of it.
+#[test]
+fn a_client_that_never_reconnects_is_sessionless_until_the_end() {
+    let lines = r#"{"time_us":1,"process":1,"session":7,"type":"session","change":{"change":"connected","server":1,"conn":1,"timeout_ms":6000,"reattached":false}}
+{"time_us":2,"process":1,"session":7,"type":"session","change":{"change":"expired"}}
+{"time_us":2,"type":"end","events":2}"#;
+    let recording = read(lines.as_bytes(), &mut |_| {}).expect("the history is valid");
+    let history =
+        History::new(&recording.events, &[], None).expect("completions match invocations");
+    let constraints = super::constraints::Constraints::new(&history, &Default::default(), false);
+    let intervals = constraints.sessionless_intervals;
+    assert_eq!(intervals.len(), 1, "{intervals:?}");
+    assert_eq!(intervals[0], 1..=u32::MAX);
+}
