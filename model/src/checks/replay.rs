@@ -6,7 +6,7 @@
 //!
 //! - A reply to an update identifies its transaction by the zxid in the reply's header.
 //! - Any other client transaction belongs to a request of its session that got no reply. Session
-//!   order limits the candidates to a *gap* in the session's requests. The gap starts after the
+//!   order limits the candidates to a range of the session's requests. The range starts after the
 //!   last update that completed at an earlier zxid, and ends before the first request that
 //!   completed at the same or a later zxid. The replay takes the first candidate that could have
 //!   caused the transaction. That candidate was invoked earliest and leaves the most candidates for
@@ -83,11 +83,11 @@ pub(crate) struct Unanswered {
     /// The transaction's index in the log.
     pub position: u32,
     /// The session's index in the history.
-    pub slot: u32,
+    pub session_index: u32,
     /// The index in the session's calls of the first call that session order allows as the cause.
-    pub base: u32,
+    pub range_start: u32,
     /// The calls that match by session order, xid and effect, in invocation order.
-    pub fits: Vec<u32>,
+    pub candidates: Vec<u32>,
 }
 
 /// A trigger: a change that fires watches.
@@ -134,7 +134,7 @@ pub(crate) struct WatchRequest {
     /// Whether the request is for a data watch or a child watch.
     pub list: WatchList,
     /// The path's index in [`Replay::triggers`].
-    pub place: u32,
+    pub path_index: u32,
     /// Whether the watch is set even if the node does not exist.
     pub applies_if_absent: bool,
 }
@@ -165,7 +165,7 @@ pub(crate) struct Replay<'a> {
     /// `fired` includes the triggers of all paths.
     subtrees: Lookup<&'a str, u32>,
     /// For each call, the one-shot watch that it requests, if any.
-    pub asked: Vec<Option<WatchRequest>>,
+    pub watch_requests: Vec<Option<WatchRequest>>,
     /// The index in `triggers` of each watched path.
     watched: Lookup<&'a str, u32>,
     /// Each watched path with its triggers.
@@ -218,7 +218,7 @@ impl<'a> Replay<'a> {
             reads: 0,
             fired: Vec::new(),
             subtrees: Lookup::default(),
-            asked: vec![None; history.calls.len()],
+            watch_requests: vec![None; history.calls.len()],
             watched: Lookup::default(),
             triggers: Vec::new(),
             contenders: Vec::new(),
@@ -231,17 +231,17 @@ impl<'a> Replay<'a> {
             batch.inspect(|batch| prefetch::requests(batch.iter().map(|(_, call)| *call)));
         for (at, call) in prefetched.flatten().copied() {
             if let Some((list, path)) = watch_of(call.op(), true) {
-                replay.asked[at] = Some(WatchRequest {
+                replay.watch_requests[at] = Some(WatchRequest {
                     list,
-                    place: replay.watch(path),
+                    path_index: replay.watch(path),
                     applies_if_absent: watch_of(call.op(), false).is_some(),
                 });
                 continue;
             }
             if let Op::AddWatch { path, mode } = call.op() {
-                let place = replay.watch(path);
+                let path_index = replay.watch(path);
                 if *mode == AddWatchMode::PersistentRecursive {
-                    replay.subtrees.insert(path, place);
+                    replay.subtrees.insert(path, path_index);
                 }
             }
         }
@@ -254,8 +254,8 @@ impl<'a> Replay<'a> {
                     replay.watch(path);
                 }
                 for path in &watches.recursive {
-                    let place = replay.watch(path);
-                    replay.subtrees.insert(path, place);
+                    let path_index = replay.watch(path);
+                    replay.subtrees.insert(path, path_index);
                 }
             }
         }
@@ -267,21 +267,21 @@ impl<'a> Replay<'a> {
     /// Registers a watched path and returns its index in `triggers`.
     fn watch(&mut self, path: &'a str) -> u32 {
         let next = self.triggers.len() as u32;
-        let place = *self.watched.entry(path).or_insert(next);
-        if place == next {
+        let path_index = *self.watched.entry(path).or_insert(next);
+        if path_index == next {
             self.triggers.push((path, PathTriggers::default()));
         }
-        place
+        path_index
     }
 
     /// The index of a path in `triggers`, or `None` if no client watches it.
-    pub fn place(&self, path: &str) -> Option<u32> {
+    pub fn path_index(&self, path: &str) -> Option<u32> {
         self.watched.get(path).copied()
     }
 
     /// The path at an index in `triggers`.
-    pub fn path(&self, place: u32) -> &'a str {
-        self.triggers[place as usize].0
+    pub fn path(&self, path_index: u32) -> &'a str {
+        self.triggers[path_index as usize].0
     }
 
     /// Matches each answered update to the transaction whose zxid is in its reply.
@@ -416,14 +416,14 @@ impl<'a> Replay<'a> {
             let same = |fired: &Fired| {
                 fired.kind == WatchKind::NodeDeleted && !fired.child && fired.path == *path
             };
-            let before = match (list, kind) {
+            let data_trigger = match (list, kind) {
                 (WatchList::Child, WatchKind::NodeDeleted) => {
                     self.fired[first..].iter().rposition(same)
                 }
                 _ => None,
             };
-            let place = before.map_or(self.fired.len(), |place| first + place);
-            if before.is_none() {
+            let fired_index = data_trigger.map_or(self.fired.len(), |offset| first + offset);
+            if data_trigger.is_none() {
                 self.fired.push(Fired {
                     zxid: txn.zxid,
                     kind: *kind,
@@ -433,22 +433,22 @@ impl<'a> Replay<'a> {
                     guard: (!grants(acl, Perms::READ, &[])).then(|| acl.clone()),
                 });
             }
-            let one = (txn.zxid, *kind, place as u32);
+            let trigger = (txn.zxid, *kind, fired_index as u32);
             match list {
-                WatchList::Data => self.fired[place].data = true,
-                WatchList::Child => self.fired[place].child = true,
+                WatchList::Data => self.fired[fired_index].data = true,
+                WatchList::Child => self.fired[fired_index].child = true,
             }
             if *list == WatchList::Data && !self.subtrees.is_empty() {
-                let above = std::iter::successors(Some(&**path), |path| parent_of(path));
-                for subtree in above.filter_map(|path| self.subtrees.get(path)) {
-                    self.triggers[*subtree as usize].1.within.push(one);
+                let ancestors = std::iter::successors(Some(&**path), |path| parent_of(path));
+                for subtree in ancestors.filter_map(|path| self.subtrees.get(path)) {
+                    self.triggers[*subtree as usize].1.within.push(trigger);
                 }
             }
             if let Some(watched) = watched {
                 let (_, triggers) = &mut self.triggers[*watched as usize];
                 match list {
-                    WatchList::Data => triggers.data.push(one),
-                    WatchList::Child => triggers.child.push(one),
+                    WatchList::Data => triggers.data.push(trigger),
+                    WatchList::Child => triggers.child.push(trigger),
                 }
             }
         }
@@ -460,8 +460,8 @@ impl<'a> Replay<'a> {
 struct Cursor {
     /// The index in the session's calls just after the last update that completed at a zxid below
     /// the current transaction's.
-    base: usize,
+    range_start: usize,
     /// The index in the session's calls just after the last unanswered call that was matched to a
     /// transaction.
-    taken: usize,
+    matched_end: usize,
 }

@@ -39,8 +39,8 @@ impl<'a> Mutator<'a> {
         if call.is_update() {
             return None;
         }
-        let slot = self.history.slot(call.session)?;
-        let answered = &self.history.sessions[slot].answered;
+        let session_index = self.history.session_index(call.session)?;
+        let answered = &self.history.sessions[session_index].answered;
         let place = answered
             .iter()
             .position(|at| self.call(*at).id() == call.id())?;

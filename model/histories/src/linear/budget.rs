@@ -59,16 +59,16 @@ impl Budget {
         self.steps = self.steps.saturating_sub(steps);
     }
 
-    /// Runs the closure `to` with a separate budget of at most `steps`, and deducts the steps that
-    /// the closure used.
-    pub fn with_sub_budget<R>(&mut self, steps: u64, to: impl FnOnce(&mut Budget) -> R) -> R {
+    /// Calls `run` with a separate budget of at most `steps`, and deducts the steps that
+    /// `run` used.
+    pub fn with_sub_budget<R>(&mut self, steps: u64, run: impl FnOnce(&mut Budget) -> R) -> R {
         let mut part = Budget {
             steps: steps.min(self.steps),
             bytes_max: self.bytes_max,
         };
-        let lent = part.steps;
-        let result = to(&mut part);
-        self.spend(lent - part.steps);
+        let granted = part.steps;
+        let result = run(&mut part);
+        self.spend(granted - part.steps);
         result
     }
 
@@ -88,7 +88,7 @@ impl Budget {
 // An alias for the released name.
 impl Budget {
     #[doc(hidden)]
-    pub fn lend<R>(&mut self, steps: u64, to: impl FnOnce(&mut Budget) -> R) -> R {
-        self.with_sub_budget(steps, to)
+    pub fn lend<R>(&mut self, steps: u64, run: impl FnOnce(&mut Budget) -> R) -> R {
+        self.with_sub_budget(steps, run)
     }
 }

@@ -146,13 +146,13 @@ fn check_in_rounds(
     const FIRST_ROUND_STEPS_PER_CALL: u64 = 4;
     const ROUND_GROWTH_FACTOR: u64 = 8;
     let mut round_steps = FIRST_ROUND_STEPS_PER_CALL * longest + 1_000;
-    let mut open: Vec<usize> = (0..parts).collect();
+    let mut undecided: Vec<usize> = (0..parts).collect();
     // The first part that reached the memory limit. More steps would not help it.
     let mut out_of_memory = None;
-    while !open.is_empty() {
-        let mut left = Vec::new();
+    while !undecided.is_empty() {
+        let mut still_undecided = Vec::new();
         let mut unknown = None;
-        for at in open {
+        for at in undecided {
             let outcome =
                 budget.with_sub_budget(round_steps, |budget| search_and_verify(at, budget));
             match outcome {
@@ -168,7 +168,7 @@ fn check_in_rounds(
                     limit: Limit::Effort,
                     ..
                 } => {
-                    left.push(at);
+                    still_undecided.push(at);
                     unknown.get_or_insert((at, outcome));
                 }
             }
@@ -176,7 +176,7 @@ fn check_in_rounds(
         if budget.left() == 0 && unknown.is_some() {
             return unknown;
         }
-        open = left;
+        undecided = still_undecided;
         round_steps = round_steps.saturating_mul(ROUND_GROWTH_FACTOR);
     }
     out_of_memory

@@ -68,28 +68,28 @@ pub enum Certificate {
 }
 
 impl Certificate {
-    /// Replaces each call index with the result of calling `place` on that index.
-    pub fn map(self, place: impl Fn(u32) -> u32) -> Certificate {
+    /// Replaces each call index with the result of calling `new_index` on that index.
+    pub fn map(self, new_index: impl Fn(u32) -> u32) -> Certificate {
         match self {
             Certificate::NeverMade { observer } => Certificate::NeverMade {
-                observer: place(observer),
+                observer: new_index(observer),
             },
             Certificate::FromTheFuture { observer, maker } => Certificate::FromTheFuture {
-                observer: place(observer),
-                maker: place(maker),
+                observer: new_index(observer),
+                maker: new_index(maker),
             },
             Certificate::Stale {
                 maker,
                 change,
                 observer,
             } => Certificate::Stale {
-                maker: maker.map(&place),
-                change: place(change),
-                observer: place(observer),
+                maker: maker.map(&new_index),
+                change: new_index(change),
+                observer: new_index(observer),
             },
             Certificate::Overtaken { other, observer } => Certificate::Overtaken {
-                other: place(other),
-                observer: place(observer),
+                other: new_index(other),
+                observer: new_index(observer),
             },
             Certificate::Interleaved {
                 before_one,
@@ -97,10 +97,10 @@ impl Certificate {
                 before_two,
                 after_two,
             } => Certificate::Interleaved {
-                before_one: place(before_one),
-                after_one: place(after_one),
-                before_two: place(before_two),
-                after_two: place(after_two),
+                before_one: new_index(before_one),
+                after_one: new_index(after_one),
+                before_two: new_index(before_two),
+                after_two: new_index(after_two),
             },
         }
     }
@@ -176,17 +176,17 @@ pub fn refute<S: Spec>(spec: &mut S, history: &History<S::Action>) -> Option<Cer
     if spec.values() == 0 || history.is_empty() {
         return None;
     }
-    let start = spec.initial();
-    let start = spec.sight(start);
-    let clusters = clusters(spec, history, start);
-    find_stale_or_future_read(spec, history, &clusters, start)
-        .or_else(|| find_stale_initial_read(spec, history, &clusters, start))
-        .or_else(|| find_interleaved_clusters(&clusters, start))
+    let initial_state = spec.initial();
+    let initial_value = spec.sight(initial_state);
+    let clusters = clusters(spec, history, initial_value);
+    find_stale_or_future_read(spec, history, &clusters, initial_value)
+        .or_else(|| find_stale_initial_read(spec, history, &clusters, initial_value))
+        .or_else(|| find_interleaved_clusters(&clusters, initial_value))
 }
 
-/// Builds the cluster of each value. `start` is the initial value.
-fn clusters<S: Spec>(spec: &S, history: &History<S::Action>, start: Value) -> Vec<Cluster> {
-    let nothing = Cluster {
+/// Builds the cluster of each value.
+fn clusters<S: Spec>(spec: &S, history: &History<S::Action>, initial_value: Value) -> Vec<Cluster> {
+    let empty_cluster = Cluster {
         writers: 0,
         first_writer: NO_CALL,
         last_writer: NO_CALL,
@@ -199,9 +199,9 @@ fn clusters<S: Spec>(spec: &S, history: &History<S::Action>, start: Value) -> Ve
         last_invoked_at: 0,
     };
     let calls = history.calls();
-    let mut clusters = vec![nothing; spec.values()];
-    if start != NONE {
-        clusters[start as usize].writers = 1;
+    let mut clusters = vec![empty_cluster; spec.values()];
+    if initial_value != NONE {
+        clusters[initial_value as usize].writers = 1;
     }
     for (at, call) in calls.iter().enumerate() {
         let at = at as u32;
@@ -249,12 +249,11 @@ impl Cluster {
 }
 
 /// Finds a read of a value that is never written, not yet written, or permanently overwritten.
-/// `start` is the initial value.
 fn find_stale_or_future_read<S: Spec>(
     spec: &S,
     history: &History<S::Action>,
     clusters: &[Cluster],
-    start: Value,
+    initial_value: Value,
 ) -> Option<Certificate> {
     let calls = history.calls();
     let first_return = first_return_after(spec, history);
@@ -268,7 +267,7 @@ fn find_stale_or_future_read<S: Spec>(
                 observer: cluster.first_observer,
             });
         }
-        let is_initial_value = value as Value == start;
+        let is_initial_value = value as Value == initial_value;
         if !is_initial_value
             && calls[cluster.first_observer as usize].ret
                 < calls[cluster.first_writer as usize].call
@@ -314,9 +313,9 @@ fn find_stale_initial_read<S: Spec>(
     spec: &S,
     history: &History<S::Action>,
     clusters: &[Cluster],
-    start: Value,
+    initial_value: Value,
 ) -> Option<Certificate> {
-    let cluster = clusters.get(start as usize)?;
+    let cluster = clusters.get(initial_value as usize)?;
     if cluster.writers != 1 || cluster.last_observer == NO_CALL {
         return None;
     }
@@ -324,7 +323,7 @@ fn find_stale_initial_read<S: Spec>(
     let observer = &calls[cluster.last_observer as usize];
     let uses_other_value = |action: &S::Action| {
         let needs = spec.needs(action);
-        (needs != NONE && needs != start) || spec.makes(action) != NONE
+        (needs != NONE && needs != initial_value) || spec.makes(action) != NONE
     };
     let other = (calls.iter().take_while(|call| call.call < observer.call)).position(|call| {
         call.known && call.ret < observer.call && uses_other_value(&call.action)
@@ -336,11 +335,12 @@ fn find_stale_initial_read<S: Spec>(
 }
 
 /// Finds two contiguous clusters that must each precede the other.
-fn find_interleaved_clusters(clusters: &[Cluster], start: Value) -> Option<Certificate> {
+fn find_interleaved_clusters(clusters: &[Cluster], initial_value: Value) -> Option<Certificate> {
     // A cluster's *zone* runs from its first completion to its last invocation. The object
     // certainly holds the cluster's value throughout the zone, so no other cluster fits inside.
-    let is_written_once =
-        |(value, cluster): &(usize, &Cluster)| *value as Value != start && cluster.is_contiguous();
+    let is_written_once = |(value, cluster): &(usize, &Cluster)| {
+        *value as Value != initial_value && cluster.is_contiguous()
+    };
     let contiguous = || {
         clusters
             .iter()

@@ -64,8 +64,8 @@ fn search_all<S: Spec>(spec: &mut S, history: &History<S::Action>, budget: &mut 
     match plan.slots {
         0..=64 => Search::<S, u64>::new(spec, history, plan, 0).run(budget),
         _ => {
-            let none = vec![0; plan.slots.div_ceil(64)].into_boxed_slice();
-            Search::<S, Box<[u64]>>::new(spec, history, plan, none).run(budget)
+            let empty_mask = vec![0; plan.slots.div_ceil(64)].into_boxed_slice();
+            Search::<S, Box<[u64]>>::new(spec, history, plan, empty_mask).run(budget)
         }
     }
 }
@@ -113,9 +113,9 @@ struct Search<'a, S: Spec, M> {
     /// For each call with unknown outcome, whether it has been placed.
     used: Vec<bool>,
     /// The cache of failed configurations.
-    memory: FailureCache<S::State, M>,
-    /// Identifies the sequence of placed operations that have no completion event. `memory` stores
-    /// this sequence with each failure.
+    failures: FailureCache<S::State, M>,
+    /// Identifies the sequence of placed operations that have no completion event. `failures`
+    /// stores this sequence with each failure.
     path: Path,
     /// The number of candidates tried.
     steps: u64,
@@ -128,7 +128,7 @@ struct Search<'a, S: Spec, M> {
     /// Scratch buffer of the values that in-flight calls need.
     goals: Vec<Value>,
     /// Scratch buffer of the indexes of in-flight updates.
-    changes: Vec<u32>,
+    in_flight_updates: Vec<u32>,
 }
 
 /// The reason why `advance` stopped.
@@ -144,8 +144,8 @@ enum Next {
 const EXPIRE: u32 = u32::MAX;
 
 impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
-    /// Creates a search at the first event. `none` is an empty bit set of the required size.
-    fn new(spec: &'a mut S, history: &'a History<S::Action>, plan: Plan, none: M) -> Self {
+    /// Creates a search at the first event. `empty_mask` is an empty bit set of the required size.
+    fn new(spec: &'a mut S, history: &'a History<S::Action>, plan: Plan, empty_mask: M) -> Self {
         let state = spec.initial();
         Search {
             calls: history.calls(),
@@ -153,7 +153,7 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
             event: 0,
             state,
             open: vec![NO_CALL; plan.slots],
-            placed: none,
+            placed: empty_mask,
             trail: Vec::with_capacity(history.len()),
             frames: Vec::new(),
             candidates: Vec::new(),
@@ -162,14 +162,14 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
             } else {
                 Vec::new()
             },
-            memory: FailureCache::default(),
+            failures: FailureCache::default(),
             path: NO_PATH,
             steps: 0,
             scanned: 0,
             reached: 0,
             ranked: Vec::new(),
             goals: Vec::new(),
-            changes: Vec::new(),
+            in_flight_updates: Vec::new(),
             spec,
             plan,
         }
@@ -203,7 +203,7 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
                     call: self.events[self.reached as usize] >> 1,
                 });
             }
-            let bytes = self.memory.bytes() + self.spec.bytes();
+            let bytes = self.failures.bytes() + self.spec.bytes();
             if let Some(limit) = budget.exceeded_limit(self.cost(), bytes) {
                 return Outcome::Unknown {
                     reached: self.reached,
@@ -284,7 +284,7 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
         if call.ret != NEVER {
             self.placed.set(self.plan.slot[at as usize]);
         } else {
-            self.path = self.memory.extend_path(self.path, at);
+            self.path = self.failures.extend_path(self.path, at);
         }
         if !call.known {
             self.used[at as usize] = true;
@@ -414,7 +414,7 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
             }
             let frame = self.frames.pop().expect("the entry exists");
             let configuration = (frame.event, frame.state, frame.placed);
-            self.memory.record_failure(configuration, frame.path);
+            self.failures.record_failure(configuration, frame.path);
         }
     }
 
@@ -444,11 +444,11 @@ impl<'a, S: Spec, M: Mask> Search<'a, S, M> {
     /// Whether this configuration has already failed with the same or fewer uncertain operations
     /// used.
     fn has_already_failed(&mut self) -> bool {
-        if self.memory.is_empty() {
+        if self.failures.is_empty() {
             return false;
         }
         let configuration = (self.event, self.state, self.placed.clone());
-        let (failed, scanned) = self.memory.failed(&configuration, self.path, &self.used);
+        let (failed, scanned) = self.failures.failed(&configuration, self.path, &self.used);
         self.scanned += scanned;
         failed
     }

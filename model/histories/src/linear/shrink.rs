@@ -68,13 +68,12 @@ pub struct Prefix {
 }
 
 impl Prefix {
-    /// Translates the prefix to another numbering of the calls: replaces each call index with the
-    /// result of calling `place` on that index.
-    pub fn told(self, place: impl Fn(u32) -> u32) -> Prefix {
+    /// Renumbers the prefix's calls. `new_index` maps each old index to its new one.
+    pub fn told(self, new_index: impl Fn(u32) -> u32) -> Prefix {
         Prefix {
-            last: self.last.map(&place),
-            next: place(self.next),
-            order: self.order.into_iter().map(&place).collect(),
+            last: self.last.map(&new_index),
+            next: new_index(self.next),
+            order: self.order.into_iter().map(&new_index).collect(),
             ..self
         }
     }
@@ -102,7 +101,7 @@ pub fn core<S: Spec>(
             Refutation::Certificate(certificate) => certificate.support(spec, history),
             Refutation::Exhausted { .. } => Vec::new(),
         },
-        refuted: 0,
+        shortest_illegal: 0,
         full_history: &mut FullHistory { spec, history },
     };
     let mut budget = Budget::new(effort);
@@ -136,7 +135,7 @@ fn core_from_calls(
     let mut shrinker = Shrinker {
         returned: Vec::new(),
         support: Vec::new(),
-        refuted: 0,
+        shortest_illegal: 0,
         full_history,
     };
     for others in [Others::AtAnyTime, Others::InTheirTime] {
@@ -166,7 +165,7 @@ struct Shrinker<'a> {
     /// The calls that the short proof of the violation depends on. Empty if there is no such proof.
     support: Vec<u32>,
     /// The length of the shortest prefix that is known to be illegal.
-    refuted: usize,
+    shortest_illegal: usize,
 }
 
 impl Shrinker<'_> {
@@ -180,8 +179,8 @@ impl Shrinker<'_> {
         self.returned.partition_point(|at| self.ret(*at) < position)
     }
 
-    /// Finds the longest legal prefix by bisection, and sets `refuted`. `refutation` supplies a
-    /// bound to start from.
+    /// Finds the longest legal prefix by bisection, and sets `shortest_illegal`. `refutation`
+    /// supplies a bound to start from.
     fn longest_legal_prefix(&mut self, refutation: &Refutation, budget: &mut Budget) -> Prefix {
         // The prefix of length `low` is legal, and that of length `high` is not.
         let (mut low, mut high) = (0, self.returned.len());
@@ -218,7 +217,7 @@ impl Shrinker<'_> {
                 Outcome::Unknown { .. } => break,
             }
         }
-        self.refuted = high;
+        self.shortest_illegal = high;
         if order.is_empty()
             && low > 0
             && let Outcome::Legal(found) = self.decide_prefix(low, budget)
@@ -297,7 +296,7 @@ impl Shrinker<'_> {
     fn core_from_certificate(&mut self, budget: &mut Budget) -> Option<Vec<u32>> {
         /// The size above which a certificate's supporting calls are too many to serve as the core.
         const SUPPORT_CALLS_MAX: usize = 8;
-        let mut known = self.returned[..self.refuted].to_vec();
+        let mut known = self.returned[..self.shortest_illegal].to_vec();
         let until = self.ret(known[known.len() - 1]);
         known.sort_unstable();
         let (_, support) = self.full_history.refute(&known, Others::AtAnyTime, until)?;
@@ -309,7 +308,7 @@ impl Shrinker<'_> {
     /// Returns a core to start minimizing from, in completion order. It is illegal if the relaxed
     /// calls keep their intervals.
     fn initial_core(&mut self, budget: &mut Budget) -> Vec<u32> {
-        let mut base = self.returned[..self.refuted].to_vec();
+        let mut base = self.returned[..self.shortest_illegal].to_vec();
         // The last few calls of the illegal prefix usually suffice, so try suffixes of doubling
         // length.
         let mut count = 4;
@@ -458,10 +457,10 @@ fn with_original_indexes(
     support: &[u32],
     original_indexes: &[u32],
 ) -> (Certificate, Vec<u32>) {
-    let place = |at: u32| original_indexes[at as usize];
+    let new_index = |at: u32| original_indexes[at as usize];
     (
-        certificate.map(place),
-        support.iter().copied().map(place).collect(),
+        certificate.map(new_index),
+        support.iter().copied().map(new_index).collect(),
     )
 }
 

@@ -170,8 +170,9 @@ pub(crate) fn collect_holds<'a>(evidence: &Evidence<'a>, recipe: Recipe) -> Vec<
         if let Some(token) = recipe.acquired_token(&record.step) {
             let event = &history.events[at];
             let progress = sessions.of(history, event.session);
-            if let Some(slot) = history.slot(event.session) {
-                let answered = &history.sessions[slot].answered[progress.responses_examined..];
+            if let Some(session_index) = history.session_index(event.session) {
+                let answered =
+                    &history.sessions[session_index].answered[progress.responses_examined..];
                 let calls = answered.iter().map(|call| &history.calls[*call as usize]);
                 for call in calls.take_while(|call| call.done < record.at) {
                     progress.responses_examined += 1;

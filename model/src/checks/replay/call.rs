@@ -78,7 +78,7 @@ pub(crate) struct Call<'a> {
     /// The client's index in `History::clients`.
     pub client: u32,
     /// The session's index in [`History::sessions`].
-    pub slot: u32,
+    pub session_index: u32,
     /// The number of the connection on which the reply arrived, or zero without a reply. Each
     /// client numbers its own connections.
     pub conn: u32,
@@ -184,7 +184,7 @@ impl<'a> Call<'a> {
             invoked: at,
             done: NEVER,
             client,
-            slot: 0,
+            session_index: 0,
             conn: 0,
             xid: Xid(0),
             end: OutcomeKind::Unknown,

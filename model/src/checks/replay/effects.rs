@@ -112,18 +112,18 @@ pub(crate) fn as_request(what: &TxnKind) -> Op {
     }
 }
 
-/// Like `as_request`, but copies the ACL of each create from the original request `asked`, because
+/// Like `as_request`, but copies the ACL of each create from the `original` request, because
 /// the log does not record that ACL.
-pub(crate) fn as_requested(what: &TxnKind, asked: &Op) -> Op {
+pub(crate) fn as_requested(what: &TxnKind, original: &Op) -> Op {
     let mut request = as_request(what);
-    match (&mut request, asked) {
-        (Op::Create { acl, .. }, Op::Create { acl: asked, .. }) => *acl = asked.clone(),
-        (Op::Multi { ops }, Op::Multi { ops: asked }) => {
+    match (&mut request, original) {
+        (Op::Create { acl, .. }, Op::Create { acl: original, .. }) => *acl = original.clone(),
+        (Op::Multi { ops }, Op::Multi { ops: original }) => {
             let TxnKind::Multi { parts } = what else {
                 return request;
             };
-            *ops = (parts.iter().zip(asked))
-                .map(|(part, asked)| as_requested(part, asked))
+            *ops = (parts.iter().zip(original))
+                .map(|(part, original)| as_requested(part, original))
                 .collect();
         }
         _ => {}

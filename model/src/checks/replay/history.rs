@@ -57,7 +57,7 @@ pub(crate) struct History<'a> {
     /// All calls, in invocation order.
     pub calls: Vec<Call<'a>>,
     /// The position and the encoded `Step` of each outcome, session event and watch event.
-    marks: Vec<(At, Mark)>,
+    encoded_steps: Vec<(At, EncodedStep)>,
     /// The time of each event.
     times: Vec<Time>,
     /// The positions of session and watch events.
@@ -96,7 +96,7 @@ pub(crate) struct History<'a> {
     /// empty if the client never called `addAuth`.
     ever_attempted: Vec<Vec<Id>>,
     /// The index in `sessions` of each session ID.
-    slots: Lookup<i64, u32>,
+    session_indexes: Lookup<i64, u32>,
     /// The index in `calls` of each call ID.
     by_id: ById,
     clients: Clients,
@@ -107,10 +107,10 @@ pub(crate) struct History<'a> {
 /// A `Step` encoded in four bytes: the index of a completed call, or `NOTIFICATION` for a session
 /// or watch event. The checks can thus scan steps without loading the events.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-struct Mark(u32);
+struct EncodedStep(u32);
 
-impl Mark {
-    const NOTIFICATION: Mark = Mark(u32::MAX);
+impl EncodedStep {
+    const NOTIFICATION: EncodedStep = EncodedStep(u32::MAX);
 }
 
 /// The identities that a client has from a given history position until its next change.
@@ -136,7 +136,7 @@ impl<'a> History<'a> {
         let mut history = History {
             events,
             calls: Vec::with_capacity(events.len() / 2),
-            marks: Vec::with_capacity(events.len()),
+            encoded_steps: Vec::with_capacity(events.len()),
             times: Vec::with_capacity(events.len()),
             notified: Vec::with_capacity(events.len() / 2),
             recipes: Vec::new(),
@@ -153,7 +153,7 @@ impl<'a> History<'a> {
             common_overrides: Lookup::default(),
             identities: Vec::new(),
             ever_attempted: Vec::new(),
-            slots: Lookup::default(),
+            session_indexes: Lookup::default(),
             by_id: ById::for_history(events.len()),
             clients: Clients::default(),
             zxid_advances: OnceLock::new(),
@@ -218,10 +218,10 @@ impl<'a> History<'a> {
 
     /// All outcomes, session events and watch events, with their positions.
     pub fn steps(&self) -> impl Iterator<Item = (At, Step<'a>)> {
-        self.marks.iter().map(|(at, mark)| {
-            let step = match *mark {
-                Mark::NOTIFICATION => Step::Event(&self.events[*at as usize]),
-                Mark(call) => Step::Done(call),
+        self.encoded_steps.iter().map(|(at, encoded)| {
+            let step = match *encoded {
+                EncodedStep::NOTIFICATION => Step::Event(&self.events[*at as usize]),
+                EncodedStep(call) => Step::Done(call),
             };
             (*at, step)
         })
@@ -248,8 +248,10 @@ impl<'a> History<'a> {
     }
 
     /// The index of a session in `sessions`, or `None` if it made no calls.
-    pub fn slot(&self, session: SessionId) -> Option<usize> {
-        self.slots.get(&session.0).map(|slot| *slot as usize)
+    pub fn session_index(&self, session: SessionId) -> Option<usize> {
+        self.session_indexes
+            .get(&session.0)
+            .map(|session_index| *session_index as usize)
     }
 
     /// The time of the event at `at`. `NEVER` maps to the end of the history.
@@ -337,7 +339,7 @@ impl<'a> History<'a> {
                 self.complete((at, event, client), *id, outcome, header)?;
             }
             HistoryKind::Watch { .. } | HistoryKind::Session { .. } => {
-                self.marks.push((at, Mark::NOTIFICATION));
+                self.encoded_steps.push((at, EncodedStep::NOTIFICATION));
                 self.notified.push(at);
             }
             HistoryKind::Recipe(recipe) => {
@@ -374,7 +376,7 @@ impl<'a> History<'a> {
                 id.0
             ));
         };
-        self.marks.push((at, Mark(index)));
+        self.encoded_steps.push((at, EncodedStep(index)));
         let call = &mut self.calls[index as usize];
         if call.done != NEVER {
             return Err(diagnosis!(
@@ -591,23 +593,23 @@ impl<'a> History<'a> {
         }
     }
 
-    /// Groups the calls by session into `sessions`, and sets each call's `slot`.
+    /// Groups the calls by session into `sessions`, and sets each call's `session_index`.
     fn fill_sessions(&mut self) {
         // Cache each client's last session, which rarely changes.
         let mut last = vec![(SessionId::NONE, None); self.clients().len()];
         for at in 0..self.calls.len() {
             let (client, session) = (self.calls[at].client as usize, self.calls[at].session);
-            let slot = match last[client] {
-                (before, Some(slot)) if before == session => slot,
-                _ => self.slot_or_insert(session),
+            let session_index = match last[client] {
+                (before, Some(session_index)) if before == session => session_index,
+                _ => self.session_index_or_insert(session),
             };
-            last[client] = (session, Some(slot));
-            self.calls[at].slot = slot as u32;
-            self.sessions[slot].invoked_calls.push(at as u32);
+            last[client] = (session, Some(session_index));
+            self.calls[at].session_index = session_index as u32;
+            self.sessions[session_index].invoked_calls.push(at as u32);
         }
         for at in &self.answered {
-            let slot = self.calls[*at as usize].slot;
-            self.sessions[slot as usize].answered.push(*at);
+            let session_index = self.calls[*at as usize].session_index;
+            self.sessions[session_index as usize].answered.push(*at);
         }
     }
 
@@ -623,17 +625,17 @@ impl<'a> History<'a> {
     }
 
     /// Returns the index of `session` in `sessions`, and adds the session if it is new.
-    fn slot_or_insert(&mut self, session: SessionId) -> usize {
+    fn session_index_or_insert(&mut self, session: SessionId) -> usize {
         let next = self.sessions.len() as u32;
-        let slot = *self.slots.entry(session.0).or_insert(next);
-        if slot == next {
+        let session_index = *self.session_indexes.entry(session.0).or_insert(next);
+        if session_index == next {
             self.sessions.push(SessionCalls {
                 session,
                 invoked_calls: Vec::new(),
                 answered: Vec::new(),
             });
         }
-        slot as usize
+        session_index as usize
     }
 }
 
@@ -655,13 +657,13 @@ impl<T: Copy + Default> BySession<T> {
 
     /// The value for the call's session.
     pub fn of_call(&mut self, call: &Call<'_>) -> &mut T {
-        &mut self.with_calls[call.slot as usize]
+        &mut self.with_calls[call.session_index as usize]
     }
 
     /// The value for `session`.
     pub fn of(&mut self, history: &History<'_>, session: SessionId) -> &mut T {
-        match history.slot(session) {
-            Some(slot) => &mut self.with_calls[slot],
+        match history.session_index(session) {
+            Some(session_index) => &mut self.with_calls[session_index],
             None => self.others.entry(session).or_default(),
         }
     }

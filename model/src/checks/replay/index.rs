@@ -23,7 +23,7 @@ impl Clients {
     pub fn index_or_insert(&mut self, process: ProcessId) -> u32 {
         let number = process.0 as usize;
         let next = self.processes.len() as u32;
-        let place = if number < Clients::DENSE_ID_LIMIT {
+        let index = if number < Clients::DENSE_ID_LIMIT {
             if self.dense.len() <= number {
                 self.dense.resize(number + 1, 0);
             }
@@ -34,16 +34,16 @@ impl Clients {
         } else {
             *self.others.entry(process.0).or_insert(next)
         };
-        if place == next {
+        if index == next {
             self.processes.push(process);
         }
-        place
+        index
     }
 
     /// The index of `process`. Panics if the process was never inserted.
     pub fn index_of(&self, process: ProcessId) -> usize {
         match self.dense.get(process.0 as usize) {
-            Some(place) if *place > 0 => *place as usize - 1,
+            Some(entry) if *entry > 0 => *entry as usize - 1,
             _ => self.others[&process.0] as usize,
         }
     }
@@ -90,7 +90,7 @@ impl ById {
     pub fn get(&self, id: CallId) -> Option<u32> {
         let (client, counter) = ById::split_id(id);
         match self.dense.get(client).and_then(|list| list.get(counter)) {
-            Some(next) if *next > 0 => Some(next - 1),
+            Some(entry) if *entry > 0 => Some(entry - 1),
             _ if self.others.is_empty() => None,
             _ => self.others.get(&id.0).copied(),
         }

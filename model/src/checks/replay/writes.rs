@@ -73,7 +73,7 @@ impl<'a> Replay<'a> {
         let result = write_with_permissions(model, history, call, stamp, |result| {
             observed == result.as_ref().map_err(|code| *code)
         });
-        let wrong = |kinds, expected, observed| Mismatch {
+        let mismatch = |kinds, expected, observed| Mismatch {
             kinds,
             call: Some(at),
             zxid: txn.zxid,
@@ -83,13 +83,13 @@ impl<'a> Replay<'a> {
         if observed != result.as_ref().map_err(|code| *code) {
             let kinds = permissions::result_kinds(&result, observed);
             let (observed, expected) = contrast(&differences(observed, &result));
-            return Err(wrong(kinds, expected, observed));
+            return Err(mismatch(kinds, expected, observed));
         }
         if !has_effect(&result, &txn.what)
             || !same_error(&result, &txn.what)
             || (call.session, call.xid) != (txn.session, txn.cxid)
         {
-            return Err(wrong(
+            return Err(mismatch(
                 (permissions::VALUE, permissions::VALUE),
                 format!(
                     "a log entry for {} (xid {} of session {})",
@@ -107,7 +107,7 @@ impl<'a> Replay<'a> {
     }
 
     /// Applies a transaction whose request got no reply. Attributes it to the first matching call
-    /// in the range that `gap_around` finds.
+    /// in the range that `advance_candidate_range` finds.
     fn write_unanswered(
         &mut self,
         history: &History<'a>,
@@ -119,14 +119,15 @@ impl<'a> Replay<'a> {
         let txn = &self.witness.txns[position];
         let is_rejection = is_rejected(&txn.what);
         let mut mismatched = None;
-        if let Some(slot) = history.slot(txn.session) {
-            let cursor = &mut cursors[slot];
-            let end = gap_around(history, slot, &mut cursor.base, txn.zxid);
-            let gap = cursor.base..end;
-            let mut fits = Vec::new();
+        if let Some(session_index) = history.session_index(txn.session) {
+            let cursor = &mut cursors[session_index];
+            let end =
+                advance_candidate_range(history, session_index, &mut cursor.range_start, txn.zxid);
+            let range = cursor.range_start..end;
+            let mut candidates = Vec::new();
             let mut first = None;
-            for place in gap {
-                let at = history.sessions[slot].invoked_calls[place];
+            for index in range {
+                let at = history.sessions[session_index].invoked_calls[index];
                 let call = &history.calls[at as usize];
                 if !could_cause(call, txn) {
                     continue;
@@ -137,9 +138,9 @@ impl<'a> Replay<'a> {
                 let result = model.probe_as(call.op(), stamp, rights);
                 if is_rejection || has_effect(&result, &txn.what) && same_error(&result, &txn.what)
                 {
-                    fits.push(at);
-                    if place >= cursor.taken {
-                        first = first.or(Some((place, at)));
+                    candidates.push(at);
+                    if index >= cursor.matched_end {
+                        first = first.or(Some((index, at)));
                     }
                 } else if !is_failure(&result) && !matches!(txn.what, TxnKind::Error { .. }) {
                     mismatched = mismatched.or(Some((at, result)));
@@ -147,12 +148,12 @@ impl<'a> Replay<'a> {
             }
             self.unanswered.push(Unanswered {
                 position: position as u32,
-                slot: slot as u32,
-                base: cursor.base as u32,
-                fits,
+                session_index: session_index as u32,
+                range_start: cursor.range_start as u32,
+                candidates,
             });
-            if let Some((place, at)) = first.filter(|_| !is_rejection) {
-                cursor.taken = place + 1;
+            if let Some((index, at)) = first.filter(|_| !is_rejection) {
+                cursor.matched_end = index + 1;
                 self.origins[position] = TxnOrigin::Call(at);
                 self.txn_of[at as usize] = Some(position as u32);
                 self.writes += 1;
@@ -160,7 +161,7 @@ impl<'a> Replay<'a> {
                 return Ok(());
             }
         }
-        let wrong = |call, result: &OpResult| Mismatch {
+        let mismatch = |call, result: &OpResult| Mismatch {
             call,
             zxid: txn.zxid,
             expected: text::result(result.as_ref()),
@@ -174,7 +175,7 @@ impl<'a> Replay<'a> {
             ),
         };
         if let Some((at, result)) = mismatched {
-            return Err(wrong(Some(at), &result));
+            return Err(mismatch(Some(at), &result));
         }
         if !is_rejection {
             self.origins[position] = TxnOrigin::Missing(explain_unmatched_txn(history, txn));
@@ -187,21 +188,25 @@ impl<'a> Replay<'a> {
         if has_effect(&result, &txn.what) {
             return Ok(());
         }
-        Err(wrong(None, &result))
+        Err(mismatch(None, &result))
     }
 }
 
-/// Finds the *gap*: the range of a session's calls that could have caused the transaction `zxid`,
-/// given that the calls take effect in the order in which they were sent. The gap starts after the
-/// session's last update below `zxid`, and ends before its first call that completed at `zxid` or
-/// later. Reads at older zxids do not narrow the gap, because the session may have moved to a
-/// lagging server.
+/// Finds the range of a session's calls that could have caused the transaction `zxid`. Advances
+/// `range_start` to the start of that range, and returns its end.
 ///
-/// Advances `base` to the gap's start and returns its end. Both index the calls of the session with
-/// index `slot`.
-fn gap_around(history: &History<'_>, slot: usize, base: &mut usize, zxid: Zxid) -> usize {
-    let invoked_calls = &history.sessions[slot].invoked_calls;
-    let mut end = *base;
+/// Calls take effect in the order in which they were sent. The range therefore starts after the
+/// session's last update below `zxid`, and ends before its first call that completed at `zxid` or
+/// later. Reads at older zxids do not narrow it, because the session may have moved to a lagging
+/// server.
+fn advance_candidate_range(
+    history: &History<'_>,
+    session_index: usize,
+    range_start: &mut usize,
+    zxid: Zxid,
+) -> usize {
+    let invoked_calls = &history.sessions[session_index].invoked_calls;
+    let mut end = *range_start;
     while let Some(at) = invoked_calls.get(end) {
         let call = &history.calls[*at as usize];
         if call.is_definite() {
@@ -209,7 +214,7 @@ fn gap_around(history: &History<'_>, slot: usize, base: &mut usize, zxid: Zxid) 
                 break;
             }
             if call.is_update() {
-                *base = end + 1;
+                *range_start = end + 1;
             }
         }
         end += 1;
@@ -287,19 +292,19 @@ fn could_cause(call: &Call<'_>, txn: &CommittedTxn) -> bool {
 /// Finds the call that most likely explains `txn`, which matched no call, for the violation's
 /// message.
 fn explain_unmatched_txn(history: &History<'_>, txn: &CommittedTxn) -> Blame {
-    let Some(slot) = history.slot(txn.session) else {
+    let Some(session_index) = history.session_index(txn.session) else {
         return Blame::NoSimilarCall;
     };
     // Almost any request can fail, so an error transaction points to no particular call.
     if let TxnKind::Error { .. } = txn.what {
         return Blame::NoSimilarCall;
     }
-    let invoked_calls = &history.sessions[slot].invoked_calls;
-    let find = |fits: &dyn Fn(&Call<'_>) -> bool| {
+    let invoked_calls = &history.sessions[session_index].invoked_calls;
+    let find = |is_match: &dyn Fn(&Call<'_>) -> bool| {
         invoked_calls
             .iter()
             .copied()
-            .find(|at| fits(&history.calls[*at as usize]))
+            .find(|at| is_match(&history.calls[*at as usize]))
     };
     if let Some(call) = find(&|call| could_cause(call, txn)) {
         Blame::OutOfOrder(call)

@@ -81,7 +81,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 call: *at,
             };
         }
-        let session_index = call.slot as usize;
+        let session_index = call.session_index as usize;
         if call.is_sync()
             && let Op::Sync { mode, .. } = call.op()
         {

@@ -83,7 +83,10 @@ fn check_prefixes(evidence: &Evidence<'_>, replay: &Replay<'_>, finding: &mut Fi
     // key is the session's index and the index of the group's first call in that session.
     let mut groups: Lookup<(u32, u32), Vec<&Unanswered>> = Lookup::new();
     for txn in &replay.unanswered {
-        groups.entry((txn.slot, txn.base)).or_default().push(txn);
+        groups
+            .entry((txn.session_index, txn.range_start))
+            .or_default()
+            .push(txn);
     }
     if groups.is_empty() {
         return;
@@ -201,7 +204,7 @@ fn prefixes_explain_txns(
         for call in connection_calls {
             let mut next = vec![false; txns.len() + 1];
             for (at, txn) in txns.iter().enumerate() {
-                next[at + 1] = after_prefix[at] && txn.fits.contains(call);
+                next[at + 1] = after_prefix[at] && txn.candidates.contains(call);
             }
             skip_rejections(&mut next);
             after_prefix = next;

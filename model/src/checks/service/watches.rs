@@ -251,7 +251,7 @@ impl<'a> Scan<'_, 'a> {
             (&watches.recursive, Kind::Recursive, true),
         ] {
             for path in paths {
-                let path_index = self.replay.place(path);
+                let path_index = self.replay.path_index(path);
                 let key = (
                     kind,
                     path_index.expect("the replay tracks every watched path"),
@@ -297,9 +297,9 @@ impl<'a> Scan<'_, 'a> {
         }
         client.detached = false;
         self.report_late_events(client, call.zxid, true, at);
-        // `Replay::asked` holds the one-shot watch that each read requests, if any.
-        if let Some(requested) = self.replay.asked[index] {
-            let key = (Kind::OneShot(requested.list), requested.place);
+        // `Replay::watch_requests` holds the one-shot watch that each read requests, if any.
+        if let Some(requested) = self.replay.watch_requests[index] {
+            let key = (Kind::OneShot(requested.list), requested.path_index);
             if at < self.since && self.wrong_reads.contains(&(index as u32)) {
                 client.uncertain.insert(key);
                 return;
@@ -340,7 +340,7 @@ impl<'a> Scan<'_, 'a> {
                 AddWatchMode::PersistentRecursive => (Kind::Recursive, path),
             },
             (Op::RemoveWatches { path, kind }, _) if present => {
-                if let Some(path_index) = self.replay.place(path) {
+                if let Some(path_index) = self.replay.path_index(path) {
                     client.remove(path_index, *kind);
                 }
                 return;
@@ -350,7 +350,7 @@ impl<'a> Scan<'_, 'a> {
                 None => return,
             },
         };
-        let path_index = self.replay.place(path);
+        let path_index = self.replay.path_index(path);
         let key = (
             kind,
             path_index.expect("the replay tracks every watched path"),

@@ -28,7 +28,7 @@ pub struct Registers {
     lists: Lists,
     /// The pairs of register and value that reads observed, including all prefixes of observed
     /// lists. `None` until [`Spec::foresee`] has analyzed the history.
-    seen: Option<HashSet<(u32, u32), FxBuildHasher>>,
+    observed: Option<HashSet<(u32, u32), FxBuildHasher>>,
 }
 
 /// Assigns a number to each list of values. A list is stored as its prefix (the list without the
@@ -37,10 +37,10 @@ pub struct Registers {
 pub struct Lists {
     /// Maps a prefix and a last element to the list's number.
     names: HashMap<(u32, u32), u32, FxBuildHasher>,
-    /// The prefix of each list, indexed by its number minus `first`.
-    before: Vec<u32>,
+    /// The prefix of each list, indexed by its number minus `first_number`.
+    prefixes: Vec<u32>,
     /// The number of the first list.
-    first: u32,
+    first_number: u32,
 }
 
 /// One step of a transaction. The first field is the register, and the second is the value.
@@ -60,25 +60,25 @@ impl Lists {
     pub fn new(next: u32) -> Lists {
         Lists {
             names: HashMap::with_hasher(FxBuildHasher),
-            before: Vec::new(),
-            first: next,
+            prefixes: Vec::new(),
+            first_number: next,
         }
     }
 
     /// Interns `list` with `element` appended.
     pub fn with(&mut self, list: u32, element: u32) -> u32 {
-        let next = self.first + self.before.len() as u32;
+        let next = self.first_number + self.prefixes.len() as u32;
         let name = *self.names.entry((list, element)).or_insert(next);
         if name == next {
-            self.before.push(list);
+            self.prefixes.push(list);
         }
         name
     }
 
     /// The list without its last element. `None` if `list` is not a list.
     fn prefix_of(&self, list: u32) -> Option<u32> {
-        let at = list.checked_sub(self.first)?;
-        self.before.get(at as usize).copied()
+        let at = list.checked_sub(self.first_number)?;
+        self.prefixes.get(at as usize).copied()
     }
 }
 
@@ -98,14 +98,14 @@ impl Registers {
             contents,
             initial,
             lists,
-            seen: None,
+            observed: None,
         }
     }
 
     /// Returns `value`, or `UNOBSERVED` if no read observes that value in register `at`.
     fn value_or_unobserved(&self, at: u32, value: u32) -> u32 {
-        match &self.seen {
-            Some(seen) if !seen.contains(&(at, value)) => UNOBSERVED,
+        match &self.observed {
+            Some(observed) if !observed.contains(&(at, value)) => UNOBSERVED,
             _ => value,
         }
     }
@@ -151,19 +151,19 @@ impl Spec for Registers {
     }
 
     fn foresee(&mut self, calls: &[Call<Rc<[Access]>>]) -> Result<(), u32> {
-        let mut seen = HashSet::with_hasher(FxBuildHasher);
+        let mut observed = HashSet::with_hasher(FxBuildHasher);
         let known = calls.iter().filter(|call| call.known);
         for access in known.flat_map(|call| call.action.iter()) {
             if let Access::Read(at, value) = *access {
                 let mut held = Some(value);
-                // Stop at a list that is already in `seen`, because its prefixes were added with
-                // it.
-                while let Some(value) = held.filter(|value| seen.insert((at, *value))) {
+                // Stop at a list that is already in `observed`, because its prefixes were added
+                // with it.
+                while let Some(value) = held.filter(|value| observed.insert((at, *value))) {
                     held = self.lists.prefix_of(value);
                 }
             }
         }
-        self.seen = Some(seen);
+        self.observed = Some(observed);
         Ok(())
     }
 

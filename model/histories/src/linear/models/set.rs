@@ -59,7 +59,7 @@ impl Spec for Set {
     }
 
     fn step(&mut self, state: Name, action: &SetAction, known: bool) -> Option<Name> {
-        let (element, observed, put) = match *action {
+        let (element, observed, is_add) = match *action {
             SetAction::Add(element, new) => (element, new.map(|new| !new), true),
             SetAction::Remove(element, is_present) => (element, is_present, false),
             SetAction::Contains(element, is_present) => {
@@ -71,10 +71,10 @@ impl Spec for Set {
         let is_present = self.contents.get(state, element) != EMPTY;
         if known && observed.is_some_and(|observed| observed != is_present) {
             None
-        } else if is_present == put {
+        } else if is_present == is_add {
             known.then_some(state)
         } else {
-            let value = if put { 1 } else { EMPTY };
+            let value = if is_add { 1 } else { EMPTY };
             Some(self.contents.with(state, element, value))
         }
     }

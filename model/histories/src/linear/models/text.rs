@@ -16,7 +16,7 @@ pub struct Text {
     /// The states reached so far, indexed by state number.
     nodes: Vec<Node>,
     /// Maps a state and the index of an appended string to the resulting state.
-    names: HashMap<(u32, u32), u32, FxBuildHasher>,
+    children: HashMap<(u32, u32), u32, FxBuildHasher>,
     /// The index of the longest observed string, which every state must agree with. `None` if the
     /// history has puts or has no reads.
     longest: Option<u32>,
@@ -33,11 +33,11 @@ pub enum TextAction {
     Append(u32),
 }
 
-/// A state: the string with index `piece`, appended to the state `before`. `length` is the length
+/// A state: the string with index `piece`, appended to the state `parent`. `length` is the length
 /// of the whole result in bytes.
 #[derive(Clone, Debug)]
 struct Node {
-    before: u32,
+    parent: u32,
     piece: u32,
     length: usize,
 }
@@ -54,7 +54,7 @@ impl Text {
         let mut text = Text {
             strings,
             nodes: Vec::new(),
-            names: HashMap::with_hasher(FxBuildHasher),
+            children: HashMap::with_hasher(FxBuildHasher),
             longest: None,
         };
         text.find_longest(actions);
@@ -72,9 +72,9 @@ impl Text {
                     return;
                 }
                 TextAction::Append(_) => {}
-                TextAction::Get(got) => {
-                    if (self.longest).is_none_or(|so_far| length(got) > length(so_far)) {
-                        self.longest = Some(got);
+                TextAction::Get(result) => {
+                    if (self.longest).is_none_or(|so_far| length(result) > length(so_far)) {
+                        self.longest = Some(result);
                     }
                 }
             }
@@ -106,16 +106,16 @@ impl Text {
                 Some(rest) => text = rest,
                 None => return false,
             }
-            state = node.before;
+            state = node.parent;
         }
         true
     }
 
-    /// The state after appending string `piece` to state `before`. Returns `None` if the result
+    /// The state after appending string `piece` to state `parent`. Returns `None` if the result
     /// contradicts the longest observed string.
-    fn append_piece(&mut self, before: u32, piece: u32) -> Option<u32> {
+    fn append_piece(&mut self, parent: u32, piece: u32) -> Option<u32> {
         let added = &self.strings[piece as usize];
-        let from = self.length(before);
+        let from = self.length(parent);
         if let Some(longest) = self.longest {
             // The previous state already agrees with the longest string, so compare only the new
             // piece.
@@ -128,9 +128,9 @@ impl Text {
             }
         }
         let length = from + added.len();
-        Some(*self.names.entry((before, piece)).or_insert_with(|| {
+        Some(*self.children.entry((parent, piece)).or_insert_with(|| {
             self.nodes.push(Node {
-                before,
+                parent,
                 piece,
                 length,
             });
@@ -149,8 +149,8 @@ impl Spec for Text {
 
     fn step(&mut self, state: u32, action: &TextAction, known: bool) -> Option<u32> {
         match *action {
-            TextAction::Get(got) => {
-                (known && self.equals(state, &self.strings[got as usize])).then_some(state)
+            TextAction::Get(result) => {
+                (known && self.equals(state, &self.strings[result as usize])).then_some(state)
             }
             TextAction::Put(piece) => self.append_piece(START, piece),
             TextAction::Append(piece) => self.append_piece(state, piece),
@@ -174,6 +174,6 @@ impl Spec for Text {
     fn bytes(&self) -> usize {
         // A hashbrown table has one control byte per slot and a load factor of 7/8.
         self.nodes.capacity() * size_of::<Node>()
-            + self.names.capacity() / 7 * 8 * (size_of::<((u32, u32), u32)>() + 1)
+            + self.children.capacity() / 7 * 8 * (size_of::<((u32, u32), u32)>() + 1)
     }
 }

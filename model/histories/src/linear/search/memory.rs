@@ -30,7 +30,7 @@ struct PathNode {
     /// The index of the operation.
     call: u32,
     /// The parent node, or `NO_PATH` at the first level.
-    before: Path,
+    parent: Path,
     /// The number of operations on the path that ends at this node.
     depth: u32,
 }
@@ -87,12 +87,12 @@ impl<T: Copy + Eq + Hash, M: Mask> FailureCache<T, M> {
         self.failed.is_empty()
     }
 
-    /// Returns a new path: the path `before`, followed by the operation with index `call`.
-    pub fn extend_path(&mut self, before: Path, call: u32) -> Path {
-        let depth = self.depth(before) + 1;
+    /// Returns a new path: the path `parent`, followed by the operation with index `call`.
+    pub fn extend_path(&mut self, parent: Path, call: u32) -> Path {
+        let depth = self.depth(parent) + 1;
         self.paths.push(PathNode {
             call,
-            before,
+            parent,
             depth,
         });
         self.paths.len() as Path - 1
@@ -101,13 +101,13 @@ impl<T: Copy + Eq + Hash, M: Mask> FailureCache<T, M> {
     /// Records that `configuration` failed on `path`.
     pub fn record_failure(&mut self, configuration: Configuration<T, M>, path: Path) {
         let mask_heap_bytes = configuration.2.heap_bytes();
-        let known = self.failed.len();
+        let previous_count = self.failed.len();
         let first = self.failed.entry(configuration).or_insert(NO_FAILURE);
         if path != NO_PATH || *first != NO_FAILURE {
             let next = std::mem::replace(first, self.failures.len() as u32);
             self.failures.push(Failure { path, next });
         }
-        if self.failed.len() > known {
+        if self.failed.len() > previous_count {
             self.mask_heap_bytes += mask_heap_bytes;
         }
     }
@@ -159,9 +159,9 @@ impl<T: Copy + Eq + Hash, M: Mask> FailureCache<T, M> {
             }
             scanned += 1;
             if self.depth(current) > self.depth(other_ancestor) {
-                current = self.paths[current as usize].before;
+                current = self.paths[current as usize].parent;
             } else {
-                other_ancestor = self.paths[other_ancestor as usize].before;
+                other_ancestor = self.paths[other_ancestor as usize].parent;
             }
         }
         let common_ancestor = other_ancestor;
@@ -171,7 +171,7 @@ impl<T: Copy + Eq + Hash, M: Mask> FailureCache<T, M> {
             if !used[other.call as usize] {
                 return (false, scanned);
             }
-            path = other.before;
+            path = other.parent;
         }
         (true, scanned)
     }

@@ -2,8 +2,8 @@
 //!
 //! At a completion event, the search must *place* an in-flight operation, which means appending it
 //! to the linearization. The methods here put the candidates into `Search::ranked`, and omit those
-//! that cannot succeed. An operation is *uncertain* if its outcome is unknown. A parameter named
-//! `changes` lists the unplaced, successful in-flight updates in completion order.
+//! that cannot succeed. An operation is *uncertain* if its outcome is unknown. The parameter
+//! `in_flight_updates` is always the result of `collect_in_flight_updates`.
 //!
 //! An operation *needs* a value if it is legal only while that value is *visible*, which means that
 //! the object holds it. Each candidate gets a priority *class* from 0 to 3, and lower classes are
@@ -28,8 +28,8 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
         } else if self.needs_lost_value(call) {
             return;
         }
-        let mut changes = std::mem::take(&mut self.changes);
-        self.collect_in_flight_updates(&mut changes);
+        let mut in_flight_updates = std::mem::take(&mut self.in_flight_updates);
+        self.collect_in_flight_updates(&mut in_flight_updates);
         let needs = self.spec.needs(&call.action);
         let blocked = call.known && needs != NONE && needs != self.spec.sight(self.state);
         let goal = match call.known {
@@ -37,16 +37,16 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
             true => self.spec.makes(&call.action),
             false => NONE,
         };
-        for (index, at) in changes.iter().enumerate() {
+        for (index, at) in in_flight_updates.iter().enumerate() {
             let other = &self.calls[*at as usize];
             // Of two identical operations, try only the one that completes first. Any linearization
             // can be rearranged so that this operation precedes the other.
-            let mut earlier = changes[..index].iter();
+            let mut earlier = in_flight_updates[..index].iter();
             if earlier.any(|twin| self.calls[*twin as usize].action == other.action) {
                 continue;
             }
             if let Some(after) = self.spec.step(self.state, &other.action, true)
-                && !self.is_dead_end(other, after, &changes)
+                && !self.is_dead_end(other, after, &in_flight_updates)
             {
                 let rank = self.rank_of(*at, due, goal);
                 self.ranked.push((rank.0, rank.1, *at));
@@ -54,21 +54,21 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
         }
         if blocked && self.plan.has_unknown {
             for writer in self.unbounded_writers(needs) {
-                self.rank_if_available(self.plan.unbounded_writers[writer], 1, &changes);
+                self.rank_if_available(self.plan.unbounded_writers[writer], 1, &in_flight_updates);
             }
             for slot in 0..self.open.len() {
                 let at = self.open[slot];
                 if at != NO_CALL && self.spec.makes(&self.calls[at as usize].action) == needs {
-                    self.rank_if_available(at, 1, &changes);
+                    self.rank_if_available(at, 1, &in_flight_updates);
                 }
             }
         }
-        self.changes = changes;
+        self.in_flight_updates = in_flight_updates;
     }
 
     /// Collects the unplaced, successful in-flight updates, ordered by completion.
-    pub(super) fn collect_in_flight_updates(&self, changes: &mut Vec<u32>) {
-        changes.clear();
+    pub(super) fn collect_in_flight_updates(&self, in_flight_updates: &mut Vec<u32>) {
+        in_flight_updates.clear();
         for (slot, at) in self.open.iter().enumerate() {
             if *at != NO_CALL
                 && !self.placed.has(slot as u32)
@@ -78,8 +78,8 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
                 // Use insertion sort, because there are few updates and a library sort would be
                 // monomorphized for each specification.
                 let ret = |at: &u32| self.calls[*at as usize].ret;
-                let place = changes.partition_point(|other| ret(other) < ret(at));
-                changes.insert(place, *at);
+                let index = in_flight_updates.partition_point(|other| ret(other) < ret(at));
+                in_flight_updates.insert(index, *at);
             }
         }
     }
@@ -98,7 +98,7 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
         &self,
         call: &Call<S::Action>,
         after: S::State,
-        changes: &[u32],
+        in_flight_updates: &[u32],
     ) -> bool {
         let plan = &self.plan;
         if plan.needs_left.is_empty() {
@@ -122,8 +122,9 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
         if until < self.event || writers > own {
             return false;
         }
-        let first = |at: &&u32| !std::ptr::eq(&self.calls[**at as usize], call);
-        (changes.iter().find(first)).is_some_and(|other| self.calls[*other as usize].ret < until)
+        let is_other_call = |at: &&u32| !std::ptr::eq(&self.calls[**at as usize], call);
+        (in_flight_updates.iter().find(is_other_call))
+            .is_some_and(|other| self.calls[*other as usize].ret < until)
     }
 
     /// Whether the specification forbids placing `call` now. Either a required predecessor is
@@ -178,22 +179,22 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
     /// uncertain operations. If the object's state is not a single value, ranks all uncertain
     /// operations.
     pub(super) fn rank_unknown(&mut self) {
-        let mut changes = std::mem::take(&mut self.changes);
-        self.collect_in_flight_updates(&mut changes);
+        let mut in_flight_updates = std::mem::take(&mut self.in_flight_updates);
+        self.collect_in_flight_updates(&mut in_flight_updates);
         self.ranked.clear();
         if self.plan.needs_left.is_empty() {
-            self.rank_all_unknown(&changes);
+            self.rank_all_unknown(&in_flight_updates);
         } else {
-            self.rank_wanted_unknown(&changes);
+            self.rank_wanted_unknown(&in_flight_updates);
         }
-        self.changes = changes;
+        self.in_flight_updates = in_flight_updates;
     }
 
     /// Ranks the uncertain writes of the values that in-flight calls need.
-    pub(super) fn rank_wanted_unknown(&mut self, changes: &[u32]) {
+    pub(super) fn rank_wanted_unknown(&mut self, in_flight_updates: &[u32]) {
         let mut goals = std::mem::take(&mut self.goals);
         goals.clear();
-        let sight = self.spec.sight(self.state);
+        let visible = self.spec.sight(self.state);
         let mut needs_other_value = false;
         for slot in 0..self.open.len() {
             let at = self.open[slot];
@@ -202,10 +203,10 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
             }
             let action = &self.calls[at as usize].action;
             let needs = self.spec.needs(action);
-            if needs != NONE && needs != sight && !goals.contains(&needs) {
+            if needs != NONE && needs != visible && !goals.contains(&needs) {
                 goals.push(needs);
             }
-            needs_other_value |= self.spec.shuns(action) == sight && sight != NONE;
+            needs_other_value |= self.spec.shuns(action) == visible && visible != NONE;
         }
         let event = self.events[self.event as usize];
         let completing = &self.calls[(event >> 1) as usize];
@@ -215,19 +216,23 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
         if needs_other_value {
             // An in-flight call requires any value but the current one, so every write is a
             // candidate.
-            self.rank_all_unknown(changes);
+            self.rank_all_unknown(in_flight_updates);
         } else {
             let mut next = 0;
             while next < goals.len() {
                 let goal = goals[next];
                 next += 1;
                 for writer in self.unbounded_writers(goal) {
-                    self.rank_or_add_goal(self.plan.unbounded_writers[writer], &mut goals, changes);
+                    self.rank_or_add_goal(
+                        self.plan.unbounded_writers[writer],
+                        &mut goals,
+                        in_flight_updates,
+                    );
                 }
                 for slot in 0..self.open.len() {
                     let at = self.open[slot];
                     if at != NO_CALL && self.spec.makes(&self.calls[at as usize].action) == goal {
-                        self.rank_or_add_goal(at, &mut goals, changes);
+                        self.rank_or_add_goal(at, &mut goals, in_flight_updates);
                     }
                 }
             }
@@ -237,36 +242,36 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
 
     /// Ranks the uncertain write `at`, whose value is in `goals`. If the write is a compare-and-set
     /// that needs another value first, adds that value to `goals` instead.
-    fn rank_or_add_goal(&mut self, at: u32, goals: &mut Vec<Value>, changes: &[u32]) {
+    fn rank_or_add_goal(&mut self, at: u32, goals: &mut Vec<Value>, in_flight_updates: &[u32]) {
         self.scanned += 1;
         let needs = self.spec.needs(&self.calls[at as usize].action);
         if needs == NONE || needs == self.spec.sight(self.state) {
-            self.rank_if_available(at, 3, changes);
+            self.rank_if_available(at, 3, in_flight_updates);
         } else if self.is_available(at) && !goals.contains(&needs) {
             goals.push(needs);
         }
     }
 
     /// Ranks every available uncertain operation, but only one of the interchangeable writes.
-    fn rank_all_unknown(&mut self, changes: &[u32]) {
+    fn rank_all_unknown(&mut self, in_flight_updates: &[u32]) {
         // `unbounded` is in invocation order, so stop at the first call that has not been invoked.
         for next in 0..self.plan.unbounded.len() {
             let at = self.plan.unbounded[next];
             if self.calls[at as usize].call >= self.event {
                 break;
             }
-            self.rank_if_available(at, 3, changes);
+            self.rank_if_available(at, 3, in_flight_updates);
         }
         let unobserved_writes = self.plan.unobserved_writes.iter().copied();
         let first = unobserved_writes
             .inspect(|_| self.scanned += 1)
             .find(|at| !self.used[*at as usize]);
         if let Some(at) = first {
-            self.rank_if_available(at, 3, changes);
+            self.rank_if_available(at, 3, in_flight_updates);
         }
         for slot in 0..self.open.len() {
             if self.open[slot] != NO_CALL {
-                self.rank_if_available(self.open[slot], 3, changes);
+                self.rank_if_available(self.open[slot], 3, in_flight_updates);
             }
         }
     }
@@ -288,7 +293,7 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
 
     /// Ranks the uncertain call `at` in priority class `class`, if the call can be placed now.
     /// Skips the call if an identical one with the same or an earlier deadline is already ranked.
-    pub(super) fn rank_if_available(&mut self, at: u32, class: u8, changes: &[u32]) {
+    pub(super) fn rank_if_available(&mut self, at: u32, class: u8, in_flight_updates: &[u32]) {
         self.scanned += 1;
         if !self.is_available(at) {
             return;
@@ -303,7 +308,7 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
         });
         if !twin
             && let Some(after) = self.spec.step(self.state, &call.action, false)
-            && !self.is_dead_end(call, after, changes)
+            && !self.is_dead_end(call, after, in_flight_updates)
         {
             self.ranked.push((class, call.call, at));
         }

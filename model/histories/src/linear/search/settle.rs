@@ -16,7 +16,7 @@ pub(super) struct Settled<'a, A> {
     pub history: History<A>,
     original: &'a History<A>,
     /// For each call, its original index and the observer that resolved it, if any.
-    places: Vec<(u32, Option<u32>)>,
+    origins: Vec<(u32, Option<u32>)>,
     /// For each event, its position in the original history. An invocation or completion that was
     /// moved maps to the original event that it now precedes.
     events: Vec<Position>,
@@ -58,7 +58,7 @@ impl<'a, A: Clone + PartialEq> Settled<'a, A> {
         // is moved to the same position sorts first.
         const ORIGINAL: u32 = u32::MAX;
         let mut kept: Vec<Kept> = Vec::new();
-        let mut places: Vec<(Position, u32)> = Vec::new();
+        let mut sort_keys: Vec<(Position, u32)> = Vec::new();
         for (at, call) in (0u32..).zip(calls) {
             let own = [(call.call, ORIGINAL), (call.ret, ORIGINAL)];
             let (by, ends) = match inferred[at as usize] {
@@ -78,19 +78,19 @@ impl<'a, A: Clone + PartialEq> Settled<'a, A> {
                 Some(InferredOutcome::Seen { by, .. }) => (Some(by), own),
                 None => (None, own),
             };
-            places.extend(ends.into_iter().filter(|end| end.0 != NEVER));
+            sort_keys.extend(ends.into_iter().filter(|end| end.0 != NEVER));
             kept.push(Kept { at, by, ends });
         }
-        places.sort_unstable();
+        sort_keys.sort_unstable();
         // `History` requires invocation order.
         kept.compact_sort_by_key(|kept| kept.ends[0]);
-        let place = |of: (Position, u32)| match of.0 {
+        let new_position = |key: (Position, u32)| match key.0 {
             NEVER => NEVER,
-            _ => places.partition_point(|place| *place < of) as Position,
+            _ => sort_keys.partition_point(|other| *other < key) as Position,
         };
         let settled = kept.iter().map(|Kept { at, by, ends }| {
             let call = calls[*at as usize].clone();
-            let [begin, end] = ends.map(place);
+            let [begin, end] = ends.map(new_position);
             Call {
                 call: begin,
                 ret: end,
@@ -101,8 +101,8 @@ impl<'a, A: Clone + PartialEq> Settled<'a, A> {
         Some(Settled {
             history: History::new(settled.collect()),
             original,
-            places: kept.iter().map(|kept| (kept.at, kept.by)).collect(),
-            events: places.into_iter().map(|(event, _)| event).collect(),
+            origins: kept.iter().map(|kept| (kept.at, kept.by)).collect(),
+            events: sort_keys.into_iter().map(|(event, _)| event).collect(),
         })
     }
 
@@ -114,11 +114,11 @@ impl<'a, A: Clone + PartialEq> Settled<'a, A> {
         };
         match outcome {
             Outcome::Legal(order) => {
-                let place = |at: u32| self.places[at as usize].0;
-                Outcome::Legal(order.into_iter().map(place).collect())
+                let original_index = |at: u32| self.origins[at as usize].0;
+                Outcome::Legal(order.into_iter().map(original_index).collect())
             }
             Outcome::Illegal(Refutation::Exhausted { reached, call }) => {
-                let (at, by) = self.places[call as usize];
+                let (at, by) = self.origins[call as usize];
                 Outcome::Illegal(Refutation::Exhausted {
                     reached: event(reached),
                     call: by.unwrap_or(at),

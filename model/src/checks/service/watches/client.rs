@@ -187,7 +187,7 @@ pub(super) fn keys_of(
         event.kind,
         WatchKind::NodeChildrenChanged | WatchKind::NodeDeleted
     );
-    let path_index = replay.place(&event.path);
+    let path_index = replay.path_index(&event.path);
     let lists = [
         data.then_some(Kind::OneShot(WatchList::Data)),
         child.then_some(Kind::OneShot(WatchList::Child)),

@@ -28,7 +28,7 @@ impl<'a> Scan<'_, 'a> {
             _ => return,
         };
         // A path without an index was never watched.
-        let path_index = self.replay.place(path);
+        let path_index = self.replay.path_index(path);
         let keys = || {
             path_index
                 .into_iter()

@@ -22,23 +22,23 @@ use zabsim_collections::CompactSort;
 #[derive(Clone, Copy, Debug)]
 struct Element {
     /// The number of enqueues.
-    puts: u32,
+    enqueue_count: u32,
     /// The call index of the last enqueue.
-    put: u32,
+    enqueue: u32,
     /// The number of successful dequeues.
-    takes: u32,
+    dequeue_count: u32,
     /// The call index of the last successful dequeue.
-    take: u32,
+    dequeue: u32,
     /// The earliest invocation of a dequeue of this element with unknown outcome, or [`NEVER`].
-    uncertain_take_from: Position,
+    uncertain_dequeue_from: Position,
     /// The position from which the element is certainly in the queue, or [`NEVER`] if the element
     /// is not unique.
     present_from: Position,
     /// The earliest position at which the element may be dequeued, or 0 if there is no bound.
-    taken_from: Position,
+    dequeue_from: Position,
     /// The position by which the element must be dequeued, or [`NEVER`]. Dequeues of elements that
     /// were enqueued later also set this deadline.
-    taken_by: Position,
+    dequeue_by: Position,
     /// The earliest position at which the element's enqueue can take effect. This is the latest
     /// enqueue invocation among the elements that must precede it.
     opens: Position,
@@ -58,7 +58,7 @@ impl Element {
 
     /// Whether the element has exactly one enqueue and one successful dequeue.
     fn is_claimed(&self) -> bool {
-        self.puts == 1 && self.takes == 1
+        self.enqueue_count == 1 && self.dequeue_count == 1
     }
 }
 
@@ -82,38 +82,41 @@ impl QueueConstraints {
             QueueAction::Dequeue(element) if call.known || element != ANY => Some(element),
             _ => None,
         });
-        let nothing = Element {
-            puts: 0,
-            put: 0,
-            takes: 0,
-            take: 0,
-            uncertain_take_from: NEVER,
+        let unused_element = Element {
+            enqueue_count: 0,
+            enqueue: 0,
+            dequeue_count: 0,
+            dequeue: 0,
+            uncertain_dequeue_from: NEVER,
             present_from: NEVER,
-            taken_from: 0,
-            taken_by: NEVER,
+            dequeue_from: 0,
+            dequeue_by: NEVER,
             opens: 0,
         };
         let count = elements.max().map_or(0, |last| last as usize + 1);
-        let mut elements = vec![nothing; count];
+        let mut elements = vec![unused_element; count];
         for (at, call) in (0u32..).zip(calls) {
             match call.action {
                 QueueAction::Enqueue(element) => {
                     let element = &mut elements[element as usize];
-                    (element.puts, element.put) = (element.puts + 1, at);
+                    (element.enqueue_count, element.enqueue) = (element.enqueue_count + 1, at);
                 }
                 QueueAction::Dequeue(element) if call.known => {
                     let element = &mut elements[element as usize];
-                    (element.takes, element.take) = (element.takes + 1, at);
+                    (element.dequeue_count, element.dequeue) = (element.dequeue_count + 1, at);
                 }
                 QueueAction::Dequeue(element) if element != ANY => {
                     let element = &mut elements[element as usize];
-                    element.uncertain_take_from = element.uncertain_take_from.min(call.call);
+                    element.uncertain_dequeue_from = element.uncertain_dequeue_from.min(call.call);
                 }
                 _ => {}
             }
         }
-        match elements.iter().find(|element| element.takes > element.puts) {
-            Some(element) => Err(element.take),
+        match elements
+            .iter()
+            .find(|element| element.dequeue_count > element.enqueue_count)
+        {
+            Some(element) => Err(element.dequeue),
             None => Ok(QueueConstraints { elements }),
         }
     }
@@ -127,48 +130,48 @@ impl QueueConstraints {
         has_wildcard_dequeue: bool,
     ) -> Result<(), u32> {
         for element in &mut self.elements {
-            let put = &calls[element.put as usize];
+            let enqueue = &calls[element.enqueue as usize];
             if element.is_claimed() {
-                let take = &calls[element.take as usize];
-                if take.ret < put.call {
-                    return Err(element.take);
+                let dequeue = &calls[element.dequeue as usize];
+                if dequeue.ret < enqueue.call {
+                    return Err(element.dequeue);
                 }
-                element.present_from = put.ret.min(take.ret);
-                element.taken_from = take.call.max(put.call);
-            } else if element.puts == 1 && put.known {
-                element.present_from = put.ret;
-                element.taken_from = match has_wildcard_dequeue {
+                element.present_from = enqueue.ret.min(dequeue.ret);
+                element.dequeue_from = dequeue.call.max(enqueue.call);
+            } else if element.enqueue_count == 1 && enqueue.known {
+                element.present_from = enqueue.ret;
+                element.dequeue_from = match has_wildcard_dequeue {
                     true => 0,
-                    false => element.uncertain_take_from.max(put.call),
+                    false => element.uncertain_dequeue_from.max(enqueue.call),
                 };
             }
         }
         // An element must be dequeued before any element that was enqueued after it.
-        let call = |element: &Element| calls[element.put as usize].call;
-        let mut by_put: Vec<&Element> = self.unique_elements().collect();
-        by_put.compact_sort_by_key(|element| call(element));
-        let mut taken_by = vec![(NEVER, 0); by_put.len() + 1];
-        for (at, element) in by_put.iter().enumerate().rev() {
-            let own = match element.takes {
+        let call = |element: &Element| calls[element.enqueue as usize].call;
+        let mut by_enqueue: Vec<&Element> = self.unique_elements().collect();
+        by_enqueue.compact_sort_by_key(|element| call(element));
+        let mut dequeue_by = vec![(NEVER, 0); by_enqueue.len() + 1];
+        for (at, element) in by_enqueue.iter().enumerate().rev() {
+            let own = match element.dequeue_count {
                 0 => (NEVER, 0),
-                _ => (calls[element.take as usize].ret, element.take),
+                _ => (calls[element.dequeue as usize].ret, element.dequeue),
             };
-            taken_by[at] = own.min(taken_by[at + 1]);
+            dequeue_by[at] = own.min(dequeue_by[at + 1]);
         }
-        let puts: Vec<Position> = by_put.iter().map(|element| call(element)).collect();
+        let invocations: Vec<Position> = by_enqueue.iter().map(|element| call(element)).collect();
         for element in self
             .elements
             .iter_mut()
             .filter(|element| element.is_unique())
         {
-            let after = puts.partition_point(|put| *put < element.present_from);
-            let (by, take) = taken_by[after];
-            if by < element.taken_from {
-                return Err(take);
+            let after = invocations.partition_point(|enqueue| *enqueue < element.present_from);
+            let (by, dequeue) = dequeue_by[after];
+            if by < element.dequeue_from {
+                return Err(dequeue);
             }
-            element.taken_by = match element.takes {
+            element.dequeue_by = match element.dequeue_count {
                 0 => by,
-                _ => by.min(calls[element.take as usize].ret),
+                _ => by.min(calls[element.dequeue as usize].ret),
             };
         }
         Ok(())
@@ -177,12 +180,12 @@ impl QueueConstraints {
     /// Computes the earliest enqueue position of each unique element. Fails with the index of an
     /// enqueue that must have taken effect before that position.
     fn compute_enqueue_bounds(&mut self, calls: &[Call<QueueAction>]) -> Result<(), u32> {
-        let mut by_take: Vec<(Position, Position)> = (self.unique_elements())
-            .map(|element| (element.taken_by, calls[element.put as usize].call))
+        let mut by_deadline: Vec<(Position, Position)> = (self.unique_elements())
+            .map(|element| (element.dequeue_by, calls[element.enqueue as usize].call))
             .collect();
-        by_take.compact_sort();
+        by_deadline.compact_sort();
         let mut latest = 0;
-        for (_, call) in &mut by_take {
+        for (_, call) in &mut by_deadline {
             latest = latest.max(*call);
             *call = latest;
         }
@@ -191,10 +194,10 @@ impl QueueConstraints {
             .iter_mut()
             .filter(|element| element.is_unique())
         {
-            let before = by_take.partition_point(|(by, _)| *by < element.taken_from);
-            element.opens = before.checked_sub(1).map_or(0, |last| by_take[last].1);
+            let before = by_deadline.partition_point(|(by, _)| *by < element.dequeue_from);
+            element.opens = before.checked_sub(1).map_or(0, |last| by_deadline[last].1);
             if element.opens > element.present_from {
-                return Err(element.put);
+                return Err(element.enqueue);
             }
         }
         Ok(())
@@ -209,26 +212,27 @@ impl QueueConstraints {
         }
         let ends = calls.iter().flat_map(|call| [call.call, call.ret]);
         let last = ends.filter(|end| *end != NEVER).max().unwrap_or(0) as usize;
-        // `change` holds the change in the number of certainly present elements at each position.
-        // `free_before` then counts the earlier positions at which that number is zero.
+        // The change in the number of certainly present elements at each position.
         let mut change = vec![0i32; last + 2];
         for element in self
             .unique_elements()
-            .filter(|element| element.present_from < element.taken_from)
+            .filter(|element| element.present_from < element.dequeue_from)
         {
             change[element.present_from as usize] += 1;
-            change[(element.taken_from as usize).min(last + 1)] -= 1;
+            change[(element.dequeue_from as usize).min(last + 1)] -= 1;
         }
-        let (mut present, mut free) = (0, 0u32);
-        let mut free_before: Vec<u32> = Vec::with_capacity(last + 2);
+        let (mut present, mut maybe_empty) = (0, 0u32);
+        // For each position, the number of earlier positions at which the queue may be empty.
+        let mut maybe_empty_before: Vec<u32> = Vec::with_capacity(last + 2);
         for change in change {
-            free_before.push(free);
+            maybe_empty_before.push(maybe_empty);
             present += change;
-            free += u32::from(present == 0);
+            maybe_empty += u32::from(present == 0);
         }
         let mut calls = (0u32..).zip(calls);
         let unexplained = calls.find(|(_, call)| {
-            is_empty(call) && free_before[call.call as usize] == free_before[call.ret as usize]
+            is_empty(call)
+                && maybe_empty_before[call.call as usize] == maybe_empty_before[call.ret as usize]
         });
         unexplained.map_or(Ok(()), |(at, _)| Err(at))
     }
@@ -257,7 +261,7 @@ impl QueueConstraints {
     /// Whether `first` precedes `then` in every linearization.
     pub fn comes_before(&self, first: &QueueAction, then: &QueueAction) -> bool {
         match (self.unique_enqueued(first), self.unique_enqueued(then)) {
-            (Some(first), Some(then)) => first.taken_by < then.taken_from,
+            (Some(first), Some(then)) => first.dequeue_by < then.dequeue_from,
             _ => false,
         }
     }
@@ -268,7 +272,7 @@ impl QueueConstraints {
     pub fn rank(&self, action: &QueueAction) -> Option<(u8, Position)> {
         match action {
             QueueAction::Dequeue(_) => Some((0, 0)),
-            action => Some((2, self.unique_enqueued(action)?.taken_by)),
+            action => Some((2, self.unique_enqueued(action)?.dequeue_by)),
         }
     }
 
@@ -295,10 +299,10 @@ pub(super) fn settle(calls: &[Call<QueueAction>]) -> Vec<(u32, crate::linear::In
         if call.known {
             continue;
         }
-        if element.takes == 0 {
+        if element.dequeue_count == 0 {
             resolved.push((at, InferredOutcome::Nothing));
         } else if element.is_claimed() {
-            let (by, from) = (element.take, 0);
+            let (by, from) = (element.dequeue, 0);
             resolved.push((at, InferredOutcome::Seen { by, from }));
         }
     }

@@ -15,15 +15,15 @@ use zabsim_collections::CompactSort;
 #[derive(Clone, Copy, Debug)]
 struct Element {
     /// The number of adds.
-    adds: u32,
+    add_count: u32,
     /// The call index of the last add.
     add: u32,
     /// Whether any call removes the element.
     is_removed: bool,
     /// The earliest completion of a call that observed the element, or [`NEVER`].
-    seen: Position,
-    /// The index of the call that completed at `seen`.
-    seen_by: u32,
+    first_observed_at: Position,
+    /// The index of the call that completed at `first_observed_at`.
+    first_observer: u32,
     /// The earliest invocation of a call that observed the element.
     first_observer_invoked: Position,
 }
@@ -42,7 +42,7 @@ impl SetConstraints {
             match call.action {
                 SetAction::Add(element, new) => {
                     let found = constraints.element_mut(element);
-                    (found.adds, found.add) = (found.adds + 1, at);
+                    (found.add_count, found.add) = (found.add_count + 1, at);
                     if new == Some(false) {
                         constraints.record_observation(element, at, call);
                     }
@@ -69,17 +69,17 @@ impl SetConstraints {
 
     fn element_mut(&mut self, element: u32) -> &mut Element {
         /// An element that no call has mentioned yet.
-        const NOTHING: Element = Element {
-            adds: 0,
+        const UNMENTIONED: Element = Element {
+            add_count: 0,
             add: 0,
             is_removed: false,
-            seen: NEVER,
-            seen_by: 0,
+            first_observed_at: NEVER,
+            first_observer: 0,
             first_observer_invoked: NEVER,
         };
         let at = element as usize;
         if self.elements.len() <= at {
-            self.elements.resize(at + 1, NOTHING);
+            self.elements.resize(at + 1, UNMENTIONED);
         }
         &mut self.elements[at]
     }
@@ -90,8 +90,8 @@ impl SetConstraints {
         let element = self.element_mut(element);
         if call.known {
             element.first_observer_invoked = element.first_observer_invoked.min(call.call);
-            if call.ret < element.seen {
-                (element.seen, element.seen_by) = (call.ret, at);
+            if call.ret < element.first_observed_at {
+                (element.first_observed_at, element.first_observer) = (call.ret, at);
             }
         }
     }
@@ -102,19 +102,19 @@ impl SetConstraints {
         // The position from which each element is certainly present.
         let mut present_from = vec![NEVER; constraints.elements.len()];
         for (element, present_from) in constraints.elements.iter().zip(&mut present_from) {
-            if element.seen != NEVER && element.adds == 0 {
-                return Err(element.seen_by);
+            if element.first_observed_at != NEVER && element.add_count == 0 {
+                return Err(element.first_observer);
             }
-            if element.adds != 1 {
+            if element.add_count != 1 {
                 continue;
             }
             let add = &calls[element.add as usize];
-            if element.seen < add.call {
-                return Err(element.seen_by);
+            if element.first_observed_at < add.call {
+                return Err(element.first_observer);
             }
             if !element.is_removed {
                 let added = if add.known { add.ret } else { NEVER };
-                *present_from = added.min(element.seen);
+                *present_from = added.min(element.first_observed_at);
             }
         }
         let mut in_order: Vec<Position> = present_from.clone();
@@ -146,7 +146,7 @@ impl SetConstraints {
     /// Whether the element is added exactly once and never removed.
     pub fn is_permanent(&self, element: u32) -> bool {
         (self.elements.get(element as usize))
-            .is_some_and(|element| element.adds == 1 && !element.is_removed)
+            .is_some_and(|element| element.add_count == 1 && !element.is_removed)
     }
 }
 
@@ -160,12 +160,12 @@ pub(super) fn settle(calls: &[Call<SetAction>], contents: &Arrays) -> Vec<(u32, 
             return None;
         };
         let element = &constraints.elements[element as usize];
-        if element.seen == NEVER {
+        if element.first_observed_at == NEVER {
             Some((at, InferredOutcome::Nothing))
         } else {
-            let is_only_cause = element.adds == 1 && new != Some(false);
+            let is_only_cause = element.add_count == 1 && new != Some(false);
             // The add can be delayed until the first observer is invoked.
-            let (by, from) = (element.seen_by, element.first_observer_invoked);
+            let (by, from) = (element.first_observer, element.first_observer_invoked);
             is_only_cause.then_some((at, InferredOutcome::Seen { by, from }))
         }
     });
