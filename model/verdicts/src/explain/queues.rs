@@ -147,8 +147,8 @@ impl<'a> Violation<'a> {
             .or_else(|| self.explain_overlapping_elements(dequeue, removals))
     }
 
-    /// Explains an empty result of `dequeue` by counting. Applies if the earlier enqueues added more
-    /// elements than all other calls can have removed in time.
+    /// Explains an empty result of `dequeue` by counting. Applies if the earlier enqueues added
+    /// more elements than all other calls can have removed in time.
     fn explain_remaining_elements(
         &self,
         dequeue: &CallInput<'a>,
