@@ -64,10 +64,12 @@ impl Amount {
         }
     }
 
+    /// Adds two amounts. Clients can write any number to a stats node, so the sums wrap around as
+    /// Java's do.
     pub(crate) fn plus(self, other: Amount) -> Amount {
         Amount {
-            count: self.count + other.count,
-            bytes: self.bytes + other.bytes,
+            count: self.count.wrapping_add(other.count),
+            bytes: self.bytes.wrapping_add(other.bytes),
         }
     }
 }
@@ -117,10 +119,11 @@ impl QuotaValues {
 
     /// Whether adding `delta` to `usage` exceeds one of these hard limits.
     pub(crate) fn would_exceed(&self, usage: Amount, delta: Amount) -> bool {
+        let total = usage.plus(delta);
         let exceeds =
-            |limit: i64, usage: i64, delta: i64| limit > -1 && delta != 0 && usage + delta > limit;
-        exceeds(self.get("countHardLimit"), usage.count, delta.count)
-            || exceeds(self.get("byteHardLimit"), usage.bytes, delta.bytes)
+            |limit: i64, total: i64, delta: i64| limit > -1 && delta != 0 && total > limit;
+        exceeds(self.get("countHardLimit"), total.count, delta.count)
+            || exceeds(self.get("byteHardLimit"), total.bytes, delta.bytes)
     }
 
     /// Serializes these values, with the counts replaced by `amount`.
@@ -258,6 +261,14 @@ mod tests {
         assert!(!limits("countHardLimit=1").would_exceed(usage, data));
         assert!(limits("byteHardLimit=9").would_exceed(usage, data));
         assert!(!limits("byteHardLimit=9").would_exceed(usage, node));
+    }
+
+    #[test]
+    fn a_count_wraps_around_on_overflow() {
+        let usage = QuotaValues::read(&data("count=9223372036854775807,bytes=0")).amount();
+        let node = Amount::of(&None);
+        assert_eq!(usage.plus(node).count, i64::MIN);
+        assert!(!QuotaValues::read(&data("countHardLimit=1")).would_exceed(usage, node));
     }
 
     #[test]
