@@ -13,7 +13,7 @@ use std::path::Path;
 use std::time::Duration;
 use zabsim_model::linear::generate::{Generated, Shape, generate};
 use zabsim_model::linear::models::RegisterAction;
-use zabsim_model::znode::{Recording, Settings, judge, read, write};
+use zabsim_model::znode::{Recording, Settings, check_recording, read, write};
 use zabsim_model::{CommittedLog, CommittedTxn, Life, Options, TxnKind, check_all};
 use zabsim_types::{
     Acl, CallId, CreateMode, Data, HistoryEvent, HistoryKind, Op, ProcessId, Reply, ServerId,
@@ -66,7 +66,7 @@ fn print_recorded() {
 /// Checks `recording`, asserts that it passes, and returns its number of operations.
 fn check_and_count_operations(recording: &Recording) -> u64 {
     let check_result =
-        judge(recording, &Settings::default()).expect("completions match invocations");
+        check_recording(recording, &Settings::default()).expect("completions match invocations");
     assert!(check_result.is_legal());
     check_result.understood.operations
 }
@@ -96,8 +96,8 @@ fn print_generated() {
         let recording = read(&lines[..], &mut |_| {}).expect("the history is valid");
         drop(lines);
         let (time_without_log, bytes_without) = measure_time_and_memory(|| {
-            let check_result =
-                judge(&recording, &Settings::default()).expect("completions match invocations");
+            let check_result = check_recording(&recording, &Settings::default())
+                .expect("completions match invocations");
             assert!(check_result.is_legal());
         });
         let ns_per_operation = |time: Duration| time.as_nanos() as usize / operations;

@@ -524,7 +524,7 @@ fn corrupted_logs_always_yield_a_verdict() {
         .map(|count| {
             let recording = znode::read(&prefix_with_end_marker(&lines, count)[..], &mut |_| {});
             let recording = recording.expect("the history is valid");
-            let checked = znode::judge(&recording, &Settings::default())
+            let checked = znode::check_recording(&recording, &Settings::default())
                 .expect("the history matches the model");
             assert!(checked.is_legal());
             (recording, checked.filled.witness)

@@ -5,7 +5,7 @@
 use super::{Corruption, Mutator};
 use crate::checks::definitions::violated_guarantees;
 use crate::znode::recorded::{NAMES, recording};
-use crate::znode::{Settings, judge, options_for};
+use crate::znode::{Settings, check_recording, options_for};
 use std::collections::BTreeMap;
 use zabsim_types::run::Verdict;
 
@@ -38,7 +38,7 @@ fn tally_corruptions(samples: u64) -> BTreeMap<Corruption, Tally> {
                 };
                 let mut changed = recording.clone();
                 changed.events = corrupted.events;
-                let verdict = judge(&changed, &Settings::default());
+                let verdict = check_recording(&changed, &Settings::default());
                 let tally = tallies.entry(kind).or_default();
                 let what = match (&verdict, corrupted.may_be_legal) {
                     (Ok(checked), None) if checked.verdict() != Verdict::Fail => "not rejected",

@@ -218,7 +218,7 @@ pub fn check(
     progress: &mut dyn FnMut(u64),
 ) -> Result<CheckedHistory, Fault> {
     let recording = read(input, progress)?;
-    judge(&recording, settings)
+    check_recording(&recording, settings)
 }
 
 /// Like [`check`], for a file.
@@ -234,11 +234,14 @@ pub fn check_file(
 }
 
 /// Checks a parsed history.
-pub fn judge(recording: &Recording, settings: &Settings) -> Result<CheckedHistory, Fault> {
+pub fn check_recording(
+    recording: &Recording,
+    settings: &Settings,
+) -> Result<CheckedHistory, Fault> {
     check_with_summary(recording, settings, &mut |_| {})
 }
 
-/// Like [`judge`], and passes the summary to `on_summary` before the search, which may be slow.
+/// Like [`check_recording`], and passes the summary to `on_summary` before the search, which may be slow.
 pub fn check_with_summary(
     recording: &Recording,
     settings: &Settings,
@@ -366,5 +369,5 @@ fn summarize(recording: &Recording, history: &History<'_>) -> HistorySummary {
 #[doc(hidden)]
 pub use self::{
     CheckedHistory as Judged, HistorySummary as Understood, ReconstructedLog as Filled,
-    check_with_summary as judge_telling,
+    check_recording as judge, check_with_summary as judge_telling,
 };

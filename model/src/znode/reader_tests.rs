@@ -34,7 +34,8 @@ fn read_lines(lines: &[String]) -> Result<Recording, Fault> {
 #[test]
 fn a_small_history_is_parsed_and_summarized() {
     let recording = read_lines(&lines()).expect("the history is valid");
-    let checked = judge(&recording, &Settings::default()).expect("completions match invocations");
+    let checked =
+        check_recording(&recording, &Settings::default()).expect("completions match invocations");
     assert!(checked.is_legal(), "{:?}", checked.conflict);
     let text = checked.understood.to_string();
     assert!(
@@ -123,7 +124,7 @@ fn uncommon_operations_are_parsed_and_checked() {
     };
     let check_history = |data: &str| {
         let recording = read_lines(&history(data)).expect("the history is valid");
-        judge(&recording, &Settings::default()).expect("completions match invocations")
+        check_recording(&recording, &Settings::default()).expect("completions match invocations")
     };
     let right = check_history("x");
     assert!(right.is_legal(), "{:?}", right.conflict);
@@ -494,7 +495,7 @@ fn a_partial_multi_result_is_illegal() {
         }
         lines[6] = lines[6].replace(two, results);
         let recording = read_lines(&lines).unwrap_or_else(|fault| panic!("{results}: {fault}"));
-        judge(&recording, &Settings::default()).expect("completions match invocations")
+        check_recording(&recording, &Settings::default()).expect("completions match invocations")
     };
     let whole = r#""results":[{"path":"/b"},{}]"#;
     assert!(check_history(Some(invocation), whole).is_legal());
@@ -547,7 +548,7 @@ fn an_auth_without_a_response_may_apply() {
         all.extend(more.iter().map(|line| (*line).to_owned()));
         all.push(r#"{"type":"meta","event":"end","time_ns":10000}"#.to_owned());
         let recording = read_lines(&all).unwrap_or_else(|fault| panic!("{fault}"));
-        judge(&recording, &Settings::default()).expect("completions match invocations")
+        check_recording(&recording, &Settings::default()).expect("completions match invocations")
     };
     let proven = check_history(&[add_auth, set, lost, other, exists_request, exists_reply]);
     assert!(proven.is_legal(), "{:?}", proven.conflict);
@@ -567,7 +568,8 @@ fn native_histories_are_parsed() {
         (again.format, &again.events),
         (Format::Own, &recording.events)
     );
-    let checked = judge(&again, &Settings::default()).expect("completions match invocations");
+    let checked =
+        check_recording(&again, &Settings::default()).expect("completions match invocations");
     assert!(checked.is_legal(), "{:?}", checked.conflict);
     let mut twice = own.clone();
     twice.insert(2, own[1].clone());
@@ -618,7 +620,7 @@ proptest! {
         }
         if let Ok(recording) = read(&lines.join(&b'\n')[..], &mut |_| {}) {
             let settings = Settings { effort: 10_000, ..Settings::default() };
-            let _ = judge(&recording, &settings);
+            let _ = check_recording(&recording, &settings);
         }
     }
 }

@@ -10,7 +10,7 @@ use zabsim_types::HistoryEvent;
 use zabsim_types::{ErrorCode, Op, Reply, Zxid};
 
 fn check_history(recording: &Recording) -> CheckedHistory {
-    judge(recording, &Settings::default()).expect("completions match invocations")
+    check_recording(recording, &Settings::default()).expect("completions match invocations")
 }
 
 #[test]
@@ -276,8 +276,8 @@ fn an_exhausted_budget_is_undecided() {
             effort,
             ..Settings::default()
         };
-        let right = judge(&right, &settings).expect("completions match invocations");
-        let wrong = judge(&wrong, &settings).expect("completions match invocations");
+        let right = check_recording(&right, &settings).expect("completions match invocations");
+        let wrong = check_recording(&wrong, &settings).expect("completions match invocations");
         assert_ne!(right.verdict(), Verdict::Fail, "{effort}");
         assert_ne!(wrong.verdict(), Verdict::Pass, "{effort}");
         if effort == 0 {

@@ -181,7 +181,7 @@ impl Control {
                 // If all clients have disconnected, check their history now. `end` then has to
                 // check only the new test's part of the history.
                 if live.is_recorded() && live.is_quiescent() {
-                    live.judge(since);
+                    live.check_since(since);
                 }
                 self.test = Some((name.clone(), since));
                 Ok(Finished(Response::done(format!("started test {name}"))))
@@ -215,7 +215,7 @@ impl Control {
             });
             return Response { is_ok: true, body };
         }
-        let (reports, _) = live.judge(since);
+        let (reports, _) = live.check_since(since);
         let examined: u64 = reports.iter().map(|report| report.examined).sum();
         let holders_checked = live.has_claims_since(since);
         let first = first_violation(&reports);

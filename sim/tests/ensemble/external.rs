@@ -530,13 +530,13 @@ fn finished_sessions_are_not_checked_again() {
                 .call(id, 1, create(&path, CreateMode::Persistent))
                 .expect("create succeeds");
             clients.call(id, 2, read(&path)).expect("the read succeeds");
-            let (reports, is_over) = clients.live.judge(Time::ZERO);
+            let (reports, is_over) = clients.live.check_since(Time::ZERO);
             assert!(!is_over, "a session is still open");
             examined.push(reports.iter().map(|report| report.examined).sum::<u64>());
             clients
                 .call(id, 3, Op::CloseSession)
                 .expect("the session closes");
-            let (reports, is_over) = clients.live.judge(Time::ZERO);
+            let (reports, is_over) = clients.live.check_since(Time::ZERO);
             assert!(
                 is_over && reports.iter().all(|report| report.ok()),
                 "{reports:?}"

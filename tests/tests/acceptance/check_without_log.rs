@@ -6,7 +6,7 @@ use std::fs;
 use std::path::PathBuf;
 use tempfile::TempDir;
 use zabsim_model::mutate::{Corruption, Mutator};
-use zabsim_model::znode::{CheckedHistory, Recording, Settings, judge, read};
+use zabsim_model::znode::{CheckedHistory, Recording, Settings, check_recording, read};
 use zabsim_tests::{spread, zabsim};
 use zabsim_types::run::Verdict;
 
@@ -34,7 +34,7 @@ fn check_without_log(recording: &Recording) -> CheckedHistory {
         without_log: true,
         ..Settings::default()
     };
-    judge(recording, &settings).expect("every completion matches an invocation")
+    check_recording(recording, &settings).expect("every completion matches an invocation")
 }
 
 /// Seed 70 of `standard` covers a special case: a session's last history entry is a notification.

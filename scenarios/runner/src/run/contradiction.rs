@@ -35,7 +35,7 @@ pub(crate) fn add_evidence(
         ..Settings::default()
     };
     let recording = znode::read(text.as_slice(), &mut |_| {});
-    let checked = recording.and_then(|recording| znode::judge(&recording, &settings));
+    let checked = recording.and_then(|recording| znode::check_recording(&recording, &settings));
     // If the checker fails or finds no conflict, the original violation is reported alone.
     if let Ok(Some(conflict)) = checked.map(|checked| checked.conflict) {
         let lines: Vec<&[u8]> = text.split(|byte| *byte == b'\n').collect();

@@ -209,7 +209,7 @@ impl<'a> Live<'a> {
     /// The returned flag is true if there is no open session, in-flight request or active fault.
     /// The history so far then cannot affect later events, so it is not checked again until the run
     /// ends.
-    pub fn judge(&mut self, since: Time) -> (Vec<CheckReport>, bool) {
+    pub fn check_since(&mut self, since: Time) -> (Vec<CheckReport>, bool) {
         check_segment(self.simulator, &mut self.pieces, since)
     }
 
@@ -281,6 +281,11 @@ pub fn run_recorded(
 
 // Aliases for released names.
 impl<'a> Live<'a> {
+    #[doc(hidden)]
+    pub fn judge(&mut self, since: Time) -> (Vec<CheckReport>, bool) {
+        self.check_since(since)
+    }
+
     #[doc(hidden)]
     pub fn is_at_rest(&mut self) -> bool {
         self.is_quiescent()
