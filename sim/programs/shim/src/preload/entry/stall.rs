@@ -89,7 +89,7 @@ impl Task {
         }
     }
 
-    fn warn_of_forced_preemption(mut self) {
+    fn warn_of_forced_preemption(self) {
         let message =
             "the CPU watchdog preempted a computing thread, so the run may not reproduce".into();
         self.queue_event_once(Event::Warning { message });
