@@ -8,7 +8,7 @@ use super::{Constraints, SessionLifetime};
 use crate::checks::replay::history::History;
 use std::collections::BTreeSet;
 use zabsim_collections::LookupSet;
-use zabsim_types::{Op, SessionId, ZPath, Zxid, parent_of};
+use zabsim_types::{Op, SessionId, ZPath, parent_of};
 
 /// The set of nodes whose removal could affect a response or a watch event in the history.
 #[derive(Default)]
