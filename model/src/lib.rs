@@ -54,7 +54,7 @@ pub mod intake {
 
 pub use checks::{Options, Staleness, check_all};
 pub use committed_log::{CommittedLog, CommittedTxn, TxnKind};
-// Aliases for released names.
+// Former names, kept for compatibility.
 #[doc(hidden)]
 pub use self::AccessContext as Rights;
 #[doc(hidden)]

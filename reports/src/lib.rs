@@ -65,7 +65,7 @@ pub use zabsim_types::visible::{shown, visible};
 /// The results of the last `zabsim bugs hunt`, as JSON.
 pub const BUGS: &str = include_str!("../bugs.json");
 
-// Aliases for released names.
+// Former names, kept for compatibility.
 #[doc(hidden)]
 pub use self::{
     ExtraFile as MoreFile, overwrite_error as obstacle, render_failover as change_of_leader,

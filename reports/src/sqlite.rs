@@ -357,7 +357,7 @@ const QUERIES: [(&str, &str); 10] = [
     query!("what_led_there"),
 ];
 
-// An alias for the released name.
+// The former name, kept for compatibility.
 impl Tables<'_> {
     #[doc(hidden)]
     pub fn add_picture(&self, run: RunId, recording: &Recording) -> Result<(), String> {

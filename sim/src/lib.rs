@@ -92,7 +92,7 @@ pub use zabsim_simulator::{
     unchecked_lock, validate, validate_entries,
 };
 
-// Aliases for released names.
+// Former names, kept for compatibility.
 #[doc(hidden)]
 pub use self::{
     RequiredHolder as HeldInCalm, check_required_holders as hold_to_claims,

@@ -266,7 +266,7 @@ fn millis(span: Duration) -> u32 {
     u32::try_from(span.as_millis()).unwrap_or(u32::MAX)
 }
 
-// An alias for the released name.
+// The former name, kept for compatibility.
 #[doc(hidden)]
 pub use self::unchecked_lock as unjudged_lock;
 

@@ -570,7 +570,7 @@ fn with_sequence_number(requested: &str, number: i32) -> ZPath {
     name.into()
 }
 
-// An alias for the released name.
+// The former name, kept for compatibility.
 impl Model {
     #[doc(hidden)]
     pub fn meet_local(&mut self, session: SessionId) {

@@ -39,6 +39,6 @@ pub use tree::Life;
 pub use watches::WatchTable;
 pub(crate) use watches::watch_of;
 
-// An alias for the released name.
+// The former name, kept for compatibility.
 #[doc(hidden)]
 pub use self::AccessContext as Rights;

@@ -566,7 +566,7 @@ impl Model {
     }
 }
 
-// Aliases for released names.
+// Former names, kept for compatibility.
 impl Model {
     #[doc(hidden)]
     pub fn would_answer(&self, op: &Op, observed: Result<&Reply, ErrorCode>) -> bool {

@@ -385,6 +385,6 @@ pub(super) fn search_other_logs(
     }
 }
 
-// An alias for the released name.
+// The former name, kept for compatibility.
 #[doc(hidden)]
 pub use self::ReconstructedLog as Filled;

@@ -365,7 +365,7 @@ fn summarize(recording: &Recording, history: &History<'_>) -> HistorySummary {
     understood
 }
 
-// Aliases for released names.
+// Former names, kept for compatibility.
 #[doc(hidden)]
 pub use self::{
     CheckedHistory as Judged, HistorySummary as Understood, ReconstructedLog as Filled,

@@ -279,8 +279,8 @@ fn errors_report_their_line() {
     );
 }
 
-/// Redundant fields must agree: the header, error code and error name of a multi result, the path
-/// of a sync, and the state of a notification.
+/// A multi result's header, error code and error name must agree. A sync must return the requested
+/// path. A notification's state must be `SyncConnected`.
 #[test]
 fn inconsistent_fields_are_rejected() {
     let invocation = r#"{"i":5,"type":"invoke","process":0,"session":"0x7","id":2,"op":"multi","ops":[{"op":"create2","path":"/b","data":"y"},{"op":"delete","path":"/a","version":0}],"time_ns":6000}"#;
@@ -451,8 +451,8 @@ fn a_truncated_native_history_is_rejected() {
     );
 }
 
-/// In both formats, the reader only counts a nemesis (fault) line, regardless of its content and
-/// timestamp.
+/// In both formats, the reader counts nemesis (fault) lines, but does not validate their content or
+/// timestamps.
 #[test]
 fn nemesis_lines_are_never_errors() {
     let recorded = lines();

@@ -14,7 +14,7 @@ macro_rules! steps {
         $(#[$doc:meta])+
         $number:literal $step:ident $({ $(#[$field_doc:meta] $field:ident: $type:ty,)+ })? => $words:expr;
     )+) => {
-        /// A step of a recipe, performed by a client on the object in its event.
+        /// A step that a client performs in a recipe. The enclosing `RecipeEvent` names the object.
         #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
         #[serde(rename_all = "snake_case", tag = "step")]
         pub enum RecipeStep {
@@ -146,13 +146,14 @@ steps! {
         /// The token with which the client entered.
         token: Zxid,
     } => format!("leaves, with token {token}, the barrier");
-    /// The client starts a visit to the gate, to pass, close or open it.
+    /// The client starts a *visit*, which is one attempt to pass, close or open a gate. A gate is a
+    /// node that blocks clients while it is closed.
     32 GateReached {
         /// Identifies the visit among those of this client.
         visit: u64,
     } => "arrives at the gate".into();
-    /// The gate was in this state at some point during the visit. If it was open, a waiting client
-    /// has passed.
+    /// The client ends its visit, and reports a state that the gate had at some point during the
+    /// visit. If the gate was open, a waiting client has passed.
     33 GateFound {
         /// The visit that ends.
         visit: u64,
@@ -241,7 +242,7 @@ steps! {
     } => format!("stored version {version} of");
     /// The client calls the service instance at the object's path.
     30 Called => "calls".into();
-    /// The client installs the release in the object's node.
+    /// The client has installed the software release that the object's node describes.
     31 Installed {
         /// The zxid that wrote the release.
         change: Zxid,

@@ -358,7 +358,7 @@ pub struct Violation {
     pub message: String,
 }
 
-// Aliases for released names.
+// Former names, kept for compatibility.
 #[doc(hidden)]
 pub use self::{checks_holders as judges_holders, fault_description as fault_in_words};
 

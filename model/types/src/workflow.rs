@@ -182,7 +182,7 @@ impl<'a> TaskPath<'a> {
     }
 }
 
-// An alias for the released name.
+// The former name, kept for compatibility.
 impl Workflow {
     #[doc(hidden)]
     pub fn dates_due(&self, now_ms: u64) -> impl Iterator<Item = u64> {

@@ -61,7 +61,7 @@ pub use test_failure::TestFailure;
 pub use worker::failure;
 pub use worker::serve;
 
-// Aliases for released names.
+// Former names, kept for compatibility.
 #[doc(hidden)]
 pub use self::{CampaignOptions as Wanted, CorpusSnapshot as CorpusOf};
 #[doc(hidden)]

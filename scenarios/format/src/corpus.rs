@@ -251,7 +251,7 @@ fn remove(path: &Path) -> Result<(), String> {
     }
 }
 
-// Aliases for released names.
+// Former names, kept for compatibility.
 #[doc(hidden)]
 pub use self::undo_additions as take_back;
 

@@ -15,8 +15,8 @@ pub(super) struct Arguments {
 
 pub(super) fn explain(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
     let saved = SavedRun::read(&arguments.run)?;
-    // It is enough to record the individual events of an excerpt. An explanation uses only roles,
-    // faults and operations, which are always recorded for the whole run.
+    // Rerun the simulation, and record only a short window in detail. An explanation uses only
+    // roles, faults and operations, which are always recorded for the whole run.
     let (reopened, _) = saved.recorded(excerpt::VIEWER_EVENTS, excerpt::focus(&saved.report));
     let Reopened {
         mut finished,
@@ -25,8 +25,8 @@ pub(super) fn explain(arguments: &Arguments, output: &mut Output<'_>) -> Result<
     if let Some(remark) = remark {
         output.warning(&remark);
     }
-    // Restore the scenario's description, without any remark that reopening appended. A run that a
-    // test saved has no scenario to describe.
+    // The rerun may append a remark to the description, so restore the saved one. Runs that tests
+    // save have no description.
     finished.report.about = match saved.is_from_test() {
         true => String::new(),
         false => saved.report.about.clone(),

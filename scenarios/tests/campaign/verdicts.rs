@@ -540,8 +540,10 @@ fn a_campaign_runs_one_seed_however_short_its_time_limit() {
     assert!(test_dir.summary("night").runs > 0);
 }
 
+/// The command fails if a program's `claims.from` pattern never matches, or matches only as the
+/// program exits. Another program's claim does not make up for that.
 #[test]
-fn a_pattern_counts_only_if_its_own_claim_is_held_for_some_time() {
+fn each_program_must_hold_its_own_claim() {
     let test_dir = TestDir::new();
     let program = |name: &str, script: &str| {
         format!(

@@ -602,6 +602,6 @@ async fn run_client(
     let _ = context.client.close().await;
 }
 
-// An alias for the released name.
+// The former name, kept for compatibility.
 #[doc(hidden)]
 pub use self::ClaimKeys as Belief;

@@ -34,9 +34,9 @@ pub(super) struct Connection {
     /// Whether the server may close the connection, because the client sent an unknown operation or
     /// its session may have moved.
     pub(super) may_close: bool,
-    /// The last reconfig that had a quorum available when it arrived, because all of its new voters
-    /// were leading or following. Holds the request's xid and the time since which the ensemble had
-    /// been quiet. `None` if there was no such request.
+    /// The last reconfig that the server must not refuse for lack of a quorum, because all of its
+    /// new voters were leading or following when it arrived. Holds the request's xid and the start
+    /// of the period without faults. If a later fault ends that period, a refusal is allowed.
     pub(super) reconfig_with_quorum: Option<(Xid, Time)>,
     /// Pending requests, oldest first.
     pub(super) pending: VecDeque<PendingRequest>,

@@ -127,7 +127,7 @@ impl Checks {
     }
 }
 
-// Aliases for released names.
+// Former names, kept for compatibility.
 impl Checks {
     #[doc(hidden)]
     pub fn awaits_turn(&mut self, server: ServerId, awaits: bool) {

@@ -429,6 +429,6 @@ impl Checks {
     }
 }
 
-// An alias for the released name.
+// The former name, kept for compatibility.
 #[doc(hidden)]
 pub use self::ClientEvent as AtClients;

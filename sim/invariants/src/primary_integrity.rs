@@ -1,9 +1,9 @@
 //! **Primary integrity**: a leader broadcasts only after it has delivered every transaction of
 //! earlier epochs that any server ever delivers.
 //!
-//! A leader delivers its initial history when it is established. An epoch's first broadcast is
-//! compared with all commits so far. If a transaction of an earlier epoch is committed afterward,
-//! the newer leader must have applied it before its first broadcast.
+//! A leader delivers its initial history when it is established. At a leader's first broadcast,
+//! the check records the zxid that the leader has applied. That zxid must cover every commit of an
+//! earlier epoch, including commits that happen later.
 //!
 //! Source: ZAB, DSN'11 §III, "Primary integrity"; ZooKeeper TLA+ specification, `PrimaryIntegrity`.
 

@@ -143,6 +143,6 @@ pub use prepare::reconfig::{Change, first_configuration};
 pub use server::Server;
 pub use server::monitor::{Monitor, NodeState, Serves};
 
-// An alias for the released name.
+// The former name, kept for compatibility.
 #[doc(hidden)]
 pub use self::live_sessions as signs_of_life;

@@ -92,7 +92,7 @@ pub fn find_servers(_: &plan::RealServerSettings) -> Result<(), String> {
     Err("`[server]` requires Linux on x86-64 with glibc".to_string())
 }
 
-// Aliases for released names.
+// Former names, kept for compatibility.
 #[doc(hidden)]
 pub use self::{
     DirectedTest as Directed, RequiredHolder as HeldInCalm,

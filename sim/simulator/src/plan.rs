@@ -404,6 +404,6 @@ pub(crate) fn quorum_config(plan: &Plan) -> QuorumConfig {
     }
 }
 
-// An alias for the released name.
+// The former name, kept for compatibility.
 #[doc(hidden)]
 pub use self::RealServerSettings as ForeignServer;

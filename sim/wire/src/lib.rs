@@ -114,6 +114,6 @@ pub use server::{Closed, Ending, Event, HANDSHAKE_MS, Limits, ServerConnection};
 pub use tap::{ObservedFrame, Tap};
 pub use txn::{Change, NodeLife, Txn};
 
-// An alias for the released name.
+// The former name, kept for compatibility.
 #[doc(hidden)]
 pub use self::ObservedFrame as Heard;

@@ -218,7 +218,7 @@ fn hex_prefix(frame: &[u8]) -> String {
     shown.collect::<String>() + more
 }
 
-// Aliases for released names.
+// Former names, kept for compatibility.
 impl Tap {
     #[doc(hidden)]
     pub fn client_says(&mut self, bytes: &[u8]) -> Vec<ObservedFrame> {

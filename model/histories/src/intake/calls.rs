@@ -396,6 +396,6 @@ pub(super) fn invalid_call<T>(call: &RawCall, what: &str, found: &Value) -> Resu
     ))
 }
 
-// An alias for the released name.
+// The former name, kept for compatibility.
 #[doc(hidden)]
 pub use self::CallOutcome as Fate;

@@ -85,7 +85,7 @@ fn is_balances(value: &Value) -> bool {
     })
 }
 
-// An alias for the released name.
+// The former name, kept for compatibility.
 impl Object {
     #[doc(hidden)]
     pub fn guess_why(calls: &Calls) -> Option<(Object, &'static str)> {

@@ -242,7 +242,7 @@ impl<R: BufRead> BufRead for JsonLines<R> {
     }
 }
 
-// An alias for the released name.
+// The former name, kept for compatibility.
 #[doc(hidden)]
 pub use self::is_surrounding_text as is_around;
 

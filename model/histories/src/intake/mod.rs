@@ -64,6 +64,6 @@ pub use {
 #[doc(hidden)]
 pub use {compression as packed, leftovers as left};
 
-// Aliases for released names.
+// Former names, kept for compatibility.
 #[doc(hidden)]
 pub use self::{doubtful_initial_values as held_at_first, json_error_message as said_of_json};

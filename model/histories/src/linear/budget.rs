@@ -85,7 +85,7 @@ impl Budget {
     }
 }
 
-// An alias for the released name.
+// The former name, kept for compatibility.
 impl Budget {
     #[doc(hidden)]
     pub fn lend<R>(&mut self, steps: u64, run: impl FnOnce(&mut Budget) -> R) -> R {

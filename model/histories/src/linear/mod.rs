@@ -182,6 +182,6 @@ fn check_in_rounds(
     out_of_memory
 }
 
-// An alias for the released name.
+// The former name, kept for compatibility.
 #[doc(hidden)]
 pub use self::InferredOutcome as Became;

@@ -109,6 +109,6 @@ fn replay_calls<S: Spec>(
     Ok(())
 }
 
-// An alias for the released name.
+// The former name, kept for compatibility.
 #[doc(hidden)]
 pub use self::OrderError as Misfit;

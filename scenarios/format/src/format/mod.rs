@@ -633,6 +633,6 @@ fn read_ops(
 #[cfg(test)]
 mod tests;
 
-// Aliases for released names.
+// Former names, kept for compatibility.
 #[doc(hidden)]
 pub use self::{ExpectedNode as NodeInTheEnd, RequiredHolder as HeldInCalm};

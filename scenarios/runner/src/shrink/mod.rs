@@ -61,7 +61,7 @@ pub use output_file::Kept;
 pub use output_file::{is_final, is_minimal};
 pub use runner::{Attempt, FailingRun, Runner, Threads, attempt};
 
-// Aliases for released names.
+// Former names, kept for compatibility.
 #[doc(hidden)]
 pub use self::header_fingerprint as said_fingerprint;
 #[doc(hidden)]

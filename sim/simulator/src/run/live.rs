@@ -279,7 +279,7 @@ pub fn run_recorded(
     })
 }
 
-// Aliases for released names.
+// Former names, kept for compatibility.
 impl<'a> Live<'a> {
     #[doc(hidden)]
     pub fn judge(&mut self, since: Time) -> (Vec<CheckReport>, bool) {

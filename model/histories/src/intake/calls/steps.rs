@@ -99,6 +99,6 @@ pub(in crate::intake) fn read_step(step: &Value) -> Option<Step<'_>> {
     })
 }
 
-// An alias for the released name.
+// The former name, kept for compatibility.
 #[doc(hidden)]
 pub use self::is_step_list as is_one;
