@@ -79,6 +79,7 @@ extern "C" fn start_preloaded(_count: i32, arguments: usize, environment: usize)
     if adopt_glibc(task, environment).is_err() {
         task.fail("the shim does not support this version of glibc");
     }
+    arch::clear_wide_registers();
 }
 
 /// Connects the process to the host's emulated kernel, and starts intercepting its system calls.

@@ -2,7 +2,7 @@
 //! access that recovers from faults.
 #![allow(unsafe_code, reason = "inline assembly")]
 
-use super::{Errno, PAGE, SysResult};
+use super::{Errno, PAGE, SysResult, cpuid};
 use crate::abi::*;
 use std::arch::{asm, global_asm};
 
@@ -247,8 +247,32 @@ pub unsafe fn set_glibc_guards(canary: u64, pointer: u64) {
     unsafe { asm!("mov fs:0x28, {}", "mov fs:0x30, {}", in(reg) canary, in(reg) pointer) };
 }
 
+/// Zeroes the AVX and AVX-512 registers, which `zabsim_scrub` does not cover. glibc's `memcpy`
+/// leaves the shim's data in them, and the dynamic linker later saves them on the program's stack.
+pub fn clear_wide_registers() {
+    /// An `xsave` area whose header marks every register as being in its initial state.
+    #[repr(C, align(64))]
+    struct InitialState([u32; 144]);
+    static INITIAL_STATE: InitialState = {
+        let mut words = [0; 144];
+        // `xrstor` also loads MXCSR from this word, so it holds the default value.
+        words[6] = 0x1f80;
+        InitialState(words)
+    };
+    /// The `xsave` components of AVX (2) and AVX-512 (5 to 7). The CPU ignores those that it lacks.
+    const COMPONENTS: u32 = 0b1110_0100;
+    if cpuid::has_xsave() {
+        // SAFETY: the area is valid, and the C ABI lets a call change all vector registers.
+        unsafe {
+            asm!("xrstor [{}]", in(reg) &raw const INITIAL_STATE, in("eax") COMPONENTS,
+                in("edx") 0, clobber_abi("C"));
+        }
+    }
+}
+
 /// Starts a loaded program with the registers that Linux would provide.
 pub fn start_program(entry: usize, stack: usize) -> ! {
+    clear_wide_registers();
     // SAFETY: the caller has mapped the program and built its initial stack.
     unsafe {
         asm!("mov rsp, rdi", "push rsi", "xor ebx, ebx", "xor ebp, ebp", "jmp {}", sym zabsim_scrub,

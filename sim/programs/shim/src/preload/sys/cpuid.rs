@@ -10,6 +10,8 @@ use super::{SysResult, native};
 const ARCH_SET_CPUID: usize = 0x1012;
 /// The feature bit of `rdrand`, in `ecx` of leaf 1.
 const RDRAND: u32 = 1 << 30;
+/// The bit that shows that Linux has enabled `xsave` and `xrstor`, in `ecx` of leaf 1.
+const OSXSAVE: u32 = 1 << 27;
 /// The feature bit of `rdseed`, in `ebx` of leaf 7.
 const RDSEED: u32 = 1 << 18;
 /// The feature bit of `rdpid`, which reads the core number, in `ecx` of leaf 7.
@@ -29,6 +31,12 @@ pub fn emulate(leaf: u32, subleaf: u32) -> [u32; 4] {
     let registers = read_masked(leaf, subleaf);
     let _ = trap(true);
     registers
+}
+
+/// Whether `xrstor` is available. Leaves `cpuid` trapped.
+pub fn has_xsave() -> bool {
+    let [_, _, ecx, _] = emulate(1, 0);
+    ecx & OSXSAVE != 0
 }
 
 /// Executes `cpuid`, and clears the bits that the program must not see.
