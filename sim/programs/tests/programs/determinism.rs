@@ -3,7 +3,7 @@
 use crate::harness::compiled;
 use std::collections::BTreeSet;
 use std::time::Duration;
-use zabsim_programs::{End, Launch, Program, Step};
+use zabsim_programs::{End, Event, Launch, Program, Step};
 
 /// Runs `program` for one unbounded step, with `switches` preemptions per 1,000 system calls.
 fn run(program: &str, seed: u64, switches: u32) -> Step {
@@ -68,10 +68,12 @@ fn a_counting_loop_that_ends_by_itself_is_not_preempted() {
 fn a_counting_loop_that_waits_is_preempted_with_a_warning() {
     let mut launch = Launch::new([&compiled("counting"), "wait"], "/");
     launch.limits.silence = Duration::from_secs(1);
-    let step = Program::start(&launch).and_then(|mut program| program.step(0, u64::MAX, &[]));
-    let step = step.expect("the step succeeds");
+    let mut program = Program::start(&launch).expect("the program starts");
+    let step = program.step(0, u64::MAX, &[]).expect("the step succeeds");
     assert_eq!(step.end, Some(End::Exited(0)));
-    assert!(format!("{step:?}").contains("the run may not reproduce"));
+    assert!(program.take_events().iter().any(
+        |(_, event)| matches!(event, Event::Warning { message } if message.contains("watchdog"))
+    ));
 }
 
 #[test]
