@@ -9,7 +9,6 @@ use super::MINIMAL;
 use super::files::is_saved;
 use super::header_index::HeaderIndex;
 use super::journal::{FailureLine, RunLine};
-use super::merge::upgrade::IDENTITY_DIGITS;
 use super::run_metrics::Measures;
 use super::spec::CampaignSpec;
 use super::subject_marks::is_subject_mark;
@@ -430,6 +429,9 @@ fn pairs(reached: &[Arc<str>]) -> impl Iterator<Item = MarkPair> {
         })
     })
 }
+
+/// The number of hexadecimal digits of a campaign's identity in the directory name of a saved run.
+pub(crate) const IDENTITY_DIGITS: usize = 8;
 
 /// Returns the relative directory of a saved run. It includes [`CampaignSpec::identity`] because
 /// the same seed gives a different run with another scenario or build.

@@ -11,6 +11,7 @@
 
 use crate::files::is_saved;
 use crate::journal::FailureLine;
+use crate::totals::IDENTITY_DIGITS;
 use crate::worker::failure_of;
 use std::collections::BTreeMap;
 use std::fs;
@@ -22,9 +23,6 @@ use zabsim_runner::stored;
 use zabsim_types::cause::Cause;
 use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
 use zabsim_types::run::RunReport;
-
-/// The number of hexadecimal digits of `IDENTITY` in the directory name of a saved run.
-pub(crate) const IDENTITY_DIGITS: usize = 8;
 
 /// The runs that one or more campaigns saved.
 #[derive(Debug, Default)]
