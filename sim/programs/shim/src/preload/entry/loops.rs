@@ -7,6 +7,9 @@
 //! a counter in memory, which shows only in the flags or in a register that briefly holds it. Such
 //! a loop may be a computation that ends by itself. It may also be waiting: Java's interpreter
 //! counts the iterations of every loop.
+//!
+//! Memory is not compared. A counter that never enters a register, and whose increment can leave
+//! the flags unchanged for several iterations, is therefore missed. An increment of 1 cannot.
 
 use crate::preload::kernel::random::Random;
 use crate::preload::sys::context::{Context, Registers};
@@ -103,7 +106,14 @@ impl LoopSearch {
         self.lowest = Some(self.lowest.unwrap_or(state.general).min(state.general));
         let words = state.general.words().chain(state.vector);
         self.digest = words.fold(self.digest, Random::mix);
-        let is_at_start = self.start.get_or_insert(*state) == state;
+        let start = self.start.get_or_insert(*state);
+        let is_at_start = if self.allows_counting {
+            // The flags may have changed for good, for example if the counter has become negative.
+            start.general.without_flags() == state.general.without_flags()
+                && start.vector == state.vector
+        } else {
+            start == state
+        };
         if is_at_start {
             let digest = std::mem::take(&mut self.digest);
             (self.steps, self.visits) = (0, self.visits + 1);

@@ -250,11 +250,12 @@ pub unsafe fn set_glibc_guards(canary: u64, pointer: u64) {
 /// Zeroes the AVX and AVX-512 registers, which `zabsim_scrub` does not cover. glibc's `memcpy`
 /// leaves the shim's data in them, and the dynamic linker later saves them on the program's stack.
 pub fn clear_wide_registers() {
-    /// An `xsave` area whose header marks every register as being in its initial state.
+    /// An `xsave` area whose header marks every register as being in its initial state. The
+    /// CPU may read the space of any requested component, and the last one ends at byte 2,688.
     #[repr(C, align(64))]
-    struct InitialState([u32; 144]);
+    struct InitialState([u32; 672]);
     static INITIAL_STATE: InitialState = {
-        let mut words = [0; 144];
+        let mut words = [0; 672];
         // `xrstor` also loads MXCSR from this word, so it holds the default value.
         words[6] = 0x1f80;
         InitialState(words)

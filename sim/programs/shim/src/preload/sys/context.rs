@@ -52,6 +52,11 @@ pub struct Registers {
 }
 
 impl Registers {
+    /// Returns these registers with all flags cleared.
+    pub fn without_flags(self) -> Self {
+        Self { flags: 0, ..self }
+    }
+
     /// Returns the values of all registers, including the flags.
     pub fn words(self) -> impl Iterator<Item = u64> {
         let named = [
