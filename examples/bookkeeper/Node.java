@@ -17,7 +17,7 @@ public final class Node {
                     EmbeddedServer.builder(new BookieConfiguration(settings)).build();
             CompletableFuture<Void> stopped =
                     ComponentStarter.startComponent(bookie.getLifecycleComponentStack());
-            // Faults begin at once, whereas a real installation has time to reach the disk.
+            // Faults begin immediately, whereas a real installation has time to reach the disk.
             new ProcessBuilder("sync").start().waitFor();
             if (bookie.getBookieService().getServer().isRunning()) {
                 stopped.get();

@@ -241,7 +241,8 @@ pub fn check_recording(
     check_with_summary(recording, settings, &mut |_| {})
 }
 
-/// Like [`check_recording`], and passes the summary to `on_summary` before the search, which may be slow.
+/// Like [`check_recording`], and passes the summary to `on_summary` before the search, which may
+/// be slow.
 pub fn check_with_summary(
     recording: &Recording,
     settings: &Settings,

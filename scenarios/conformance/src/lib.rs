@@ -10,9 +10,9 @@
 //! client library cannot reproduce, and all cases over TCP.
 //!
 //! A third driver, `zabsim_model::conformance`, replays cases against the reference model. All
-//! three share the case format and every comparison. Each executes the steps itself, because each
-//! tests a different layer: the client's own session handling, the servers' frames, or a model that
-//! has no connections.
+//! three share the case format and the comparison of replies and notifications. Each executes the
+//! steps itself, because each tests a different layer: the client's own session handling, the
+//! servers' frames, or a model that has no connections.
 
 mod client_replay;
 mod frame_replay;

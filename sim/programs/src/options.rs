@@ -16,7 +16,7 @@ pub const FIRST_TAPPED_STREAM: u32 = 3;
 #[non_exhaustive]
 pub struct Options {
     /// The number that the program sees as both its user ID and its group ID. With `None`, the
-    /// program sees the caller's IDs. File access always uses the caller's real permissions.
+    /// program sees the caller's IDs. Opening a file always uses the caller's real permissions.
     pub user: Option<u32>,
     /// The absolute path at which the program sees its working directory, such as `/host`. The
     /// parent of this path must exist. Wherever the command or the environment contains the working

@@ -8,7 +8,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 
-/// The directories of the crates that must have no cycles.
+/// The directories of the crates that must have no cycles. The shim is exempt, because its kernel
+/// state contains the objects of its system calls, which in turn use that state.
 const ACYCLIC_CRATES: [&str; 28] = [
     "model",
     "model/properties",

@@ -6,6 +6,8 @@
 //! - `entry`: process startup, and the traps through which a program enters the shim.
 //! - `calls`: the dispatch table, and one module for each family of system calls.
 //! - `kernel`: the state that all processes share, the scheduler and the link to the simulator.
+//!   That state includes the pipes, timers and other objects that `calls` defines, so these two
+//!   layers import each other.
 //! - `sys`: native system calls, registers and memory. It depends on none of the above.
 //!
 //! Three rules apply everywhere:

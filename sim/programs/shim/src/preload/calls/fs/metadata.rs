@@ -214,10 +214,10 @@ impl Task {
         )
     }
 
-    /// Implements `access`. Write access to a native file is checked for the simulated user, so that
-    /// the answer does not depend on who runs the simulator. For example, Java opens a JAR file
-    /// differently if it is writable. Read and execute access are checked for the real user,
-    /// because that user's private files must stay usable.
+    /// Implements `access`. Write access to a native file is checked against its virtual owner and
+    /// the simulated user. Otherwise, root would get a different run than other users, because Java
+    /// opens a JAR file differently if it is writable. Read and execute access are checked for the
+    /// real user, because that user's private files must stay usable.
     pub fn access(mut self, path: &Path, mode: usize, flags: usize) -> SysResult {
         if matches!(path.node, None | Some(Node::Link(_)))
             && (flags & AT_SYMLINK_NOFOLLOW == 0 || !path.stat(flags)?.is(S_IFLNK))

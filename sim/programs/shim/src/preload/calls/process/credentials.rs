@@ -1,7 +1,7 @@
 //! Emulates user IDs, group IDs and capabilities.
 //!
 //! A program therefore behaves the same for every user who runs the simulator. Linux still checks
-//! access to files against that real user.
+//! that real user's permissions when the program opens or changes a file.
 
 use crate::preload::kernel::Kernel;
 use crate::preload::prelude::*;
