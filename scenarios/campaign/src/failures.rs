@@ -82,8 +82,7 @@ impl Campaign {
         time: Duration,
         log: &mut dyn Write,
     ) -> Result<(), String> {
-        let saved = ended.summary.failures.iter();
-        let saved = saved.filter_map(|failure| failure.saved.as_ref());
+        let failures = &ended.summary.failures;
         let mut pending = Vec::new();
         for ToSave {
             scenario,
@@ -93,7 +92,7 @@ impl Campaign {
         } in self.totals.to_save()
         {
             let file = ended.dir.join(&dir).join(MINIMAL);
-            let index = saved.clone().position(|saved| *saved == dir);
+            let index = (failures.iter()).position(|failure| failure.saved.as_ref() == Some(&dir));
             if let Some(index) = index
                 && !shrink::is_final(&file)
             {
@@ -103,7 +102,7 @@ impl Campaign {
         pending.sort();
         let files: Vec<PathBuf> = pending.iter().map(|(.., file)| file.clone()).collect();
         let (total, end) = (pending.len(), clock::now() + time);
-        for (at, (_, named, seed, file)) in pending.into_iter().enumerate() {
+        for (at, (index, named, seed, file)) in pending.into_iter().enumerate() {
             // Divide the remaining time equally among the remaining failures.
             let time_left = end.saturating_duration_since(clock::now());
             if stop.is_set() || time_left.is_zero() {
@@ -125,7 +124,8 @@ impl Campaign {
                 at + 1,
                 display_seed(seed)
             );
-            let remark = shrink_into(&file, &request, &label, log);
+            let check = &ended.summary.failures[index].check;
+            let remark = shrink_into(&file, &request, check, &label, log);
             ended.remarks.extend(remark);
             ended
                 .remarks
@@ -152,24 +152,28 @@ impl Campaign {
 /// The interval between progress messages while shrinking.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Shrinks one failure into `file`, and logs progress under the prefix `label`. Returns an error
-/// message if shrinking or writing fails.
+/// Shrinks one violation of `check` into `file`, and logs progress under the prefix `label`.
+/// Returns an error message if shrinking or writing fails.
 fn shrink_into(
     file: &Path,
     request: &Request<'_>,
+    check: &str,
     label: &str,
     log: &mut dyn Write,
 ) -> Option<String> {
     let mut kept = Kept::new(file, request.hands);
-    let (mut write_error, mut reported_at) = (None, clock::now());
+    let (mut error, mut reported_at) = (None, clock::now());
     let _ = writeln!(log, "{label}");
     let shrunk = shrink::shrink(request, &mut |best| {
         if reported_at.elapsed() >= PROGRESS_INTERVAL {
             reported_at = clock::now();
             let _ = writeln!(log, "{label}: run {}: {}", best.runs, sizes(&best.scenario));
         }
-        write_error = kept.put(best).err();
-        write_error.is_none()
+        error = match best.verify_check(check) {
+            Ok(()) => kept.put(best).err(),
+            Err(reason) => Some(format!("{label}: {reason}")),
+        };
+        error.is_none()
     });
     match shrunk {
         Ok(shrunk) => {
@@ -179,7 +183,7 @@ fn shrink_into(
                 shrunk.runs,
                 sizes(&shrunk.scenario)
             );
-            write_error.or_else(|| kept.put(&shrunk).err())
+            error.or_else(|| kept.put(&shrunk).err())
         }
         Err(_) if request.hands.is_over() => None,
         Err(reason) => Some(format!("{label}: {reason}")),

@@ -13,15 +13,20 @@ use zabsim_runner::shrink::{Attempt, FailingRun, Runner};
 use zabsim_support::clock;
 use zabsim_types::run::Violation;
 
-/// The wall-clock limit of one candidate, which typically takes tens of milliseconds.
-const WATCHDOG: Duration = Duration::from_secs(10);
+/// The longest wall-clock limit of a candidate that starts no process. Such a candidate typically
+/// takes tens of milliseconds.
+const BUILT_IN_WATCHDOG: Duration = Duration::from_secs(10);
 
-/// The wall-clock limit of a candidate on real servers, which takes seconds.
-const REAL_SERVER_WATCHDOG: Duration = Duration::from_secs(60);
-
-/// The wall-clock limit of a candidate when the failure being shrunk is a hang. The limit is short
+/// Replaces [`BUILT_IN_WATCHDOG`] when the failure being shrunk is a hang. The limit is short
 /// because every candidate that still hangs runs until the limit.
 const HANG_WATCHDOG: Duration = Duration::from_secs(2);
+
+/// The shortest wall-clock limit of a candidate with programs or real servers.
+const PROCESS_WATCHDOG_MIN: Duration = Duration::from_secs(60);
+
+/// The wall-clock limit of a candidate with programs or real servers outside a campaign. A run of a
+/// large system can take minutes if its processes restart often.
+const PROCESS_WATCHDOG: Duration = Duration::from_secs(15 * 60);
 
 /// A [`Runner`] that uses worker processes.
 pub struct ShrinkRuns<'a> {
@@ -51,7 +56,6 @@ impl<'a> ShrinkRuns<'a> {
         let config = WorkerConfig {
             scenarios: Vec::new(),
             corpus: None,
-            watchdog: config.watchdog.min(WATCHDOG),
             ..config.clone()
         };
         let workers = (0..config.jobs.max(1)).map(|_| Mutex::default());
@@ -71,7 +75,7 @@ impl<'a> ShrinkRuns<'a> {
             scenarios: Vec::new(),
             corpus: None,
             jobs,
-            watchdog: WATCHDOG,
+            watchdog: PROCESS_WATCHDOG,
             memory_mib,
             test_failures: Vec::new(),
         };
@@ -120,14 +124,7 @@ impl Runner for ShrinkRuns<'_> {
             active.worker.send(&Request::Candidate(text.clone()));
             active.candidate = text;
         }
-        let watchdog = self.config.watchdog;
-        let limit = match target {
-            _ if candidate.plan.ensemble.foreign.is_some() => REAL_SERVER_WATCHDOG,
-            Some(target) if *target == timeout_failure(watchdog).fingerprint => {
-                watchdog.min(HANG_WATCHDOG)
-            }
-            _ => watchdog,
-        };
+        let limit = time_limit(candidate, target, self.config.watchdog);
         let request = Request::Try {
             seed,
             wanted: target.cloned(),
@@ -163,6 +160,18 @@ impl Runner for ShrinkRuns<'_> {
     }
 }
 
+/// Returns the wall-clock limit of one run of `candidate`. `target` is the fingerprint that the
+/// shrinker looks for, and `watchdog` is the limit that applied to the original run.
+fn time_limit(candidate: &Scenario, target: Option<&Fingerprint>, watchdog: Duration) -> Duration {
+    if !candidate.programs.is_empty() || candidate.plan.ensemble.foreign.is_some() {
+        watchdog.max(PROCESS_WATCHDOG_MIN)
+    } else if target == Some(&timeout_failure(watchdog).fingerprint) {
+        watchdog.min(HANG_WATCHDOG)
+    } else {
+        watchdog.min(BUILT_IN_WATCHDOG)
+    }
+}
+
 /// Converts a hang or abort to an attempt. `target` is the fingerprint that the shrinker looks for,
 /// and `None` accepts any failure. A run that hung or aborted reports neither a history nor a
 /// failure time. The attempt therefore gets an empty history, and uses the end of the fault period
@@ -188,4 +197,23 @@ fn to_attempt(
         fingerprint,
         history: Vec::new(),
     }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_candidates_without_processes_get_a_shorter_limit_than_the_original_run() {
+        let parse = |text: &str| Scenario::parse("test", text).expect("the scenario is valid");
+        let built_in = parse("name = 'a'\nservers = 3");
+        let programs = parse("name = 'a'\n[[program]]\nname = 'app'\nrun = ['true']");
+        let watchdog = Duration::from_secs(240);
+        let hang = timeout_failure(watchdog).fingerprint;
+        let seconds = |candidate, target| time_limit(candidate, target, watchdog).as_secs();
+        assert_eq!(seconds(&built_in, None), 10);
+        assert_eq!(seconds(&built_in, Some(&hang)), 2);
+        assert_eq!(seconds(&programs, None), 240);
+        assert_eq!(seconds(&programs, Some(&hang)), 240);
+    }
 }

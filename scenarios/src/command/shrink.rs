@@ -10,6 +10,7 @@ use zabsim_campaign::{MINIMAL, ShrinkRuns, Stop};
 use zabsim_format::format::Scenario;
 use zabsim_format::library;
 use zabsim_reports::in_words;
+use zabsim_runner::run::fingerprint::Fingerprint;
 use zabsim_runner::run::{display_seed, shell_word};
 use zabsim_runner::shrink::{self, BUDGET, Kept, Request, Runner, Shrunk, State, Threads, sizes};
 use zabsim_runner::stored;
@@ -54,6 +55,9 @@ struct Failure {
     /// The scenario's name or path, for messages.
     named: String,
     seed: u64,
+    /// The check that the saved run violated. `None` if there is no saved report, or if it has no
+    /// violation.
+    check: Option<String>,
     /// The output file to use without `--out`.
     file: PathBuf,
 }
@@ -97,18 +101,20 @@ fn shrink_with(
         hands: runner,
     };
     let mut kept = Kept::new(file, runner);
-    let mut write_error = None;
+    let mut error = None;
     let mut progress_log = ProgressLog::default();
     let shrunk = shrink::shrink(&request, &mut |best| {
         progress_log.report(best, budget, output);
-        write_error = kept.put(best).err();
-        write_error.is_none()
+        let check = failure.check.as_ref();
+        let verified = check.map_or(Ok(()), |check| best.verify_check(check));
+        error = verified.and_then(|()| kept.put(best)).err();
+        error.is_none()
     });
     let shrunk = shrunk.map_err(|reason| {
         let seed = display_seed(failure.seed);
         format!("{}, seed {seed}: {reason}", failure.named)
     })?;
-    if let Some(reason) = write_error {
+    if let Some(reason) = error {
         return Err(reason);
     }
     let is_saved = kept.put(&shrunk)?;
@@ -161,6 +167,7 @@ fn load_failure(arguments: &Arguments) -> Result<Failure, String> {
             scenario,
             named: arguments.run.to_string_lossy().into_owned(),
             seed,
+            check: None,
         });
     }
     if arguments.seed.is_some() {
@@ -187,6 +194,7 @@ fn load_failure(arguments: &Arguments) -> Result<Failure, String> {
             named: scenario.plan.name.clone(),
             scenario,
             seed,
+            check: None,
             file: path.join(MINIMAL),
         });
     }
@@ -215,6 +223,7 @@ fn load_failure(arguments: &Arguments) -> Result<Failure, String> {
         named: run.report.scenario.clone(),
         scenario: run.scenario,
         seed: run.seed,
+        check: Fingerprint::of(&run.report).map(|fingerprint| fingerprint.check),
         file: run.file.with_file_name(MINIMAL),
     })
 }

@@ -105,6 +105,39 @@ fn an_interrupted_shrink_reports_its_best_and_keeps_a_smaller_file() {
     );
 }
 
+/// `shrink` finds programs in the current `PATH`, so the run can fail differently than it was saved.
+#[cfg(target_os = "linux")]
+#[test]
+fn a_different_failure_is_not_shrunk_in_place_of_the_saved_one() {
+    use std::os::unix::fs::PermissionsExt;
+    let test_dir = TestDir::new();
+    let scenario = "name = 'app'\nduration = '2s'\n[[program]]\nname = 'app'\nrun = ['app']\n\
+                    copies = 2\nclaims = { what = 'leadership', from = '^leads$', until = '^led$' }";
+    fs::write(test_dir.path("app.toml"), scenario).expect("the file is writable");
+    let run_with = |script: &str, directory: &str, arguments: &str| {
+        let directory = test_dir.path(directory);
+        fs::create_dir(&directory).expect("the directory is new");
+        let app = directory.join("app");
+        fs::write(&app, format!("#!/bin/sh\n{script}\n")).expect("the file is writable");
+        fs::set_permissions(&app, fs::Permissions::from_mode(0o755)).expect("the file exists");
+        Command::new(PROGRAM)
+            .current_dir(test_dir.path(""))
+            .env("PATH", format!("{}:/usr/bin:/bin", directory.display()))
+            .args(arguments.split_whitespace())
+            .output()
+            .expect("the program starts")
+    };
+    let split_brain = "echo leads; sleep 1; echo led";
+    let saved = run_with(split_brain, "old", "run app.toml --seed 1 --out saved");
+    assert_eq!(saved.status.code(), Some(1), "{saved:?}");
+
+    let shrunk = run_with("exit 7", "new", "shrink saved --budget 5");
+    assert_eq!(shrunk.status.code(), Some(2), "{shrunk:?}");
+    let error = String::from_utf8_lossy(&shrunk.stderr);
+    assert!(error.contains("instead of one-holder"), "{error}");
+    assert!(!test_dir.path("saved/minimal.toml").exists());
+}
+
 /// A run that aborts its process is shrunk like any other failure.
 #[test]
 fn a_run_that_aborts_its_process_is_shrunk() {

@@ -127,6 +127,24 @@ pub struct Shrunk {
     pub state: State,
 }
 
+impl Shrunk {
+    /// Verifies that the scenario violates `check`, which the original run violated.
+    ///
+    /// [`shrink`] reduces whichever failure its first run shows. That failure can differ from the
+    /// original one, for example if the run exceeds a time limit or starts other executables.
+    pub fn verify_check(&self, check: &str) -> Result<(), String> {
+        if self.fingerprint.check == check {
+            return Ok(());
+        }
+        Err(format!(
+            "the run now violates {} instead of {check}: {}\n\
+             hint: shrink it in the directory and with the PATH of the original run",
+            self.fingerprint.check,
+            zabsim_reports::in_words(&self.violation)
+        ))
+    }
+}
+
 /// The progress of a search.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum State {
