@@ -2,7 +2,8 @@
 //!
 //! A case is a list of steps on named connections, each with its recorded reply and watch events.
 //! [`parse`] reads cases, and [`run_on_model`] executes one on the [`Service`](crate::Service).
-//! [`Comparison`] compares individual replies and events, so it also works for an ensemble.
+//! [`run_steps`] executes one on any [`Backend`], such as an ensemble. [`Comparison`] compares
+//! individual replies and events.
 //!
 //! - On the model, zxids must match exactly, because the model starts from an empty database in
 //!   epoch 0, as the recorded server did. On an ensemble, epochs and extra sessions shift the
@@ -15,6 +16,7 @@
 //! Source: recordings of a standalone Apache ZooKeeper 3.9.5 made by this project.
 
 mod compare;
+mod interpreter;
 mod model_replay;
 mod outcome;
 mod read;
@@ -23,6 +25,7 @@ mod responses;
 mod streams;
 
 pub use compare::{Comparison, Mismatch};
+pub use interpreter::{Backend, block_on, run_step, run_steps};
 pub use model_replay::{recorded_settings, run_on_model};
 pub use outcome::{Difference, Outcome};
 pub use read::{Action, Case, Connect, Resume, Step, parse, parse_each};

@@ -1,12 +1,13 @@
-//! Executes a conformance case on the reference model, and compares each reply and watch event with
-//! the recording.
+//! The backend that executes a conformance case on the reference model.
 //!
 //! The model has no network, so this module simulates the connections, the clock and session
-//! expiry. It also simulates the races among pipelined requests that a real server has.
+//! expiry. It also executes pipelined requests itself, because the model is sequential: each race
+//! that a real server has among those requests must be resolved explicitly.
 
 use super::compare::{Comparison, Mismatch, describe_events};
+use super::interpreter::{Backend, block_on, run_steps};
 use super::outcome::{Difference, Outcome};
-use super::read::{Action, Case, Connect, Resume, Step};
+use super::read::{Case, Connect, Resume, Step};
 use super::request::Request;
 use super::responses::Response;
 use super::streams::{Inbox, Streams};
@@ -14,7 +15,7 @@ use crate::reference::{Notice, Service, Settings};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use zabsim_collections::CompactSort;
-use zabsim_types::{ErrorCode, Op, SessionId, Zxid};
+use zabsim_types::{ConnectReply, ErrorCode, Op, ServerId, SessionId, WatchEvent, Zxid};
 
 /// A way in which a race among pipelined requests can resolve.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -53,8 +54,6 @@ impl Race {
 const SUPER_DIGEST: &str = "super:D/InIHSb7yEEbrWz8b9l71RjZJU=";
 /// The session timeout bounds: 2 and 20 of the recorded servers' 250 ms ticks.
 const TIMEOUTS_MS: (i64, i64) = (500, 5_000);
-/// The timeout that the recorded clients requested by default.
-const TIMEOUT_MS: i64 = 4_000;
 
 /// Executes `case` on the reference model and compares every reply. A racy case passes if any
 /// resolution of the race matches.
@@ -82,14 +81,13 @@ fn run_with(case: &Case, race: Race) -> Outcome {
             };
         }
     };
-    let mut replay = Replay::new(settings, race);
-    let steps = case.steps.iter().enumerate();
-    let differences = steps.filter_map(|(at, step)| {
-        let mismatch = replay.run_step(step).err()?;
-        Some(Difference::at_step(at, step, mismatch))
-    });
+    let mut backend = ModelBackend::new(settings, race);
+    let mut differences = Vec::new();
+    block_on(run_steps(&mut backend, case, |found| {
+        differences.push(found)
+    }));
     Outcome {
-        differences: differences.collect(),
+        differences,
         steps: case.steps.len(),
     }
 }
@@ -118,8 +116,8 @@ pub fn recorded_settings(config: Option<&Value>) -> Result<Settings, Mismatch> {
     Ok(settings)
 }
 
-/// The state of one case's execution.
-struct Replay {
+/// The reference model, with the connections of one case.
+struct ModelBackend {
     service: Service,
     comparison: Comparison,
     /// The connections, by their name in the case.
@@ -128,6 +126,10 @@ struct Replay {
     /// The number of sessions opened so far.
     sessions: i64,
     now_ms: i64,
+    /// The watch events and connection closes of the current step that have not been compared yet.
+    received: Inbox,
+    /// The reply that `send` produced for `receive`, or `None` if the connection closed instead.
+    response: Option<Response>,
 }
 
 /// A connection of the case, with its current or last session.
@@ -141,94 +143,18 @@ struct Conn {
     xid: i32,
 }
 
-impl Replay {
-    fn new(settings: Settings, race: Race) -> Replay {
-        Replay {
+impl ModelBackend {
+    fn new(settings: Settings, race: Race) -> ModelBackend {
+        ModelBackend {
             service: Service::with(settings),
             comparison: Comparison::exact(),
             conns: BTreeMap::new(),
             race,
             sessions: 0,
             now_ms: 0,
+            received: Inbox::new(),
+            response: None,
         }
-    }
-
-    fn run_step(&mut self, step: &Step) -> Result<(), Mismatch> {
-        let mut received = Inbox::new();
-        let mut any_order = false;
-        match &step.action {
-            Action::Connect(connect) => self.connect(step, connect, &mut received)?,
-            Action::Drop => self.disconnect(&step.conn),
-            Action::Restart => {
-                for name in self.conns.keys().cloned().collect::<Vec<_>>() {
-                    self.disconnect(&name);
-                }
-            }
-            Action::Sleep { ms, silent } => {
-                // An expiring session's ephemerals are deleted in unspecified order.
-                any_order = true;
-                self.sleep(*ms, silent, &mut received);
-            }
-            Action::Request(request) => {
-                any_order = *request == Request::Op(Op::CloseSession);
-                self.run_request(step, request, any_order, &mut received)?;
-            }
-            Action::Pipeline(_) | Action::Together(_) => self.run_pipeline(step, &mut received)?,
-        }
-        self.compare_received(step, received, any_order)
-    }
-
-    fn connect(
-        &mut self,
-        step: &Step,
-        connect: &Connect,
-        received: &mut Inbox,
-    ) -> Result<(), Mismatch> {
-        if connect.last_zxid > self.service.model().last_zxid().0 {
-            // The client has seen a later zxid than the server's, so the server closes the
-            // connection without a reply.
-            self.conns.insert(step.conn.clone(), Conn::default());
-            return self.comparison.value("closed", &step.reply["closed"], true);
-        }
-        let requested = connect.timeout_ms.unwrap_or(TIMEOUT_MS);
-        let timeout_ms = requested.clamp(TIMEOUTS_MS.0, TIMEOUTS_MS.1);
-        let session = match &connect.resume {
-            Some(resume) => self.resumed_session(resume),
-            None => {
-                self.sessions += 1;
-                let session = SessionId(0x0100_0000_0000_0000 + self.sessions);
-                self.tick();
-                let zxid = self.service.open(session, timeout_ms as u32);
-                self.comparison.bind_time(zxid, self.now_ms);
-                if let Some(name) = step.reply["sessionId"].as_str() {
-                    self.comparison.bind_session(name, session);
-                }
-                Some(session)
-            }
-        };
-        let conn = Conn {
-            session: session.unwrap_or_default(),
-            open: session.is_some(),
-            last_active_ms: self.now_ms,
-            xid: 0,
-        };
-        match session {
-            Some(session) => {
-                // A session has one connection, so the server closes the previous one.
-                for (name, other) in &mut self.conns {
-                    if other.open && other.session == session {
-                        other.open = false;
-                        received.entry(name.clone()).or_default().closed = true;
-                    }
-                }
-                self.service.disconnect(session);
-                self.service.set_timeout(session, timeout_ms as u32);
-                self.service.connect(session, "127.0.0.1");
-            }
-            None => received.entry(step.conn.clone()).or_default().closed = true,
-        }
-        self.conns.insert(step.conn.clone(), conn);
-        self.compare_connected(step, connect, session, timeout_ms)
     }
 
     /// The session that `resume` requests, or `None` if it is unknown or has ended, or the password
@@ -245,38 +171,6 @@ impl Replay {
         session.filter(|session| self.service.timeout_of(*session).is_some())
     }
 
-    /// Compares the connect response with the recording. `session` is `None` if the server refused
-    /// to resume the session.
-    fn compare_connected(
-        &self,
-        step: &Step,
-        connect: &Connect,
-        session: Option<SessionId>,
-        timeout_ms: i64,
-    ) -> Result<(), Mismatch> {
-        let recorded = &step.reply["sessionId"];
-        let same = match session {
-            None => recorded == 0,
-            Some(_) => {
-                recorded
-                    .as_str()
-                    .and_then(|name| self.comparison.session(name))
-                    == session
-            }
-        };
-        if !same {
-            return Err(Mismatch::new(
-                "sessionId",
-                recorded,
-                session.unwrap_or_default(),
-            ));
-        }
-        let timeout_ms = session.map_or(0, |_| timeout_ms);
-        let password = [u8::from(session.is_some()); 16];
-        self.comparison
-            .handshake(step, connect, timeout_ms, &password, false)
-    }
-
     fn disconnect(&mut self, name: &str) {
         if let Some(conn) = self.conns.get_mut(name).filter(|conn| conn.open) {
             conn.open = false;
@@ -285,80 +179,9 @@ impl Replay {
         }
     }
 
-    /// Advances time by `ms` milliseconds, during which all connections except `silent` send pings.
-    /// Then expires the timed-out sessions, and removes empty containers and expired TTL nodes.
-    fn sleep(&mut self, ms: u64, silent: &[String], received: &mut Inbox) {
-        self.now_ms += ms as i64;
-        let mut expired = Vec::new();
-        for (name, conn) in &mut self.conns {
-            if conn.open && !silent.contains(name) {
-                conn.last_active_ms = self.now_ms;
-            } else if let Some(timeout_ms) = self.service.timeout_of(conn.session)
-                && conn.last_active_ms + i64::from(timeout_ms) <= self.now_ms
-            {
-                expired.push(conn.session);
-                if std::mem::take(&mut conn.open) {
-                    received.entry(name.clone()).or_default().closed = true;
-                }
-            }
-        }
-        // A session that moved to another open connection is still alive.
-        let is_connected = |session: &SessionId| {
-            let mut conns = self.conns.values();
-            conns.any(|conn| conn.open && conn.session == *session)
-        };
-        expired.retain(|session| !is_connected(session));
-        expired.compact_sort();
-        expired.dedup();
-        for session in expired {
-            self.tick();
-            let notices = self.service.expire(session);
-            self.record_txn_time();
-            self.deliver_notices(notices, received);
-        }
-        self.tick();
-        let before = self.service.next_zxid();
-        let notices = self.service.sweep();
-        for zxid in before.0..self.service.next_zxid().0 {
-            self.comparison.bind_time(Zxid(zxid), self.now_ms);
-        }
-        self.deliver_notices(notices, received);
-    }
-
-    /// Executes one request, and compares its reply and the watch events that precede the reply.
-    /// `any_order` allows those events to arrive in a different order.
-    fn run_request(
-        &mut self,
-        step: &Step,
-        request: &Request,
-        any_order: bool,
-        received: &mut Inbox,
-    ) -> Result<(), Mismatch> {
-        let open = self.conns.get(&step.conn).is_some_and(|conn| conn.open);
-        let fits_frame_limit = match request {
-            Request::Op(op) => self.service.reads(op),
-            _ => true,
-        };
-        if !open || !fits_frame_limit {
-            self.disconnect(&step.conn);
-            return self.comparison.value("closed", &step.reply["closed"], true);
-        }
-        let xid = self.assign_xid(&step.conn, request);
-        let response = self.serve(&step.conn, (xid, request), None, received);
-        let before = received
-            .get_mut(&step.conn)
-            .map(|own| std::mem::take(&mut own.events));
-        self.comparison.events(
-            &step.events_before_reply,
-            &before.unwrap_or_default(),
-            any_order,
-        )?;
-        self.comparison.response(request, &step.reply, &response)
-    }
-
     /// Executes pipelined requests. Each connection's replies and watch events form one stream. A
     /// request that follows a closeSession on its connection may have no reply in that stream.
-    fn run_pipeline(&mut self, step: &Step, received: &mut Inbox) -> Result<(), Mismatch> {
+    fn run_pipeline(&mut self, step: &Step) -> Result<(), Mismatch> {
         let prepared_at = match self.race {
             Race::PreparedTogether => Some(self.service.model().last_zxid()),
             _ => None,
@@ -374,32 +197,27 @@ impl Replay {
             let xid = self.assign_xid(name, request);
             if closed_conn == Some(name) {
                 let recorded = stream.reply_to(xid);
-                if recorded.is_none() && silent_writes_left > 0 && is_update(request) {
+                if recorded.is_none() && silent_writes_left > 0 && request.is_update() {
                     silent_writes_left -= 1;
-                    self.serve(name, (xid, request), None, received);
+                    self.serve(name, (xid, request), None);
                 }
                 if let Some(recorded) = recorded {
-                    self.check_after_close(name, (xid, request), recorded, received)?;
+                    self.check_after_close(name, (xid, request), recorded)?;
                 }
                 continue;
             }
-            let response = self.serve(name, (xid, request), prepared_at, received);
-            let own = received.get_mut(name);
-            let own = own
-                .map(|own| std::mem::take(&mut own.events))
-                .unwrap_or_default();
-            for (zxid, event) in &own {
-                self.comparison.event(stream.take(), *zxid, event)?;
-            }
+            let response = self.serve(name, (xid, request), prepared_at);
+            let events = self.take_events(name);
+            stream.compare_events(&mut self.comparison, &events)?;
             let recorded = stream.take();
             self.comparison
                 .value("xid", &recorded["xid"], response.xid)?;
             self.comparison.response(request, recorded, &response)?;
-            if *request == Request::Op(Op::CloseSession) {
+            if request.closes_session() {
                 closed_conn = Some(name);
             }
         }
-        streams.end(received)
+        streams.end(&mut self.received)
     }
 
     /// Checks the reply to a request that was sent after its session's close. The server may reject
@@ -410,40 +228,29 @@ impl Replay {
         name: &str,
         numbered: (i32, &Request),
         recorded: &Value,
-        received: &mut Inbox,
     ) -> Result<(), Mismatch> {
-        let takes_zxid = is_update(numbered.1) && recorded["zxid"] == self.service.next_zxid().0;
+        let takes_zxid = numbered.1.is_update() && recorded["zxid"] == self.service.next_zxid().0;
         let refused = recorded["err"] == ErrorCode::SessionExpired.code();
         if refused && !takes_zxid {
             return Ok(());
         }
-        let response = self.serve(name, numbered, None, received);
+        let response = self.serve(name, numbered, None);
         self.comparison.response(numbered.1, recorded, &response)
     }
 
-    /// Returns the request's xid. Pings, `addAuth` and `setWatches` have fixed xids in the
-    /// protocol.
+    /// Returns the xid of `request` on the connection `name`.
     fn assign_xid(&mut self, name: &str, request: &Request) -> i32 {
-        match request {
-            Request::Ping => -2,
-            Request::Op(Op::AddAuth { .. }) => -4,
-            Request::SetWatches(_) => -8,
-            Request::Op(_) | Request::Unreadable(_) => {
-                let conn = self.conns.get_mut(name).expect("the connection was opened");
-                conn.xid += 1;
-                conn.xid
-            }
-        }
+        let conn = self.conns.get_mut(name).expect("the connection was opened");
+        request.assign_xid(&mut conn.xid)
     }
 
-    /// Executes a request from the connection `name`, and adds the resulting watch events to
-    /// `received`. `as_of` is the earlier zxid whose ACLs apply, or `None` for the current ACLs.
+    /// Executes a request from the connection `name`, and adds the resulting watch events to the
+    /// inbox. `as_of` is the earlier zxid whose ACLs apply, or `None` for the current ACLs.
     fn serve(
         &mut self,
         name: &str,
         (xid, request): (i32, &Request),
         as_of: Option<Zxid>,
-        received: &mut Inbox,
     ) -> Response {
         self.tick();
         let conn = self.conns.get_mut(name).expect("the connection was opened");
@@ -458,15 +265,15 @@ impl Replay {
             }
             Request::SetWatches(set) => {
                 let notices = self.service.set_watches(session, set);
-                self.deliver_notices(notices, received);
+                self.deliver_notices(notices);
                 self.empty_response(xid)
             }
             Request::Op(op) => {
                 let served = self.service.request_as_of(session, op, as_of);
                 self.record_txn_time();
-                self.deliver_notices(served.notices, received);
+                self.deliver_notices(served.notices);
                 if served.closes {
-                    received.entry(name.to_owned()).or_default().closed = true;
+                    self.received.entry(name.to_owned()).or_default().closed = true;
                     self.disconnect(name);
                 }
                 Response::new(xid, served.zxid, Some(served.result))
@@ -495,27 +302,167 @@ impl Replay {
 
     /// Adds each watch event to the inbox of its session's open connection. Drops the event if
     /// there is no such connection.
-    fn deliver_notices(&self, notices: Vec<Notice>, received: &mut Inbox) {
+    fn deliver_notices(&mut self, notices: Vec<Notice>) {
         for notice in notices {
             let to = self
                 .conns
                 .iter()
                 .find(|(_, conn)| conn.open && conn.session == notice.session);
             if let Some((name, _)) = to {
-                let got = received.entry(name.clone()).or_default();
+                let got = self.received.entry(name.clone()).or_default();
                 got.events.push((notice.zxid, notice.event));
             }
         }
     }
+}
 
-    /// Compares the watch events and connection closes in `received` with those recorded for
-    /// `step`. `any_order` allows the events to arrive in a different order.
-    fn compare_received(
+impl Backend for ModelBackend {
+    fn comparison(&mut self) -> &mut Comparison {
+        &mut self.comparison
+    }
+
+    fn begin_step(&mut self, _: &Step) {
+        self.received.clear();
+    }
+
+    async fn connect(&mut self, step: &Step, connect: &Connect) -> Result<(), Mismatch> {
+        if connect.last_zxid > self.service.model().last_zxid().0 {
+            // The client has seen a later zxid than the server's, so the server closes the
+            // connection without a reply.
+            self.conns.insert(step.conn.clone(), Conn::default());
+            return self.comparison.value("closed", &step.reply["closed"], true);
+        }
+        let requested = connect.timeout_ms.unwrap_or(Connect::DEFAULT_TIMEOUT_MS);
+        let timeout_ms = requested.clamp(TIMEOUTS_MS.0, TIMEOUTS_MS.1) as u32;
+        let session = match &connect.resume {
+            Some(resume) => self.resumed_session(resume),
+            None => {
+                self.sessions += 1;
+                let session = SessionId(0x0100_0000_0000_0000 + self.sessions);
+                self.tick();
+                let zxid = self.service.open(session, timeout_ms);
+                self.comparison.bind_time(zxid, self.now_ms);
+                Some(session)
+            }
+        };
+        let conn = Conn {
+            session: session.unwrap_or_default(),
+            open: session.is_some(),
+            last_active_ms: self.now_ms,
+            xid: 0,
+        };
+        match session {
+            Some(session) => {
+                // A session has one connection, so the server closes the previous one.
+                for (name, other) in &mut self.conns {
+                    if other.open && other.session == session {
+                        other.open = false;
+                        self.received.entry(name.clone()).or_default().closed = true;
+                    }
+                }
+                self.service.disconnect(session);
+                self.service.set_timeout(session, timeout_ms);
+                self.service.connect(session, "127.0.0.1");
+            }
+            None => self.received.entry(step.conn.clone()).or_default().closed = true,
+        }
+        self.conns.insert(step.conn.clone(), conn);
+        let reply = ConnectReply {
+            timeout_ms: session.map_or(0, |_| timeout_ms),
+            session: session.unwrap_or(SessionId::NONE),
+            password: [u8::from(session.is_some()); 16],
+            server: ServerId(1),
+            read_only: false,
+        };
+        self.comparison.handshake(step, connect, &reply)
+    }
+
+    async fn drop_connection(&mut self, conn: &str) {
+        self.disconnect(conn);
+    }
+
+    async fn restart(&mut self) {
+        for name in self.conns.keys().cloned().collect::<Vec<_>>() {
+            self.disconnect(&name);
+        }
+    }
+
+    /// Also expires the timed-out sessions, and removes empty containers and expired TTL nodes.
+    async fn sleep(&mut self, ms: u64, silent: &[String]) {
+        self.now_ms += ms as i64;
+        let mut expired = Vec::new();
+        for (name, conn) in &mut self.conns {
+            if conn.open && !silent.contains(name) {
+                conn.last_active_ms = self.now_ms;
+            } else if let Some(timeout_ms) = self.service.timeout_of(conn.session)
+                && conn.last_active_ms + i64::from(timeout_ms) <= self.now_ms
+            {
+                expired.push(conn.session);
+                if std::mem::take(&mut conn.open) {
+                    self.received.entry(name.clone()).or_default().closed = true;
+                }
+            }
+        }
+        // A session that moved to another open connection is still alive.
+        let is_connected = |session: &SessionId| {
+            let mut conns = self.conns.values();
+            conns.any(|conn| conn.open && conn.session == *session)
+        };
+        expired.retain(|session| !is_connected(session));
+        expired.compact_sort();
+        expired.dedup();
+        for session in expired {
+            self.tick();
+            let notices = self.service.expire(session);
+            self.record_txn_time();
+            self.deliver_notices(notices);
+        }
+        self.tick();
+        let before = self.service.next_zxid();
+        let notices = self.service.sweep();
+        for zxid in before.0..self.service.next_zxid().0 {
+            self.comparison.bind_time(Zxid(zxid), self.now_ms);
+        }
+        self.deliver_notices(notices);
+    }
+
+    fn send(&mut self, conn: &str, request: &Request) -> i32 {
+        let is_open = self.conns.get(conn).is_some_and(|own| own.open);
+        let fits_frame_limit = match request {
+            Request::Op(op) => self.service.reads(op),
+            _ => true,
+        };
+        if !is_open || !fits_frame_limit {
+            self.disconnect(conn);
+            // No reply follows, so the xid does not matter.
+            return 0;
+        }
+        let xid = self.assign_xid(conn, request);
+        self.response = Some(self.serve(conn, (xid, request), None));
+        xid
+    }
+
+    async fn receive(
         &mut self,
-        step: &Step,
-        mut received: Inbox,
-        any_order: bool,
-    ) -> Result<(), Mismatch> {
+        _: &Step,
+        _: &str,
+        _: Option<i32>,
+    ) -> Result<Option<Response>, Mismatch> {
+        Ok(self.response.take())
+    }
+
+    fn take_events(&mut self, conn: &str) -> Vec<(Option<Zxid>, WatchEvent)> {
+        let own = self.received.get_mut(conn);
+        own.map(|own| std::mem::take(&mut own.events))
+            .unwrap_or_default()
+    }
+
+    fn resolve_pipeline(&mut self, step: &Step) -> Option<Result<(), Mismatch>> {
+        Some(self.run_pipeline(step))
+    }
+
+    fn compare_received(&mut self, step: &Step, any_order: bool) -> Result<(), Mismatch> {
+        let mut received = std::mem::take(&mut self.received);
         for (name, recorded) in &step.events {
             let got = received.remove(name).unwrap_or_default();
             self.comparison
@@ -536,8 +483,4 @@ impl Replay {
             None => Ok(()),
         }
     }
-}
-
-fn is_update(request: &Request) -> bool {
-    matches!(request, Request::Op(op) if op.is_update())
 }

@@ -158,6 +158,11 @@ pub struct Connect {
     pub without_read_only: bool,
 }
 
+impl Connect {
+    /// The session timeout that the recorded clients requested by default, in milliseconds.
+    pub const DEFAULT_TIMEOUT_MS: i64 = 4_000;
+}
+
 /// The session that a connection resumes.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Resume {

@@ -20,6 +20,39 @@ pub enum Request {
     Unreadable(Unreadable),
 }
 
+impl Request {
+    /// The fixed xid of pings.
+    pub const PING_XID: i32 = -2;
+    /// The fixed xid of `addAuth` requests.
+    const AUTH_XID: i32 = -4;
+    /// The fixed xid of `setWatches` requests.
+    pub const SET_WATCHES_XID: i32 = -8;
+
+    /// Returns the request's xid. Unless the protocol fixes that xid, first increments `last_xid`,
+    /// which is the connection's counter.
+    pub fn assign_xid(&self, last_xid: &mut i32) -> i32 {
+        match self {
+            Request::Ping => Request::PING_XID,
+            Request::Op(Op::AddAuth { .. }) => Request::AUTH_XID,
+            Request::SetWatches(_) => Request::SET_WATCHES_XID,
+            Request::Op(_) | Request::Unreadable(_) => {
+                *last_xid += 1;
+                *last_xid
+            }
+        }
+    }
+
+    /// Whether the request is a `closeSession`.
+    pub fn closes_session(&self) -> bool {
+        matches!(self, Request::Op(Op::CloseSession))
+    }
+
+    /// Whether the request is an operation that consumes a zxid.
+    pub(super) fn is_update(&self) -> bool {
+        matches!(self, Request::Op(op) if op.is_update())
+    }
+}
+
 /// A request with a null in a field that servers require. [`Op`] cannot represent such a request.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Unreadable {

@@ -1,11 +1,11 @@
 //! Compares a connection's responses, handshake and notifications with the recording, for one step
-//! of a conformance case. The drivers for the model and for ensembles share this code.
+//! of a conformance case. All backends share this code.
 
 use super::compare::{Comparison, Mismatch};
 use super::read::{Connect, Step};
 use super::request::Request;
 use serde_json::{Value, json};
-use zabsim_types::{OpResult, WatchEvent, Zxid};
+use zabsim_types::{ConnectReply, OpResult, SessionId, WatchEvent, Zxid};
 
 /// A reply to any kind of request.
 #[derive(Debug)]
@@ -41,22 +41,30 @@ impl Comparison {
         }
     }
 
-    /// Compares the fields of a connect response, except the session ID.
+    /// Compares a connect response. If it grants a new session, binds the session's recorded name.
     pub fn handshake(
-        &self,
+        &mut self,
         step: &Step,
         connect: &Connect,
-        timeout_ms: i64,
-        password: &[u8; 16],
-        read_only: bool,
+        reply: &ConnectReply,
     ) -> Result<(), Mismatch> {
+        let recorded = &step.reply["sessionId"];
+        let is_refused = reply.session == SessionId::NONE;
+        match recorded.as_str() {
+            Some(name) if connect.resume.is_none() && !is_refused => {
+                self.bind_session(name, reply.session);
+            }
+            Some(name) if self.session(name) == Some(reply.session) => {}
+            None if recorded == 0 && is_refused => {}
+            _ => return Err(Mismatch::new("sessionId", recorded, reply.session)),
+        }
         // The handshake of old clients has no read-only flag in the request or the response.
-        let read_only = (!connect.without_read_only).then_some(read_only);
+        let read_only = (!connect.without_read_only).then_some(reply.read_only);
         for (key, got) in [
             ("protocolVersion", json!(0)),
-            ("timeout", json!(timeout_ms)),
-            ("passwdLen", json!(password.len())),
-            ("passwdZero", json!(*password == [0; 16])),
+            ("timeout", json!(reply.timeout_ms)),
+            ("passwdLen", json!(reply.password.len())),
+            ("passwdZero", json!(reply.password == [0; 16])),
             ("readOnly", json!(read_only)),
         ] {
             self.value(key, &step.reply[key], got)?;

@@ -1,9 +1,9 @@
-//! Tracks actual and recorded messages while a conformance step runs on the model.
+//! Tracks actual and recorded messages while a conformance step runs.
 //!
 //! A *stream* is the recorded sequence of replies and watch events that one connection received in
 //! a step with pipelined requests.
 
-use super::compare::Mismatch;
+use super::compare::{Comparison, Mismatch};
 use super::read::Step;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -47,14 +47,13 @@ impl<'a> Streams<'a> {
     pub fn end(self, received: &mut Inbox) -> Result<(), Mismatch> {
         for (name, Stream(left)) in self.0 {
             match left {
-                [] => {}
                 [last] if last["kind"] == "closed" => {
                     let closed = received.get_mut(name).map(|own| &mut own.closed);
                     if !closed.is_some_and(std::mem::take) {
                         return Err(Mismatch::new("stream", last, "an open connection"));
                     }
                 }
-                [more, ..] => return Err(Mismatch::new("stream", more, "the end of the stream")),
+                _ => Stream(left).expect_end()?,
             }
         }
         Ok(())
@@ -70,6 +69,34 @@ impl<'a> Stream<'a> {
                 self.0 = rest;
                 next
             }
+        }
+    }
+
+    /// Skips to the next reply and takes it. Returns null if there is none.
+    pub fn next_reply(&mut self) -> &'a Value {
+        while self.0.first().is_some_and(|next| next["kind"] != "reply") {
+            self.take();
+        }
+        self.take()
+    }
+
+    /// Takes one item for each watch event in `events`, and compares the two.
+    pub fn compare_events(
+        &mut self,
+        comparison: &mut Comparison,
+        events: &[(Option<Zxid>, WatchEvent)],
+    ) -> Result<(), Mismatch> {
+        for (zxid, event) in events {
+            comparison.event(self.take(), *zxid, event)?;
+        }
+        Ok(())
+    }
+
+    /// Fails if an item has not been taken.
+    pub fn expect_end(&self) -> Result<(), Mismatch> {
+        match self.0.first() {
+            None => Ok(()),
+            Some(more) => Err(Mismatch::new("stream", more, "the end of the stream")),
         }
     }
 

@@ -1,20 +1,21 @@
-//! Replays a conformance case in the simulator, through the client library. A *case* is a sequence
-//! of requests and responses that was recorded from a real server.
+//! The backend that replays a conformance case in the simulator, through the client library. A
+//! *case* is a sequence of requests and responses that was recorded from a real server.
 //!
 //! Each connection of the case is a separate client. A `drop` step partitions the client from the
 //! servers. A step that resumes the session heals the partition and reconnects.
 
 use super::{Attempt, FOREVER, RESUMED_SLEEP, SETTLE};
-use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
-use zabsim_client::{Client, Notice, Notices, Outcome, SessionState};
-use zabsim_model::conformance::{Action, Comparison, Mismatch, Request, Resume, Step};
+use zabsim_client::{Call, Client, Notice, Notices, Outcome, SessionState};
+use zabsim_model::conformance::{
+    Backend, Comparison, Connect, Mismatch, Request, Response, Resume, Step,
+};
 use zabsim_simulator::Sim;
-use zabsim_types::{Op, OpResult, ServerId, SessionChange, WatchEvent, Zxid, text};
+use zabsim_types::{ServerId, SessionChange, WatchEvent, Zxid, text};
 
-/// The state of one case that is being replayed through the client library.
-pub(super) struct Replay {
+/// A simulated ensemble, with the clients of one case.
+pub(super) struct ClientBackend {
     sim: Sim,
     attempt: Attempt,
     /// Whether the case resumes a session. If so, each sleep step lasts [`RESUMED_SLEEP`] instead
@@ -23,6 +24,11 @@ pub(super) struct Replay {
     comparison: Comparison,
     /// The connections opened so far, by their names in the recording.
     conns: BTreeMap<String, Conn>,
+    /// The calls of the current step that have not been awaited yet, oldest first, each with the
+    /// xid that `send` returned.
+    in_flight: VecDeque<(i32, Call)>,
+    /// The counter for those xids. The client library does not reveal the real ones.
+    last_xid: i32,
 }
 
 /// The client that plays one connection of the case.
@@ -58,66 +64,21 @@ impl Conn {
     }
 }
 
-impl Replay {
-    pub(super) fn new(sim: Sim, attempt: Attempt, resumes_session: bool) -> Replay {
-        Replay {
+impl ClientBackend {
+    pub(super) fn new(sim: Sim, attempt: Attempt, resumes_session: bool) -> ClientBackend {
+        ClientBackend {
             sim,
             attempt,
             resumes_session,
             comparison: Comparison::by_rank(),
             conns: BTreeMap::new(),
+            in_flight: VecDeque::new(),
+            last_xid: 0,
         }
-    }
-
-    /// Executes one step and compares its replies and notifications with the recording.
-    pub(super) async fn step(&mut self, step: &Step) -> Result<(), Mismatch> {
-        let mut any_order = false;
-        match &step.action {
-            Action::Connect(connect) => match &connect.resume {
-                Some(Resume::Of { conn, .. }) => self.resume(step, conn).await?,
-                _ => self.connect(step).await,
-            },
-            Action::Drop => {
-                let conn = self.conns.get_mut(&step.conn);
-                let conn = conn.expect("the case opened this connection");
-                conn.cut = true;
-                self.sim.cut_client(&conn.client, FOREVER).await;
-            }
-            Action::Sleep { ms, .. } => {
-                any_order = true;
-                let recorded = Duration::from_millis(*ms);
-                let time = if self.resumes_session {
-                    RESUMED_SLEEP
-                } else {
-                    recorded
-                };
-                self.sim.sleep(time).await;
-            }
-            Action::Request(Request::Op(op)) => {
-                any_order = *op == Op::CloseSession;
-                self.request(step, op, any_order).await?;
-            }
-            Action::Pipeline(requests) => {
-                let ops = requests.iter().filter_map(|request| match request {
-                    Request::Op(op) => Some(op),
-                    _ => None,
-                });
-                self.pipeline(step, &ops.collect::<Vec<_>>()).await?;
-            }
-            Action::Together(sent) => {
-                any_order = true;
-                self.send_concurrently(step, sent).await?;
-            }
-            Action::Restart | Action::Request(_) => {
-                unreachable!("this case requires frame-level replay")
-            }
-        }
-        self.sim.sleep(SETTLE).await;
-        self.compare_received(step, any_order)
     }
 
     /// Opens a new session on the server that the attempt's placement selects.
-    async fn connect(&mut self, step: &Step) {
+    async fn open_session(&mut self, step: &Step) {
         let name = &step.conn;
         let server = self.attempt.placement.server(self.conns.len());
         let client = self.sim.connect().await;
@@ -157,87 +118,96 @@ impl Replay {
         }
         Ok(())
     }
+}
 
-    /// Sends one request, and compares its reply and the notifications that precede the reply. If
-    /// `any_order` is set, the order of the notifications is ignored.
-    async fn request(&mut self, step: &Step, op: &Op, any_order: bool) -> Result<(), Mismatch> {
-        if step.reply["closed"] == true {
-            let outcome = self.conns[&step.conn].client.submit(op.clone()).await;
-            return match outcome {
-                Outcome::Lost { .. } => Ok(()),
-                Outcome::Replied { result, .. } => {
-                    Err(Mismatch::new("closed", true, text::result(result.as_ref())))
-                }
-            };
-        }
-        let response = self.conns[&step.conn].client.submit(op.clone()).await;
-        let (zxid, result) = expect_reply(response)?;
-        // The reply woke this task before any later frame arrived, so these notifications preceded
-        // the reply.
-        let before = self.take_events(&step.conn);
-        self.comparison
-            .events(&step.events_before_reply, &before, any_order)?;
-        self.comparison.reply(op, &step.reply, zxid, &result)
+impl Backend for ClientBackend {
+    const SEES_FRAMES: bool = false;
+
+    fn comparison(&mut self) -> &mut Comparison {
+        &mut self.comparison
     }
 
-    fn take_events(&mut self, name: &str) -> Vec<(Option<Zxid>, WatchEvent)> {
-        let conn = self.conns.get_mut(name);
-        conn.expect("the case opened this connection").take_events()
+    fn begin_step(&mut self, _: &Step) {
+        // A step that differed from the recording may have left calls behind.
+        self.in_flight.clear();
     }
 
-    /// Pipelines all requests, and compares the interleaved replies and notifications in order.
-    async fn pipeline(&mut self, step: &Step, ops: &[&Op]) -> Result<(), Mismatch> {
-        let client = self.conns[&step.conn].client.clone();
-        let calls: Vec<_> = ops.iter().map(|op| client.submit((*op).clone())).collect();
-        let mut stream = step.stream(&step.conn).iter();
-        for (op, call) in ops.iter().zip(calls) {
-            let (zxid, result) = expect_reply(call.await)?;
-            for (zxid, event) in &self.take_events(&step.conn) {
-                let recorded = stream.next().unwrap_or(&Value::Null);
-                self.comparison.event(recorded, *zxid, event)?;
-            }
-            let recorded = stream.next().unwrap_or(&Value::Null);
-            self.comparison.reply(op, recorded, zxid, &result)?;
-        }
-        match stream.next() {
-            None => Ok(()),
-            Some(more) => Err(Mismatch::new("stream", more, "the end of the stream")),
-        }
-    }
-
-    /// Sends requests on several connections concurrently, and compares each connection's replies
-    /// in order. Notifications are compared at the end of the step.
-    async fn send_concurrently(
-        &mut self,
-        step: &Step,
-        sent: &[(String, Request)],
-    ) -> Result<(), Mismatch> {
-        let mut calls = Vec::new();
-        let mut last = None;
-        for (name, request) in sent {
-            if last.is_some_and(|last| last != name) && !self.attempt.pause.is_zero() {
-                self.sim.sleep(self.attempt.pause).await;
-            }
-            last = Some(name);
-            if let Request::Op(op) = request {
-                let call = self.conns[name].client.submit(op.clone());
-                calls.push((name, op, call));
-            }
-        }
-        let mut streams: BTreeMap<&str, _> = BTreeMap::new();
-        for (name, op, call) in calls {
-            let (zxid, result) = expect_reply(call.await)?;
-            let items = streams.entry(name.as_str());
-            let items = items.or_insert_with(|| step.stream(name).iter());
-            let recorded = items.find(|item| item["kind"] == "reply");
-            let recorded = recorded.unwrap_or(&Value::Null);
-            self.comparison.reply(op, recorded, zxid, &result)?;
+    async fn connect(&mut self, step: &Step, connect: &Connect) -> Result<(), Mismatch> {
+        match &connect.resume {
+            Some(Resume::Of { conn, .. }) => self.resume(step, conn).await?,
+            _ => self.open_session(step).await,
         }
         Ok(())
     }
 
-    /// Compares the notifications that each connection received during the step, and whether the
-    /// connection was closed.
+    async fn drop_connection(&mut self, conn: &str) {
+        let conn = self.conns.get_mut(conn);
+        let conn = conn.expect("the case opened this connection");
+        conn.cut = true;
+        self.sim.cut_client(&conn.client, FOREVER).await;
+    }
+
+    async fn restart(&mut self) {
+        unreachable!("this case requires frame-level replay");
+    }
+
+    async fn sleep(&mut self, ms: u64, _: &[String]) {
+        let time = match self.resumes_session {
+            true => RESUMED_SLEEP,
+            false => Duration::from_millis(ms),
+        };
+        self.sim.sleep(time).await;
+    }
+
+    fn send(&mut self, conn: &str, request: &Request) -> i32 {
+        let Request::Op(op) = request else {
+            unreachable!("this case requires frame-level replay");
+        };
+        let xid = request.assign_xid(&mut self.last_xid);
+        let call = self.conns[conn].client.submit(op.clone());
+        self.in_flight.push_back((xid, call));
+        xid
+    }
+
+    /// Waits for the oldest call. The interpreter asks for replies in the order of the requests, or
+    /// for any reply.
+    async fn receive(
+        &mut self,
+        step: &Step,
+        _: &str,
+        _: Option<i32>,
+    ) -> Result<Option<Response>, Mismatch> {
+        let (xid, call) = self.in_flight.pop_front().expect("a call is in flight");
+        let expects_close = step.reply["closed"] == true;
+        match call.await {
+            Outcome::Lost { .. } if expects_close => Ok(None),
+            Outcome::Lost { error, .. } => Err(Mismatch::new("reply", "one", error.name())),
+            Outcome::Replied { result, .. } if expects_close => {
+                Err(Mismatch::new("closed", true, text::result(result.as_ref())))
+            }
+            Outcome::Replied { zxid, result, .. } => {
+                Ok(Some(Response::new(xid, zxid, Some(result))))
+            }
+        }
+    }
+
+    /// A reply wakes this task before any later frame arrives, so the events that this method
+    /// returns right after a reply preceded that reply.
+    fn take_events(&mut self, conn: &str) -> Vec<(Option<Zxid>, WatchEvent)> {
+        let conn = self.conns.get_mut(conn);
+        conn.expect("the case opened this connection").take_events()
+    }
+
+    async fn pause(&mut self) {
+        if !self.attempt.pause.is_zero() {
+            self.sim.sleep(self.attempt.pause).await;
+        }
+    }
+
+    async fn settle(&mut self, _: &[String]) {
+        self.sim.sleep(SETTLE).await;
+    }
+
     fn compare_received(&mut self, step: &Step, any_order: bool) -> Result<(), Mismatch> {
         for (name, conn) in &mut self.conns {
             let actual = conn.take_events();
@@ -263,13 +233,5 @@ fn describe(state: SessionState) -> &'static str {
         SessionState::Expired => "expired",
         SessionState::AuthFailed => "authentication failed",
         SessionState::Closed => "closed",
-    }
-}
-
-/// Returns the zxid and result of a reply, or a mismatch if the request got no reply.
-fn expect_reply(outcome: Outcome) -> Result<(Zxid, OpResult), Mismatch> {
-    match outcome {
-        Outcome::Replied { zxid, result, .. } => Ok((zxid, result)),
-        Outcome::Lost { error, .. } => Err(Mismatch::new("reply", "one", error.name())),
     }
 }

@@ -1,5 +1,5 @@
-//! Replays a conformance case frame by frame. A *case* is a sequence of requests and responses that
-//! was recorded from a real server.
+//! The backend that replays a conformance case frame by frame. A *case* is a sequence of requests
+//! and responses that was recorded from a real server.
 //!
 //! Raw frames are needed for behavior that no client library produces: arbitrary `setWatches`
 //! requests, resuming a session with a wrong password or on two connections, a client that stops
@@ -7,17 +7,16 @@
 //!
 //! As in the recording, a connection's watches and identities end with that connection.
 
-use super::transport::{Connection, PING_XID, Transport};
-use super::{Attempt, SETTLE, TIMEOUT_MS};
-use serde_json::Value;
+use super::transport::{Connection, Transport};
+use super::{Attempt, SETTLE};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use zabsim_model::conformance::{
-    Action, Comparison, Connect, Mismatch, Request, Response, Resume, Step,
+    Action, Backend, Comparison, Connect, Mismatch, Request, Response, Resume, Step,
 };
 use zabsim_types::{
-    ClientFrame, ConnectReply, ConnectRequest, Op, ServerFrame, ServerId, SessionId, Time,
-    WatchEvent, Xid, Zxid, text,
+    ClientFrame, ConnectReply, ConnectRequest, ServerFrame, ServerId, SessionId, Time, WatchEvent,
+    Xid, Zxid,
 };
 
 /// The tick of the recorded servers, which granted session timeouts of 2 to 20 ticks (500 ms to 5
@@ -30,8 +29,8 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 /// The maximum number of connection attempts, far more than an election after a restart needs.
 const ATTEMPTS_MAX: u32 = 500;
 
-/// The state of one case that is being replayed frame by frame.
-pub(super) struct Replay<P: Transport> {
+/// An ensemble, with the raw connections of one case.
+pub(super) struct FrameBackend<P: Transport> {
     ensemble: P,
     attempt: Attempt,
     comparison: Comparison,
@@ -67,36 +66,25 @@ impl<L: Connection> Conn<L> {
 
     /// Sends a request and returns the xid that its reply will have.
     fn send_request(&mut self, now: Time, comparison: &Comparison, request: &Request) -> i32 {
-        let (xid, frame) = match request {
-            Request::Ping => (PING_XID, ClientFrame::Ping),
-            Request::SetWatches(set) => {
-                let frame = ClientFrame::SetWatches {
-                    relative: map_zxid(comparison, set.relative.0),
-                    data: set.data.clone(),
-                    exists: set.exists.clone(),
-                    child: set.child.clone(),
-                    persistent: set.persistent.clone(),
-                    recursive: set.recursive.clone(),
-                };
-                (SET_WATCHES_XID, frame)
-            }
-            Request::Op(op) => {
-                let xid = match op {
-                    Op::AddAuth { .. } => AUTH_XID,
-                    _ => {
-                        self.xid += 1;
-                        self.xid
-                    }
-                };
-                let (number, op) = (Xid(xid), op.clone());
-                (xid, ClientFrame::Request { xid: number, op })
-            }
+        let xid = request.assign_xid(&mut self.xid);
+        let frame = match request {
+            Request::Ping => ClientFrame::Ping,
+            Request::SetWatches(set) => ClientFrame::SetWatches {
+                relative: map_zxid(comparison, set.relative.0),
+                data: set.data.clone(),
+                exists: set.exists.clone(),
+                child: set.child.clone(),
+                persistent: set.persistent.clone(),
+                recursive: set.recursive.clone(),
+            },
+            Request::Op(op) => ClientFrame::Request {
+                xid: Xid(xid),
+                op: op.clone(),
+            },
             Request::Unreadable(request) => {
-                self.xid += 1;
                 self.last_sent = now;
                 let wire = self.wire.as_ref();
-                let xid = wire.map(|wire| wire.send_unreadable(Xid(self.xid), request));
-                return xid.map_or(self.xid, |xid| xid.0);
+                return wire.map_or(xid, |wire| wire.send_unreadable(Xid(xid), request).0);
             }
         };
         self.send_frame(now, frame);
@@ -111,8 +99,10 @@ impl<L: Connection> Conn<L> {
                 self.events.push((zxid, event));
                 None
             }
-            ServerFrame::Pong { zxid } => Some(Response::new(PING_XID, zxid, None)),
-            ServerFrame::WatchesSet { zxid } => Some(Response::new(SET_WATCHES_XID, zxid, None)),
+            ServerFrame::Pong { zxid } => Some(Response::new(Request::PING_XID, zxid, None)),
+            ServerFrame::WatchesSet { zxid } => {
+                Some(Response::new(Request::SET_WATCHES_XID, zxid, None))
+            }
             ServerFrame::Reply { xid, zxid, result } => {
                 Some(Response::new(xid.0, zxid, Some(result)))
             }
@@ -154,20 +144,6 @@ impl<L: Connection> Conn<L> {
     }
 }
 
-/// Checks the reply to a request sent after `closeSession`. The server may drop or reject such a
-/// request, or serve a read, but must not apply a write.
-fn check_after_close(request: &Request, response: &Response) -> Result<(), Mismatch> {
-    let is_write = matches!(request, Request::Op(op) if op.is_update());
-    match &response.result {
-        Some(Ok(reply)) if is_write => Err(Mismatch::new(
-            "a write after closeSession",
-            "none",
-            text::result(Ok(reply)),
-        )),
-        _ => Ok(()),
-    }
-}
-
 /// Maps a recorded zxid to the corresponding zxid of this run. A zxid without a counterpart is
 /// returned unchanged. Recordings of a standalone server use epoch 0, so such a zxid precedes every
 /// zxid of an ensemble.
@@ -175,23 +151,18 @@ fn map_zxid(comparison: &Comparison, recorded: u64) -> Zxid {
     comparison.zxid_for(recorded).unwrap_or(Zxid(recorded))
 }
 
-/// The fixed xid of `auth` requests. See also [`PING_XID`].
-const AUTH_XID: i32 = -4;
-/// The fixed xid of `setWatches` requests.
-const SET_WATCHES_XID: i32 = -8;
-
-impl<P: Transport> Replay<P> {
+impl<P: Transport> FrameBackend<P> {
     /// Starts a replay that compares zxids by their relative order.
-    pub(super) fn new(ensemble: P, attempt: Attempt) -> Replay<P> {
-        Replay::with_comparison(ensemble, attempt, Comparison::by_rank())
+    pub(super) fn new(ensemble: P, attempt: Attempt) -> FrameBackend<P> {
+        FrameBackend::with_comparison(ensemble, attempt, Comparison::by_rank())
     }
 
     pub(super) fn with_comparison(
         ensemble: P,
         attempt: Attempt,
         comparison: Comparison,
-    ) -> Replay<P> {
-        Replay {
+    ) -> FrameBackend<P> {
+        FrameBackend {
             ensemble,
             attempt,
             comparison,
@@ -205,40 +176,10 @@ impl<P: Transport> Replay<P> {
         self.conns.contains_key(conn)
     }
 
-    /// Executes one step and compares its replies and notifications with the recording.
-    pub(super) async fn step(&mut self, step: &Step) -> Result<(), Mismatch> {
-        self.keep_alive(&step.conn);
-        let mut any_order = false;
-        let mut silent_connections: &[String] = &[];
-        match &step.action {
-            Action::Connect(connect) => self.connect(step, connect).await?,
-            Action::Drop => {
-                let conn = self.conns.get_mut(&step.conn);
-                conn.expect("the case opened this connection").wire = None;
-            }
-            Action::Restart => self.restart().await,
-            Action::Sleep { ms, silent } => {
-                any_order = true;
-                silent_connections = silent;
-                self.sleep(Duration::from_millis(*ms), silent).await;
-            }
-            Action::Request(request) => {
-                any_order = *request == Request::Op(Op::CloseSession);
-                self.request(step, request, any_order).await?;
-            }
-            Action::Pipeline(requests) => self.pipeline(step, requests).await?,
-            Action::Together(sent) => {
-                any_order = true;
-                self.send_concurrently(step, sent).await?;
-            }
-        }
-        self.ensemble.sleep(SETTLE).await;
-        let connections = self.conns.iter();
-        let connections = connections.filter(|(name, _)| !silent_connections.contains(name));
-        for wire in connections.filter_map(|(_, conn)| conn.wire.as_ref()) {
-            wire.settle();
-        }
-        self.compare_received(step, any_order)
+    /// The connection `name`, which the case must have opened.
+    fn conn(&mut self, name: &str) -> &mut Conn<P::Connection> {
+        let conn = self.conns.get_mut(name);
+        conn.expect("the case opened this connection")
     }
 
     /// Pings on idle connections other than `except`, so that their sessions do not expire.
@@ -251,8 +192,21 @@ impl<P: Transport> Replay<P> {
             }
         }
     }
+}
 
-    /// Opens a connection, retrying until the server is serving, and compares the handshake.
+impl<P: Transport> Backend for FrameBackend<P> {
+    fn comparison(&mut self) -> &mut Comparison {
+        &mut self.comparison
+    }
+
+    fn begin_step(&mut self, step: &Step) {
+        self.keep_alive(&step.conn);
+        if matches!(step.action, Action::Request(_) | Action::Pipeline(_)) {
+            self.conn(&step.conn).drain();
+        }
+    }
+
+    /// Retries until the server is serving.
     async fn connect(&mut self, step: &Step, connect: &Connect) -> Result<(), Mismatch> {
         // Reconnect to the server of the previous connection. Like the recorded standalone server,
         // that server immediately notices that the session has moved to a new connection. After a
@@ -265,7 +219,7 @@ impl<P: Transport> Replay<P> {
             Some(conn) => conn.server,
             None => self.attempt.placement.server(self.conns.len()),
         };
-        let timeout_ms = connect.timeout_ms.unwrap_or(TIMEOUT_MS);
+        let timeout_ms = connect.timeout_ms.unwrap_or(Connect::DEFAULT_TIMEOUT_MS);
         let (session, password) = match &connect.resume {
             None => (SessionId::NONE, [0; 16]),
             Some(Resume::Unknown(number)) => (SessionId(*number), [0; 16]),
@@ -322,33 +276,19 @@ impl<P: Transport> Replay<P> {
             closed: false,
         };
         self.conns.insert(step.conn.clone(), conn);
-        self.compare_connected(step, connect, reply)
-    }
-
-    /// Compares a connect response with the recording, and remembers a newly granted session.
-    fn compare_connected(
-        &mut self,
-        step: &Step,
-        connect: &Connect,
-        reply: ConnectReply,
-    ) -> Result<(), Mismatch> {
-        let recorded = &step.reply["sessionId"];
-        let session_ended = reply.session == SessionId::NONE;
-        match recorded.as_str() {
-            Some(name) if connect.resume.is_none() && !session_ended => {
-                self.comparison.bind_session(name, reply.session);
-                self.granted.insert(name.to_owned(), reply.clone());
-            }
-            Some(name) if self.comparison.session(name) == Some(reply.session) => {}
-            None if recorded == 0 && session_ended => {}
-            _ => return Err(Mismatch::new("sessionId", recorded, reply.session)),
+        if let Some(name) = step.reply["sessionId"].as_str()
+            && connect.resume.is_none()
+            && reply.session != SessionId::NONE
+        {
+            self.granted.insert(name.to_owned(), reply.clone());
         }
-        let timeout_ms = i64::from(reply.timeout_ms);
-        self.comparison
-            .handshake(step, connect, timeout_ms, &reply.password, reply.read_only)
+        self.comparison.handshake(step, connect, &reply)
     }
 
-    /// Kills all servers and restarts them with their data.
+    async fn drop_connection(&mut self, conn: &str) {
+        self.conn(conn).wire = None;
+    }
+
     async fn restart(&mut self) {
         for conn in self.conns.values_mut() {
             conn.wire = None;
@@ -356,9 +296,8 @@ impl<P: Transport> Replay<P> {
         self.ensemble.restart().await;
     }
 
-    /// Sleeps for `time`, and keeps pinging on every connection that is not in `silent`.
-    async fn sleep(&mut self, time: Duration, silent: &[String]) {
-        let mut left = time;
+    async fn sleep(&mut self, ms: u64, silent: &[String]) {
+        let mut left = Duration::from_millis(ms);
         while !left.is_zero() {
             let slice = left.min(PING_EVERY);
             self.ensemble.sleep(slice).await;
@@ -372,124 +311,48 @@ impl<P: Transport> Replay<P> {
         }
     }
 
-    /// Sends one request, and compares its reply and the notifications that precede the reply. If
-    /// `any_order` is set, the order of the notifications is ignored.
-    async fn request(
+    fn send(&mut self, conn: &str, request: &Request) -> i32 {
+        let now = self.ensemble.now();
+        let conn = self.conns.get_mut(conn);
+        let conn = conn.expect("the case opened this connection");
+        conn.send_request(now, &self.comparison, request)
+    }
+
+    async fn receive(
         &mut self,
         step: &Step,
-        request: &Request,
-        any_order: bool,
-    ) -> Result<(), Mismatch> {
-        let now = self.ensemble.now();
-        let conn = self.conns.get_mut(&step.conn);
-        let conn = conn.expect("the case opened this connection");
-        conn.drain();
+        conn: &str,
+        xid: Option<i32>,
+    ) -> Result<Option<Response>, Mismatch> {
+        let conn = self.conn(conn);
         let was_open = conn.wire.is_some();
-        let xid = conn.send_request(now, &self.comparison, request);
-        let Some(response) = conn.response(Some(xid)).await else {
+        let response = conn.response(xid).await;
+        if response.is_none() && was_open && matches!(step.action, Action::Request(_)) {
             // The server responded to this request by closing the connection, so do not report the
             // close again at the end of the step.
-            conn.closed &= !was_open;
-            return self.comparison.value("closed", &step.reply["closed"], true);
-        };
-        let before = std::mem::take(&mut conn.events);
-        self.comparison
-            .events(&step.events_before_reply, &before, any_order)?;
-        self.comparison.response(request, &step.reply, &response)
+            conn.closed = false;
+        }
+        Ok(response)
     }
 
-    /// Pipelines all requests, and compares the interleaved replies and notifications in order.
-    async fn pipeline(&mut self, step: &Step, requests: &[Request]) -> Result<(), Mismatch> {
-        let now = self.ensemble.now();
-        let conn = self.conns.get_mut(&step.conn);
-        let conn = conn.expect("the case opened this connection");
-        conn.drain();
-        let mut requested: Vec<(i32, &Request)> = requests
-            .iter()
-            .map(|request| (conn.send_request(now, &self.comparison, request), request))
-            .collect();
-        let mut stream = step.stream(&step.conn).iter();
-        let mut session_ended = false;
-        while !requested.is_empty() {
-            let conn = self.conns.get_mut(&step.conn);
-            let conn = conn.expect("the case opened this connection");
-            let Some(response) = conn.response(None).await else {
-                if session_ended {
-                    break;
-                }
-                return Err(Mismatch::new("stream", "replies", "a closed connection"));
-            };
-            let events = std::mem::take(&mut conn.events);
-            let at = requested.iter().position(|(xid, _)| *xid == response.xid);
-            let Some(at) = at else {
-                conn.events = events;
-                continue; // This is the reply to an earlier keep-alive ping.
-            };
-            let (_, request) = requested.remove(at);
-            if session_ended {
-                check_after_close(request, &response)?;
-                continue;
-            }
-            for (zxid, event) in &events {
-                let recorded = stream.next().unwrap_or(&Value::Null);
-                self.comparison.event(recorded, *zxid, event)?;
-            }
-            let recorded = stream.next().unwrap_or(&Value::Null);
-            self.comparison
-                .value("xid", &recorded["xid"], response.xid)?;
-            self.comparison.response(request, recorded, &response)?;
-            session_ended = *request == Request::Op(Op::CloseSession);
-        }
-        match stream.next() {
-            None => Ok(()),
-            // The frames that follow a `closeSession` vary between runs, so ignore them. Whether
-            // the connection closed is compared separately.
-            Some(_) if session_ended => Ok(()),
-            Some(more) => Err(Mismatch::new("stream", more, "the end of the stream")),
+    fn take_events(&mut self, conn: &str) -> Vec<(Option<Zxid>, WatchEvent)> {
+        std::mem::take(&mut self.conn(conn).events)
+    }
+
+    async fn pause(&mut self) {
+        if !self.attempt.pause.is_zero() {
+            self.ensemble.sleep(self.attempt.pause).await;
         }
     }
 
-    /// Sends requests on several connections concurrently, and compares each connection's replies
-    /// in order. Notifications are compared at the end of the step.
-    async fn send_concurrently(
-        &mut self,
-        step: &Step,
-        sent: &[(String, Request)],
-    ) -> Result<(), Mismatch> {
-        let mut requested = Vec::new();
-        let mut last = None;
-        for (name, request) in sent {
-            if last.is_some_and(|last| last != name) && !self.attempt.pause.is_zero() {
-                self.ensemble.sleep(self.attempt.pause).await;
-            }
-            last = Some(name);
-            let now = self.ensemble.now();
-            let conn = self.conns.get_mut(name);
-            let conn = conn.expect("the case opened this connection");
-            requested.push((
-                name,
-                conn.send_request(now, &self.comparison, request),
-                request,
-            ));
+    async fn settle(&mut self, silent: &[String]) {
+        self.ensemble.sleep(SETTLE).await;
+        let conns = self.conns.iter().filter(|(name, _)| !silent.contains(name));
+        for wire in conns.filter_map(|(_, conn)| conn.wire.as_ref()) {
+            wire.settle();
         }
-        let mut streams: BTreeMap<&str, _> = BTreeMap::new();
-        for (name, xid, request) in requested {
-            let conn = self.conns.get_mut(name);
-            let conn = conn.expect("the case opened this connection");
-            let Some(response) = conn.response(Some(xid)).await else {
-                return Err(Mismatch::new("stream", "replies", "a closed connection"));
-            };
-            let items = streams.entry(name.as_str());
-            let items = items.or_insert_with(|| step.stream(name).iter());
-            let recorded = items.find(|item| item["kind"] == "reply");
-            self.comparison
-                .response(request, recorded.unwrap_or(&Value::Null), &response)?;
-        }
-        Ok(())
     }
 
-    /// Compares the notifications that each connection received during the step, and whether the
-    /// connection was closed.
     fn compare_received(&mut self, step: &Step, any_order: bool) -> Result<(), Mismatch> {
         for (name, conn) in &mut self.conns {
             conn.drain();

@@ -6,13 +6,11 @@
 //! compared by their relative order rather than their values, and times are ignored.
 //!
 //! Between steps, every commit has time to reach every server, so it does not matter where a client
-//! is attached. `client_replay` uses the client library. `frame_replay` handles the cases that a
-//! client library cannot reproduce, and all cases over TCP.
+//! is attached.
 //!
-//! A third driver, `zabsim_model::conformance`, replays cases against the reference model. All
-//! three share the case format and the comparison of replies and notifications. Each executes the
-//! steps itself, because each tests a different layer: the client's own session handling, the
-//! servers' frames, or a model that has no connections.
+//! [`run_steps`] interprets the steps, as it does for the reference model. This crate provides two
+//! backends for it. `client_replay` uses the client library, to test its session handling too.
+//! `frame_replay` handles the cases that a client library cannot reproduce, and all cases over TCP.
 
 mod client_replay;
 mod frame_replay;
@@ -24,13 +22,17 @@ mod transport;
 pub use real_servers::first_node;
 pub use real_servers::{OnServers, RealServers};
 
+use client_replay::ClientBackend;
+use frame_replay::FrameBackend;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use zabsim_model::Settings;
-use zabsim_model::conformance::{Action, Case, Difference, Mismatch, Outcome, recorded_settings};
+use zabsim_model::conformance::{
+    Action, Case, Connect, Difference, Mismatch, Outcome, block_on, recorded_settings, run_steps,
+};
 use zabsim_serve::served::serve_in_steps;
 use zabsim_simulator::plan::{Environment, Plan};
-use zabsim_simulator::{DirectedTest, Rules, Sim};
+use zabsim_simulator::{DirectedTest, Rules};
 use zabsim_types::ServerId;
 use zabsim_types::run::{RunReport, Verdict};
 
@@ -43,8 +45,6 @@ const SETTLE: Duration = Duration::from_millis(50);
 /// It is long enough for a case to read a node before the node is swept. It is also at least a tick
 /// shorter than the sleeps in which cases wait for a sweep.
 const SWEEP_INTERVAL: Duration = Duration::from_millis(600);
-/// The session timeout of a case that specifies none.
-const TIMEOUT_MS: i64 = 4_000;
 /// The session timeout of a case that resumes an expired session.
 const RESUMED_TIMEOUT_MS: i64 = 3_000;
 /// How long a client waits before it resumes an expired session.
@@ -175,23 +175,16 @@ fn run_once(case: &Case, rules: &Rules, attempt: Attempt) -> AttemptResult {
     plan.ensemble.rules = rules.clone();
     plan.session_timeout_ms = u32::try_from(timeout_ms(case)).unwrap_or(u32::MAX);
     let test = DirectedTest::by(move |sim| async move {
-        let mut replayer = match use_frames {
-            true => Replayer::Frames(frame_replay::Replay::new(sim, attempt)),
-            false => Replayer::Clients(client_replay::Replay::new(
-                sim,
-                attempt,
-                resumes_session(&replayed),
-            )),
+        let report = move |difference: Difference| {
+            let mut differences = differences.lock().unwrap_or_else(PoisonError::into_inner);
+            differences.push(difference);
         };
-        for (at, step) in replayed.steps.iter().enumerate() {
-            let compared = match &mut replayer {
-                Replayer::Frames(replayer) => replayer.step(step).await,
-                Replayer::Clients(replayer) => replayer.step(step).await,
-            };
-            if let Err(mismatch) = compared {
-                let mut differences = differences.lock().unwrap_or_else(PoisonError::into_inner);
-                differences.push(Difference::at_step(at, step, mismatch));
-            }
+        if use_frames {
+            let mut backend = FrameBackend::new(sim, attempt);
+            run_steps(&mut backend, &replayed, report).await;
+        } else {
+            let mut backend = ClientBackend::new(sim, attempt, resumes_session(&replayed));
+            run_steps(&mut backend, &replayed, report).await;
         }
     });
     let outcome = test.run(&plan, attempt.seed, false);
@@ -213,13 +206,12 @@ fn run_once_over_tcp(case: &Case, rules: &Rules, attempt: Attempt) -> AttemptRes
         }
     };
     let replayed = serve_in_steps(change, attempt.seed, |served| {
-        let mut replayer = frame_replay::Replay::new(served, attempt);
-        let steps = case.steps.iter().enumerate();
-        let compared = steps.filter_map(|(at, step)| {
-            let mismatch = tcp::block_on(replayer.step(step)).err()?;
-            Some(Difference::at_step(at, step, mismatch))
-        });
-        compared.collect::<Vec<Difference>>()
+        let mut backend = FrameBackend::new(served, attempt);
+        let mut differences: Vec<Difference> = Vec::new();
+        block_on(run_steps(&mut backend, case, |found| {
+            differences.push(found)
+        }));
+        differences
     });
     let (differences, finished) = replayed.expect("loopback sockets are available");
     with_verdict(case, differences, &finished.report)
@@ -280,11 +272,5 @@ fn timeout_ms(case: &Case) -> i64 {
         Action::Connect(connect) => connect.timeout_ms,
         _ => None,
     });
-    requested.min().unwrap_or(TIMEOUT_MS)
-}
-
-/// Replays a case either with client sessions or frame by frame.
-enum Replayer {
-    Clients(client_replay::Replay),
-    Frames(frame_replay::Replay<Sim>),
+    requested.min().unwrap_or(Connect::DEFAULT_TIMEOUT_MS)
 }

@@ -6,14 +6,17 @@
 //! that can observe those counters therefore runs only if the user gives a command for resetting
 //! the servers.
 
-use super::tcp::{Host, Socket, block_on};
+use super::frame_replay::FrameBackend;
+use super::tcp::{Host, Socket};
 use super::transport::{Connection, Transport};
-use super::{Attempt, Placement, RACES_MAX, frame_replay};
+use super::{Attempt, Placement, RACES_MAX};
 use std::cell::RefCell;
 use std::net::{SocketAddr, TcpStream};
 use std::process::Command;
 use std::time::{Duration, Instant};
-use zabsim_model::conformance::{Action, Case, Comparison, Difference, Mismatch, Outcome, Request};
+use zabsim_model::conformance::{
+    Action, Case, Comparison, Difference, Mismatch, Outcome, Request, block_on, run_step,
+};
 use zabsim_support::clock;
 use zabsim_support::servers;
 use zabsim_types::{
@@ -235,10 +238,10 @@ impl RealServers {
             true => Comparison::by_rank(),
             false => Comparison::by_rank().with_unnamed_events(),
         };
-        let mut replayer = frame_replay::Replay::with_comparison(self, attempt, comparison);
+        let mut backend = FrameBackend::with_comparison(self, attempt, comparison);
         let mut differences = Vec::new();
         for (at, step) in case.steps.iter().enumerate() {
-            let compared = block_on(replayer.step(step));
+            let compared = block_on(run_step(&mut backend, step));
             let first_error = self.first_error.borrow_mut().take();
             let mismatch = match (compared, first_error) {
                 (_, Some(what)) => Some(Mismatch::new("reply", "a valid ZooKeeper reply", what)),
@@ -246,7 +249,7 @@ impl RealServers {
             };
             let found = mismatch.map(|mismatch| Difference::at_step(at, step, mismatch));
             differences.extend(found);
-            if !step.conn.is_empty() && !replayer.has_connection(&step.conn) {
+            if !step.conn.is_empty() && !backend.has_connection(&step.conn) {
                 // The connection was never established, so the remaining steps cannot run.
                 break;
             }

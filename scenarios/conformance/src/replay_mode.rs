@@ -55,13 +55,10 @@ fn step_needs_frames(step: &Step) -> bool {
                     .is_some_and(|resume| !has_valid_password(resume))
         }
         // A client library does not send requests after closing its session.
-        Action::Pipeline(requests) => {
-            let end = |request: &Request| *request == Request::Op(Op::CloseSession);
-            requests
-                .split(end)
-                .nth(1)
-                .is_some_and(|after| !after.is_empty())
-        }
+        Action::Pipeline(requests) => requests
+            .split(Request::closes_session)
+            .nth(1)
+            .is_some_and(|after| !after.is_empty()),
         _ => false,
     }
 }

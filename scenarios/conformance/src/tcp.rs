@@ -10,8 +10,6 @@ use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::io;
 use std::net::TcpStream;
-use std::pin::pin;
-use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use zabsim_model::conformance::Unreadable;
 use zabsim_serve::http::ask;
@@ -48,15 +46,6 @@ impl Host for Served {
 
     fn protocol_error(&self, what: String) {
         panic!("{what}");
-    }
-}
-
-/// Returns the result of a future that uses this module's connections, which never return
-/// `Pending`.
-pub(super) fn block_on<T>(future: impl Future<Output = T>) -> T {
-    match pin!(future).poll(&mut Context::from_waker(Waker::noop())) {
-        Poll::Ready(done) => done,
-        Poll::Pending => unreachable!("socket futures are always ready"),
     }
 }
 

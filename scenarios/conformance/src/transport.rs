@@ -2,12 +2,9 @@
 //! implements these traits here, and TCP sockets implement them in `tcp.rs`.
 
 use std::time::Duration;
-use zabsim_model::conformance::Unreadable;
+use zabsim_model::conformance::{Request, Unreadable};
 use zabsim_simulator::{RawConnection, Sim};
 use zabsim_types::{ClientFrame, ServerFrame, Time, Xid};
-
-/// The fixed xid of pings.
-pub(super) const PING_XID: i32 = -2;
 
 /// An ensemble that a case opens its connections to.
 pub(super) trait Transport {
@@ -77,7 +74,7 @@ impl Connection for RawConnection {
     /// ping to the server.
     fn send_unreadable(&self, _: Xid, _: &Unreadable) -> Xid {
         RawConnection::send(self, ClientFrame::Ping);
-        Xid(PING_XID)
+        Xid(Request::PING_XID)
     }
 
     async fn next(&self) -> Option<ServerFrame> {
