@@ -9,7 +9,6 @@
 //!   available, the committed log.
 //! - [`holders`] checks that a claimed resource has a holder during fault-free periods.
 //! - [`mod@znode`] reconstructs the log of a history that has none, and then runs the checks.
-//! - [`mutate`] corrupts legal histories to test the checks.
 //!
 //! This crate shares no logic with the servers under test. The model was written from ZooKeeper's
 //! documentation and recorded responses, so the model and the servers are unlikely to have the same
@@ -40,6 +39,8 @@ pub mod checks;
 mod committed_log;
 pub mod conformance;
 pub mod holders;
+// Test support, which is public for the acceptance tests.
+#[doc(hidden)]
 pub mod mutate;
 pub mod reference;
 pub mod znode;

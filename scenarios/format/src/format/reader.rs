@@ -3,6 +3,9 @@
 //!
 //! A [`Table`] tracks which keys were requested, and [`Table::finish`] rejects all others.
 
+#[cfg(test)]
+pub(crate) mod test_support;
+
 use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -143,7 +146,7 @@ impl<'a> Table<'a> {
     pub(crate) fn get(&self, key: &'static str) -> Option<Value<'a>> {
         self.requested.borrow_mut().push(key);
         #[cfg(test)]
-        tests::requested(self.what, key);
+        test_support::record_key(self.what, key);
         let (found, value) = self.table.iter().find(|(k, _)| k.get_ref() == key)?;
         Some(Value {
             source: self.source,
@@ -477,24 +480,8 @@ pub fn time_span_us(text: &str) -> Result<u64, String> {
 }
 
 #[cfg(test)]
-pub(crate) mod tests {
+mod tests {
     use super::*;
-    use std::collections::BTreeSet;
-
-    thread_local! {
-        /// Every table and key that was requested on this thread.
-        static REQUESTED: RefCell<BTreeSet<(&'static str, &'static str)>> = const { RefCell::new(BTreeSet::new()) };
-    }
-
-    /// Records that `key` was requested from the table named `what`.
-    pub(super) fn requested(what: &'static str, key: &'static str) {
-        REQUESTED.with_borrow_mut(|requested| requested.insert((what, key)));
-    }
-
-    /// Returns every table and key requested on this thread so far.
-    pub(crate) fn requested_keys() -> BTreeSet<(&'static str, &'static str)> {
-        REQUESTED.with_borrow(BTreeSet::clone)
-    }
 
     #[test]
     fn a_duration_requires_a_unit() {

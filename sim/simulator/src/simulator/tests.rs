@@ -5,6 +5,7 @@ use crate::environment::executor::Bare;
 use crate::environment::server_process::StateMachine;
 use crate::environment::software::BuiltInSoftware;
 use crate::plan::{Action, Fault, ScriptedOp, Trigger};
+use crate::record::trace::test_support::hashed_during;
 use crate::run::{Runtime, executor};
 use std::future::poll_fn;
 use std::sync::{Arc, Mutex};
@@ -405,12 +406,11 @@ fn the_trace_hash_covers_no_prose() {
     plan.faults = crate::generate_faults(3, "swarm", &plan);
     let executor = Box::new(Bare::default());
     let mut simulator = Simulator::new(plan, 3, Box::new(BuiltInSoftware), executor, true);
-    simulator.start(Vec::new());
-    simulator.run_until(Time(simulator.plan.safety_us));
-    let (hashed, records) = (
-        std::mem::take(&mut simulator.trace.hashed),
-        &simulator.records,
-    );
+    let hashed = hashed_during(|| {
+        simulator.start(Vec::new());
+        simulator.run_until(Time(simulator.plan.safety_us));
+    });
+    let records = &simulator.records;
     let is_hashed = |text: &str| {
         let mut windows = hashed.windows(text.len());
         windows.any(|window| window == text.as_bytes())

@@ -9,6 +9,8 @@
 
 mod encode;
 mod render;
+#[cfg(test)]
+pub(crate) mod test_support;
 
 use crate::environment::external::ProgramEvent;
 use crate::plan::Action;
@@ -194,9 +196,6 @@ pub(crate) struct Trace {
     lines: Option<VecDeque<TraceLine>>,
     /// Which lines to keep.
     pub(crate) capture: Capture,
-    /// Everything that was hashed, for a test to search.
-    #[cfg(test)]
-    pub(crate) hashed: Vec<u8>,
 }
 
 /// The buffer is hashed when it reaches this many bytes.
@@ -212,8 +211,6 @@ impl Trace {
             events: 0,
             lines: keep.then(VecDeque::new),
             capture: Capture::default(),
-            #[cfg(test)]
-            hashed: Vec::new(),
         }
     }
 
@@ -302,7 +299,7 @@ impl Trace {
     /// Replaces the buffer's contents with their hash.
     fn hash_buffer(&mut self) {
         #[cfg(test)]
-        self.hashed.extend_from_slice(&self.buffer);
+        test_support::record_hashed(&self.buffer);
         let hash = xxh3_64(&self.buffer);
         self.buffer.clear();
         hash.encode(&mut self.buffer);
