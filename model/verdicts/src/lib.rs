@@ -146,7 +146,7 @@ fn explain(calls: &Calls, part: Refuted, lock: Option<CountingLock>) -> Countere
         ..generic_reason(&core, precedes, describe).into()
     });
     // If the explanation is about other calls than the core, make those calls the counterexample.
-    // `told_by` keeps the current core if they do not conflict by themselves.
+    // `replace_core` keeps the current core if they do not conflict by themselves.
     if !explanation.replacement_core.is_empty() {
         let replacement = LookupSet::from_iter(indexes_of(calls, &explanation.replacement_core));
         let is_known = |at: &u32| contradiction.call(*at).known;
@@ -154,7 +154,7 @@ fn explain(calls: &Calls, part: Refuted, lock: Option<CountingLock>) -> Countere
         let actions: Vec<u32> = (0..call_of_action.len() as u32)
             .filter(is_selected)
             .collect();
-        core = contradiction.told_by(core, &actions, effort);
+        core = contradiction.replace_core(core, &actions, effort);
         contradicting = core_indexes(&core);
         explanation
             .cited_calls

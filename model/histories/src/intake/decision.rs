@@ -58,7 +58,14 @@ pub trait Contradiction {
     fn core(&mut self, effort: Effort) -> Core;
 
     /// Replaces `core` with a counterexample made from `calls`, a set that the caller expects to
-    /// conflict. Returns `core` unchanged if `calls` are linearizable. See [`linear::told_by`].
+    /// conflict. Returns `core` unchanged if `calls` are linearizable. See
+    /// [`linear::replace_core`].
+    fn replace_core(&mut self, core: Core, calls: &[u32], effort: Effort) -> Core {
+        self.told_by(core, calls, effort)
+    }
+
+    /// The former name of [`replace_core`](Self::replace_core). It remains the required method, so
+    /// that existing implementations of this trait still compile.
     fn told_by(&mut self, core: Core, calls: &[u32], effort: Effort) -> Core;
 }
 
@@ -79,7 +86,7 @@ impl<S: Spec> Contradiction for RefutedHistory<S> {
     }
 
     fn told_by(&mut self, core: Core, calls: &[u32], effort: Effort) -> Core {
-        linear::told_by(&mut self.spec, &self.history, core, calls, effort)
+        linear::replace_core(&mut self.spec, &self.history, core, calls, effort)
     }
 }
 

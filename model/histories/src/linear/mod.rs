@@ -20,6 +20,8 @@
 //! 2015).
 
 mod budget;
+// Test support, which is public for tests and benchmarks in other crates.
+#[doc(hidden)]
 pub mod generate;
 mod history;
 pub mod models;
@@ -33,7 +35,10 @@ mod trie;
 
 pub use budget::{Budget, Effort, Limit, MEMORY_MAX};
 pub use history::{Call, History, NEVER, Position};
-pub use shrink::{Core, Others, Prefix, core, told_by};
+pub use shrink::{Core, Others, Prefix, core, replace_core};
+// The former name, kept for compatibility.
+#[doc(hidden)]
+pub use shrink::replace_core as told_by;
 pub use spec::{InferredOutcome, NONE, Spec, Value};
 
 /// The result of checking a history.

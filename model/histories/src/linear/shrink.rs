@@ -114,7 +114,7 @@ pub fn core<S: Spec>(
 
 /// Replaces `core` with a core made from `calls`, a set that the caller expects to conflict and can
 /// explain better. Returns `core` unchanged if `calls` turn out to be linearizable.
-pub fn told_by<S: Spec>(
+pub fn replace_core<S: Spec>(
     spec: &mut S,
     history: &History<S::Action>,
     core: Core,
@@ -124,7 +124,7 @@ pub fn told_by<S: Spec>(
     core_from_calls(&mut FullHistory { spec, history }, core, calls, effort)
 }
 
-/// The non-generic body of `told_by`.
+/// The non-generic body of `replace_core`.
 fn core_from_calls(
     full_history: &mut dyn RelaxableHistory,
     core: Core,
