@@ -21,6 +21,8 @@
 mod applications;
 #[cfg(test)]
 pub(crate) mod definitions;
+#[cfg(test)]
+mod initial_tree_tests;
 mod pieces;
 #[cfg(test)]
 mod random_runs;

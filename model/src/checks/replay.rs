@@ -34,6 +34,7 @@ pub(crate) mod node_lifetimes;
 pub(crate) mod permissions;
 pub(crate) mod prefetch;
 mod providers;
+pub(crate) mod starting_nodes;
 mod writes;
 
 use crate::committed_log::{CommittedLog, CommittedTxn};
@@ -43,6 +44,7 @@ use crate::reference::{
 use contenders::{Contender, ContenderTracker};
 use history::{Call, History};
 use permissions::{Mismatch, could_return};
+use starting_nodes::StartingNodes;
 use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::text::{contrast, differences};
 use zabsim_types::{
@@ -173,6 +175,8 @@ pub(crate) struct Replay<'a> {
     /// The ephemeral children of the paths that recipe steps name, such as locks, in creation
     /// order.
     pub contenders: Vec<Contender>,
+    /// The nodes that existed before the log's first transaction.
+    pub starting: StartingNodes,
     /// The model's tree and sessions when the replay ended.
     pub tree: Model,
 }
@@ -222,6 +226,7 @@ impl<'a> Replay<'a> {
             watched: Lookup::default(),
             triggers: Vec::new(),
             contenders: Vec::new(),
+            starting: StartingNodes::of(&tree),
             tree,
         };
         let calls = history.calls.iter().enumerate();
@@ -325,7 +330,7 @@ impl<'a> Replay<'a> {
         let mut reads = prefetched.flatten().copied().peekable();
         let witness = self.witness;
         let mut cursors = vec![Cursor::default(); history.sessions.len()];
-        let mut tracker = ContenderTracker::new(history);
+        let mut tracker = ContenderTracker::new(history, &self.starting);
         for (position, txn) in witness.txns.iter().enumerate() {
             if position.is_multiple_of(prefetch::BATCH_SIZE) {
                 self.prefetch_writes(history, position);

@@ -10,7 +10,7 @@ mod run;
 
 use super::Options;
 use crate::committed_log::{CommittedLog, CommittedTxn, TxnKind};
-use crate::reference::{AccessContext, Model, Stamp, WatchTable, digest, watch_of};
+use crate::reference::{AccessContext, InitialTree, Model, Stamp, WatchTable, digest, watch_of};
 pub(super) use ops::*;
 pub(super) use run::{Run, report};
 use std::collections::{BTreeMap, VecDeque};
@@ -123,8 +123,19 @@ impl TestEnsemble {
     /// Creates an ensemble and opens a session for each client. Clients are numbered from 1 and
     /// replicas from 0. Client `i` starts on replica `(i − 1) % replicas`.
     pub fn new(clients: usize, replicas: usize) -> TestEnsemble {
+        TestEnsemble::with_model(Model::new(), 0, clients, replicas)
+    }
+
+    /// Like `new`, for one replica that starts from `tree`.
+    pub fn starting_from(tree: &InitialTree, clients: usize) -> TestEnsemble {
+        let model = Model::with_tree(Options::default().settings, tree);
+        TestEnsemble::with_model(model, tree.zxid().epoch() + 1, clients, 1)
+    }
+
+    /// Like `new`, for servers that start from `model` and commit in `epoch`.
+    fn with_model(model: Model, epoch: u32, clients: usize, replicas: usize) -> TestEnsemble {
         let replica = Replica {
-            model: Model::new(),
+            model: model.clone(),
             watches: WatchTable::default(),
             applied: 0,
         };
@@ -146,7 +157,7 @@ impl TestEnsemble {
             ids: Vec::new(),
         };
         let mut ensemble = TestEnsemble {
-            leader: Model::new(),
+            leader: model,
             log: Vec::new(),
             replicas: vec![replica; replicas],
             clients: vec![client; clients],
@@ -155,7 +166,7 @@ impl TestEnsemble {
             calls: 0,
             sessions: 0x100,
             now_ms: 0,
-            epoch: 0,
+            epoch,
             acls_as_of: None,
         };
         for at in 0..clients {

@@ -255,6 +255,13 @@ impl Model {
         self.initial_zxid
     }
 
+    /// The nodes that a transaction created, in no particular order. This excludes the root and
+    /// ZooKeeper's own nodes.
+    pub(crate) fn created_nodes(&self) -> impl Iterator<Item = (&ZPath, &Node)> {
+        let nodes = self.nodes.in_any_order();
+        nodes.filter(|(_, node)| node.czxid != Zxid::ZERO)
+    }
+
     /// The sessions of the initial tree that are still open.
     pub(crate) fn initial_sessions(&self) -> Vec<SessionId> {
         let sessions = self.initial_sessions.iter().copied();

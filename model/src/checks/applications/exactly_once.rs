@@ -10,6 +10,7 @@
 //! checkpoints and exactly-once delivery.
 
 use crate::checks::replay::history::NEVER;
+use crate::checks::replay::starting_nodes::StartingNodes;
 use crate::checks::{Check, Evidence, Finding};
 use crate::committed_log::TxnKind;
 use std::collections::BTreeMap;
@@ -46,6 +47,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     };
     let mut finding = evidence.finding();
     let mut pipelines: Lookup<&str, Pipeline> = Lookup::new();
+    let at_start = |root: &str| Pipeline::at_start(&replay.starting, root);
     for txn in &replay.witness.txns {
         let mut new_checkpoint = None;
         txn.what.each_part(&mut |part| {
@@ -58,21 +60,22 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 return;
             };
             if let Some(element) = Element::parse(data) {
-                let pipeline = pipelines.entry(parent_of(parent).unwrap_or(parent));
-                pipeline.or_default().elements.push(element);
+                let root = parent_of(parent).unwrap_or(parent);
+                let pipeline = pipelines.entry(root).or_insert_with(|| at_start(root));
+                pipeline.elements.push(element);
             } else if let Some(checkpoint) = Checkpoint::parse(data) {
                 new_checkpoint = Some((parent, checkpoint));
             } else if let Some(result) = Aggregate::parse(data)
-                && let Some(window) = name.strip_prefix("window-").and_then(|n| n.parse().ok())
+                && let Some(window) = window_number(name)
             {
-                let pipeline = pipelines.entry(parent).or_default();
+                let pipeline = pipelines.entry(parent).or_insert_with(|| at_start(parent));
                 pipeline.results.insert(window, result);
             }
         });
         let Some((path, checkpoint)) = new_checkpoint else {
             continue;
         };
-        let pipeline = pipelines.entry(path).or_default();
+        let pipeline = pipelines.entry(path).or_insert_with(|| at_start(path));
         finding.examined += checkpoint
             .next
             .saturating_sub(pipeline.processed_count as u64);
@@ -105,7 +108,35 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     finding.with_detail(format!("elements of {} pipelines", pipelines.len()))
 }
 
+/// The number of the window whose result the node `name` holds, or `None` for any other node.
+fn window_number(name: &str) -> Option<u64> {
+    name.strip_prefix("window-")?.parse().ok()
+}
+
 impl Pipeline {
+    /// The state of the pipeline at `root` before the first transaction of the log.
+    fn at_start(starting: &StartingNodes, root: &str) -> Pipeline {
+        let (mut pipeline, mut last_checkpoint) = (Pipeline::default(), None);
+        for node in starting.select(&|path| path.starts_with(root)) {
+            let data = node.data.as_deref().unwrap_or_default();
+            let Some((parent, name)) = node.path.rsplit_once('/') else {
+                continue;
+            };
+            if parent_of(parent) == Some(root) {
+                pipeline.elements.extend(Element::parse(data));
+            } else if parent == root {
+                last_checkpoint = Checkpoint::parse(data).or(last_checkpoint);
+                let result = window_number(name).zip(Aggregate::parse(data));
+                pipeline.results.extend(result);
+            }
+        }
+        if let Some(checkpoint) = last_checkpoint {
+            // A result that is already wrong is reported when the checkpoint next moves.
+            pipeline.advance_to(checkpoint);
+        }
+        pipeline
+    }
+
     /// Advances to `checkpoint`, and returns a violation if the results are wrong.
     fn advance_to(&mut self, checkpoint: Checkpoint) -> Option<Diagnosis> {
         let to = checkpoint.next as usize;

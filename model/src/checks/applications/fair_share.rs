@@ -38,7 +38,12 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         let Some(table) = Routing::parse(data.as_deref().unwrap_or_default()) else {
             continue;
         };
-        let previous = tables.insert(path, table.clone()).unwrap_or_default();
+        let previous = tables.insert(path, table.clone()).or_else(|| {
+            let mut nodes = replay.starting.in_any_order().iter();
+            let node = nodes.find(|node| node.path == *path)?;
+            Routing::parse(node.data.as_deref().unwrap_or_default())
+        });
+        let previous = previous.unwrap_or_default();
         finding.examined += 1;
         if let Some(reason) =
             find_imbalance(&table).or_else(|| find_needless_move(&previous, &table))

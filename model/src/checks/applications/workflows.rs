@@ -3,6 +3,9 @@
 //!
 //! A *workflow run* is one scheduled execution of a workflow. A scheduler *plans* the run by
 //! creating a child of the workflow's node. The child's data is the configuration version to use.
+//!
+//! Definitions and plans that precede the log are left out, because the history does not show which
+//! of their tasks have already taken effect.
 
 use crate::checks::replay::history::{At, RecipeRecord};
 use crate::checks::{Evidence, NO_COMMITTED_LOG};
@@ -56,7 +59,11 @@ impl<'a> Workflows<'a> {
             .filter(|record| matches!(record.step, RecipeStep::Follows { .. }))
             .map(|record| history.objects[record.object as usize])
             .collect();
-        let mut newest_config = Zxid::ZERO;
+        let starting = replay
+            .starting
+            .select(&|path| configurations.contains(path));
+        let newest_config = starting.iter().map(|node| node.mzxid).max();
+        let mut newest_config = newest_config.unwrap_or(Zxid::ZERO);
         for txn in &replay.witness.txns {
             txn.what.each_part(&mut |part| {
                 let (TxnKind::Create { path, data, .. } | TxnKind::SetData { path, data }) = part

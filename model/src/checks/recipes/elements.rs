@@ -6,7 +6,7 @@ use crate::checks::replay::call::Call;
 use crate::checks::replay::{Replay, TxnOrigin};
 use crate::committed_log::TxnKind;
 use zabsim_collections::{Lookup, LookupSet};
-use zabsim_types::{Zxid, parent_of};
+use zabsim_types::{SessionId, Zxid, parent_of};
 
 /// The creation or deletion of a queue element.
 pub(crate) struct Change<'a> {
@@ -27,7 +27,7 @@ pub(crate) enum ChangeKind<'a> {
 }
 
 /// Calls `visit` with each creation and deletion of an element, in log order. `queues` selects the
-/// queues by their index in the history's objects.
+/// queues by their index in the history's objects. The elements that precede the log come first.
 pub(crate) fn each_change<'a>(
     evidence: &'a Evidence<'a>,
     replay: &'a Replay<'a>,
@@ -39,13 +39,29 @@ pub(crate) fn each_change<'a>(
     }
     let history = &evidence.history;
     let mut items: Lookup<&str, Zxid> = Lookup::new();
+    let queue_of = |path: &str| {
+        let queue = parent_of(path).and_then(|parent| history.object(parent));
+        queue.filter(|queue| queues.contains(queue))
+    };
+    for node in replay.starting.select(&|path| queue_of(path).is_some()) {
+        if let Some(queue) = queue_of(&node.path)
+            && node.owner == SessionId::NONE
+        {
+            items.insert(&node.path, node.czxid);
+            visit(Change {
+                queue,
+                path: &node.path,
+                item: node.czxid,
+                what: ChangeKind::Created,
+            });
+        }
+    }
     for (txn, origin) in replay.witness.txns.iter().zip(&replay.origins) {
         txn.what.each_part(&mut |part| {
             let (TxnKind::Create { path, .. } | TxnKind::Delete { path }) = part else {
                 return;
             };
-            let queue = parent_of(path).and_then(|parent| history.object(parent));
-            let Some(queue) = queue.filter(|queue| queues.contains(queue)) else {
+            let Some(queue) = queue_of(path) else {
                 return;
             };
             let (item, what) = if let TxnKind::Create { .. } = part {

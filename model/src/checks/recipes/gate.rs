@@ -25,7 +25,8 @@ pub(crate) const CHECK: Check = Check {
 /// The start of a visit.
 struct Arrival {
     position: At,
-    /// The newest zxid that any client had seen by then.
+    /// The newest zxid that any client had seen by then, or that of the initial tree if it is
+    /// newer.
     newest_seen: Zxid,
 }
 
@@ -46,7 +47,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     (record.client, visit),
                     Arrival {
                         position: record.at,
-                        newest_seen,
+                        newest_seen: newest_seen.max(replay.starting.newest_zxid),
                     },
                 );
             }

@@ -72,6 +72,11 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     if counters.is_empty() {
         return finding.with_detail("counter updates".into());
     }
+    for node in replay.starting.in_any_order() {
+        if let Some(counter) = counters.get_mut(&*node.path) {
+            counter.value = parse_counter(&node.data);
+        }
+    }
     for (position, txn) in replay.witness.txns.iter().enumerate() {
         let Some((path, data)) = written_data(&txn.what) else {
             continue;

@@ -100,6 +100,10 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         else {
             continue;
         };
+        // The owner of a node in the initial tree is gone, like a crashed client.
+        if oldest.created <= replay.starting.newest_zxid {
+            continue;
+        }
         let owner = owners.get(&oldest.owner);
         if owner.is_some_and(|owner| connected.get(owner) == Some(&false)) {
             continue;

@@ -2,6 +2,7 @@
 //! that a client creates to compete for a lock or election, or to join a group.
 
 use super::history::History;
+use super::starting_nodes::StartingNodes;
 use crate::committed_log::{CommittedTxn, TxnKind};
 use crate::reference::{Model, Trigger, WatchList};
 use zabsim_collections::Lookup;
@@ -31,11 +32,34 @@ pub(crate) struct ContenderTracker<'h, 'a> {
 }
 
 impl<'h, 'a> ContenderTracker<'h, 'a> {
-    pub fn new(history: &'h History<'a>) -> ContenderTracker<'h, 'a> {
-        ContenderTracker {
+    /// Creates a tracker that has the contenders among the `starting` nodes.
+    pub fn new(history: &'h History<'a>, starting: &StartingNodes) -> ContenderTracker<'h, 'a> {
+        let mut tracker = ContenderTracker {
             history,
             alive: Lookup::default(),
             all: Vec::new(),
+        };
+        let object_of = |path: &str| parent_of(path).and_then(|parent| history.object(parent));
+        for node in starting.select(&|path| object_of(path).is_some()) {
+            if let Some(object) = object_of(&node.path) {
+                tracker.record_create(&node.path, object, node.owner, node.czxid);
+            }
+        }
+        tracker
+    }
+
+    /// Records a new child of `object` as a contender if it is ephemeral.
+    fn record_create(&mut self, path: &ZPath, object: u32, owner: SessionId, created: Zxid) {
+        if owner != SessionId::NONE {
+            self.alive.insert(path.clone(), self.all.len() as u32);
+            self.all.push(Contender {
+                path: path.clone(),
+                object,
+                owner,
+                created,
+                deleted: None,
+                deleted_by_session_end: false,
+            });
         }
     }
 
@@ -61,17 +85,7 @@ impl<'h, 'a> ContenderTracker<'h, 'a> {
             match kind {
                 WatchKind::NodeCreated => {
                     let owner = model.owner_of(path).unwrap_or_default();
-                    if owner != SessionId::NONE {
-                        self.alive.insert(path.clone(), self.all.len() as u32);
-                        self.all.push(Contender {
-                            path: path.clone(),
-                            object,
-                            owner,
-                            created: txn.zxid,
-                            deleted: None,
-                            deleted_by_session_end: false,
-                        });
-                    }
+                    self.record_create(path, object, owner, txn.zxid);
                 }
                 WatchKind::NodeDeleted => {
                     if let Some(at) = self.alive.remove(path) {

@@ -1,5 +1,6 @@
 //! Lists each node's creations, data changes and deletions from the committed log, for checks that
-//! need a node's state at a past zxid.
+//! need a node's state at a past zxid. A node that precedes the log starts with its last data
+//! change.
 
 use super::Replay;
 use crate::committed_log::TxnKind;
@@ -19,9 +20,19 @@ pub(crate) struct Change<'a> {
 pub(crate) type NodeChanges<'a> = Vec<Change<'a>>;
 
 /// The changes to every node, by path.
-pub(crate) fn lifetimes_of<'a>(replay: &Replay<'a>) -> BTreeMap<&'a str, NodeChanges<'a>> {
+pub(crate) fn lifetimes_of<'a>(replay: &'a Replay<'_>) -> BTreeMap<&'a str, NodeChanges<'a>> {
     let mut changes_by_path: BTreeMap<&str, NodeChanges<'_>> = BTreeMap::new();
     let mut ephemerals: BTreeMap<&str, SessionId> = BTreeMap::new();
+    for node in replay.starting.in_any_order() {
+        let change = Change {
+            zxid: node.mzxid,
+            data: Some(&node.data),
+        };
+        changes_by_path.insert(&node.path, vec![change]);
+        if node.owner != SessionId::NONE {
+            ephemerals.insert(&node.path, node.owner);
+        }
+    }
     for txn in &replay.witness.txns {
         txn.what.each_part(&mut |part| {
             let (path, new_data) = match part {
