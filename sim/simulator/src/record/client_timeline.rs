@@ -56,8 +56,20 @@ pub(crate) fn merge(
         expired: expired.collect(),
         ..TimelineBuilder::default()
     };
-    for event in history {
-        builder.add_history_event(event, crashed_clients);
+    // The history records a client's crash as its last disconnect.
+    let mut crash_positions: Lookup<ProcessId, usize> = Lookup::new();
+    for (position, event) in history.iter().enumerate() {
+        if let HistoryKind::Session {
+            change: SessionChange::Disconnected,
+        } = event.kind
+            && crashed_clients.contains(&event.process)
+        {
+            crash_positions.insert(event.process, position);
+        }
+    }
+    for (position, event) in history.iter().enumerate() {
+        let is_crash = crash_positions.get(&event.process) == Some(&position);
+        builder.add_history_event(event, is_crash);
     }
     for line in &mut timeline {
         if let Some(session) = expired_session(line)
@@ -188,11 +200,9 @@ struct Client {
 }
 
 impl<'a> TimelineBuilder<'a> {
-    fn add_history_event(
-        &mut self,
-        event: &'a HistoryEvent,
-        crashed_clients: &BTreeSet<ProcessId>,
-    ) {
+    /// Adds or updates the entries for `event`. `is_crash` marks the disconnect that records its
+    /// client's crash.
+    fn add_history_event(&mut self, event: &'a HistoryEvent, is_crash: bool) {
         let (at, who) = (event.time, event.process);
         match &event.kind {
             HistoryKind::Invoke { id, request } if is_create_or_delete(request) => {
@@ -280,8 +290,7 @@ impl<'a> TimelineBuilder<'a> {
                         .or_default()
                         .push((at, event.session));
                 }
-                let has_crashed = crashed_clients.contains(&who);
-                self.add_session_change(at, event, change, has_crashed);
+                self.add_session_change(at, event, change, is_crash);
             }
             HistoryKind::Recipe(step) => {
                 self.clients.entry(who).or_default().session = event.session;
@@ -442,14 +451,14 @@ impl<'a> TimelineBuilder<'a> {
         }
     }
 
-    /// Adds the entry for a change of a client's session. If the client `has_crashed` by the end of
-    /// the run, a disconnect is shown as that crash.
+    /// Adds the entry for a change of a client's session. If `is_crash` is set, a disconnect is
+    /// shown as the client's crash.
     fn add_session_change(
         &mut self,
         at: Time,
         event: &HistoryEvent,
         change: &SessionChange,
-        has_crashed: bool,
+        is_crash: bool,
     ) {
         let who = event.process;
         let client = self.clients.entry(who).or_default();
@@ -489,7 +498,7 @@ impl<'a> TimelineBuilder<'a> {
                     false => 0,
                 };
                 let loss = client.connection_lost_event(unanswered);
-                let line = match has_crashed {
+                let line = match is_crash {
                     true => self.push_event(
                         at,
                         who,
@@ -502,7 +511,7 @@ impl<'a> TimelineBuilder<'a> {
                     false => self.push_event(at, who, Topic::Connection, loss),
                 };
                 let client = self.clients.entry(who).or_default();
-                if has_crashed {
+                if is_crash {
                     for hold in std::mem::take(&mut client.holds).into_values() {
                         self.set_end(hold, HoldEnd::HolderCrashed);
                     }

@@ -372,3 +372,24 @@ fn expiry(ms: u64, leader: &str, session: i64) -> TimelineEntry {
     };
     TimelineEntry::new(Time::from_ms(ms), leader.into(), Topic::Session, &event)
 }
+
+#[test]
+fn only_the_last_disconnect_of_a_crashed_client_is_its_crash() {
+    let history = [
+        event(1, 1, connected(1, false)),
+        event(20, 1, unknown_outcome(1)),
+        event(20, 1, session_change(SessionChange::Disconnected)),
+        event(1_520, 1, connected(2, true)),
+        event(2_000, 1, session_change(SessionChange::Disconnected)),
+    ];
+    assert_eq!(
+        rendered(&history, &[1]),
+        [
+            "1 c1 opens a session on s1",
+            "20  first: crashes s1",
+            "20 c1 loses its connection to s1; 1 request in flight",
+            "1520 c1 reconnects to s2 after 1.5 s",
+            "2000 c1 crashes",
+        ]
+    );
+}
