@@ -325,7 +325,9 @@ impl ClientActivity {
             // No other step begins or ends a hold.
             _ => return,
         };
-        let mut holds = self.holds.iter_mut().rev();
+        // A client can hold several objects with the same token.
+        let holds = self.holds.iter_mut().rev();
+        let mut holds = holds.filter(|hold| hold.object == *object);
         if let Some(hold) = holds.find(|hold| hold.client == client && hold.token == token) {
             hold.until = Some(at);
             hold.lost = lost;
@@ -369,5 +371,27 @@ fn evidence(event: &HistoryEvent, calls: &Lookup<CallId, Place>) -> Evidence {
         client: event.process,
         operation,
         text,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_release_ends_only_the_hold_on_its_object() {
+        let (client, token) = (ProcessId(1), Zxid::new(1, 1));
+        let mut activity = ClientActivity::default();
+        for (at, object, step) in [
+            (1, "/a", RecipeStep::LockAcquired { token }),
+            (2, "/b", RecipeStep::LockAcquired { token }),
+            (3, "/a", RecipeStep::LockReleased { token }),
+            (4, "/b", RecipeStep::LockLost { token }),
+        ] {
+            activity.update_holds(Time(at), client, &ZPath::from(object), step);
+        }
+        let holds = activity.holds.iter();
+        let ends: Vec<_> = holds.map(|hold| (hold.until, hold.lost)).collect();
+        assert_eq!(ends, [(Some(Time(3)), false), (Some(Time(4)), true)]);
     }
 }
