@@ -45,7 +45,8 @@ pub(crate) struct Measurement {
     /// The check that the bug's script fails. A *script* is a small scenario that exposes the bug.
     /// If there is no script, this is the check that detected the bug most often.
     pub(crate) check: Option<String>,
-    /// The path of the bug's script relative to the repository root, if it has one.
+    /// The path of the bug's script, if it has one. It is relative to the repository root, unless
+    /// the script was written to an absolute path outside it.
     pub(crate) scenario: Option<String>,
     /// The total seed budget of all ranges. 0 means that the bug has not been measured.
     pub(crate) seeds: u64,

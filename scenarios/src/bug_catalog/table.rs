@@ -177,6 +177,7 @@ pub(crate) fn markdown(results: &Results, path_to_root: &str) -> String {
             // Show the alias unless the ID refers to an issue tracker.
             let name = if reported { entry.id } else { entry.alias };
             let name = match &measurement.scenario {
+                Some(scenario) if scenario.starts_with('/') => format!("[{name}]({scenario})"),
                 Some(scenario) => format!("[{name}]({path_to_root}{scenario})"),
                 None => name.to_string(),
             };

@@ -7,7 +7,7 @@ use crate::bug_catalog::home_scenarios;
 use crate::bug_catalog::make_script::{ExposingRun, Script, script};
 use crate::bug_catalog::results::{FILE, Measurement, Results};
 use crate::bug_catalog::scripts::{self, with_bugs};
-use std::path::PathBuf;
+use std::path::{Component, MAIN_SEPARATOR, Path, PathBuf};
 use zab::{Bug, InjectedBugs};
 use zabsim_campaign::{ShrinkRuns, Stop};
 use zabsim_format::format::Scenario;
@@ -86,7 +86,7 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
         ));
         let measurement = Measurement {
             check: Some(check),
-            scenario: Some(scripts::path(bug)),
+            scenario: Some(recorded_path(&file)),
             ..measurement
         };
         results.put(bug, measurement);
@@ -97,6 +97,18 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     }
     output.print(&format!("Without a script: {}\n", unscripted.join(", ")));
     Ok(1)
+}
+
+/// Formats the path of a script for the results: with forward slashes, and relative to the working
+/// directory if the script is below it.
+fn recorded_path(file: &Path) -> String {
+    let working_directory = std::env::current_dir().unwrap_or_default();
+    let parts = file
+        .strip_prefix(working_directory)
+        .unwrap_or(file)
+        .components();
+    let path: PathBuf = parts.filter(|part| *part != Component::CurDir).collect();
+    path.to_string_lossy().replace(MAIN_SEPARATOR, "/")
 }
 
 /// Returns a script for `bug` and the check that it fails, or `None` if no candidate run shrinks to
@@ -190,4 +202,22 @@ fn first_exposing_run(
         }
         _ => None,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_results_name_the_file_that_was_written() {
+        let here = std::env::current_dir().expect("the working directory exists");
+        for (directory, expected) in [
+            (PathBuf::from(scripts::DIRECTORY), "scenarios/bugs/x.toml"),
+            (PathBuf::from("./mine/"), "mine/x.toml"),
+            (PathBuf::from("../mine"), "../mine/x.toml"),
+            (here.join("mine"), "mine/x.toml"),
+        ] {
+            assert_eq!(recorded_path(&directory.join("x.toml")), expected);
+        }
+    }
 }
