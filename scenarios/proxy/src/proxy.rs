@@ -22,6 +22,10 @@ const CONNECTIONS_MAX: usize = 2_000;
 /// The timeout for connecting to a server.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The time limit for each read of a client's handshake, and for the server's response to it. It
+/// exceeds ZooKeeper's default maximum session timeout, so a live client or server gives up first.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(60);
+
 /// The maximum size of a handshake, which normally has about 50 bytes. A longer first frame is
 /// forwarded like any other data.
 const HANDSHAKE_BYTES: usize = 4_096;
@@ -46,6 +50,8 @@ pub struct Proxy<W: Write> {
     /// Whether the connection limit has ever been reached, so that it is reported once.
     is_full: AtomicBool,
     is_over: AtomicBool,
+    /// [`HANDSHAKE_TIMEOUT`], except in tests.
+    handshake_timeout: Duration,
 }
 
 /// Handles to both sockets of a connection, for resetting or closing it.
@@ -80,6 +86,7 @@ impl<W: Write + Send> Proxy<W> {
             open: Mutex::default(),
             is_full: AtomicBool::new(false),
             is_over: AtomicBool::new(false),
+            handshake_timeout: HANDSHAKE_TIMEOUT,
         }
     }
 
@@ -280,6 +287,9 @@ impl<W: Write + Send> Proxy<W> {
 
     /// Forwards the handshake and waits for its response. Some clients pipeline requests after the
     /// handshake, and those requests cannot be recorded until the response names their session.
+    ///
+    /// Fails if either side stays silent for too long, because the connection would otherwise count
+    /// toward [`CONNECTIONS_MAX`] forever.
     fn forward_handshake(
         &self,
         id: u64,
@@ -287,6 +297,8 @@ impl<W: Write + Send> Proxy<W> {
         mut from: &Stream,
         to: &Stream,
     ) -> io::Result<()> {
+        from.socket()
+            .set_read_timeout(Some(self.handshake_timeout))?;
         let mut first = vec![0; 4];
         from.read_exact(&mut first)?;
         let start: [u8; 4] = first[..].try_into().expect("four bytes");
@@ -295,16 +307,22 @@ impl<W: Write + Send> Proxy<W> {
             first.resize(4 + length, 0);
             from.read_exact(&mut first[4..])?;
         }
+        from.socket().set_read_timeout(None)?;
         self.forward(id, server, Direction::ToServer, &first, to)?;
-        let mut recorder = locked(&self.recorder);
-        while recorder
-            .as_ref()
-            .is_some_and(|recorder| recorder.is_attaching(id))
-        {
-            let waited = self.server_activity.wait(recorder);
-            recorder = waited.unwrap_or_else(PoisonError::into_inner);
+        let is_attaching = |recorder: &mut Option<Recorder<W>>| {
+            recorder
+                .as_ref()
+                .is_some_and(|recorder| recorder.is_attaching(id))
+        };
+        let (recorder, limit) = (locked(&self.recorder), self.handshake_timeout);
+        let waited = self
+            .server_activity
+            .wait_timeout_while(recorder, limit, is_attaching);
+        let (_recorder, wait) = waited.unwrap_or_else(PoisonError::into_inner);
+        match wait.timed_out() {
+            true => Err(io::ErrorKind::TimedOut.into()),
+            false => Ok(()),
         }
-        Ok(())
     }
 
     /// Injects a fault and notes it in the history.
@@ -347,4 +365,63 @@ fn reset(socket: &TcpStream) {
 
 fn close(socket: &TcpStream) {
     let _ = socket.shutdown(Shutdown::Both);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use zabsim_model::Options;
+    use zabsim_model::znode::Writer;
+    use zabsim_types::{ClientFrame, ConnectRequest, SessionId, Zxid};
+    use zabsim_wire::ClientConnection;
+
+    const TIMEOUT: Duration = Duration::from_millis(50);
+
+    /// Sends `bytes` through a proxy to a server that never responds. Returns whether the proxy
+    /// ends the connection within `patience`.
+    fn is_closed_after(bytes: &[u8], patience: Duration) -> bool {
+        let bind = || TcpListener::bind("127.0.0.1:0").expect("a port is free");
+        let address = |listener: &TcpListener| listener.local_addr().expect("the port is bound");
+        let (server, listener) = (bind(), bind());
+        let writer = Writer::begin(Vec::<u8>::new(), &Options::default(), None);
+        let recorder = Recorder::new(writer.expect("the write succeeds"));
+        let mut proxy = Proxy::new(vec![address(&server).to_string()], recorder);
+        proxy.handshake_timeout = TIMEOUT;
+        let mut client = TcpStream::connect(address(&listener)).expect("the port is open");
+        client.write_all(bytes).expect("the write succeeds");
+        client
+            .set_read_timeout(Some(patience))
+            .expect("the timeout is valid");
+        let (accepted, _) = listener.accept().expect("the client has connected");
+        std::thread::scope(|scope| {
+            scope.spawn(|| proxy.connect(0, accepted));
+            let read = client.read(&mut [0]).map_err(|error| error.kind());
+            proxy.end();
+            matches!(read, Ok(0) | Err(io::ErrorKind::ConnectionReset))
+        })
+    }
+
+    #[test]
+    fn a_stalled_handshake_ends_its_connection() {
+        let mut connection = ClientConnection::new(ServerId(1));
+        let request = ClientFrame::Connect(ConnectRequest {
+            last_zxid_seen: Zxid::ZERO,
+            timeout_ms: 4_000,
+            session: SessionId::NONE,
+            password: [0; 16],
+            read_only: false,
+        });
+        connection.send(&request).expect("the frame can be encoded");
+        let handshake = connection.take_output();
+        for length in [0, 6, handshake.len()] {
+            let is_closed = is_closed_after(&handshake[..length], Duration::from_secs(10));
+            assert!(is_closed, "{length} bytes");
+        }
+    }
+
+    /// A four-letter word takes the place of the handshake, and needs no response.
+    #[test]
+    fn the_timeout_does_not_apply_after_the_handshake() {
+        assert!(!is_closed_after(b"ruok", 4 * TIMEOUT));
+    }
 }
