@@ -9,7 +9,7 @@ PRAGMA user_version = 1;
 -- The reported run, or each run of a campaign.
 CREATE TABLE runs (
     run           INTEGER PRIMARY KEY,
-    scenario      TEXT NOT NULL,
+    scenario      TEXT NOT NULL,     -- the scenario's `name`; `reproduce` has its path
     seed          TEXT NOT NULL,     -- 0x and 16 digits
     source        TEXT NOT NULL,     -- the commit, or the version
     verdict       TEXT NOT NULL,     -- pass, fail, stuck, diverged, crashed, undecided, hung
@@ -17,12 +17,13 @@ CREATE TABLE runs (
     trace_hash    TEXT NOT NULL,
     events        INTEGER NOT NULL,
     virtual_ms    INTEGER NOT NULL,
-    wall_ms       REAL NOT NULL,
+    wall_ms       REAL NOT NULL,     -- a campaign records whole milliseconds
     ops           INTEGER NOT NULL,  -- client operations that got a response
     reproduce     TEXT NOT NULL      -- the command that reproduces the run
 );
 
--- The violation of each failed run.
+-- The violation of each failed run. A campaign does not record a violation that its scenario
+-- expects, so only the export of a single run has a row for it.
 CREATE TABLE violations (
     run           INTEGER NOT NULL REFERENCES runs,
     check_name    TEXT NOT NULL,

@@ -57,6 +57,7 @@ pub use seeds::{Seeds, Shard};
 pub use shrink_runs::ShrinkRuns;
 pub use spec::{CampaignScenario, CampaignSpec, CorpusSnapshot};
 pub use stop::Stop;
+pub use subject_marks::is_subject_mark;
 pub use test_failure::TestFailure;
 pub use worker::failure;
 pub use worker::serve;

@@ -22,7 +22,7 @@ pub(super) fn mark_names(scenarios: impl Iterator<Item = Scenario>) -> Vec<Strin
 }
 
 /// Whether a mark stands for a missed subject rather than for a code path.
-pub(super) fn is_subject_mark(name: &str) -> bool {
+pub fn is_subject_mark(name: &str) -> bool {
     name.starts_with(NOT_EXERCISED)
 }
 

@@ -7,8 +7,8 @@ use crate::command::saved_run::{Reopened, SavedRun};
 use std::collections::BTreeMap;
 use std::path::Path;
 use zabsim_campaign::{
-    FailureLine, HeaderIndex, Line, Measures, RunLine, SUMMARY, failure, read_journal,
-    read_summary, without_runs,
+    CampaignScenario, FailureLine, HeaderIndex, Line, Measures, RunLine, SUMMARY, failure,
+    is_subject_mark, read_journal, read_summary, without_runs,
 };
 use zabsim_reports::{RunId, RunRow, Tables, ViolationRow, sqlite};
 use zabsim_runner::run::Finished;
@@ -39,14 +39,19 @@ pub(super) fn export_campaign(journal: &Path, file: &Path) -> Result<Vec<String>
         // runs.
         let mut failed: BTreeMap<(String, String), RunId> = BTreeMap::new();
         let mut runs = 0;
+        // The names of the current header's scenarios.
+        let mut names: Vec<String> = Vec::new();
         let extent = read_journal(journal, |line| {
             match (line, &header_index) {
-                (Line::Charter(header), _) => header_index = Some(HeaderIndex::of(&header)),
+                (Line::Charter(header), _) => {
+                    names = header.scenarios.iter().map(name_of).collect();
+                    header_index = Some(HeaderIndex::of(&header));
+                }
                 (Line::Run(_), None) => {
                     return Err("a run precedes the journal's header".to_string());
                 }
                 (Line::Run(line), Some(header_index)) => {
-                    let row = row_of_line(&line, header_index, campaign_dir)?;
+                    let row = row_of_line(&line, header_index, &names, campaign_dir)?;
                     let run = tables.add_run(&row)?;
                     runs += 1;
                     if line.failure.is_some() {
@@ -150,18 +155,22 @@ fn source_of(version: &str) -> String {
     }
 }
 
-/// Converts a run's line in a campaign journal to a row.
+/// Returns the scenario's own name, as in a run's report. Falls back to the path or library name
+/// that the user gave if the stored scenario cannot be parsed.
+fn name_of(stored: &CampaignScenario) -> String {
+    let scenario = stored.scenario();
+    scenario.map_or_else(|_| stored.name.clone(), |scenario| scenario.plan.name)
+}
+
+/// Converts a run's line in a campaign journal to a row. `names` has the name of each scenario in
+/// the journal's header.
 fn row_of_line(
     line: &RunLine,
     header_index: &HeaderIndex,
+    names: &[String],
     campaign_dir: &Path,
 ) -> Result<RunRow, String> {
-    let mark = |(index, count): &(u16, u64)| {
-        let name = header_index.marks.get(usize::from(*index));
-        let name = name.ok_or_else(|| format!("mark {index} is not in the journal's header"))?;
-        Ok((name.to_string(), *count))
-    };
-    let scenario = header_index.scenarios.get(line.scenario);
+    let scenario = names.get(line.scenario);
     let scenario = scenario.ok_or("the run's scenario is not in the journal's header")?;
     Ok(RunRow {
         scenario: scenario.clone(),
@@ -178,9 +187,28 @@ fn row_of_line(
             .reproduce(line, campaign_dir)
             .unwrap_or_default(),
         violation: line.failure.clone().map(violation_row),
-        probes: line.marks.iter().map(mark).collect::<Result<_, String>>()?,
+        probes: probe_rows(&line.marks, &header_index.marks, &line.measures.assertions)?,
         waits: wait_rows(&line.measures),
     })
+}
+
+/// Returns the name and count of each coverage mark in a journal line, as the run's own report
+/// lists them. `marks` has indexes into `names`, and `assertions` has the marks of programs.
+fn probe_rows(
+    marks: &[(u16, u64)],
+    names: &[impl AsRef<str>],
+    assertions: &BTreeMap<String, u64>,
+) -> Result<Vec<(String, u64)>, String> {
+    let mut rows = Vec::new();
+    for (index, count) in marks {
+        let name = names.get(usize::from(*index));
+        let name = name.ok_or_else(|| format!("mark {index} is not in the journal's header"))?;
+        if !is_subject_mark(name.as_ref()) {
+            rows.push((name.as_ref().to_string(), *count));
+        }
+    }
+    rows.extend(assertions.clone());
+    Ok(rows)
 }
 
 fn violation_row(failure: FailureLine) -> ViolationRow {
@@ -201,4 +229,22 @@ fn wait_rows(measures: &Measures) -> Vec<(String, u64)> {
     let recoveries = measures.recovery_ms.iter();
     let recoveries = recoveries.flat_map(|(kind, all)| all.iter().map(|ms| (kind.clone(), *ms)));
     elections.chain(recoveries).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn probes_include_assertions_and_exclude_subject_marks() {
+        let names = ["election-better-vote", "not-exercised-0"];
+        let assertions = BTreeMap::from([("took over".to_string(), 2)]);
+        let expected = vec![
+            ("election-better-vote".to_string(), 3),
+            ("took over".to_string(), 2),
+        ];
+        let rows = probe_rows(&[(0, 3), (1, 1)], &names, &assertions);
+        assert_eq!(rows, Ok(expected));
+        assert!(probe_rows(&[(2, 1)], &names, &assertions).is_err());
+    }
 }
