@@ -16,7 +16,7 @@ use std::future::Future;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
-use zabsim_simulator::plan::limits::{PROCESSES_MAX, PatternBudget};
+use zabsim_simulator::plan::limits::{PROCESSES_MAX, PatternBudget, RESTART_US_MIN};
 use zabsim_simulator::{
     COPIES_MAX, ClaimSpec, ProgramSpec, PropertyCheck, RequiredHolder, check_properties,
     check_required_holders, run_with_programs,
@@ -197,6 +197,9 @@ impl Programs {
 
     /// Restarts the program after the given delay if it fails, as a supervisor would. By default, a
     /// failing program fails the test.
+    ///
+    /// Use at least 100 ms, as a scenario file requires. A shorter delay is applied with a warning,
+    /// because a program that fails immediately would restart thousands of times.
     pub fn restart(mut self, after: Duration) -> Programs {
         self.last().restart_us = Some(Time::micros(after));
         self
@@ -321,6 +324,9 @@ impl Programs {
         }
         let reporter =
             Reporter::of_this_test(move |report, line| is_relevant(&names, report, line));
+        for warning in self.specs.iter().filter_map(short_restart_warning) {
+            reporter.warn(&warning);
+        }
         // Do not require unnamed claims to be exercised. They come from `Process::claim`, which a
         // process does not have to call.
         let claims = self.specs.iter().flat_map(|spec| &spec.claims);
@@ -415,6 +421,18 @@ impl Programs {
     }
 }
 
+/// Returns a warning if the program's restart delay is below the minimum for scenario files.
+fn short_restart_warning(spec: &ProgramSpec) -> Option<String> {
+    let delay_us = spec.restart_us.filter(|us| *us < RESTART_US_MIN)?;
+    Some(format!(
+        "{} restarts after only {:?}, so a crash loop can make the test very slow\n\
+         hint: pass at least {:?} to `restart`",
+        spec.name,
+        Duration::from_micros(delay_us),
+        Duration::from_micros(RESTART_US_MIN)
+    ))
+}
+
 /// The claims and properties that no run has exercised so far.
 struct Unexercised {
     claims: Unclaimed,
@@ -461,6 +479,19 @@ mod tests {
     use std::panic::AssertUnwindSafe;
     use std::thread::sleep;
     use zabsim_simulator::panics;
+
+    #[test]
+    fn a_short_restart_delay_is_kept_and_causes_a_warning() {
+        let warning = |ms: u64| {
+            let test = programs().start("app", 1, ["true"]);
+            let test = test.restart(Duration::from_millis(ms));
+            assert_eq!(test.specs[0].restart_us, Some(ms * 1_000));
+            short_restart_warning(&test.specs[0])
+        };
+        assert_eq!(warning(100), None);
+        let short = warning(99).expect("the delay is below the minimum");
+        assert!(short.starts_with("app restarts after only 99ms"), "{short}");
+    }
 
     /// Returns a test of two processes. Each sleeps for its entry of `begin`, in seconds, and then
     /// holds the claim for two seconds.

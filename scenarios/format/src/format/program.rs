@@ -4,16 +4,12 @@ use super::reader::{FormatError, Table, Value};
 use super::source_locations::{SourceLocations, in_table};
 use super::{Scenario, action, duration_text, host, properties, quoted};
 use std::collections::BTreeSet;
-use zabsim_simulator::plan::limits::{PROCESSES_MAX, PatternBudget, PatternError};
+use zabsim_simulator::plan::limits::{PROCESSES_MAX, PatternBudget, PatternError, RESTART_US_MIN};
 use zabsim_simulator::plan::{Action, ClaimOptions};
 use zabsim_simulator::{
     COPIES_MAX, ClaimSpec, Lapse, Part, PlanEntry, ProgramSpec, RANDOM_PREFIX, WHAT,
     validate_host_targets, validate_programs,
 };
-
-/// The minimum restart delay. Without it, a program that fails immediately would be restarted
-/// thousands of times.
-const RESTART_US_MIN: u64 = 100_000;
 
 /// Reads and validates all `[[program]]` tables. Also declares the programs' names, so that faults
 /// can use them as targets.

@@ -18,6 +18,10 @@ use std::sync::atomic::{AtomicU32, Ordering};
 /// Maximum number of processes in a run, counting every copy of every program.
 pub const PROCESSES_MAX: usize = 1_000;
 
+/// The minimum restart delay of a program in a scenario file, in microseconds. Without it, a
+/// program that fails immediately would be restarted thousands of times.
+pub const RESTART_US_MIN: u64 = 100_000;
+
 /// Maximum duration, in ticks, of a run with random faults. All faults are generated before the
 /// run, so their memory grows with its duration.
 pub const RANDOM_FAULT_TICKS_MAX: u64 = 500_000;
