@@ -21,6 +21,7 @@ use std::path::{Path, PathBuf};
 use upgrade::SavedRuns;
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 use zabsim_format::corpus::Corpus;
+use zabsim_runner::host_files;
 use zabsim_runner::run::fingerprint::{EnsemblePhase, Fingerprint};
 use zabsim_simulator::seed_text;
 use zabsim_types::campaign::Summary;
@@ -40,7 +41,7 @@ pub struct Merged {
 /// there as a campaign that can be merged again. A failed merge leaves no campaign in `out`.
 pub fn merge(inputs: &[PathBuf], out: Option<&Path>) -> Result<Merged, String> {
     let journals = in_canonical_order(inputs)?;
-    let (resolved, remarks) = ResolvedConflicts::of(&journals)?;
+    let (resolved, mut remarks) = ResolvedConflicts::of(&journals)?;
     if let Some(out) = out
         && out.join(JOURNAL).exists()
     {
@@ -55,7 +56,7 @@ pub fn merge(inputs: &[PathBuf], out: Option<&Path>) -> Result<Merged, String> {
         return Ok(Merged { summary, remarks });
     };
     let dir = Directory::open(out)?;
-    match write_campaign(&journals, &resolved, &dir) {
+    match write_campaign(&journals, &resolved, &dir, &mut remarks) {
         Ok(summary) => Ok(Merged { summary, remarks }),
         Err(reason) => {
             let _ = fs::remove_file(temporary_journal(&dir));
@@ -65,11 +66,13 @@ pub fn merge(inputs: &[PathBuf], out: Option<&Path>) -> Result<Merged, String> {
     }
 }
 
-/// Writes the merged campaign to `dir`: its saved runs, corpora, summary and journal.
+/// Writes the merged campaign to `dir`: its saved runs, corpora, summary and journal. Adds a
+/// remark for each run whose host files cannot be copied.
 fn write_campaign(
     journals: &[PathBuf],
     resolved: &ResolvedConflicts,
     dir: &Directory,
+    remarks: &mut Vec<String>,
 ) -> Result<Summary, String> {
     let merger = Merger::read(journals, resolved, Some(temporary_journal(dir)))?;
     for ToSave { dir: saved, .. } in merger.totals.to_save() {
@@ -81,7 +84,9 @@ fn write_campaign(
         // also look the run up by its seed and identity.
         let renamed = || merger.saved_runs.find_same_run(Path::new(&saved));
         if let Some(from) = source.as_deref().or_else(renamed) {
-            copy_files(from, &dir.path.join(&saved))?;
+            let to = dir.path.join(&saved);
+            copy_files(from, &to)?;
+            remarks.extend(host_files::copy_saved(from, &to).err());
         }
     }
     let campaign_dirs = || journals.iter().filter_map(|journal| journal.parent());

@@ -3,6 +3,7 @@
 
 pub mod divergence;
 mod header;
+pub mod host_files;
 pub mod run;
 pub mod shrink;
 pub mod stored;

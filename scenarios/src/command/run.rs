@@ -10,10 +10,10 @@ use zabsim_format::corpus::Corpus;
 use zabsim_format::format::Scenario;
 use zabsim_format::library;
 use zabsim_reports::{Detail, overwrite_error, reason, render};
-use zabsim_runner::divergence;
 use zabsim_runner::run::subjects::Subject;
 use zabsim_runner::run::warnings::{ReportedWarnings, Warning};
 use zabsim_runner::run::{Finished, RunSettings, run_as, shell_word};
+use zabsim_runner::{divergence, host_files};
 use zabsim_simulator::{parse_seeds, seed_text, unchecked_lock};
 use zabsim_types::run::Verdict;
 
@@ -44,7 +44,8 @@ pub(super) struct Arguments {
     #[arg(long)]
     json: bool,
     /// Save run.json, history.jsonl and the generated scenario.toml to this directory, creating it
-    /// if needed. Only a run of the same scenario and seed is overwritten without --force
+    /// if needed. A failed run also keeps its hosts' files in hosts/. Only a run of the same
+    /// scenario and seed is overwritten without --force
     #[arg(long, value_name = "DIR", conflicts_with = "seeds")]
     out: Option<PathBuf>,
     /// Overwrite the files in --out even if they do not belong to this run
@@ -111,15 +112,23 @@ fn run_one(
     // The verbose timeline needs only roles and states from the recording, not its steps.
     let capture = super::saved_run::excerpt::trace_file().steps(1, zabsim_types::Time::ZERO);
     let (finished, captured) = match arguments.out {
-        Some(_) => divergence::record(capture, || run(seed)),
+        Some(_) => divergence::record(capture.host_directories(), || run(seed)),
         None => capture.during(|| run(seed)),
     };
     if let Some(note) = super::saved_run::excerpt::trace_note(&captured) {
         output.note(&note);
     }
+    let mut kept_files: Option<host_files::Summary> = None;
     if let Some(dir) = &arguments.out {
         let saved = finished.save(dir);
         saved.map_err(|error| error.to_string())?;
+        match host_files::save(dir, &finished.report, captured.host_directories) {
+            Ok(kept) => kept_files = kept,
+            Err(reason) => output.warning(&reason),
+        }
+        if let Some(warning) = kept_files.as_ref().and_then(|kept| kept.warning.as_ref()) {
+            output.warning(warning);
+        }
     }
     if arguments.json {
         output.print_json(&json(&finished)?);
@@ -139,6 +148,9 @@ fn run_one(
                 "Unchecked  mutual exclusion on {node}, which clients compete for; add `claims` \
                  (see docs/concepts/claims.md)\n"
             ));
+        }
+        if let Some(kept) = kept_files {
+            output.print(&format!("Host files {kept}\n"));
         }
         output.print(&match &arguments.out {
             Some(dir) => saved_in(dir),

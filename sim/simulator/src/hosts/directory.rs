@@ -14,6 +14,15 @@ use zabsim_programs::remove_directory;
 /// Maximum number of concurrent runs.
 const RUNS_MAX: u32 = 1_000;
 
+/// The subdirectory of a run's directory that holds the volumes. It cannot collide with a host's
+/// directory, because no hostname contains an underscore.
+pub(super) const VOLUMES: &str = "_volumes";
+
+/// Returns the subdirectory of a run's directory that holds the temporary files of `host`.
+pub(super) fn scratch_name(host: &str) -> String {
+    format!("{host}.tmp")
+}
+
 /// A directory that one run owns exclusively.
 #[derive(Debug)]
 pub(crate) struct RunDirectory {

@@ -21,9 +21,11 @@ pub(crate) use exit::OUTPUT_LIMIT_MESSAGE;
 pub(crate) use host::{Effect, Host};
 
 use crate::plan::Plan;
-use directory::RunDirectory;
+use crate::plan::limits::HostDirectories;
+use directory::{RunDirectory, VOLUMES, scratch_name};
 use network::{HostId, Network, Timeouts};
 use std::net::Ipv4Addr;
+use std::sync::Arc;
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::Time;
 
@@ -47,7 +49,7 @@ pub(crate) struct Hosts {
     pub(crate) ensemble: zookeeper::Observer,
     /// The parent of the hosts' directories. It is the last field, so that it is removed after the
     /// processes are killed.
-    pub(crate) directory: RunDirectory,
+    pub(crate) directory: Arc<RunDirectory>,
 }
 
 impl Hosts {
@@ -63,7 +65,7 @@ impl Hosts {
             aborting: LookupSet::new(),
             programs: programs::Programs::default(),
             ensemble: zookeeper::Observer::default(),
-            directory: RunDirectory::take()?,
+            directory: Arc::new(RunDirectory::take()?),
         };
         for id in 1..=plan.ensemble.servers() {
             hosts.add(format!("s{id}"), Ipv4Addr::new(10, 0, 0, id as u8), None);
@@ -77,6 +79,18 @@ impl Hosts {
         self.names.push(name);
         self.scheduled.push(None);
         self.machines.push(machine);
+    }
+
+    /// Returns a handle that keeps the directories of the hosts and volumes after the run ends.
+    pub(crate) fn share_directories(&self) -> HostDirectories {
+        let root = self.directory.path();
+        let mut names = vec![VOLUMES.to_string()];
+        for name in &self.names {
+            names.extend([name.clone(), scratch_name(name)]);
+        }
+        // A built-in server has no directory, and a run may have no volumes.
+        names.retain(|name| root.join(name).is_dir());
+        HostDirectories::new(root.to_path_buf(), names, Arc::clone(&self.directory))
     }
 
     /// Returns the hostnames that `host` can resolve, with their addresses. Real servers can

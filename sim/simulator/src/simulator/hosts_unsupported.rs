@@ -54,6 +54,7 @@ impl Simulator {
     }
     pub(crate) fn add_real_servers(&mut self, _: fn(&Plan, Program)) {}
     pub(crate) fn start_unblocked_programs(&mut self) {}
+    pub(crate) fn capture_host_directories(&self) {}
     pub(crate) fn finish_programs(&mut self) {}
     pub(super) fn arrive_at_session_closer(&mut self, _: Arrival) {}
     pub(super) fn schedule_hosts(&mut self) {}

@@ -11,6 +11,7 @@ mod commands;
 mod data_loss;
 mod divergence;
 mod hints;
+mod host_files;
 mod init;
 mod limitations;
 mod power_loss;

@@ -45,7 +45,7 @@ pub(super) fn new_host(
     // `kept` preserves removed and replaced files, so that a crash can restore them. `scratch`
     // holds the temporary files of the host.
     let (directory, kept) = (root.join(name), root.join(format!("{name}.kept")));
-    let scratch = root.join(format!("{name}.tmp"));
+    let scratch = root.join(super::directory::scratch_name(name));
     super::directory::create_for_host(&directory)?;
     [&kept, &scratch].into_iter().try_for_each(fs::create_dir)?;
     let (min_us, max_us) = plan.climate.fsync_us;

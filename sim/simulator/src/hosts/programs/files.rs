@@ -16,8 +16,7 @@ const TEMPLATE_BYTES_MAX: u64 = 4 << 20;
 
 /// Returns the real directory of a volume. `host` is the directory of any host in the run.
 pub(super) fn volume_directory(host: &Path, volume: &str) -> PathBuf {
-    // This name cannot collide with a host's directory, because no hostname contains an underscore.
-    host.with_file_name("_volumes").join(volume)
+    host.with_file_name(directory::VOLUMES).join(volume)
 }
 
 /// Returns the path of `executable` relative to the host's directory, if it names a file that

@@ -5,6 +5,7 @@
 //! window of each. Capturing never changes the run or its trace hash.
 
 use super::activity::HostActivity;
+use super::host_directories::HostDirectories;
 use std::cell::RefCell;
 use std::sync::{Arc, Mutex, PoisonError};
 use zabsim_types::Time;
@@ -28,6 +29,7 @@ pub struct Capture {
     /// The number of events after which no more trace lines are kept.
     pub(crate) trace_end: u64,
     pub(crate) keeps_host_activity: bool,
+    pub(crate) keeps_host_directories: bool,
     /// The result, which the run fills in and `during` returns.
     captured: Arc<Mutex<Captured>>,
 }
@@ -46,6 +48,9 @@ pub struct Captured {
     /// What the real processes of programs and servers did. It is empty unless
     /// [`Capture::host_activity`] was called.
     pub host_activity: HostActivity,
+    /// The files of programs and real servers. `None` unless the run had any such process and
+    /// [`Capture::host_directories`] was called.
+    pub host_directories: Option<HostDirectories>,
 }
 
 /// The part of a run for which a recording has steps, messages and disk operations. Roles, server
@@ -67,6 +72,7 @@ impl Default for Capture {
             trace_lines_max: usize::MAX,
             trace_end: u64::MAX,
             keeps_host_activity: false,
+            keeps_host_directories: false,
             captured: Arc::default(),
         }
     }
@@ -88,6 +94,12 @@ impl Capture {
     /// Also collects [`Captured::host_activity`].
     pub fn host_activity(mut self) -> Capture {
         self.keeps_host_activity = true;
+        self
+    }
+
+    /// Also returns [`Captured::host_directories`], instead of deleting them when the run ends.
+    pub fn host_directories(mut self) -> Capture {
+        self.keeps_host_directories = true;
         self
     }
 

@@ -5,10 +5,12 @@
 
 mod activity;
 mod capture;
+mod host_directories;
 mod patterns;
 
 pub use activity::{HOST_ACTIONS_MAX, HostAction, HostActivity};
 pub use capture::{Capture, Captured, StepWindow, TRACE_CHECKPOINT_EVENTS};
+pub use host_directories::HostDirectories;
 pub(crate) use patterns::compiled;
 pub use patterns::{PATTERN_BYTES_MAX, PatternBudget, PatternError};
 

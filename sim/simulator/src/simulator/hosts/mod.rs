@@ -73,6 +73,17 @@ impl Simulator {
         host < self.servers.len()
     }
 
+    /// Passes the hosts' directories to the caller of the run, if its capture requests them.
+    pub(crate) fn capture_host_directories(&self) {
+        let capture = &self.trace.capture;
+        if let Some(hosts) = &self.hosts
+            && capture.keeps_host_directories
+        {
+            let directories = hosts.share_directories();
+            capture.update(|captured| captured.host_directories = Some(directories));
+        }
+    }
+
     /// Schedules the hosts whose network state has changed. Also schedules
     /// [`Event::DeliverToPrograms`] if it is needed.
     #[inline]
