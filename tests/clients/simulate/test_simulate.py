@@ -46,6 +46,7 @@ def test_the_guide_finds_reproduces_and_fixes_a_flawed_lock() -> None:
     assert 'both hold "lock"' in output
     explain = printed("explain with", output)
     assert "one-holder" in subprocess.run(explain, capture_output=True, text=True).stdout
+    assert printed("replay with", output) == ["zabsim", "replay", explain[-1]]
     report = Path(explain[-1], "run.json")
     first = json.loads(report.read_text())
     report.unlink()

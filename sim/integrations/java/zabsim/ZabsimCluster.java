@@ -7,8 +7,11 @@ import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.UUID;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
@@ -26,15 +29,21 @@ public final class ZabsimCluster implements AutoCloseable {
         }
     }
 
-    /** The shell outlives whoever is killed, and removes what the program saved. */
+    /**
+     * The shell removes the saved run even if the JVM is killed. It keeps a run that failed or that
+     * {@link #keepRun} has marked.
+     */
     private static final String START = """
+        directory=$1
+        shift
         command -v "$1" >/dev/null || exec echo "there is no program $1: set ZABSIM to the program, or leave it unset and put zabsim on the PATH"
         trap : INT TERM
-        folder=$(mktemp -d "${TMPDIR:-/tmp}/zabsim-XXXXXX") || exit
-        "$@" --out "$folder/run"
-        rm -rf "$folder"
+        mkdir -m 700 "$directory" || exit
+        "$@" --out "$directory/run" || touch "$directory/keep"
+        test -e "$directory/keep" && test -e "$directory/run/run.json" || rm -rf "$directory"
         """;
 
+    private final Path directory;
     private final Process process;
     private final BufferedReader said;
     private final String connect;
@@ -46,7 +55,10 @@ public final class ZabsimCluster implements AutoCloseable {
     /** Starts an ensemble: of three servers, unless {@code options} of {@code zabsim serve} say otherwise. */
     public ZabsimCluster(String... options) throws IOException {
         String program = Binary.find();
-        List<String> words = new ArrayList<>(List.of("sh", "-c", START, "sh", program, "serve", "--port", "0", "--json", "--until-stdin-closes"));
+        String temporary = System.getenv().getOrDefault("TMPDIR", "");
+        String name = "zabsim-" + UUID.randomUUID().toString().substring(24);
+        directory = Path.of(temporary.isEmpty() ? "/tmp" : temporary, name).toAbsolutePath();
+        List<String> words = new ArrayList<>(List.of("sh", "-c", START, "sh", directory.toString(), program, "serve", "--port", "0", "--json", "--until-stdin-closes"));
         words.addAll(List.of(options));
         process = new ProcessBuilder(words).redirectErrorStream(true).start();
         said = process.inputReader(StandardCharsets.UTF_8);
@@ -115,8 +127,28 @@ public final class ZabsimCluster implements AutoCloseable {
         if (!"pass".equals(text(told, "verdict"))) {
             hasFailed = true;
             String why = text(told, "message");
-            throw new Violation(where + (why == null ? told : text(told, "check") + ": " + why));
+            throw new Violation(where + (why == null ? told : text(told, "check") + ": " + why)
+                + "\n\n" + keepRun());
         }
+    }
+
+    /** Keeps the run, which is saved when the ensemble stops, and returns the commands for it. */
+    public String keepRun() {
+        try {
+            Files.writeString(directory.resolve("keep"), "");
+        } catch (IOException error) {
+            return "cannot keep the run: " + error;
+        }
+        Path saved = directory.resolve("run");
+        return "saved when the ensemble stops: " + saved + "\n" + commands(saved);
+    }
+
+    /** Returns the commands that examine a saved run, one per line. */
+    static String commands(Path saved) {
+        String path = saved.toString();
+        String word = path.matches("[\\w./-]+") ? path : "'" + path.replace("'", "'\\''") + "'";
+        return "explain with: zabsim explain " + word + "\nHTML report: zabsim report " + word
+            + "\nreplay with: zabsim replay " + word;
     }
 
     /** Ends a test whose verdict nobody wants. */

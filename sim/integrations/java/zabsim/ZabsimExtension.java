@@ -5,6 +5,7 @@ import org.junit.jupiter.api.extension.BeforeEachCallback;
 import org.junit.jupiter.api.extension.ExtensionContext;
 import org.junit.jupiter.api.extension.ParameterContext;
 import org.junit.jupiter.api.extension.ParameterResolver;
+import org.opentest4j.TestAbortedException;
 
 /**
  * Provides a {@link ZabsimCluster} parameter to the tests of a class that has {@code
@@ -23,8 +24,13 @@ public final class ZabsimExtension
 
     @Override
     public void afterTestExecution(ExtensionContext context) {
+        ZabsimCluster cluster = ClusterPool.lease(context);
         // JUnit reports a violation in addition to the test's own failure.
-        ClusterPool.lease(context).end();
+        cluster.end();
+        Throwable failure = context.getExecutionException().orElse(null);
+        if (failure != null && !(failure instanceof TestAbortedException)) {
+            System.err.println(context.getDisplayName() + " failed\n" + cluster.keepRun());
+        }
     }
 
     @Override

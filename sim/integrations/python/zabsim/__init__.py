@@ -15,16 +15,20 @@ import urllib.error
 import urllib.request
 from typing import Any
 
+from .failure import commands
 from .host import Host
 from .simulation import simulate
 
 __all__ = ["Ensemble", "Host", "Refused", "Violation", "command", "simulate"]
 
-# The shell outlives whoever is killed, and removes what the program saved.
+# The shell removes the saved run even if the test process is killed. It keeps a run that failed or
+# that `Ensemble.keep_run` has marked.
 START = """trap : INT TERM
-folder=$(mktemp -d "${TMPDIR:-/tmp}/zabsim-XXXXXX") || exit
-"$@" --out "$folder/run"
-rm -rf "$folder"
+directory=$1
+shift
+mkdir -m 700 "$directory" || exit
+"$@" --out "$directory/run" || touch "$directory/keep"
+test -e "$directory/keep" && test -e "$directory/run/run.json" || rm -rf "$directory"
 """
 
 
@@ -64,7 +68,8 @@ class Ensemble:
     connect: str
 
     def __init__(self, *options: str) -> None:
-        words = ["sh", "-c", START, "sh", command(), "serve", "--port", "0", "--json", "--until-stdin-closes", *options]
+        self._directory = os.path.join(tempfile.gettempdir(), f"zabsim-{os.urandom(6).hex()}")
+        words = ["sh", "-c", START, "sh", self._directory, command(), "serve", "--port", "0", "--json", "--until-stdin-closes", *options]
         self._errors = tempfile.TemporaryFile("w+")
         # Ctrl-C is for the tests: they still ask for verdicts after it.
         self._process = subprocess.Popen(
@@ -128,6 +133,15 @@ class Ensemble:
             self._has_test = False
             self.control("end")
 
+    def keep_run(self) -> str:
+        """Keep the run, which is saved when the ensemble stops, and return the commands for it."""
+        try:
+            open(os.path.join(self._directory, "keep"), "w").close()
+        except OSError as error:
+            return f"cannot keep the run: {error}"
+        saved = os.path.join(self._directory, "run")
+        return f"saved when the ensemble stops: {saved}\n{commands(saved)}"
+
     def stop(self) -> Any:
         """Ends the ensemble. What it says of the whole run, as `run.json` has it."""
         with self._process, self._errors:
@@ -142,7 +156,7 @@ class Ensemble:
         if told["verdict"] != "pass":
             self._has_failed = True
             why = told.get("violation") or {"check": told["verdict"], "message": told.get("why", "")}
-            raise Violation(f"{where}{why['check']}: {why['message']}")
+            raise Violation(f"{where}{why['check']}: {why['message']}\n\n{self.keep_run()}")
 
     def _complaints(self) -> str:
         self._errors.seek(0)

@@ -1,9 +1,10 @@
-"""Describes a failed run: the violation, the hosts' tracebacks and the last events."""
+"""Describes a failed run: the violation, tracebacks, last events and debugging commands."""
 
 from __future__ import annotations
 
 import json
 import re
+import shlex
 from pathlib import Path
 from typing import Any
 
@@ -51,6 +52,16 @@ def _last_events(report: dict[str, Any], has_traceback: bool) -> str:
         and not (has_traceback and entry["topic"] == "error-output")
     ]
     return "\n".join(["last events:", *lines[-EVENTS_MAX:]])
+
+
+def commands(saved: str) -> str:
+    """Return the commands that examine the saved run in the directory `saved`, one per line."""
+    location = shlex.quote(saved)
+    return (
+        f"explain with: zabsim explain {location}\n"
+        f"HTML report: zabsim report {location}\n"
+        f"replay with: zabsim replay {location}"
+    )
 
 
 def describe(report: dict[str, Any], saved: Path) -> str:

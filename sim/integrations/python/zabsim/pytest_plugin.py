@@ -63,4 +63,8 @@ def pytest_runtest_makereport(item, call):
             report.outcome, report.longrepr = "failed", violation
         else:
             report.sections.append(("zabsim", violation))
+    # The message of a violation already has the commands.
+    ensemble = item.stash.get(ENSEMBLE, None)
+    if call.when == "call" and report.failed and ensemble and not violation:
+        report.sections.append(("zabsim", ensemble.keep_run()))
     return report

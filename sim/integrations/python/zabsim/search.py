@@ -19,7 +19,7 @@ from typing import Any
 import pytest
 
 from . import command
-from .failure import describe
+from .failure import commands, describe
 from .scenario import SetupError, render
 from .simulation import Simulation
 
@@ -124,12 +124,12 @@ def _search(
                 run.out.rename(saved)
                 here = item.config.invocation_params.dir
                 test = shlex.quote("::".join([os.path.relpath(item.path, here), *names]))
-                location = shlex.quote(os.path.relpath(saved, here))
+                location = os.path.relpath(saved, here)
+                hosts = f"\nhost files: {location}/hosts" if (saved / "hosts").is_dir() else ""
                 return (
                     f"seed {run.seed}: {describe(report, saved)}\n\n"
                     f"reproduce with: ZABSIM_SEED={run.seed} pytest {test}\n"
-                    f"explain with: zabsim explain {location}\n"
-                    f"HTML report: zabsim report {location}"
+                    f"{commands(location)}{hosts}"
                 )
         finally:
             runs.close()

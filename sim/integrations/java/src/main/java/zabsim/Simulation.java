@@ -54,7 +54,8 @@ final class Simulation {
             throw new IllegalArgumentException(report);
         }
         throw new AssertionError("seed " + seed + " failed\n" + report
-            + "\n\nsaved run: " + directory + "\nreproduce with: " + command(seed), load(exception));
+            + "\n\nsaved run: " + directory + "\nreproduce with: " + command(seed)
+            + "\n" + ZabsimCluster.commands(directory), load(exception));
     }
 
     private static Process start(ProcessBuilder builder) throws IOException {
