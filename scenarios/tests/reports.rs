@@ -145,10 +145,6 @@ fn every_predefined_query_works() {
             .query_row("SELECT COUNT(*) FROM runs", [], |row| row.get(0))
             .expect("a number");
         assert_eq!(runs, if source == "run" { 1 } else { 4 });
-        let scenario: String = db
-            .query_row("SELECT scenario FROM runs", [], |row| row.get(0))
-            .expect("a name");
-        assert_eq!(scenario, "small", "{source}");
     }
 }
 

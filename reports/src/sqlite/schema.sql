@@ -9,7 +9,7 @@ PRAGMA user_version = 1;
 -- The reported run, or each run of a campaign.
 CREATE TABLE runs (
     run           INTEGER PRIMARY KEY,
-    scenario      TEXT NOT NULL,     -- the scenario's `name`; `reproduce` has its path
+    scenario      TEXT NOT NULL,     -- its name; in a campaign, the name or path as passed
     seed          TEXT NOT NULL,     -- 0x and 16 digits
     source        TEXT NOT NULL,     -- the commit, or the version
     verdict       TEXT NOT NULL,     -- pass, fail, stuck, diverged, crashed, undecided, hung

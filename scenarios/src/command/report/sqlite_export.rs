@@ -7,8 +7,8 @@ use crate::command::saved_run::{Reopened, SavedRun};
 use std::collections::BTreeMap;
 use std::path::Path;
 use zabsim_campaign::{
-    CampaignScenario, FailureLine, HeaderIndex, Line, Measures, RunLine, SUMMARY, failure,
-    is_subject_mark, read_journal, read_summary, without_runs,
+    FailureLine, HeaderIndex, Line, Measures, RunLine, SUMMARY, failure, is_subject_mark,
+    read_journal, read_summary, without_runs,
 };
 use zabsim_reports::{RunId, RunRow, Tables, ViolationRow, sqlite};
 use zabsim_runner::run::Finished;
@@ -39,19 +39,14 @@ pub(super) fn export_campaign(journal: &Path, file: &Path) -> Result<Vec<String>
         // runs.
         let mut failed: BTreeMap<(String, String), RunId> = BTreeMap::new();
         let mut runs = 0;
-        // The names of the current header's scenarios.
-        let mut names: Vec<String> = Vec::new();
         let extent = read_journal(journal, |line| {
             match (line, &header_index) {
-                (Line::Charter(header), _) => {
-                    names = header.scenarios.iter().map(name_of).collect();
-                    header_index = Some(HeaderIndex::of(&header));
-                }
+                (Line::Charter(header), _) => header_index = Some(HeaderIndex::of(&header)),
                 (Line::Run(_), None) => {
                     return Err("a run precedes the journal's header".to_string());
                 }
                 (Line::Run(line), Some(header_index)) => {
-                    let row = row_of_line(&line, header_index, &names, campaign_dir)?;
+                    let row = row_of_line(&line, header_index, campaign_dir)?;
                     let run = tables.add_run(&row)?;
                     runs += 1;
                     if line.failure.is_some() {
@@ -155,22 +150,13 @@ fn source_of(version: &str) -> String {
     }
 }
 
-/// Returns the scenario's own name, as in a run's report. Falls back to the path or library name
-/// that the user gave if the stored scenario cannot be parsed.
-fn name_of(stored: &CampaignScenario) -> String {
-    let scenario = stored.scenario();
-    scenario.map_or_else(|_| stored.name.clone(), |scenario| scenario.plan.name)
-}
-
-/// Converts a run's line in a campaign journal to a row. `names` has the name of each scenario in
-/// the journal's header.
+/// Converts a run's line in a campaign journal to a row.
 fn row_of_line(
     line: &RunLine,
     header_index: &HeaderIndex,
-    names: &[String],
     campaign_dir: &Path,
 ) -> Result<RunRow, String> {
-    let scenario = names.get(line.scenario);
+    let scenario = header_index.scenarios.get(line.scenario);
     let scenario = scenario.ok_or("the run's scenario is not in the journal's header")?;
     Ok(RunRow {
         scenario: scenario.clone(),
