@@ -241,6 +241,22 @@ fn replaced(text: &str, (from, to): (&str, &str)) -> String {
     text.replace(from, to)
 }
 
+/// The check `calm` applies only while no fault is active. The injected bug violates it.
+#[test]
+fn a_duplicate_connection_suspends_checks_only_until_it_closes() {
+    let test_dir = TestDir::new();
+    let scenario = include_str!("../../bugs/fear-48.toml").to_string()
+        + "[[fault]]\nat = '1s'\ndo = { client_duplicate = [1] }\n";
+    fs::write(test_dir.path("idle.toml"), scenario).expect("the file is writable");
+    test_dir.assert_exit(0, "run idle.toml --seed 1");
+    let output = test_dir.run("run idle.toml --seed 1 --bug fear#48");
+    let text = printed(&output);
+    assert!(
+        !output.status.success() && text.contains("calm at "),
+        "{text}"
+    );
+}
+
 #[test]
 fn each_kind_of_expectation_passes_when_it_is_met() {
     for kind in KINDS {

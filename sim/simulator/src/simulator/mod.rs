@@ -523,7 +523,7 @@ impl Simulator {
             Event::FireFault { fault } => self.fire_fault(fault as usize, Ends::default()),
             Event::EndFault { injection } => self.undo(injection as usize),
             Event::ContinueFault { injection, step } => self.continue_injection(injection, step),
-            Event::CloseDuplicate { link } => self.close_duplicate(link),
+            Event::CloseDuplicate { link } => self.expire_duplicate(link),
         }
         self.end_claims_with_sessions();
         self.begin_early_expiry_spans();

@@ -278,6 +278,23 @@ impl Simulator {
         self.net.send(&mut self.queue, self.now, link, node, item);
     }
 
+    /// Closes the second connection `link` at its scheduled time. Ends the fault that opened it if
+    /// the fault has no other active effect, so that the checks of a quiet ensemble apply again.
+    pub(in crate::simulator) fn expire_duplicate(&mut self, link: u32) {
+        self.close_duplicate(link);
+        let closes_link = |undo: &Undo| matches!(undo, Undo::CloseDuplicate(l) if *l == link);
+        let mut injections = self.injections.iter();
+        let Some(index) = injections.position(|it| it.undo.iter().any(closes_link)) else {
+            return;
+        };
+        let remaining = &mut self.injections[index].undo;
+        remaining.retain(|undo| !closes_link(undo));
+        if remaining.is_empty() {
+            self.undo(index);
+        }
+    }
+
+    /// Closes the client's end of the second connection `link`, unless it is already closed.
     pub(in crate::simulator) fn close_duplicate(&mut self, link: u32) {
         let node = self.net.initiator(link);
         self.net.close(&mut self.queue, self.now, link, node);
