@@ -63,6 +63,20 @@ fn recorded_histories_are_accepted() {
     }
 }
 
+/// A client lists only the root, and sees `/c` disappear. That takes the expiry of the session that
+/// owns `/c/x`, and then the removal of the empty container.
+#[test]
+fn a_request_on_the_root_observes_removals_below_an_initial_container() {
+    let verdict = |text: &str| {
+        let recording = read(text.as_bytes(), &mut |_| {}).expect("the history is valid");
+        check_history(&recording).verdict()
+    };
+    let history = include_str!("../../tests/data/initial-container.jsonl");
+    assert_eq!(verdict(history), Verdict::Pass);
+    let persistent = history.replace(r#","life":"container""#, "");
+    assert_eq!(verdict(&persistent), Verdict::Fail);
+}
+
 /// Quorum loss and session expiry leave many updates with unknown outcomes. Later responses must
 /// guide the search to a log without enumerating all candidates. The third history comes from
 /// ZooKeeper 3.8.0, whose events have no zxid and whose multi replies report a create2 as a create.

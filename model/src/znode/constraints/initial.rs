@@ -1,4 +1,5 @@
-//! Limits the search for a log to the part of the initial tree that the history can observe.
+//! Finds the part of the initial tree that the history can observe. The search that reconstructs
+//! the transaction log ignores the rest.
 //!
 //! Any zxid that no reply explains could be the end of an initial session or the removal of an
 //! initial container. A production tree has thousands of both, and the search would have to try
@@ -6,6 +7,7 @@
 
 use super::{Constraints, SessionLifetime};
 use crate::checks::replay::history::History;
+use crate::reference::Life;
 use std::collections::BTreeSet;
 use zabsim_collections::LookupSet;
 use zabsim_types::{Op, SessionId, ZPath, parent_of};
@@ -20,14 +22,23 @@ pub(crate) struct Reach {
     /// The paths of requests that may observe all descendants: `addWatch` and
     /// `getAllChildrenNumber`.
     subtrees: LookupSet<ZPath>,
+    /// The root's initial children that are containers or TTL nodes. The leader removes such a node
+    /// once its descendants are gone.
+    removable_top_nodes: LookupSet<ZPath>,
 }
 
 impl Reach {
     /// Collects the paths of all requests. The result is empty if the history has no initial tree.
     pub fn of(history: &History<'_>) -> Reach {
         let mut reach = Reach::default();
-        if history.initial.is_some() {
-            history.calls.iter().for_each(|call| reach.add(call.op()));
+        let Some(tree) = history.initial else {
+            return reach;
+        };
+        history.calls.iter().for_each(|call| reach.add(call.op()));
+        for node in tree.nodes() {
+            if node.life != Life::Unbound && parent_of(&node.path) == Some("/") {
+                reach.removable_top_nodes.insert(node.path.clone());
+            }
         }
         reach
     }
@@ -54,13 +65,17 @@ impl Reach {
     ///
     /// Removing a node may empty a container above it, which the leader then removes too. A removal
     /// therefore counts as observable if a request uses any of the node's ancestors. The root is
-    /// the exception: it cannot be removed, so a request on the root observes only the root's
-    /// children.
+    /// the exception, because it cannot be removed. A request on the root observes only the root's
+    /// children, and the descendants of those children that the leader may remove.
     pub fn contains(&self, path: &str) -> bool {
         let is_used = |path: &str| self.requested.contains(path) || self.ancestors.contains(path);
+        let affects_root = || {
+            parent_of(path) == Some("/")
+                || ancestors(path).any(|ancestor| self.removable_top_nodes.contains(ancestor))
+        };
         is_used(path)
             || self.subtrees.contains("/")
-            || self.requested.contains("/") && ancestors(path).count() == 1
+            || self.requested.contains("/") && affects_root()
             || ancestors(path).any(|ancestor| ancestor != "/" && is_used(ancestor))
     }
 }
