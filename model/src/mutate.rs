@@ -186,6 +186,9 @@ impl<'a> Mutator<'a> {
 
     /// Applies one corruption of `kind`. Returns `None` if sampling finds no suitable target.
     pub fn corrupt(&self, kind: Corruption, seed: u64) -> Option<Corrupted> {
+        if self.completed_calls.is_empty() {
+            return None;
+        }
         let mut rng = Rng(seed ^ (kind as u64) << 56);
         // Retry, because some targets are unsuitable, such as a node without an earlier state.
         (0..64).find_map(|_| self.attempt(kind, &mut rng))

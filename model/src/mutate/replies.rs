@@ -207,7 +207,7 @@ impl<'a> Mutator<'a> {
     /// node.
     pub(super) fn wrong_owner(&self, rng: &mut Rng) -> Option<Corrupted> {
         let sessions = &self.history.sessions;
-        let other = sessions[rng.below(sessions.len())].session;
+        let other = sessions.get(rng.below(sessions.len()))?.session;
         let call = self.random_call(rng);
         let Outcome::Ok(reply) = call.outcome() else {
             return None;

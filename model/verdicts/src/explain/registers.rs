@@ -135,12 +135,10 @@ impl<'a> Violation<'a> {
         written: &[(CallInput<'a>, &'a Value)],
         read: &[(CallInput<'a>, &'a Value)],
     ) -> Option<Explanation<'a>> {
-        // Whether the read `then`, which returned `value`, needs no further explanation after the
-        // read `first`: either `then` completed earlier, or a write of `value` fits between them.
+        // Whether a write of `value` can be ordered between the reads `first` and `then`.
         let can_follow = |first: &CallInput<'a>, (then, value): &(CallInput<'a>, &'a Value)| {
             let mut writers = written.iter().filter(|(_, other)| other == value);
-            is_before(then, first)
-                || writers.any(|(by, _)| by.ret > first.call && by.call < then.ret)
+            writers.any(|(by, _)| by.ret > first.call && by.call < then.ret)
         };
         let of_core = read.iter().filter(|(by, _)| self.is_in_core(by));
         of_core.into_iter().find_map(|one| {
@@ -192,7 +190,7 @@ impl<'a> Violation<'a> {
                 "read" | "get" => Some(call.result),
                 _ => cas_expected_value(call),
             };
-            let from = held.last().copied().unwrap_or(&Value::Null);
+            let from = held.last().copied().unwrap_or(self.initial);
             if let Some(to) = seen.filter(|to| *to != from) {
                 let begin = at.checked_sub(1).map_or(0, |before| core[before].call);
                 let span = (begin, call.ret);
@@ -212,22 +210,22 @@ impl<'a> Violation<'a> {
                 && core.iter().all(|call| call.call != by.call)
         };
         let could_cause = |by: &CallInput<'a>, change: &Change<'_>| {
-            let is_present = |from: &Value| {
+            let may_have_held = |from: &Value| {
                 let is_written = || {
                     self.all()
                         .any(|other| may_have_written(&other, from, change))
                 };
                 from != to && (from == change.from || is_written())
             };
-            may_have_written(by, to, change) && cas_expected_value(by).is_none_or(is_present)
+            may_have_written(by, to, change) && cas_expected_value(by).is_none_or(may_have_held)
         };
         let writers = |changes: &[Change<'_>]| {
             let all = self.all();
             all.filter(|by| changes.iter().any(|change| could_cause(by, change)))
                 .collect::<Vec<CallInput<'a>>>()
         };
-        // If the core's first call observes a change, first look for an explanation that omits that
-        // change. Any earlier write could have made it, so the explanation is shorter without it.
+        // Try the changes between the core's calls on their own, which gives a shorter explanation.
+        // If they have enough writers, add the change that precedes the core.
         let later_change_count = missing.iter().filter(|change| change.span.0 > 0).count();
         let parts = [
             (
@@ -434,8 +432,8 @@ impl<'a> Violation<'a> {
                 .filter(reads_seen_value)
                 .min_by_key(|by| by.ret)
         });
-        // Whether `by`, which wrote or read another value, proves that `seen` was overwritten, and
-        // not written again, before `call` was invoked.
+        // Whether `by` proves that `call` cannot have observed `seen`. `by` wrote or read another
+        // value. It must precede `call`, and no write of `seen` may fit between the two.
         let proves_overwritten = |by: &CallInput<'a>| {
             let is_seen =
                 || reads_seen_value(by) || witness.is_some_and(|witness| is_before(&witness, by));
