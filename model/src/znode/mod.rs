@@ -292,14 +292,15 @@ pub(crate) fn options_for(recording: &Recording) -> Options {
         // A real ensemble's leader serves its own clients' syncs locally, so it may lag its
         // followers (see `sync_barrier`). A standalone server has no followers to lag. A saved run
         // sets the flag only if it used real servers, because the built-in leader must never lag.
-        leader_may_lag: recording.end.leader_may_lag || !recording.is_of_run && !recording.alone,
+        leader_may_lag: recording.options.leader_may_lag
+            || !recording.is_of_run && !recording.alone,
         own_writes_first: false,
-        quiet_end: recording.end.quiet,
-        staleness: recording.end.staleness.clone(),
-        unaware: recording.end.unaware.clone(),
+        quiet_end: recording.options.quiet_end,
+        staleness: recording.options.staleness.clone(),
+        unaware: recording.options.unaware.clone(),
         settings: recording.settings.clone().unwrap_or_else(default_settings),
     };
-    for (client, address) in &recording.end.addresses {
+    for (client, address) in &recording.options.addresses {
         options.set_client_address(*client, *address);
     }
     options

@@ -29,7 +29,7 @@ use crate::intake::source::Source;
 use crate::intake::{Fault, json, json_error_message};
 use crate::reference::{InitialTree, Settings};
 use fields::Fields;
-use native_format::{END, End, Metadata, SETTINGS, TXN};
+use native_format::{CheckOptions, END, Metadata, SETTINGS, TXN};
 use reorder::restore_receive_order;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -85,7 +85,7 @@ pub struct Recording {
     /// The line of each event.
     pub(super) line_of_event: Vec<u64>,
     /// The metadata about the end of a simulated run.
-    pub(super) end: End,
+    pub(super) options: CheckOptions,
     initial_tree: Option<InitialTree>,
 }
 
@@ -480,7 +480,7 @@ impl Reader {
             has_strangers: recorded.is_some(),
             events,
             line_of_event,
-            end: self.metadata.end,
+            options: self.metadata.options,
             initial_tree: self.initial_tree,
             notes: self.notes,
             lines: self.lines,

@@ -28,7 +28,7 @@ pub enum Verdict {
     Diverged,
     /// The system under test panicked.
     Crashed,
-    /// A check reached its effort limit.
+    /// A check reached its effort limit, or zabsim could not simulate the run further.
     Undecided,
 }
 
@@ -222,8 +222,8 @@ pub struct TimelineEntry {
 }
 
 impl TimelineEntry {
-    /// Whether the entry records a claim, rather than the hold of a built-in recipe. Both have the
-    /// topic `Turn`, but claims matter more to a reader.
+    /// Whether the entry records a claim: the application under test reported that it holds a
+    /// resource. The other entries with the topic `Turn` come from built-in recipes.
     pub fn is_claim(&self) -> bool {
         self.topic == Topic::Turn
             && matches!(
@@ -236,9 +236,9 @@ impl TimelineEntry {
     }
 }
 
-/// The [short text](TimelineEntry::short_text) of a fault's entry. In a run stored before events
-/// had types, the entry for the end of a fault has only the label, so this function looks up the
-/// fault's action in `timeline`.
+/// Returns the [short text](TimelineEntry::short_text) of a fault's entry. Older saved runs record
+/// the end of a fault without its action. The action is then taken from the entry in `timeline`
+/// that injected the fault with the same label.
 pub fn fault_description(line: &TimelineEntry, timeline: &[TimelineEntry]) -> String {
     let TimelineEvent::FaultEnded {
         label,

@@ -63,7 +63,7 @@ pub const MARKS: &[(&str, &str)] = &[
     ),
     (
         "drain-reload",
-        "A server stopped leading or following, and reloaded state that was ahead of its disk \
+        "A server stopped leading or following, and discarded state that was only in memory \
          (ZOOKEEPER-3642).",
     ),
     (

@@ -19,9 +19,9 @@ use zabsim_types::{HistoryEvent, ProcessId, Time, Unaware};
 
 /// The check options from the settings line, other than the servers' configuration.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub(crate) struct End {
+pub(crate) struct CheckOptions {
     /// See [`Options::quiet_end`].
-    pub quiet: bool,
+    pub quiet_end: bool,
     /// See [`Options::staleness`].
     pub staleness: Option<Staleness>,
     /// See [`Options::unaware`].
@@ -102,7 +102,7 @@ pub(crate) struct Metadata {
     /// The servers' configuration.
     pub settings: Option<Settings>,
     /// The remaining check options.
-    pub end: End,
+    pub options: CheckOptions,
     /// The real servers. `None` for a simulated run.
     pub recorded: Option<Recorded>,
     /// The log, which is complete once the end marker has been read.
@@ -130,8 +130,8 @@ impl Metadata {
         let line: SettingsLine = parse_json(text, "invalid server settings")?;
         self.settings = Some(line.settings);
         self.recorded = line.recorded;
-        self.end = End {
-            quiet: line.quiet_end,
+        self.options = CheckOptions {
+            quiet_end: line.quiet_end,
             staleness: line.staleness,
             unaware: line.unaware,
             leader_may_lag: line.leader_may_lag,
@@ -179,10 +179,9 @@ impl Metadata {
     }
 }
 
-/// Parses a line. An error message starts with `otherwise`.
-fn parse_json<'t, T: Deserialize<'t>>(text: &'t str, otherwise: &str) -> Result<T, String> {
-    serde_json::from_str(text)
-        .map_err(|error| format!("{otherwise}: {}", json_error_message(&error)))
+/// Parses a line. `context` is the prefix of the error message.
+fn parse_json<'t, T: Deserialize<'t>>(text: &'t str, context: &str) -> Result<T, String> {
+    serde_json::from_str(text).map_err(|error| format!("{context}: {}", json_error_message(&error)))
 }
 
 /// Writes a history in the format of saved runs: settings, events, committed log and end marker.

@@ -17,8 +17,9 @@ impl Simulator {
         by_us: u64,
     ) -> Option<String> {
         let servers = self.resolve(context, target);
-        // Only a server's clock can expire a session early. If the fault selects only programs,
-        // their jump must not excuse overlapping claims.
+        // A jump of a server's clock can expire a session before its client can notice, so the
+        // mutual exclusion check tolerates the resulting overlap of two lock holders. A jump of a
+        // program's clock expires no session, so it gets no such tolerance.
         if !servers.is_empty() {
             self.begin_early_expiry_window();
         }

@@ -61,8 +61,8 @@ pub struct Inode {
     pub owner: Option<[u32; 2]>,
     /// The offset at which a temporary file's unsynced data starts, or `None` if it has none.
     pub unsynced_from: Option<u64>,
-    /// Whether the file has ever been on the simulated disk. If so, writes through a name in a
-    /// temporary directory are also reported to the simulator.
+    /// Whether the file has ever been on the simulated disk. Writes to such a file are reported to
+    /// the simulator even if a rename or hard link has put it in a temporary directory.
     pub is_tracked: bool,
 }
 
