@@ -64,12 +64,13 @@ const PHASES = ["unavailable", "no leader", "election", "discovery", "synchroniz
 /** The run as the page uses it. Lanes are numbers: 0 the world, then the servers from 1, then the clients, then users' programs. */
 class Run {
   constructor(data) {
-    const { run, promise, writes, minimal, picture } = data;
+    const { run, promise, writes, minimal, picture, hosts } = data;
     Object.assign(this, run);
     this.readTimes();
     this.promise = promise;
     this.writes = writes;
     this.minimal = minimal;
+    this.hosts = hosts; // the data of the host view, or null if the run has no programs
     this.end = Math.max(1, picture.end);
     this.servers = picture.servers;
     this.clients = picture.clients;

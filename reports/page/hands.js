@@ -30,8 +30,8 @@ function thingAt(diagram, x, y) {
   return best ?? (lane > 0 ? { kind: "lane", i: lane, at: diagram.time(x) } : null);
 }
 
-/** Lets a reader's hands move a diagram and choose from it. */
-function listen(diagram) {
+/** Lets a reader's hands move a diagram and choose from it. `thingAt(diagram, x, y)` returns what is at a point. */
+function listen(diagram, thingAt) {
   const { canvas, overview, told } = diagram;
   let held = null;
   const letGo = () => {
@@ -45,7 +45,7 @@ function listen(diagram) {
     canvas.setPointerCapture(event.pointerId);
   });
   canvas.addEventListener("pointermove", (event) => {
-    if (!held) return told.over(event.offsetX > LEFT ? thingAt(diagram, event.offsetX, event.offsetY) : null, event.offsetX, event.offsetY);
+    if (!held) return told.over(event.offsetX > diagram.left ? thingAt(diagram, event.offsetX, event.offsetY) : null, event.offsetX, event.offsetY);
     const by = event.offsetX - held.x;
     if (Math.abs(by) > 4) held.moved = true;
     if (held.moved) {
@@ -54,7 +54,7 @@ function listen(diagram) {
     }
   });
   canvas.addEventListener("pointerup", (event) => {
-    if (held && !held.moved && event.offsetX > LEFT) told.clicked(thingAt(diagram, event.offsetX, event.offsetY), diagram.time(event.offsetX));
+    if (held && !held.moved && event.offsetX > diagram.left) told.clicked(thingAt(diagram, event.offsetX, event.offsetY), diagram.time(event.offsetX));
     letGo();
   });
   canvas.addEventListener("pointercancel", letGo);
@@ -71,7 +71,7 @@ function listen(diagram) {
   }, { passive: false });
   const jump = (event) => {
     if (event.buttons !== 1) return;
-    const at = ((event.offsetX - LEFT) / diagram.room) * diagram.run.end;
+    const at = ((event.offsetX - diagram.left) / diagram.room) * diagram.run.end;
     const span = diagram.view.to - diagram.view.from;
     diagram.show(at - span / 2, at + span / 2);
   };

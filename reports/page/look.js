@@ -83,6 +83,9 @@ const PHASE_WORDS = {
 /** The colors of a program's stdout, stderr and failure. */
 const OUTPUT_COLOURS = { line: "accent", error: "doubt", end: "bad" };
 
+/** A program's output line, without the timeline's prefix for its stream. */
+const printed = (text) => text.replace(/^(prints|stderr): /, "");
+
 /** The signs of the diagram that a run has, each with a sample. */
 function legend(run) {
   const isThere = (kinds) => run.faults.some(({ kind }) => kinds.includes(kind));
@@ -106,6 +109,10 @@ function legend(run) {
     run.violationAt !== null && [{ look: "violation" }, "violation"], [{ look: "moment" }, "selected time"], [{ look: "path" }, "cause of the selection"],
   ].filter(Boolean);
 }
+
+/** Renders the entries of a legend. */
+const legendItems = (entries) => entries.map(([sample, what]) => (
+  make("li", [make("span", sample.sign ?? "", { class: `sample ${sample.look}` }), what])));
 
 /** The colours of the style sheet as a canvas takes them, for the present look. */
 function palette() {
@@ -153,13 +160,13 @@ class Speech {
     return { "looks for a leader": "looking", "prepares to vote": "preparing", "recovers from disk": "recovering" }[doing] ?? doing;
   }
 
-  /** Who is cut off from whom, in words: as few groups as say it, those cut off in both directions first. */
-  cutOff(at) {
+  /** Who is cut off from whom, in words: as few groups as say it, those cut off in both directions first. `name` names a lane. */
+  cutOff(at, name = (lane) => this.lane(lane)) {
     const reach = new Map();
     for (const { from, to, ...cut } of this.run.cuts) {
       if (this.run.isOn(cut, at)) reach.set(from, (reach.get(from) ?? new Set()).add(to));
     }
-    const names = (lanes) => lanes.map((lane) => this.lane(lane)).join(" ");
+    const names = (lanes) => [...new Set(lanes.map(name))].join(" ");
     const said = [];
     for (const [sign, both] of [["↮", true], ["↛", false]]) {
       for (;;) {

@@ -37,7 +37,7 @@ class Panels {
     if (!run.violation) {
       const unmet = run.unmet.length ? ` The run did not meet the expectations of its scenario: ${run.unmet.join("; ")}.` : "";
       const { what } = run.opening;
-      return [`All checks passed.${unmet}`, ...missed, what ? ` The diagram shows ${what}.` : ""];
+      return [`All checks passed.${unmet}`, ...missed, what && !run.hosts ? ` The diagram shows ${what}.` : ""];
     }
     const at = run.violationAt;
     const noticed = run.violation.at_ms * 1000;
@@ -70,7 +70,7 @@ class Panels {
   situation(at) {
     const { run, speech } = this;
     const leaders = run.leadersAt(at);
-    const cut = speech.cutOff(at);
+    const cut = speech.cutOff(at, (lane) => run.programOf(lane)?.name ?? speech.lane(lane));
     // Others rightly held what this is not about.
     const isMeant = ({ object }) => run.violation.message.includes(object);
     const held = run.violation.says_it_all ? [] : run.holds.filter((hold) => run.isOn(hold, at) && isMeant(hold));
@@ -308,6 +308,8 @@ class Panels {
       make("td", !held ? "VIOLATED" : examined ? "passed" : "idle", held ? (examined ? {} : { class: "off" }) : { class: "behind" }), make("td", name), make("td", examined.toLocaleString("en")), make("td", quoted(detail, 400)),
     ]));
     put("checks", [heading("", "Check", "Examined", "Details"), ...rows]);
+    // The host view's log has the same entries.
+    document.getElementById("story-part").open = !run.hosts;
     document.getElementById("script-part").open = isMinimal;
   }
 

@@ -9,7 +9,9 @@ async function open() {
   const slider = get("moment"), tip = get("tip");
   // `lane`: the one through whose messages and operations the reader steps; 0: all.
   let hits = [], hit = -1, lane = 0;
-  let isOpen = false, pointing = null;
+  let isOpen = false, pointing = null, isOnHosts = false;
+  /** The diagram of the view that is shown. The two views share the moment, but not the window. */
+  const current = () => (isOnHosts ? hostView.diagram : diagram);
 
   const go = {
     /** Sets the moment that the panels show, and brings it into the window. */
@@ -19,17 +21,20 @@ async function open() {
       slider.setAttribute("aria-valuetext", seconds(diagram.moment));
       panels.fillMoment(diagram.moment);
       nameLanes();
-      if (isFar) diagram.visit(diagram.moment); else diagram.redraw();
+      hostView?.setMoment(diagram.moment);
+      if (isFar) current().visit(diagram.moment); else current().redraw();
       pointHere();
     },
     /** Searches for something, and goes to where it began. */
     find(text) {
+      showView(false);
       get("search").value = text;
       search(text);
       diagram.moment = 0;
       visitHit(1);
     },
     choose(what, isFar = false) {
+      if (what) showView(false);
       diagram.chosen = what;
       if (!what || what.kind === "lane") lane = what?.i ?? 0;
       diagram.path = [];
@@ -57,7 +62,30 @@ async function open() {
     drawn() { placeNames(); get("window").replaceChildren(shown()); pointHere(); },
   });
   const panels = new Panels(run, speech, diagram, go);
-  listen(diagram);
+  listen(diagram, thingAt);
+  const hostView = run.hosts && new HostView(new Hosts(run), go, pointHere);
+  const diagrams = hostView ? [diagram, hostView.diagram] : [diagram];
+  // A run without servers has nothing to show in the details.
+  const hasTwoViews = Boolean(hostView && run.servers);
+
+  /** Shows the host view or ZooKeeper's details, if the run has that view. */
+  function showView(wantsHosts) {
+    isOnHosts = hasTwoViews ? wantsHosts : Boolean(hostView);
+    document.body.classList.toggle("on-hosts", isOnHosts);
+    get("hosts").hidden = !isOnHosts;
+    get("details").hidden = isOnHosts;
+    get("to-hosts").setAttribute("aria-pressed", isOnHosts);
+    get("to-details").setAttribute("aria-pressed", !isOnHosts);
+    if (isOnHosts) hostView.log.scrollToSelection();
+  }
+  function switchView(wantsHosts) {
+    if (!hasTwoViews) return;
+    showView(wantsHosts);
+    go.moment(diagram.moment, true);
+  }
+  get("views").hidden = !hasTwoViews;
+  get("to-hosts").addEventListener("click", () => switchView(true));
+  get("to-details").addEventListener("click", () => switchView(false));
 
   function describe({ kind, i, says }) {
     if (kind === "message") return [`${speech.lane(run.messages.from[i])} → ${speech.lane(run.messages.to[i])} `, quoted(speech.message(i), 160), run.messages.lost[i] ? " (never received)" : ` in ${lasted(run.messages.until[i] - run.messages.at[i])}`];
@@ -74,7 +102,7 @@ async function open() {
     const some = messages.length < count ? `: ${messages.length.toLocaleString("en")} of ${count.toLocaleString("en")} messages; zoom in for all` : "";
     return `${seconds(diagram.view.from)} to ${seconds(diagram.view.to)}${some}`;
   }
-  get("legend").append(...legend(run).map(([sample, what]) => make("li", [make("span", sample.sign ?? "", { class: `sample ${sample.look}` }), what])));
+  get("legend").append(...legendItems(legend(run)));
 
   function nameLanes() {
     diagram.rows.forEach((row, lane) => {
@@ -182,17 +210,20 @@ async function open() {
   const toViolation = () => {
     if (run.violationAt === null) return;
     diagram.show(...run.violationSpan);
+    hostView?.showFocus();
     go.moment(run.violationAt);
   };
-  const whole = () => diagram.show(0, run.end);
+  const whole = () => current().show(0, run.end);
   /** To the next line of the story, or the one before. */
   const stepBy = (by) => {
+    if (isOnHosts) return hostView.log.step(by);
     const times = panels.lines.map(([at]) => at);
     const at = by > 0 ? times.find((at) => at > diagram.moment) : times.findLast((at) => at < diagram.moment);
     if (at !== undefined) go.moment(at, true);
   };
   /** To the next message that is shown, or operation, or the one before. */
   const thingBy = (by) => {
+    if (isOnHosts) return;
     const { messages, operations } = run, { chosen } = diagram;
     const of = { message: messages, operation: operations }[chosen?.kind];
     const here = of ? [of.at[chosen.i], chosen.kind === "message" ? 0 : 1, chosen.i] : [diagram.moment, 0, -1];
@@ -215,13 +246,14 @@ async function open() {
   slider.max = run.end;
   slider.addEventListener("input", () => go.moment(Number(slider.value), true));
   get("to-violation").addEventListener("click", toViolation);
-  get("zoom-in").addEventListener("click", () => diagram.zoom(0.5));
-  get("zoom-out").addEventListener("click", () => diagram.zoom(2));
+  get("zoom-in").addEventListener("click", () => current().zoom(0.5));
+  get("zoom-out").addEventListener("click", () => current().zoom(2));
   get("whole").addEventListener("click", whole);
   get("more").addEventListener("click", () => { panels.listed += 2000; panels.fillStory(); });
   const keys = {
-    ArrowLeft: () => diagram.pan(-0.15), ArrowRight: () => diagram.pan(0.15), "+": () => diagram.zoom(0.5), "=": () => diagram.zoom(0.5), "-": () => diagram.zoom(2),
-    0: whole, v: toViolation, ",": () => stepBy(-1), ".": () => stepBy(1), "[": () => thingBy(-1), "]": () => thingBy(1), "/": () => get("search").focus(), Escape: () => { document.activeElement.blur(); go.choose(null); },
+    ArrowLeft: () => current().pan(-0.15), ArrowRight: () => current().pan(0.15), "+": () => current().zoom(0.5), "=": () => current().zoom(0.5), "-": () => current().zoom(2),
+    0: whole, v: toViolation, ",": () => stepBy(-1), ".": () => stepBy(1), "[": () => thingBy(-1), "]": () => thingBy(1), "/": () => get(isOnHosts ? "log-search" : "search").focus(), Escape: () => { document.activeElement.blur(); go.choose(null); },
+    ...(hasTwoViews && { z: () => switchView(!isOnHosts) }),
   };
   document.addEventListener("keydown", (event) => {
     const isTyping = event.target.matches("input, select") && event.key !== "Escape";
@@ -230,7 +262,7 @@ async function open() {
     event.preventDefault();
     act();
   });
-  const recolour = () => { diagram.colours = palette(); diagram.redraw(); };
+  const recolour = () => diagrams.forEach((each) => { each.colours = palette(); each.redraw(); });
   get("look").addEventListener("click", () => {
     const isDark = getComputedStyle(document.documentElement).colorScheme === "dark" || (!document.documentElement.dataset.look && matchMedia("(prefers-color-scheme: dark)").matches);
     document.documentElement.dataset.look = isDark ? "light" : "dark";
@@ -242,8 +274,8 @@ async function open() {
   window.addEventListener("beforeprint", () => {
     onScreen = document.documentElement.dataset.look;
     document.documentElement.dataset.look = "light";
-    diagram.colours = palette();
-    diagram.draw();
+    current().colours = palette();
+    current().draw();
   });
   window.addEventListener("afterprint", () => {
     if (onScreen) document.documentElement.dataset.look = onScreen; else delete document.documentElement.dataset.look;
@@ -258,33 +290,33 @@ async function open() {
   panels.fillHead();
   panels.fillReading();
   go.choose(null);
-  // ---- the address: `#at=8.1&from=7.5&to=9` opens the page at that moment ----
+  // ---- the address: `#at=8.1&from=7.5&to=9` opens the page at that moment, and `&view=details` in that view ----
 
   function pointHere() {
     if (!isOpen || pointing) return;
     // Browsers allow few changes of the address in a second.
     pointing = setTimeout(() => {
       pointing = null;
-      const [at, from, to] = [diagram.moment, diagram.view.from, diagram.view.to].map((us) => (us / 1e6).toFixed(6).replace(/\.?0+$/, ""));
-      history.replaceState(null, "", `#at=${at}&from=${from}&to=${to}`);
+      const [at, from, to] = [diagram.moment, current().view.from, current().view.to].map((us) => (us / 1e6).toFixed(6).replace(/\.?0+$/, ""));
+      history.replaceState(null, "", `#at=${at}&from=${from}&to=${to}${hasTwoViews && !isOnHosts ? "&view=details" : ""}`);
     }, 400);
   }
   function goToAddress() {
     const said = new URLSearchParams(location.hash.slice(1));
     const us = (name) => (said.has(name) && Number.isFinite(Number(said.get(name))) ? Number(said.get(name)) * 1e6 : null);
     const at = us("at");
+    showView(said.get("view") !== "details");
     if (at === null) return false;
     const [from, to] = [us("from") ?? at - 500_000, us("to") ?? at + 500_000];
-    if (to > from) diagram.show(from, to);
+    if (to > from) current().show(from, to);
     go.moment(at);
     return true;
   }
   window.addEventListener("hashchange", goToAddress);
-  if (!goToAddress()) {
-    const { at, from, to } = run.opening;
-    diagram.show(from, to);
-    go.moment(at);
-  }
+  const { opening } = run;
+  diagram.show(opening.from, opening.to);
+  hostView?.showFocus();
+  if (!goToAddress()) go.moment(opening.at);
   isOpen = true;
   document.documentElement.dataset.ready = "yes";
 }

@@ -101,6 +101,7 @@
     }
   });
   for (const field of document.querySelectorAll("input[placeholder]")) {
+    if (!field.checkVisibility()) continue;
     const ruler = document.createElement("canvas").getContext("2d"), style = getComputedStyle(field);
     ruler.font = style.font;
     const room = field.clientWidth - parseFloat(style.paddingLeft) - parseFloat(style.paddingRight);

@@ -3,9 +3,13 @@
 //! The template, style sheet and scripts are in `reports/page/`. The run is embedded as compressed,
 //! base64-encoded JSON. Its text can never become markup: the scripts insert it as text nodes, and
 //! the content security policy allows only those scripts, by hash.
+//!
+//! The report of a run with programs opens on the host view (`hosts`). The diagram of ZooKeeper's
+//! messages is then its second view.
 
 mod columns;
 mod excerpt;
+mod hosts;
 
 pub use excerpt::trim_recording;
 
@@ -19,6 +23,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use flate2::Compression;
 use flate2::write::ZlibEncoder;
+use hosts::HostView;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use std::io::{self, Write};
@@ -31,13 +36,19 @@ const TEMPLATE: &str = include_str!("../../page/run.html");
 const STYLE: &[&str] = &[
     include_str!("../look.css"),
     include_str!("../../page/run.css"),
+    include_str!("../../page/hosts.css"),
 ];
 const SCRIPT: &[&str] = &[
     include_str!("../../page/data.js"),
     include_str!("../../page/look.js"),
+    include_str!("../../page/time_canvas.js"),
     include_str!("../../page/diagram.js"),
     include_str!("../../page/hands.js"),
     include_str!("../../page/panels.js"),
+    include_str!("../../page/hosts.js"),
+    include_str!("../../page/host_diagram.js"),
+    include_str!("../../page/host_log.js"),
+    include_str!("../../page/host_view.js"),
     include_str!("../../page/run.js"),
 ];
 
@@ -75,6 +86,7 @@ pub fn partial_run_page(
     data["run"] = encode_report(page.report, window);
     data["run"]["notice"] = json!(notice);
     data["picture"] = columns::encode_recording(page.picture);
+    data["hosts"] = serde_json::to_value(HostView::of(page.report, page.picture))?;
     let mut compressed = ZlibEncoder::new(Vec::new(), Compression::best());
     // Write all the data in one call. Small writes are slow, because the encoder clears its whole
     // buffer on each write.

@@ -9,6 +9,8 @@ mod check_znodes;
 mod conformance;
 mod data_directories;
 mod determinism;
+#[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+mod host_view;
 mod layout;
 mod lease;
 mod library;

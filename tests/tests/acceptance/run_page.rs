@@ -47,7 +47,7 @@ fn open(browser: &mut Browser, page: &Page) {
     browser.open(&page.file, READY);
 }
 
-fn assert_no_errors(browser: &mut Browser, what: &str) {
+pub(super) fn assert_no_errors(browser: &mut Browser, what: &str) {
     let errors = browser.errors();
     assert!(errors.is_empty(), "{what}: {errors:?}");
 }
@@ -74,10 +74,8 @@ fault = [{ at = '1s', do = { disk_full = 'node' }, for = '5s' }]";
     for word in ["leader", " election", "zxid", "data tree"] {
         assert!(!shown.contains(word), "{word}: {shown}");
     }
-    assert_eq!(
-        browser.text("#now-words"),
-        "Active faults: fills the disk of node."
-    );
+    let states = browser.text("#host-states");
+    assert!(states.contains("fills the disk of node"), "{states}");
     assert_no_errors(&mut browser, "no servers");
 }
 
@@ -190,7 +188,7 @@ fn the_report_opens_at_each_kind_of_violation() {
 }
 
 /// Parses the number at the start of `text`.
-fn parse_seconds(text: &str) -> f64 {
+pub(super) fn parse_seconds(text: &str) -> f64 {
     let number = text.split(' ').next().unwrap_or_default();
     number
         .parse()
@@ -204,6 +202,11 @@ fn the_controls_show_the_data_of_the_run() {
     };
     let page = page_of("leader-crash", None);
     open(&mut browser, &page);
+
+    // A run without programs has no host view.
+    let host_view =
+        "document.querySelectorAll('#hosts:not([hidden]), #views:not([hidden])').length";
+    assert_eq!(browser.value(host_view), 0);
 
     // Slider: just after each election, the new leader is shown.
     let leaders = page

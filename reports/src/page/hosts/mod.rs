@@ -1,0 +1,37 @@
+//! The data of the host view, on which the HTML report of a run with programs opens. `lanes`
+//! collects each host's claims, sessions and outages, and `focus` selects the period to show first.
+//!
+//! Both use only typed data. The recording identifies neither the programs that a fault targets nor
+//! the peers of a connection between programs, so the view shows those only as text. The scripts
+//! take faults, servers and log lines from the data that all reports have.
+
+mod focus;
+mod lanes;
+#[cfg(test)]
+mod tests;
+
+use focus::Focus;
+use lanes::Host;
+use serde::Serialize;
+use zabsim_types::recording::Recording;
+use zabsim_types::run::RunReport;
+
+/// The input of `reports/page/hosts.js`. Times are serialized as microseconds.
+#[derive(Debug, Serialize)]
+pub(super) struct HostView {
+    /// The programs in the scenario's order, followed by any other holders of claims.
+    hosts: Vec<Host>,
+    focus: Focus,
+}
+
+impl HostView {
+    /// Builds the view, or returns `None` if the recording has no programs.
+    pub(super) fn of(report: &RunReport, recording: &Recording) -> Option<HostView> {
+        if recording.programs.is_empty() {
+            return None;
+        }
+        let hosts = lanes::hosts(report, recording);
+        let focus = Focus::of(report, recording, &hosts);
+        Some(HostView { hosts, focus })
+    }
+}

@@ -1,0 +1,132 @@
+//! Tests the host view of the HTML report in a real browser, on runs of small shell programs. The
+//! tests print a notice and pass if no browser is installed.
+
+use super::run_page::{Page, READY, assert_no_errors, page_of, parse_seconds};
+use serde_json::json;
+use zabsim_tests::browser::Browser;
+
+/// `old` leads from about 10 s to 14 s, and `new` from about 12 s.
+const TWO_LEADERS: &str = r#"
+name = 'two-leaders'
+duration = '20s'
+fault = [{ at = '9s', do = { pause = 's1' }, for = '1s' }]
+
+[[program]]
+name = 'old'
+run = ['sh', '-c', 'sleep 10; echo leads; sleep 4; echo resigns; sleep 5']
+claims = { what = 'office', from = '^leads$', until = '^resigns$' }
+
+[[program]]
+name = 'new'
+run = ['sh', '-c', 'sleep 12; echo "<img src=x> (sic)" >&2; echo leads; sleep 5']
+claims = { what = 'office', from = '^leads$' }
+"#;
+
+/// Ten hosts that print 100 lines each.
+const MANY_HOSTS: &str = r#"
+name = 'many'
+servers = 0
+duration = '5s'
+
+[[program]]
+name = 'node'
+run = ['sh', '-c', 'sleep 1; for i in $(seq 100); do echo "$0 line $i"; done', '{name}']
+copies = 10
+"#;
+
+/// Runs `scenario`, and opens its report at the initial view.
+fn open(browser: &mut Browser, scenario: &str) -> Page {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let file = dir.path().join("scenario.toml");
+    std::fs::write(&file, scenario).expect("the directory is writable");
+    let page = page_of(file.to_str().expect("a UTF-8 path"), None);
+    browser.open(&page.file, READY);
+    browser.wait_for("document.getElementById('host-window').textContent !== ''");
+    page
+}
+
+fn is_visible(browser: &mut Browser, id: &str) -> bool {
+    browser.value(&format!(
+        "document.getElementById('{id}').checkVisibility()"
+    )) == true
+}
+
+fn count(browser: &mut Browser, selector: &str) -> u64 {
+    let count = browser.value(&format!("document.querySelectorAll({selector:?}).length"));
+    count.as_u64().expect("a number")
+}
+
+/// Searches the log by keyboard, and visits the first match.
+fn search(browser: &mut Browser, text: &str) {
+    browser.press("/");
+    for letter in text.chars() {
+        browser.press(&letter.to_string());
+    }
+    browser.press("Enter");
+}
+
+#[test]
+fn a_run_with_programs_opens_on_its_hosts() {
+    let Some(mut browser) = Browser::start("a_run_with_programs_opens_on_its_hosts") else {
+        return;
+    };
+    let page = open(&mut browser, TWO_LEADERS);
+    assert!(is_visible(&mut browser, "hosts") && !is_visible(&mut browser, "details"));
+    assert_eq!(count(&mut browser, "#host-names button"), 2);
+    let states = browser.text("#host-states");
+    assert_eq!(states.matches("holds \"office\"").count(), 2, "{states}");
+
+    // The window spans the fault, both claims and the end of their overlap.
+    let window = browser.text("#host-window");
+    let (from, to) = window.split_once(" to ").expect("two times");
+    assert!((7.0..9.0).contains(&parse_seconds(from)), "{window}");
+    assert!((14.0..17.0).contains(&parse_seconds(to)), "{window}");
+
+    // The search is literal, and output stays text.
+    search(&mut browser, "X> (");
+    assert_eq!(browser.text("#log-count"), "1 line");
+    assert_eq!(browser.text("#log .text"), "<img src=x> (sic)");
+    assert_eq!(browser.text("#log mark"), "x> (");
+    assert_eq!(count(&mut browser, "img"), 0);
+
+    // The details show the same time, and the URL remembers the view.
+    let clock = browser.text("#host-clock");
+    browser.click("#to-details");
+    assert!(is_visible(&mut browser, "details") && !is_visible(&mut browser, "hosts"));
+    assert_eq!(browser.text("#clock"), clock);
+    browser.wait_for("location.hash.endsWith('&view=details')");
+    browser.open_at(&page.file, "#at=5&view=details", READY);
+    assert!(is_visible(&mut browser, "details"));
+    browser.press("z");
+    assert!(is_visible(&mut browser, "hosts"));
+    assert_eq!(browser.text("#host-clock"), "5.000 s");
+    assert_no_errors(&mut browser, "two leaders");
+}
+
+#[test]
+fn many_hosts_and_long_logs_are_paged() {
+    let Some(mut browser) = Browser::start("many_hosts_and_long_logs_are_paged") else {
+        return;
+    };
+    let size = json!({ "width": 400, "height": 800, "deviceScaleFactor": 1, "mobile": false });
+    browser.send_command("Emulation.setDeviceMetricsOverride", size);
+    let _page = open(&mut browser, MANY_HOSTS);
+    assert!(!is_visible(&mut browser, "views"), "there are no servers");
+    assert_eq!(browser.text("#host-range"), "Hosts 1 to 8 of 10");
+    assert_eq!(count(&mut browser, "#log li"), 200);
+    let fits = browser.value("document.documentElement.scrollWidth <= innerWidth");
+    assert_eq!(fits, true);
+
+    // The End key reaches the last page of the log.
+    browser.value("document.getElementById('log').focus()");
+    browser.press("End");
+    assert_eq!(count(&mut browser, "#log li:last-child[aria-selected]"), 1);
+    assert_eq!(count(&mut browser, "#log-later:disabled"), 1);
+
+    // The search covers all pages, and a match brings its host's lane into view.
+    browser.press("Home");
+    search(&mut browser, "node-10 line 77");
+    assert_eq!(browser.text("#log .text"), "node-10 line 77");
+    assert_eq!(browser.text("#host-range"), "Hosts 9 to 10 of 10");
+    assert_no_errors(&mut browser, "many hosts");
+}
