@@ -158,8 +158,9 @@ pub(super) fn format_range((min, max): (u64, u64)) -> String {
     if min == max {
         return max;
     }
-    let unit = max.rsplit(' ').next().unwrap_or_default();
-    let min = min.strip_suffix(unit).map_or(&*min, str::trim_end);
+    // The unit includes its leading space, so that "s" does not match the end of "ms".
+    let unit = &max[max.rfind(' ').unwrap_or_default()..];
+    let min = min.strip_suffix(unit).unwrap_or(&min);
     format!("{min} to {max}")
 }
 
@@ -179,4 +180,15 @@ pub(super) fn paths_between(from: &[usize], to: &[usize]) -> Vec<(Node, Node)> {
 /// Converts server IDs to zero-based indexes.
 pub(super) fn to_indexes(ids: Vec<ServerId>) -> Vec<usize> {
     ids.into_iter().map(|id| usize::from(id.0) - 1).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_range_omits_its_first_unit_only_if_both_are_equal() {
+        assert_eq!(format_range((5_000, 82_000)), "5 to 82 ms");
+        assert_eq!(format_range((189_000, 1_800_000)), "189 ms to 1.8 s");
+    }
 }
