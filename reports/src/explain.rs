@@ -1,7 +1,10 @@
-//! Explains a run in a few paragraphs: the violation, the guarantee that it breaks, the state of
-//! the ensemble at that time, and the client operations that contradict each other.
+//! Explains a run in a few paragraphs: the violation, the guarantee that it breaks, the events
+//! that led up to it, the state of the ensemble at that time, and the client operations that
+//! contradict each other.
 
 use crate::causes::{HOLDER_CHECKS, likely_cause};
+use crate::hosts::lanes::client_name;
+use crate::lead_up::{ClientHistory, lead_up, names_error};
 use crate::server_status::{ServerStatus, StateCursor};
 use crate::simplify::{format_operation, simplify};
 use crate::text::{PROGRAM, unexercised_parts};
@@ -10,7 +13,7 @@ use crate::{leader_terms, visible};
 use std::fmt::Write;
 use zabsim_types::Time;
 use zabsim_types::recording::{Evidence, Lane, Operation, Recording};
-use zabsim_types::run::{RunReport, Topic, Verdict, Violation};
+use zabsim_types::run::{RunReport, TimelineEntry, Topic, Verdict, Violation};
 use zabsim_types::text::by_name;
 use zabsim_types::timeline::TimelineEvent;
 
@@ -28,6 +31,24 @@ pub fn explain(
     guarantee: Option<&str>,
     writes: &[String],
 ) -> String {
+    explain_with_history(
+        report,
+        recording,
+        ClientHistory::default(),
+        guarantee,
+        writes,
+    )
+}
+
+/// Like [`explain()`], but also uses `history` to describe znodes, stale reads and writes that took
+/// effect without a response.
+pub fn explain_with_history(
+    report: &RunReport,
+    recording: &Recording,
+    history: ClientHistory<'_>,
+    guarantee: Option<&str>,
+    writes: &[String],
+) -> String {
     let mut out = String::new();
     describe_scenario(report, &mut out);
     match &report.violation {
@@ -36,6 +57,7 @@ pub fn explain(
             let message = visible(&by_name(&violation.message));
             push_line(&mut out, &format!("At {violation_time}, {message}."));
             list_last_output(report, violation, &mut out);
+            out += &lead_up(report, violation, recording, history);
             describe_context(report, violation, recording, &mut out);
         }
         Some(violation) => {
@@ -49,6 +71,7 @@ pub fn explain(
             if let Some(cause) = likely_cause(report, violation) {
                 push_line(&mut out, &format!("Likely cause: {}", visible(&cause)));
             }
+            out += &lead_up(report, violation, recording, history);
             describe_context(report, violation, recording, &mut out);
         }
         None if report.as_expected => {
@@ -148,7 +171,8 @@ fn list_leaders(report: &RunReport, recording: &Recording, out: &mut String) {
     }
 }
 
-/// Appends a failed program's last output, which often shows why it exited.
+/// Appends a failed program's last output, which often shows why it exited. If a stack trace or
+/// shutdown messages fill those lines, also appends the last error message before them.
 fn list_last_output(report: &RunReport, violation: &Violation, out: &mut String) {
     let name = failed_process(report, violation);
     let printed = report.timeline.iter().filter(|line| {
@@ -158,11 +182,18 @@ fn list_last_output(report: &RunReport, violation: &Violation, out: &mut String)
             && line.at.as_ms() <= violation.at_ms
     });
     let printed: Vec<_> = printed.collect();
-    for line in &printed[printed.len().saturating_sub(LINES_MAX)..] {
-        push_line(
-            out,
-            &format!("  {:>10}  {}", line.at.to_string(), visible(&line.text())),
-        );
+    let (earlier, last) = printed.split_at(printed.len().saturating_sub(LINES_MAX));
+    let is_error = |line: &&&TimelineEntry| names_error(&line.text());
+    let format =
+        |line: &TimelineEntry| format!("  {:>10}  {}", line.at.to_string(), visible(&line.text()));
+    if !last.iter().any(|line| is_error(&line))
+        && let Some(error) = earlier.iter().rfind(is_error)
+    {
+        push_line(out, &format(error));
+        push_line(out, &format!("  {:>10}", "…"));
+    }
+    for line in last {
+        push_line(out, &format(line));
     }
 }
 
@@ -241,7 +272,8 @@ fn describe_context(
         for (number, write) in writes.into_iter().enumerate() {
             let write = &recording.operations[write as usize];
             let description = describe_operation(write, "");
-            let line = format!("  ({}) c{}: {description}", number + 1, write.client.0);
+            let client = client_name(recording, write.client);
+            let line = format!("  ({}) {client}: {description}", number + 1);
             push_line(out, &visible(&line));
         }
     } else {
@@ -332,16 +364,29 @@ fn cut_links(recording: &Recording, at: Time) -> Option<String> {
         .iter()
         .filter(|cut| cut.since <= at && at < cut.until);
     let mut links: Vec<(Lane, Lane)> = cuts.map(|cut| (cut.from, cut.to)).collect();
+    // A program has one client for each session, so let its first client represent it.
+    for lane in links.iter_mut().flat_map(|(from, to)| [from, to]) {
+        let mut programs = recording.programs.iter();
+        if let Lane::Client(client) = lane
+            && let Some(program) = programs.find(|program| program.clients.contains(client))
+        {
+            *client = program.clients[0];
+        }
+    }
     links.sort_unstable();
     links.dedup();
+    let name = |lane: &Lane| match lane {
+        Lane::Client(client) => visible(&client_name(recording, *client)),
+        _ => lane.to_string(),
+    };
     // Show a link that is cut in both directions only once.
     let is_cut_both_ways = |from: Lane, to: Lane| links.contains(&(to, from));
     let text: Vec<String> = links
         .iter()
         .filter(|(from, to)| !is_cut_both_ways(*from, *to) || from < to)
         .map(|(from, to)| match is_cut_both_ways(*from, *to) {
-            true => format!("{from} ↔ {to}"),
-            false => format!("{from} → {to}"),
+            true => format!("{} ↔ {}", name(from), name(to)),
+            false => format!("{} → {}", name(from), name(to)),
         })
         .collect();
     (!text.is_empty()).then(|| format!("Links cut: {}.", text.join(", ")))
@@ -406,7 +451,10 @@ fn describe_evidence(evidence: &Evidence, recording: &Recording, report: &RunRep
         Some(operation) => describe_operation(operation, &owner_suffix(operation, report)),
         None => format!("{} ({})", describe_step(evidence), evidence.at),
     };
-    format!("c{}: {}", evidence.client.0, visible(&text))
+    visible(&format!(
+        "{}: {text}",
+        client_name(recording, evidence.client)
+    ))
 }
 
 /// Describes an item of evidence that is not a ZooKeeper operation, such as a lock acquisition.

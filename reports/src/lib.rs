@@ -1,10 +1,10 @@
 //! Renders runs and campaigns as text, HTML and export formats. The only inputs for a run are its
-//! report and recording (`zabsim_types::run`, `zabsim_types::recording`), so saved and new runs
-//! render identically.
+//! report, its recording (`zabsim_types::run`, `zabsim_types::recording`) and its
+//! [`ClientHistory`], so saved and new runs render identically.
 //!
 //! | Output | Modules |
 //! | --- | --- |
-//! | Terminal | `text`, `timeline`, `full_timeline`, `explain`, `campaign` |
+//! | Terminal | `text`, `timeline`, `full_timeline`, `explain`, `lead_up`, `campaign` |
 //! | Browser | `page` (a run), `campaign/page`, `history`, `failover` |
 //! | Other programs | `files` (a saved run), `campaign/junit`, `chrome`, `shiviz`, `sqlite` |
 //!
@@ -28,7 +28,9 @@ mod failover;
 mod files;
 mod full_timeline;
 mod history;
+mod hosts;
 mod html_head;
+mod lead_up;
 mod leader_terms;
 mod numbers;
 mod page;
@@ -47,13 +49,14 @@ mod violation;
 pub use campaign::{CampaignPage, campaign_page, junit, render_campaign};
 pub use chrome::chrome_trace;
 pub use detail::Detail;
-pub use explain::explain;
+pub use explain::{explain, explain_with_history};
 pub use failover::{Scene, render_failover};
 pub use files::{
     ExtraFile, RUN_BYTES_MAX, SaveError, Saved, overwrite_error, save, save_with,
     write_error_message,
 };
 pub use history::{Bar, HistoryPage, Tone, history_page};
+pub use lead_up::ClientHistory;
 pub use page::{RunPage, partial_run_page, run_page, trim_recording};
 pub use reproduce::{seed, typed};
 pub use shiviz::{SHIVIZ_PARSER, shiviz};

@@ -4,7 +4,7 @@ use super::Output;
 use super::saved_run::excerpt;
 use super::saved_run::{Reopened, SavedRun, describe_writes, recording_of, violated_guarantee};
 use std::path::PathBuf;
-use zabsim_reports::{explain as in_words, seed, typed};
+use zabsim_reports::{ClientHistory, explain_with_history, seed, typed};
 use zabsim_runner::run::shell_word;
 
 #[derive(clap::Args)]
@@ -37,9 +37,10 @@ pub(super) fn explain(arguments: &Arguments, output: &mut Output<'_>) -> Result<
         report.scenario,
         seed(&report.seed)
     ));
-    output.print(&in_words(
+    output.print(&explain_with_history(
         report,
         recording_of(&finished)?,
+        ClientHistory::new(&finished.history, finished.log.as_ref()),
         violated_guarantee(report),
         &describe_writes(&finished),
     ));

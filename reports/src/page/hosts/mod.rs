@@ -1,17 +1,15 @@
-//! The data of the host view, on which the HTML report of a run with programs opens. `lanes`
-//! collects each host's claims, sessions and outages, and `focus` selects the period to show first.
+//! The data of the host view, on which the HTML report of a run with programs opens. It has each
+//! host's claims, sessions and outages, and the period to show first (see `crate::hosts`).
 //!
-//! Both use only typed data. The recording identifies neither the programs that a fault targets nor
+//! It uses only typed data. The recording identifies neither the programs that a fault targets nor
 //! the peers of a connection between programs, so the view shows those only as text. The scripts
 //! take faults, servers and log lines from the data that all reports have.
 
-mod focus;
-mod lanes;
 #[cfg(test)]
 mod tests;
 
-use focus::Focus;
-use lanes::Host;
+use crate::hosts::focus::Focus;
+use crate::hosts::lanes::{self, Host};
 use serde::Serialize;
 use zabsim_types::recording::Recording;
 use zabsim_types::run::RunReport;

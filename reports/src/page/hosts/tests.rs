@@ -1,7 +1,7 @@
 //! Tests of the host view's data. All times are in seconds.
 
 use super::HostView;
-use super::lanes::{Period, ServerCut};
+use crate::hosts::lanes::{Period, ServerCut};
 use serde_json::json;
 use std::collections::BTreeSet;
 use zabsim_types::cause::Cause;

@@ -10,6 +10,7 @@ mod cluster;
 mod commands;
 mod data_loss;
 mod divergence;
+mod explanations;
 mod hints;
 mod host_files;
 mod init;

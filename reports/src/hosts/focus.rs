@@ -14,28 +14,28 @@ use zabsim_types::recording::Recording;
 use zabsim_types::run::{RunReport, Verdict};
 
 /// How long after its end a fault or a disruption can still count as a cause, in microseconds.
-const AFTERMATH_US: u64 = 10_000_000;
+pub(crate) const AFTERMATH_US: u64 = 10_000_000;
 
 /// The minimum margin on each side of the period, in microseconds.
 const MARGIN_MIN_US: u64 = 500_000;
 
 /// What the host view shows first.
 #[derive(Debug, Serialize)]
-pub(super) struct Focus {
+pub(crate) struct Focus {
     /// The initial window.
-    pub(super) window: Period,
+    pub(crate) window: Period,
     /// The resource that the violation concerns, if it concerns one.
-    pub(super) object: Option<String>,
+    pub(crate) object: Option<String>,
     /// The claims on `object` at the violation, each as the indexes of its host and of the claim.
-    pub(super) claims: Vec<(usize, usize)>,
+    pub(crate) claims: Vec<(usize, usize)>,
     /// The period in which all of `claims` were held, or `None` if there are fewer than two.
-    pub(super) overlap: Option<Period>,
+    pub(crate) overlap: Option<Period>,
     /// The indexes of the hosts that the violation concerns.
-    pub(super) hosts: Vec<usize>,
+    pub(crate) hosts: Vec<usize>,
 }
 
 impl Focus {
-    pub(super) fn of(report: &RunReport, recording: &Recording, hosts: &[Host]) -> Focus {
+    pub(crate) fn of(report: &RunReport, recording: &Recording, hosts: &[Host]) -> Focus {
         let mut focus = Focus {
             window: Period {
                 since: Time::ZERO,
@@ -141,7 +141,7 @@ fn held_claims(hosts: &[Host], object: &str, from: Time, to: Time) -> Vec<(usize
 }
 
 /// Returns the last claim on `object` that began by the time `at`.
-fn last_claim(hosts: &[Host], object: &str, at: Time) -> Option<(usize, usize)> {
+pub(crate) fn last_claim(hosts: &[Host], object: &str, at: Time) -> Option<(usize, usize)> {
     let earlier = claims_on(hosts, object).filter(|(_, claim)| claim.since <= at);
     let (indexes, _) = earlier.max_by_key(|(_, claim)| claim.since)?;
     Some(indexes)

@@ -10,67 +10,67 @@ use zabsim_types::{ProcessId, ServerId, SessionId, Time};
 
 /// One lane of the host view: a copy of a program, or another holder of a claim.
 #[derive(Debug, Default, Serialize)]
-pub(super) struct Host {
-    pub(super) name: String,
-    pub(super) claims: Vec<Claim>,
-    pub(super) sessions: Vec<Session>,
-    pub(super) cuts: Vec<ServerCut>,
+pub(crate) struct Host {
+    pub(crate) name: String,
+    pub(crate) claims: Vec<Claim>,
+    pub(crate) sessions: Vec<Session>,
+    pub(crate) cuts: Vec<ServerCut>,
     /// The periods from a failure of the program to its restart.
-    pub(super) down: Vec<Period>,
+    pub(crate) down: Vec<Period>,
 }
 
 /// A period of virtual time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
-pub(super) struct Period {
-    pub(super) since: Time,
-    pub(super) until: Time,
+pub(crate) struct Period {
+    pub(crate) since: Time,
+    pub(crate) until: Time,
 }
 
 /// A period in which a host claimed a resource.
 #[derive(PartialEq, Eq, Debug, Serialize)]
-pub(super) struct Claim {
+pub(crate) struct Claim {
     /// The name of the resource.
-    pub(super) object: String,
-    pub(super) since: Time,
+    pub(crate) object: String,
+    pub(crate) since: Time,
     /// The time of the release, or the end of the run if there was none.
-    pub(super) until: Time,
+    pub(crate) until: Time,
     /// Whether the claim is a lease that was never released. Its expiry is not recorded, so it may
     /// have ended before `until`.
-    pub(super) is_open_lease: bool,
+    pub(crate) is_open_lease: bool,
 }
 
 /// A ZooKeeper session of a program.
 #[derive(PartialEq, Eq, Debug, Serialize)]
-pub(super) struct Session {
+pub(crate) struct Session {
     /// The session ID in hexadecimal, because a JavaScript number cannot hold 64 bits.
-    pub(super) id: String,
+    pub(crate) id: String,
     /// The session's connections. There is at least one.
-    pub(super) connections: Vec<ServerConnection>,
+    pub(crate) connections: Vec<ServerConnection>,
     /// When a leader expired the session, or `None` if none did.
-    pub(super) expired: Option<Time>,
+    pub(crate) expired: Option<Time>,
     /// When the program learned of the expiry, or `None` if it never did.
-    pub(super) noticed: Option<Time>,
+    pub(crate) noticed: Option<Time>,
 }
 
 /// A period in which a program assumed that its session was connected to a server.
 #[derive(PartialEq, Eq, Debug, Serialize)]
-pub(super) struct ServerConnection {
-    pub(super) server: ServerId,
-    pub(super) since: Time,
-    pub(super) until: Time,
+pub(crate) struct ServerConnection {
+    pub(crate) server: ServerId,
+    pub(crate) since: Time,
+    pub(crate) until: Time,
 }
 
 /// A period in which the paths between a program and some servers were blocked, in at least one
 /// direction.
 #[derive(PartialEq, Eq, Debug, Serialize)]
-pub(super) struct ServerCut {
-    pub(super) servers: BTreeSet<ServerId>,
-    pub(super) since: Time,
-    pub(super) until: Time,
+pub(crate) struct ServerCut {
+    pub(crate) servers: BTreeSet<ServerId>,
+    pub(crate) since: Time,
+    pub(crate) until: Time,
 }
 
 /// Returns the programs in the recording's order, followed by any other holders of claims.
-pub(super) fn hosts(report: &RunReport, recording: &Recording) -> Vec<Host> {
+pub(crate) fn hosts(report: &RunReport, recording: &Recording) -> Vec<Host> {
     let programs = recording.programs.iter();
     let mut hosts: Vec<Host> = programs.map(|program| named(&program.name)).collect();
     let owners: BTreeMap<ProcessId, usize> = (recording.programs.iter().enumerate())
@@ -81,6 +81,13 @@ pub(super) fn hosts(report: &RunReport, recording: &Recording) -> Vec<Host> {
     add_cuts(&mut hosts, &owners, recording);
     add_downtime(&mut hosts, report);
     hosts
+}
+
+/// Returns the name of a client's program, or the client's own name if it belongs to no program.
+pub(crate) fn client_name(recording: &Recording, client: ProcessId) -> String {
+    let mut programs = recording.programs.iter();
+    let program = programs.find(|program| program.clients.contains(&client));
+    program.map_or_else(|| format!("c{}", client.0), |program| program.name.clone())
 }
 
 fn named(name: &str) -> Host {

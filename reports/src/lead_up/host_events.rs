@@ -1,0 +1,258 @@
+//! Selects the events of each program that a violation concerns: its claim, session expiry, lost
+//! connection, faults, crash and last output. Also selects the failover closest to them.
+
+use super::facts::{Facts, Rank};
+use super::run::{Run, distance, mentions};
+use super::subjects::Subject;
+use crate::hosts::focus::AFTERMATH_US;
+use crate::leader_terms::terms;
+use crate::text::PROGRAM;
+use std::ops::RangeInclusive;
+use zabsim_model::TxnKind;
+use zabsim_types::Time;
+use zabsim_types::run::{TimelineEntry, Topic};
+use zabsim_types::text::{quoted, rounded_duration};
+use zabsim_types::timeline::TimelineEvent;
+
+/// The maximum number of znodes named for an expired session.
+const NODES_MAX: usize = 2;
+
+/// Output that contains one of these words, in any letter case, counts as an error message.
+const ERROR_WORDS: [&str; 5] = ["error", "exception", "panic", "fatal", "assert"];
+
+/// Adds the events of `subjects`.
+pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
+    for subject in subjects {
+        add_claim(run, subject, facts);
+        let before_expiry = add_expiry(run, subject, facts);
+        let lost = before_expiry.or_else(|| add_lost_connection(run, subject, facts));
+        if let Some(lost) = lost {
+            add_fault(run, subject.name, lost, Rank::Key, facts);
+            add_failover(run, lost, facts);
+        }
+        let period = subject.since..=subject.pivot;
+        add_fault_during(run, subject.name, period, Rank::Related, facts);
+        add_crash(run, subject, facts);
+        add_output(run, subject, facts);
+    }
+    if let Some(first) = subjects.first() {
+        add_failover(run, first.pivot, facts);
+    }
+}
+
+fn add_claim(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
+    let Some(claim) = subject.claim else {
+        return;
+    };
+    let (name, object) = (subject.name, quoted(&claim.object));
+    facts.event(Rank::Key, claim.since, format!("{name} claims {object}"));
+    if claim.until < run.recording.end.min(run.at) {
+        facts.event(
+            Rank::Key,
+            claim.until,
+            format!("{name}'s claim on {object} ends"),
+        );
+    }
+}
+
+/// Adds the expiry that is closest to the subject's pivot, with the znodes that it deleted. Returns
+/// the time at which that session lost its last connection, or the expiry if that came first.
+fn add_expiry(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) -> Option<Time> {
+    let (name, sessions) = (subject.name, &run.hosts[subject.host].sessions);
+    let expiries = sessions.iter().filter_map(|session| {
+        let expired = session
+            .expired
+            .filter(|at| (subject.earliest()..=run.at).contains(at))?;
+        let last = session.connections.last()?;
+        // A session that the program abandoned earlier matters only through its znodes.
+        let matters = last.until >= subject.since || !deleted_nodes(run, &session.id).is_empty();
+        matters.then_some((session, last, expired))
+    });
+    let (session, last, expired) = expiries.min_by_key(|(_, last, expired)| {
+        distance(subject.pivot, last.until.min(*expired), *expired)
+    })?;
+    if last.until < run.recording.end {
+        let text = format!("{name} loses its connection to {}", last.server);
+        facts.event(Rank::Related, last.until, text);
+    }
+    add_session_end(run, name, &session.id, expired, facts);
+    if let Some(noticed) = session.noticed {
+        facts.event(
+            Rank::Related,
+            noticed,
+            format!("{name} learns that its session expired"),
+        );
+    }
+    let mut later = sessions.iter();
+    if let Some(next) = later.find(|next| next.connections[0].since > last.since) {
+        let text = format!("{name} opens the new session {}", next.id);
+        facts.event(Rank::Related, next.connections[0].since, text);
+    }
+    Some(last.until.min(expired))
+}
+
+/// Adds the expiry of the session `id` of the program `name`.
+pub(super) fn add_session_end(run: &Run<'_>, name: &str, id: &str, at: Time, facts: &mut Facts) {
+    let delay = match Time::from_ms(run.violation.at_ms).since(Time::from_ms(at.as_ms())) {
+        us @ 1..AFTERMATH_US => format!(" {} before the violation", rounded_duration(us)),
+        _ => String::new(),
+    };
+    let deleted = deleted_nodes(run, id);
+    facts.event(
+        Rank::Key,
+        at,
+        format!("{name}'s session {id} expires{delay}{deleted}"),
+    );
+}
+
+/// Names the znodes that ended with the session `id`, as a clause. It is empty if there are none.
+fn deleted_nodes(run: &Run<'_>, id: &str) -> String {
+    let nodes = run.recording.znodes.iter().filter(|node| {
+        let txn = node.deleted.and_then(|zxid| run.history.txn(zxid));
+        txn.is_some_and(|txn| txn.what == TxnKind::CloseSession && txn.session.to_string() == id)
+    });
+    let paths: Vec<&str> = nodes.map(|node| &*node.path).collect();
+    let named = paths[..paths.len().min(NODES_MAX)].join(" and ");
+    match paths.len() {
+        0 => String::new(),
+        1..=NODES_MAX => format!(", which deletes {named}"),
+        count => format!(", which deletes {count} znodes, including {named}"),
+    }
+}
+
+/// Adds the lost connection that is closest to the subject's pivot, and returns its time.
+fn add_lost_connection(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) -> Option<Time> {
+    let entries = || entries_of(run, subject).filter(|entry| entry.topic == Topic::Connection);
+    let losses = entries().filter(|entry| {
+        entry.at >= subject.since && matches!(entry.event(), TimelineEvent::ConnectionLost { .. })
+    });
+    let lost = losses.min_by_key(|entry| entry.at.0.abs_diff(subject.pivot.0))?;
+    let back = entries().find(|entry| {
+        entry.at >= lost.at && matches!(entry.event(), TimelineEvent::Reconnected { .. })
+    });
+    for entry in [lost].into_iter().chain(back) {
+        facts.event(Rank::Related, entry.at, describe(entry));
+    }
+    Some(lost.at)
+}
+
+/// Adds the fault that names the host or server `name` and is closest to `time`, among those that
+/// began by then and ended recently.
+pub(super) fn add_fault(run: &Run<'_>, name: &str, time: Time, rank: Rank, facts: &mut Facts) {
+    let since = Time(time.0.saturating_sub(AFTERMATH_US));
+    add_fault_during(run, name, since..=time, rank, facts);
+}
+
+/// Adds the fault that names `name` and was active last in `period`.
+fn add_fault_during(
+    run: &Run<'_>,
+    name: &str,
+    period: RangeInclusive<Time>,
+    rank: Rank,
+    facts: &mut Facts,
+) {
+    let (since, time) = period.into_inner();
+    let faults =
+        run.recording.faults.iter().filter(|fault| {
+            fault.since <= time && fault.until >= since && mentions(&fault.what, name)
+        });
+    let faults: Vec<_> = faults.collect();
+    let Some(closest) = faults.iter().map(|fault| time.since(fault.until)).min() else {
+        return;
+    };
+    // Several faults can be active at once, and the recording does not show which one mattered.
+    let faults = faults
+        .iter()
+        .rev()
+        .filter(|fault| time.since(fault.until) == closest);
+    for fault in faults.take(2) {
+        let end = match fault.until {
+            until if until == fault.since => String::new(),
+            until if until > run.at => ", still active at the violation".into(),
+            until => format!(", until {until}"),
+        };
+        facts.fault(rank, fault.since, &format!("{}{end}", fault.what));
+    }
+}
+
+/// Adds the failover that was in progress at `time` or had just ended, if there is one.
+fn add_failover(run: &Run<'_>, time: Time, facts: &mut Facts) {
+    let terms = terms(run.recording);
+    let failover = terms.windows(2).rev().find_map(|pair| {
+        let (old, new) = (pair[0], pair[1]);
+        let began = old.until.map_or(new.since, |until| until.min(new.since));
+        let is_near = began <= time && time.since(new.since) <= AFTERMATH_US / 2;
+        is_near.then_some((old, new, began))
+    });
+    if let Some((old, new, began)) = failover {
+        let end = match new.since <= run.at {
+            true => format!("{} leads from {}", new.server, new.since),
+            false => "there is no new leader before the violation".into(),
+        };
+        let text = format!("ZooKeeper fails over from {}; {end}", old.server);
+        facts.event(Rank::Background, began, text);
+    }
+}
+
+/// Adds the subject's failure that is closest to its pivot, unless that is the violation itself.
+fn add_crash(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
+    let failures = entries_of(run, subject).filter(|entry| {
+        entry.at >= subject.since
+            && entry.at.as_ms() < run.violation.at_ms
+            && matches!(entry.event(), TimelineEvent::ProgramFailed { .. })
+    });
+    if let Some(entry) = failures.min_by_key(|entry| entry.at.0.abs_diff(subject.pivot.0)) {
+        facts.event(Rank::Related, entry.at, describe(entry));
+    }
+}
+
+/// Adds the subject's last error message and its last line of output.
+fn add_output(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
+    // The explanation of a failed program already has its output.
+    let process = run.cause.context.get("process");
+    if run.violation.check == PROGRAM && process.is_some_and(|name| name == subject.name) {
+        return;
+    }
+    let lines = |topics: &'static [Topic]| {
+        let entries = entries_of(run, subject).rev();
+        entries.filter(move |entry| topics.contains(&entry.topic) && entry.at >= subject.recent)
+    };
+    let both = &[Topic::Output, Topic::ErrorOutput];
+    let error = lines(both).find(|entry| names_error(&entry.text()));
+    let last = lines(&[Topic::Output])
+        .next()
+        .or_else(|| lines(both).next());
+    // A line that began or ended a claim adds nothing to the claim's own event.
+    let is_claim = |at| {
+        subject
+            .claim
+            .is_some_and(|claim| at == claim.since || at == claim.until)
+    };
+    for entry in error
+        .into_iter()
+        .chain(last.filter(|last| !is_claim(last.at)))
+    {
+        facts.event(Rank::Related, entry.at, describe(entry));
+    }
+}
+
+/// Whether a line of a program's output looks like an error message, and not like a stack frame.
+pub(crate) fn names_error(line: &str) -> bool {
+    let is_frame = line.contains("\tat ");
+    let line = line.to_lowercase();
+    !is_frame && ERROR_WORDS.iter().any(|word| line.contains(word))
+}
+
+/// The subject's timeline entries up to the violation.
+fn entries_of<'a>(
+    run: &'a Run<'_>,
+    subject: &'a Subject<'_>,
+) -> impl DoubleEndedIterator<Item = &'a TimelineEntry> {
+    let (name, at) = (subject.name, run.at);
+    let entries = run.report.timeline.iter();
+    entries.filter(move |entry| entry.who == name && entry.at <= at)
+}
+
+fn describe(entry: &TimelineEntry) -> String {
+    format!("{} {}", entry.who, entry.short_text())
+}

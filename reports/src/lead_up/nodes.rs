@@ -1,0 +1,267 @@
+//! Selects facts about znodes: who created and deleted those that a violation names, which writes
+//! took effect without a response, and who holds the znode that a waiting client last accessed.
+
+use super::calls::{Call, Outcome};
+use super::facts::{Facts, Rank};
+use super::host_events::{add_fault, add_session_end};
+use super::run::Run;
+use super::subjects::Subject;
+use zabsim_model::TxnKind;
+use zabsim_types::cause::without_copy_number;
+use zabsim_types::recording::Znode;
+use zabsim_types::{Op, OpKind, Time, Zxid, parent_of};
+
+/// The maximum number of znodes taken from a violation's message.
+const NAMED_MAX: usize = 2;
+
+/// The maximum number of clients whose last request is listed.
+const WAITERS_MAX: usize = 3;
+
+/// Adds the facts about the znodes of the violation and of `subjects`.
+pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
+    if !run.recording.programs.is_empty() {
+        for node in named_nodes(run) {
+            add_creation(run, node, facts);
+            add_deletion(run, node, facts);
+        }
+    }
+    for subject in subjects {
+        add_unacknowledged_write(run, subject, facts);
+        add_foreign_deletion(run, subject, facts);
+    }
+    if run.is_overdue() {
+        add_waiters(run, subjects, facts);
+    }
+}
+
+/// Returns the latest incarnation of each znode whose path appears in the violation's message.
+fn named_nodes<'a>(run: &'a Run<'_>) -> Vec<&'a Znode> {
+    let words = run.violation.message.split([' ', '"', ',', ';']);
+    let paths = words.filter(|word| word.starts_with('/'));
+    let nodes = paths.filter_map(|path| latest_node(run, path));
+    nodes.take(NAMED_MAX).collect()
+}
+
+/// Returns the last incarnation of `path` that was created by the violation.
+fn latest_node<'a>(run: &'a Run<'_>, path: &str) -> Option<&'a Znode> {
+    let mut nodes = run.recording.znodes.iter().rev();
+    let horizon = horizon(run)?;
+    nodes.find(|node| &*node.path == path && created(node).is_some_and(|zxid| zxid <= horizon))
+}
+
+/// The last transaction that is known to have committed by the violation, if any is.
+fn horizon(run: &Run<'_>) -> Option<Zxid> {
+    let states = run
+        .recording
+        .states
+        .iter()
+        .filter(|change| change.at <= run.at);
+    let seen = run.calls.iter().filter(|call| call.answered().is_some());
+    let committed = states.map(|change| change.state.committed);
+    committed.chain(seen.filter_map(|call| call.zxid)).max()
+}
+
+fn created(node: &Znode) -> Option<Zxid> {
+    node.values.first().map(|(zxid, _)| *zxid)
+}
+
+/// The name of the program or client whose session committed `zxid`, if it is known.
+fn author(run: &Run<'_>, zxid: Zxid) -> Option<String> {
+    run.session_owner(run.history.txn(zxid)?.session)
+}
+
+pub(super) fn add_call(run: &Run<'_>, call: &Call<'_>, rank: Rank, facts: &mut Facts) {
+    let text = format!("{}: {}", run.name(call.client), call.describe());
+    facts.event(rank, call.since, text);
+}
+
+/// Adds the creation of an ephemeral znode, with the session that owns it.
+fn add_creation(run: &Run<'_>, node: &Znode, facts: &mut Facts) {
+    if let (Some(session), Some(call)) = (node.owner, created(node).and_then(|z| run.write(z))) {
+        let (name, path) = (run.name(call.client), &node.path);
+        let text = format!("{name} creates the ephemeral {path} in session {session}");
+        facts.event(Rank::Key, call.since, text);
+    }
+}
+
+/// Adds the request or the session expiry that deleted `node`, if it was deleted.
+fn add_deletion(run: &Run<'_>, node: &Znode, facts: &mut Facts) {
+    let Some(txn) = node.deleted.and_then(|zxid| run.history.txn(zxid)) else {
+        return;
+    };
+    match (run.write(txn.zxid), run.expiry(txn.session)) {
+        (Some(call), _) => {
+            let (name, path) = (run.name(call.client), &node.path);
+            let text = match txn.what {
+                TxnKind::CloseSession => format!("{name} closes its session, which deletes {path}"),
+                _ => format!("{name} deletes {path}"),
+            };
+            facts.event(Rank::Key, call.since, text);
+        }
+        (None, Some(at)) if txn.what == TxnKind::CloseSession => {
+            if let Some(name) = run.session_owner(txn.session) {
+                add_session_end(run, &name, &txn.session.to_string(), at, facts);
+                add_fault(run, &name, at, Rank::Related, facts);
+            }
+        }
+        _ => {}
+    }
+}
+
+/// Adds the subject's write without a response that is closest to its pivot, if one took effect.
+fn add_unacknowledged_write(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
+    let writes = run.calls_of(subject.host);
+    let writes =
+        writes.filter(|call| call.since >= subject.earliest() && call.is_unacknowledged_write());
+    if let Some(write) = writes.min_by_key(|call| call.since.0.abs_diff(subject.pivot.0)) {
+        add_write_and_successor(run, write, facts);
+    }
+}
+
+/// Adds a write without a response, and its program's next identical request that got one. That
+/// request is often a retry.
+fn add_write_and_successor(run: &Run<'_>, write: &Call<'_>, facts: &mut Facts) {
+    add_call(run, write, Rank::Key, facts);
+    let name = run.name(write.client);
+    let next = run.calls.iter().find(|call| {
+        call.since > write.since
+            && call.request == write.request
+            && call.answered().is_some()
+            && run.name(call.client) == name
+    });
+    if let Some(next) = next {
+        add_call(run, next, Rank::Key, facts);
+    }
+}
+
+/// Adds the last deletion of one program's ephemeral znode by another, if the subject is either.
+fn add_foreign_deletion(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
+    let deletions = run.recording.znodes.iter().filter_map(|node| {
+        let call = run.write(node.deleted?)?;
+        let session = node
+            .owner
+            .filter(|owner| *owner != call.session && call.since >= subject.earliest())?;
+        let (name, owner) = (run.name(call.client), run.session_owner(session)?);
+        let is_relevant = name != owner && (name == subject.name || owner == subject.name);
+        is_relevant.then_some((call.since, name, &node.path, owner))
+    });
+    if let Some((at, name, path, owner)) = deletions.max() {
+        let text = format!("{name} deletes the ephemeral {path}, which {owner} owns");
+        facts.event(Rank::Key, at, text);
+        add_fault(run, &name, at, Rank::Related, facts);
+    }
+}
+
+/// Describes the last request of each waiting client, and the znode that it accessed. For a vacant
+/// resource, every copy of the last holder's program counts as waiting.
+fn add_waiters(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
+    let is_waiting = |name: &str| {
+        subjects.iter().any(|subject| match subject.claim {
+            Some(_) => without_copy_number(subject.name) == without_copy_number(name),
+            None => subject.name == name,
+        })
+    };
+    let programs = run.recording.programs.iter().enumerate();
+    let mut last_calls: Vec<&Call<'_>> = programs
+        .filter(|(_, program)| is_waiting(&program.name))
+        .filter_map(|(host, _)| run.calls_of(host).rfind(|call| call.path().is_some()))
+        .collect();
+    if run.recording.programs.is_empty() {
+        // The violation describes what a built-in client waits for, but not who holds a znode.
+        for waiting in run.cause.presentation().waiting {
+            let last = run
+                .calls
+                .iter()
+                .rfind(|call| run.name(call.client) == waiting.who);
+            last_calls.extend(last.filter(|call| sets_watch(call)));
+        }
+    }
+    last_calls.truncate(WAITERS_MAX);
+    for call in &last_calls {
+        let (name, since) = (run.name(call.client), call.since);
+        let event = run.history.last_watch_event(call.client, run.at);
+        let watch = match event.filter(|at| *at > since) {
+            Some(at) => format!("; last watch event at {at}"),
+            None if sets_watch(call) => "; no watch event since".into(),
+            None => String::new(),
+        };
+        facts.state(format!(
+            "{name}'s last request ({since}): {}{watch}",
+            call.describe()
+        ));
+    }
+    for call in last_calls {
+        add_node_state(run, call, facts);
+    }
+}
+
+/// Whether the call is a read that requested a watch and got a response.
+fn sets_watch(call: &Call<'_>) -> bool {
+    let is_watching = matches!(
+        call.request,
+        Op::GetData { watch: true, .. }
+            | Op::Exists { watch: true, .. }
+            | Op::GetChildren { watch: true, .. }
+    );
+    is_watching && matches!(call.outcome, Outcome::Response(..))
+}
+
+/// Describes the znode that `call` accessed, as it was at the violation.
+fn add_node_state(run: &Run<'_>, call: &Call<'_>, facts: &mut Facts) {
+    let (Some(path), Some(horizon)) = (call.path(), horizon(run)) else {
+        return;
+    };
+    let Some(node) = latest_node(run, path) else {
+        return;
+    };
+    let is_past = |zxid: &Zxid| *zxid <= horizon;
+    let exists = |node: &Znode| {
+        created(node).as_ref().is_some_and(is_past) && !node.deleted.as_ref().is_some_and(is_past)
+    };
+    if !exists(node) {
+        facts.state(format!("{path} does not exist"));
+        return add_deletion(run, node, facts);
+    }
+    let nodes = run.recording.znodes.iter();
+    let children: Vec<&Znode> = nodes
+        .filter(|child| parent_of(&child.path) == Some(path) && exists(child))
+        .collect();
+    match children.first() {
+        Some(oldest) if call.request.kind() == OpKind::GetChildren => {
+            let count = children.len();
+            facts.state(format!("the number of children of {path} is {count}"));
+            add_holder(run, oldest, "its oldest child ", facts);
+        }
+        _ => add_holder(run, node, "", facts),
+    }
+    let changes = node.values[1..].iter().map(|(zxid, _)| *zxid);
+    let mut unseen = changes.filter(|zxid| is_past(zxid) && call.zxid.is_some_and(|z| z < *zxid));
+    if let Some(write) = unseen.next().and_then(|zxid| run.write(zxid)) {
+        let (name, reader) = (run.name(write.client), run.name(call.client));
+        let text =
+            format!("{name} changes {path}, for the first time since {reader}'s last request");
+        facts.event(Rank::Key, write.since, text);
+    }
+}
+
+/// Describes who created an existing znode, and whether a session keeps it alive.
+fn add_holder(run: &Run<'_>, node: &Znode, label: &str, facts: &mut Facts) {
+    let Some(zxid) = created(node) else {
+        return;
+    };
+    let (Some(name), Some(txn)) = (author(run, zxid), run.history.txn(zxid)) else {
+        return;
+    };
+    let write = run.write(zxid);
+    let when = write.map_or(String::new(), |call| format!(" at {}", call.since));
+    let expiry = |at: Time| format!(", in a session that expired at {at}");
+    let expired = run.expiry(txn.session).map_or(String::new(), expiry);
+    let kind = match node.owner {
+        Some(_) => format!("is ephemeral and belongs to {name}, which created it"),
+        None => format!("is not ephemeral; {name} created it"),
+    };
+    facts.state(format!("{label}{} {kind}{when}{expired}", node.path));
+    if let Some(write) = write.filter(|write| write.is_unacknowledged_write()) {
+        add_write_and_successor(run, write, facts);
+    }
+}

@@ -1,0 +1,126 @@
+//! The data of a failed run, indexed for the modules that select facts from it.
+
+use super::calls::{Call, ClientHistory};
+use crate::hosts::lanes::{self, Host, client_name};
+use crate::violation::cause;
+use std::collections::BTreeMap;
+use zabsim_types::cause::Cause;
+use zabsim_types::recording::Recording;
+use zabsim_types::run::{RunReport, Verdict, Violation};
+use zabsim_types::{ProcessId, SessionId, Time, Zxid};
+
+/// The codes of violations in which something failed to happen. Their checks wait for a deadline,
+/// so the origin can be long before the violation.
+const OVERDUE_CODES: [&str; 7] = [
+    "vacant",
+    "missing-znode",
+    "too-few-children",
+    "no-progress",
+    "missing-line",
+    "no-view",
+    "stale-view",
+];
+
+/// A failed run up to its violation.
+pub(super) struct Run<'a> {
+    pub(super) report: &'a RunReport,
+    pub(super) violation: &'a Violation,
+    pub(super) recording: &'a Recording,
+    pub(super) history: ClientHistory<'a>,
+    pub(super) cause: Cause,
+    /// The end of the violation's millisecond.
+    pub(super) at: Time,
+    /// The programs, in the order of `recording.programs`, and then any other holders of claims.
+    pub(super) hosts: Vec<Host>,
+    /// The calls that began by `at`, in order of invocation.
+    pub(super) calls: Vec<Call<'a>>,
+    /// The index in `calls` of each transaction's request.
+    writes: BTreeMap<Zxid, usize>,
+}
+
+impl<'a> Run<'a> {
+    pub(super) fn new(
+        report: &'a RunReport,
+        violation: &'a Violation,
+        recording: &'a Recording,
+        history: ClientHistory<'a>,
+    ) -> Run<'a> {
+        let at = Time::from_ms(violation.at_ms).plus(999);
+        let calls = history.calls(at);
+        // A write that a server rejects locally carries the zxid of another client's transaction.
+        let is_request_of = |call: &Call<'_>, zxid| {
+            let txn = history.txn(zxid);
+            call.request.is_update() && txn.is_some_and(|txn| txn.session == call.session)
+        };
+        let mut writes = BTreeMap::new();
+        for (index, call) in calls.iter().enumerate() {
+            if let Some(zxid) = call.zxid.filter(|zxid| is_request_of(call, *zxid)) {
+                writes.entry(zxid).or_insert(index);
+            }
+        }
+        Run {
+            report,
+            violation,
+            recording,
+            history,
+            cause: cause(report),
+            at,
+            hosts: lanes::hosts(report, recording),
+            calls,
+            writes,
+        }
+    }
+
+    /// Whether the violation is that something did not happen in time.
+    pub(super) fn is_overdue(&self) -> bool {
+        self.report.verdict == Verdict::Stuck || OVERDUE_CODES.contains(&self.cause.code.as_str())
+    }
+
+    /// The call that committed as `zxid`. `None` if no client requested it before the violation.
+    pub(super) fn write(&self, zxid: Zxid) -> Option<&Call<'a>> {
+        self.writes.get(&zxid).map(|index| &self.calls[*index])
+    }
+
+    /// The name of a client's program, or of the client itself if it is built in.
+    pub(super) fn name(&self, client: ProcessId) -> String {
+        client_name(self.recording, client)
+    }
+
+    /// The name of the program or client that had `session`, if it ever connected.
+    pub(super) fn session_owner(&self, session: SessionId) -> Option<String> {
+        let mut connections = self.recording.connections.iter();
+        let connection = connections.find(|open| open.session == session)?;
+        Some(self.name(connection.client))
+    }
+
+    /// The time at which a leader expired a program's session, if it did so by the violation.
+    pub(super) fn expiry(&self, session: SessionId) -> Option<Time> {
+        let mut sessions = self.hosts.iter().flat_map(|host| &host.sessions);
+        let id = session.to_string();
+        let expired = sessions.find(|session| session.id == id)?.expired;
+        expired.filter(|expired| *expired <= self.at)
+    }
+
+    /// The calls of a host in order, except for those on ZooKeeper's own nodes, which client
+    /// libraries read by themselves.
+    pub(super) fn calls_of(&self, host: usize) -> impl DoubleEndedIterator<Item = &Call<'a>> {
+        let program = self.recording.programs.get(host);
+        self.calls.iter().filter(move |call| {
+            program.is_some_and(|program| program.clients.contains(&call.client))
+                && call.path() != Some(zabsim_types::CONFIG_NODE)
+        })
+    }
+}
+
+/// Whether `text` contains `name` as a whole name, so `app-1` is not found in `app-12`. Faults and
+/// some violations record their hosts only in their descriptions. This search does not depend on
+/// the wording around the name.
+pub(super) fn mentions(text: &str, name: &str) -> bool {
+    let mut words = text.split(|c: char| !c.is_alphanumeric() && c != '-' && c != '_');
+    words.any(|word| word == name)
+}
+
+/// The distance from `time` to the period from `since` to `until`, in microseconds.
+pub(super) fn distance(time: Time, since: Time, until: Time) -> u64 {
+    since.since(time).max(time.since(until))
+}

@@ -1,0 +1,106 @@
+//! Selects the programs that a violation concerns, and for each the time around which its events
+//! matter. It extends the host view's [`Focus`] with the hosts of failed application properties.
+
+use super::run::{Run, mentions};
+use crate::hosts::focus::{AFTERMATH_US, Focus, last_claim};
+use crate::hosts::lanes::Claim;
+use zabsim_types::Time;
+use zabsim_types::cause::without_copy_number;
+
+/// The maximum number of programs whose events are listed.
+const SUBJECTS_MAX: usize = 4;
+
+/// How long before a claim a disruption of its holder is still listed, in microseconds.
+const LEAD_US: u64 = 1_000_000;
+
+/// A program that the violation concerns.
+pub(super) struct Subject<'a> {
+    /// The index in [`Run::hosts`].
+    pub(super) host: usize,
+    pub(super) name: &'a str,
+    /// The events that are closest to this time are listed. It is the violation, unless something
+    /// is overdue. In that case, it is the last time at which the program made progress.
+    pub(super) pivot: Time,
+    /// The earliest time of a relevant fault, crash or lost connection: shortly before the
+    /// program's claim began, or else `recent`.
+    pub(super) since: Time,
+    /// The earliest time of relevant output.
+    pub(super) recent: Time,
+    /// The program's claim at the violation, or the last claim on a vacant resource.
+    pub(super) claim: Option<&'a Claim>,
+}
+
+impl Subject<'_> {
+    /// The earliest time of a relevant change to a znode.
+    pub(super) fn earliest(&self) -> Time {
+        self.since.min(self.recent)
+    }
+}
+
+/// Returns the programs that the violation concerns. The list is empty for a violation among
+/// servers or built-in clients.
+pub(super) fn subjects<'a>(run: &'a Run<'_>) -> Vec<Subject<'a>> {
+    let focus = Focus::of(run.report, run.recording, &run.hosts);
+    let claims = match (&focus.object, focus.claims.is_empty()) {
+        (Some(object), true) => Vec::from_iter(last_claim(&run.hosts, object, run.at)),
+        _ => focus.claims.clone(),
+    };
+    let subject = |host: usize| {
+        let claim = claims.iter().find(|(holder, _)| *holder == host);
+        let claim = claim.map(|(_, index)| &run.hosts[host].claims[*index]);
+        let last_call = || Some(run.calls_of(host).next_back()?.since);
+        let progress = claim
+            .map(|claim| claim.until.min(run.at))
+            .or_else(last_call);
+        let pivot = progress.filter(|_| run.is_overdue()).unwrap_or(run.at);
+        let recent = Time(pivot.0.saturating_sub(AFTERMATH_US));
+        Subject {
+            host,
+            name: &run.hosts[host].name,
+            pivot,
+            since: claim.map_or(recent, |claim| Time(claim.since.0.saturating_sub(LEAD_US))),
+            recent,
+            claim,
+        }
+    };
+    let hosts = involved_hosts(run, &focus);
+    hosts.into_iter().take(SUBJECTS_MAX).map(subject).collect()
+}
+
+/// Returns the indexes of the programs that the violation concerns, the most certain first.
+fn involved_hosts(run: &Run<'_>, focus: &Focus) -> Vec<usize> {
+    let programs = &run.recording.programs;
+    let shown = run.cause.presentation();
+    let is_cited = |host: &usize| {
+        let program = &programs[*host];
+        let mut conflicts = shown.operations.iter().filter(|shown| shown.conflicts);
+        let mut evidence = run.recording.evidence.iter();
+        mentions(&run.violation.message, &program.name)
+            || conflicts.any(|shown| mentions(&shown.client, &program.name))
+            || evidence.any(|evidence| program.clients.contains(&evidence.client))
+    };
+    let all = || 0..programs.len();
+    let mut hosts = focus.hosts.clone();
+    hosts.retain(|host| *host < programs.len());
+    hosts.extend(all().filter(is_cited));
+    if hosts.is_empty() {
+        // The check of a program's property is named `property:program`.
+        let program = run.violation.check.split(':').nth(1);
+        let is_checked = |name: &str| match program {
+            Some(program) => without_copy_number(name) == program,
+            None => run.is_overdue(),
+        };
+        hosts.extend(all().filter(|host| is_checked(&programs[*host].name)));
+    }
+    if !hosts.is_empty() {
+        // The program that notices a failure may not be the one that lost its session.
+        let is_recent = |at: Time| at <= run.at && run.at.since(at) <= AFTERMATH_US;
+        hosts.extend(all().filter(|host| {
+            let mut sessions = run.hosts[*host].sessions.iter();
+            focus.claims.len() < 2 && sessions.any(|session| session.expired.is_some_and(is_recent))
+        }));
+    }
+    let mut seen = std::collections::BTreeSet::new();
+    hosts.retain(|host| seen.insert(*host));
+    hosts
+}

@@ -1,0 +1,305 @@
+//! Tests of the selected facts, on small runs. All times are in milliseconds.
+
+use super::facts::{Facts, Rank};
+use super::run::mentions;
+use super::{ClientHistory, lead_up};
+use zabsim_model::{CommittedLog, CommittedTxn, TxnKind};
+use zabsim_types::cause::Cause;
+use zabsim_types::recording::{Connection, FaultSpan, ProgramLane, Recording, RoleChange};
+use zabsim_types::recording::{ServerState, StateChange, Znode};
+use zabsim_types::run::{RunReport, TimelineEntry, Topic, Violation};
+use zabsim_types::timeline::{HoldEnd, HoldKind, TimelineEvent};
+use zabsim_types::{CallId, CreateMode, ErrorCode, HistoryEvent, HistoryKind, Op, OpResult};
+use zabsim_types::{ProcessId, Reply, ServerId, SessionId, Time, Xid, Zxid};
+
+fn zxid(counter: u32) -> Zxid {
+    Zxid::new(1, counter)
+}
+
+fn create() -> Op {
+    Op::Create {
+        path: "/lock".into(),
+        data: None,
+        mode: CreateMode::Ephemeral,
+        with_stat: false,
+        acl: Default::default(),
+    }
+}
+
+fn watch() -> Op {
+    Op::Exists {
+        path: "/lock".into(),
+        watch: true,
+    }
+}
+
+/// A run of the programs `app-1` and `app-2`. Each has the client, session and server with its
+/// number. The first transaction creates the ephemeral `/lock` of `app-1`.
+struct Run {
+    report: RunReport,
+    recording: Recording,
+    events: Vec<HistoryEvent>,
+    log: CommittedLog,
+}
+
+impl Run {
+    fn new() -> Run {
+        let mut run = Run {
+            report: RunReport {
+                timeline: Vec::new(),
+                checks: Vec::new(),
+                ..crate::text::tests::report()
+            },
+            recording: Recording {
+                end: Time::from_ms(100_000),
+                ..Recording::default()
+            },
+            events: Vec::new(),
+            log: CommittedLog::default(),
+        };
+        for number in 1..=2u8 {
+            let client = ProcessId(number.into());
+            run.recording.programs.push(ProgramLane {
+                name: format!("app-{number}"),
+                clients: vec![client],
+            });
+            run.recording.connections.push(Connection {
+                client,
+                server: ServerId(number),
+                session: SessionId(number.into()),
+                since: Time::ZERO,
+                until: None,
+            });
+        }
+        run.commit(TxnKind::Create {
+            path: "/lock".into(),
+            data: None,
+            ephemeral: true,
+            life: Default::default(),
+        });
+        run.recording.znodes.push(Znode {
+            path: "/lock".into(),
+            owner: Some(SessionId(1)),
+            values: vec![(zxid(1), None)],
+            deleted: None,
+        });
+        run
+    }
+
+    /// Commits a transaction of `app-1`, whose xid is the transaction's number.
+    fn commit(&mut self, what: TxnKind) {
+        let number = self.log.txns.len() as u32 + 1;
+        self.log.txns.push(CommittedTxn {
+            zxid: zxid(number),
+            session: SessionId(1),
+            cxid: Xid(number as i32),
+            time_ms: 0,
+            what,
+        });
+    }
+
+    /// Adds a call that ends after 5 ms. Its ID is its start time.
+    fn call(&mut self, ms: u64, client: u32, request: Op, end: HistoryKind) {
+        let id = CallId(ms);
+        for (ms, kind) in [(ms, HistoryKind::Invoke { id, request }), (ms + 5, end)] {
+            self.events.push(HistoryEvent {
+                time: Time::from_ms(ms),
+                process: ProcessId(client),
+                session: SessionId(client.into()),
+                kind,
+            });
+        }
+    }
+
+    fn answered(&mut self, ms: u64, client: u32, request: Op, seen: u32, result: OpResult) {
+        let end = HistoryKind::answered(CallId(ms), (Xid(9), 1, zxid(seen)), result);
+        self.call(ms, client, request, end);
+    }
+
+    fn acquire(&mut self, ms: u64) {
+        let created = Reply::Created {
+            path: "/lock".into(),
+            stat: None,
+        };
+        self.answered(ms, 1, create(), 1, Ok(created));
+    }
+
+    fn event(&mut self, ms: u64, who: &str, topic: Topic, event: TimelineEvent) {
+        let entry = TimelineEntry::new(Time::from_ms(ms), who.into(), topic, &event);
+        self.report.timeline.push(entry);
+    }
+
+    fn claim(&mut self, ms: u64, who: &str) {
+        let held = TimelineEvent::Held {
+            kind: HoldKind::Claim,
+            object: "office".into(),
+            end: HoldEnd::EndOfRun,
+        };
+        self.event(ms, who, Topic::Turn, held);
+    }
+
+    fn fault(&mut self, since_ms: u64, until_ms: u64, what: &str) {
+        self.recording.faults.push(FaultSpan {
+            label: "fault".into(),
+            kind: "partition".into(),
+            what: what.into(),
+            lanes: Vec::new(),
+            since: Time::from_ms(since_ms),
+            until: Time::from_ms(until_ms),
+        });
+    }
+
+    /// Ends the run with a violation, and returns the explanation's lines without indentation.
+    fn fail(&mut self, at_ms: u64, cause: Cause, message: &str) -> Vec<String> {
+        let violation = Violation {
+            check: "check".into(),
+            at_ms,
+            message: message.into(),
+        };
+        self.report.violation = Some(violation.clone());
+        self.report.set_cause(cause);
+        let history = ClientHistory::new(&self.events, Some(&self.log));
+        let text = lead_up(&self.report, &violation, &self.recording, history);
+        let lines = text.lines().filter(|line| line.starts_with(' '));
+        lines.map(|line| line.trim().to_string()).collect()
+    }
+}
+
+#[test]
+fn a_split_brain_lists_the_fault_the_expiry_and_the_deleted_znode() {
+    let mut run = Run::new();
+    run.claim(1_000, "app-1");
+    run.fault(2_000, 50_000, "cuts off app-1");
+    run.fault(2_500, 50_000, "cuts off app-12");
+    run.recording.connections[0].until = Some(Time::from_ms(4_000));
+    let expiry = TimelineEvent::LeaderExpiredSession {
+        session: SessionId(1),
+        owner: None,
+        superseded: false,
+    };
+    run.event(8_000, "s2", Topic::Session, expiry);
+    run.commit(TxnKind::CloseSession);
+    run.recording.znodes[0].deleted = Some(zxid(2));
+    run.claim(8_011, "app-2");
+    run.fault(9_000, 9_000, "crashes app-2");
+    let cause = Cause::new("overlapping-claims").with("claim", "office");
+    assert_eq!(
+        run.fail(8_011, cause, ""),
+        [
+            "1.000s  app-1 claims \"office\"",
+            "2.000s  fault: cuts off app-1, still active at the violation",
+            "4.000s  app-1 loses its connection to s1",
+            "8.000s  app-1's session 0x1 expires 11 ms before the violation, which deletes /lock",
+            "8.011s  app-2 claims \"office\"",
+        ]
+    );
+}
+
+#[test]
+fn a_deadlock_names_the_owner_of_the_watched_znode_and_its_lost_response() {
+    let mut run = Run::new();
+    let lost = HistoryKind::Info {
+        id: CallId(1_000),
+        error: ErrorCode::ConnectionLoss,
+        sent: true,
+        xid: Some(Xid(1)),
+    };
+    run.call(1_000, 1, create(), lost);
+    run.answered(2_000, 1, create(), 2, Err(ErrorCode::NodeExists));
+    let stat = Default::default();
+    run.answered(3_000, 2, watch(), 2, Ok(Reply::Exists { stat }));
+    let lines = run.fail(90_000, Cause::new("no-progress"), "app-2 is silent");
+    assert_eq!(
+        lines,
+        [
+            "1.000s  app-1: create /lock, mode = \"ephemeral\" → no response, but it took effect",
+            "2.000s  app-1: create /lock, mode = \"ephemeral\" → NodeExists",
+            "app-2's last request (3.000s): exists /lock, watch = true → a node with version 0; \
+             no watch event since",
+            "/lock is ephemeral and belongs to app-1, which created it at 1.000s",
+        ]
+    );
+}
+
+#[test]
+fn a_read_is_stale_only_if_it_began_after_the_write_was_acknowledged() {
+    let explain = |write_ms| {
+        let mut run = Run::new();
+        for (server, epoch) in [(2, 1), (1, 2)] {
+            run.recording.roles.push(RoleChange {
+                at: Time::from_ms(u64::from(epoch) * 100),
+                server: ServerId(server),
+                state: "leading".into(),
+                phase: "broadcast".into(),
+                epoch,
+                leader: Some(ServerId(server)),
+                established: true,
+            });
+        }
+        run.acquire(write_ms);
+        run.answered(9_000, 2, watch(), 0, Err(ErrorCode::NoNode));
+        run.events.sort_by_key(|event| event.time);
+        run.fail(9_010, Cause::new("assertion-failed"), "app-2 failed")
+    };
+    assert_eq!(
+        explain(8_000)[1..],
+        [
+            "9.005s  app-2: exists /lock, watch = true → NoNode, from s2, which had not applied \
+             the write acknowledged to app-1 at 8.005s",
+            "9.005s  s2 still acts as the leader of epoch 1, but s1 has led epoch 2 since 0.200s",
+        ]
+    );
+    assert_eq!(explain(8_999), [""; 0]);
+}
+
+#[test]
+fn a_server_without_a_cited_write_is_named() {
+    let mut run = Run::new();
+    run.log.txns[0].zxid = zxid(5);
+    run.recording.znodes[0].values[0].0 = zxid(5);
+    for (server, logged) in [
+        (1, zxid(5)),
+        (2, zxid(4)),
+        (3, Zxid::default()),
+        (4, zxid(3)),
+    ] {
+        run.recording.states.push(StateChange {
+            at: Time::ZERO,
+            server: ServerId(server),
+            state: ServerState {
+                logged,
+                ..ServerState::default()
+            },
+        });
+    }
+    assert_eq!(
+        run.fail(
+            1_000,
+            Cause::new("lost"),
+            "⟨1,5⟩ is lost among s1, s2 and s3"
+        ),
+        ["s2 was last seen at ⟨1,4⟩, without the creation of /lock at ⟨1,5⟩"]
+    );
+}
+
+#[test]
+fn the_output_is_bounded_and_inert_and_keeps_key_events() {
+    let mut facts = Facts::until(Time::from_ms(1_000));
+    for ms in 0..100 {
+        let text = format!("a\nb\u{1b}[2J{}", "x".repeat(5_000));
+        facts.event(Rank::Related, Time::from_ms(ms), text);
+    }
+    facts.event(Rank::Key, Time::from_ms(500), "key".into());
+    facts.event(Rank::Key, Time::from_ms(1_001), "later".into());
+    let text = facts.render();
+    assert_eq!(text.lines().count(), 18, "{text}");
+    assert!(text.len() < 6_000 && !text.contains('\u{1b}'), "{text}");
+    assert!(text.ends_with("0.500s  key\n"), "{text}");
+}
+
+#[test]
+fn only_a_whole_name_is_a_mention() {
+    assert!(mentions("cuts s1 app-1 | s2", "app-1"));
+    assert!(mentions("app-1's view", "app-1"));
+    assert!(!mentions("cuts app-12 | my-app-1", "app-1"));
+}
