@@ -189,7 +189,7 @@ fn add_failover(run: &Run<'_>, time: Time, facts: &mut Facts) {
             true => format!("{} leads from {}", new.server, new.since),
             false => "there is no new leader before the violation".into(),
         };
-        let text = format!("ZooKeeper fails over from {}; {end}", old.server);
+        let text = format!("ZooKeeper loses its leader {}; {end}", old.server);
         facts.event(Rank::Background, began, text);
     }
 }
