@@ -29,6 +29,7 @@ struct CheckResult {
 }
 
 /// The results of all checks in one run.
+#[derive(Clone)]
 pub(super) struct CheckLog {
     /// The virtual time that new violations are stamped with.
     now: Time,

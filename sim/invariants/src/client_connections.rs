@@ -45,7 +45,7 @@ pub(super) struct Connection {
 }
 
 /// All connections that are open on the server side.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct ClientConnections {
     connections: BTreeMap<ConnId, Connection>,
     /// For each session, the number of reattach attempts whose connection ended without a reply.

@@ -46,7 +46,7 @@ pub(super) const ABOUT: &str =
 pub type Files = BTreeMap<FileName, Payload>;
 
 /// The state that lets the check read each log byte only once between crashes.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct DiskOnlyRecovery {
     /// The number of bytes already compared in each log file, indexed by server ID.
     checked_len: Vec<Lookup<FileName, u64>>,

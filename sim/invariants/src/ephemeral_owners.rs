@@ -20,7 +20,7 @@ pub(super) const NAME: &str = "ephemeral-owners";
 pub(super) const ABOUT: &str = "the owner of every ephemeral node is in the session table.";
 
 /// The sessions and ephemeral nodes that exist after all committed transactions.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct EphemeralOwners {
     /// The open sessions, each with the paths of its ephemeral nodes.
     sessions: Lookup<SessionId, BTreeSet<ZPath>>,

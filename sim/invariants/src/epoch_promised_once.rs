@@ -18,6 +18,7 @@
 use super::CheckId::EpochPromisedOnce as ID;
 use super::check_log::CheckLog;
 use super::observed_ensemble::ObservedEnsemble;
+use std::hash::{Hash, Hasher};
 use zab::{Epoch, Message};
 use zabsim_collections::Lookup;
 use zabsim_types::ServerId;
@@ -39,12 +40,22 @@ struct Promise {
 }
 
 /// The highest promise of each server.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct EpochPromisedOnce {
     promised: Lookup<ServerId, Promise>,
 }
 
 impl EpochPromisedOnce {
+    /// Hashes the state that later checks read. Only a violation's message names a promise's
+    /// recipient.
+    pub(super) fn hash_state(&self, ensemble: &ObservedEnsemble, state: &mut impl Hasher) {
+        let EpochPromisedOnce { promised } = self;
+        for server in ensemble.servers() {
+            let promise = promised.get(&server.id);
+            promise.map(|it| (it.epoch, it.own_term)).hash(state);
+        }
+    }
+
     /// Checks `message` if it is a promise.
     pub(super) fn on_sent(
         &mut self,

@@ -8,7 +8,7 @@
 use zab::{FileName, Zxid};
 
 /// A transaction in a log.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Entry {
     /// The transaction's zxid.
     pub(super) zxid: Zxid,
@@ -21,7 +21,7 @@ pub(super) struct Entry {
 }
 
 /// A log file.
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 struct Segment {
     file: FileName,
     /// The number of bytes appended, durable or not.
@@ -31,7 +31,7 @@ struct Segment {
 }
 
 /// A server's log: a snapshot base and the entries after it.
-#[derive(Clone, Default, Debug)]
+#[derive(Clone, Default, Hash, Debug)]
 pub(super) struct History {
     /// The last zxid that is stored only in a snapshot.
     base: Zxid,

@@ -17,7 +17,7 @@ pub(super) const ABOUT: &str =
     "an established leader's history contains every transaction committed in earlier epochs.";
 
 /// The state needed to check later commits against the newest leader's initial history.
-#[derive(Default)]
+#[derive(Clone, Default, Hash)]
 pub(super) struct InitialHistoryIntegrity {
     /// The newest epoch established, its leader and the end of its initial history.
     newest: Option<(Epoch, ServerId, Zxid)>,

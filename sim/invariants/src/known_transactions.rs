@@ -5,6 +5,7 @@
 //! other checks need to compare only zxids.
 
 use std::collections::BTreeMap;
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use zab::{Configuration, Epoch, Txn, Zxid};
 use zabsim_types::ServerId;
@@ -28,6 +29,23 @@ pub(super) struct KnownTxn {
     pub(super) digest: Option<(u64, ServerId)>,
 }
 
+/// Omits the servers that only a violation's message names, and `txn`, which `hash` identifies.
+impl Hash for KnownTxn {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        let KnownTxn {
+            hash,
+            prev,
+            seen_at: _,
+            proposer,
+            txn: _,
+            position,
+            digest,
+        } = self;
+        let digest = digest.map(|(digest, _)| digest);
+        (hash, prev, proposer, position, digest).hash(state);
+    }
+}
+
 impl KnownTxn {
     /// The 0-based position in the committed sequence, or `None` if uncommitted.
     #[inline]
@@ -37,6 +55,7 @@ impl KnownTxn {
 }
 
 /// The transactions of one epoch, by counter.
+#[derive(Clone, Hash)]
 struct EpochTxns {
     epoch: Epoch,
     /// An entry is `None` if no transaction with that counter has been observed.
@@ -44,7 +63,7 @@ struct EpochTxns {
 }
 
 /// All observed transactions, indexed by zxid.
-#[derive(Default)]
+#[derive(Clone, Default, Hash)]
 pub(super) struct KnownTransactions {
     /// The transactions of each epoch, sorted by epoch. Most lookups are for the last epoch.
     epochs: Vec<EpochTxns>,

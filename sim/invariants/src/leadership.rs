@@ -20,6 +20,7 @@ use super::CheckId::Leadership as ID;
 use super::check_log::CheckLog;
 use super::decode::Record;
 use super::observed_ensemble::{JointQuorum, ObservedEnsemble, Server};
+use std::hash::{Hash, Hasher};
 use zab::{Epoch, Message, PeerId, PeerSet};
 use zabsim_collections::Lookup;
 use zabsim_types::ServerId;
@@ -31,7 +32,7 @@ pub(super) const ABOUT: &str =
     "an epoch has at most one leader, which is elected once and acknowledged by a quorum.";
 
 /// The leader of each epoch, and the acknowledgments that each leader has collected.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Leadership {
     /// The first server to lead each epoch, and its term at that time.
     claims: Lookup<Epoch, (ServerId, u32)>,
@@ -40,7 +41,7 @@ pub(super) struct Leadership {
 }
 
 /// The acknowledgments that one leader has received for one epoch in one leadership term.
-#[derive(Default)]
+#[derive(Clone, Default, Hash)]
 struct Acks {
     term: u32,
     epoch: Epoch,
@@ -51,6 +52,16 @@ struct Acks {
 }
 
 impl Leadership {
+    /// Hashes the state that later checks read. The acknowledgments of an ended term are not read.
+    pub(super) fn hash_state(&self, ensemble: &ObservedEnsemble, state: &mut impl Hasher) {
+        let Leadership { claims, acks } = self;
+        claims.in_order().as_slice().hash(state);
+        for server in ensemble.servers() {
+            let acks = acks.get(&server.id);
+            acks.filter(|acks| acks.term == server.term).hash(state);
+        }
+    }
+
     /// Records acknowledgments, and checks the quorum for a NEWLEADER.
     pub(super) fn on_sent(
         &mut self,

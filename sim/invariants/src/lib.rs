@@ -90,6 +90,7 @@ mod durability_before_ack;
 mod ephemeral_owners;
 mod epoch_monotonicity;
 mod epoch_promised_once;
+mod exploration;
 mod global_primary_order;
 mod history;
 mod history_consistency;
@@ -241,6 +242,7 @@ pub enum Observed<'a> {
 }
 
 /// The state of all invariant checks for one run.
+#[derive(Clone)]
 pub struct Checks {
     ensemble: ObservedEnsemble,
     check_log: CheckLog,

@@ -24,6 +24,7 @@ pub(super) const ABOUT: &str = "at the end of a run, a server lists exactly the 
 const BUILT_IN: [&str; 4] = ["/", "/zookeeper", "/zookeeper/config", "/zookeeper/quota"];
 
 /// The tree that every up-to-date server must list at the end of the run.
+#[derive(Clone)]
 pub(super) struct Listings {
     /// The nodes that exist after all committed transactions.
     nodes: BTreeSet<ZPath>,

@@ -9,6 +9,7 @@
 use super::CheckId::LocalPrimaryOrder as ID;
 use super::check_log::CheckLog;
 use super::observed_ensemble::ObservedEnsemble;
+use std::hash::{Hash, Hasher};
 use zab::{Epoch, Zxid};
 use zabsim_collections::Lookup;
 use zabsim_types::ServerId;
@@ -19,11 +20,18 @@ pub(super) const ABOUT: &str =
     "a leader's transactions are numbered without gaps and delivered in that order.";
 
 /// The state needed to check that each leader numbers its proposals consecutively.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct LocalPrimaryOrder {
     /// The last broadcast of each epoch. A deposed leader may still broadcast alongside the new
     /// one.
     last: Lookup<Epoch, Zxid>,
+}
+
+impl Hash for LocalPrimaryOrder {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        let LocalPrimaryOrder { last } = self;
+        last.in_order().as_slice().hash(state);
+    }
 }
 
 impl LocalPrimaryOrder {

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use zab::{DiskOp, Epoch, FileName, Payload, Ticket, Zxid};
 
 /// A disk operation that is awaiting completion.
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 enum Pending {
     /// An fsync, which makes the first `len` bytes of `file` durable.
     Synced { file: FileName, len: u64 },
@@ -55,7 +55,7 @@ pub(super) enum DiskChange {
 }
 
 /// A model of a server's disk, built from its operations.
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub(super) struct Disk {
     pub(super) history: History,
     /// The generation and zxid of each complete snapshot. The *generation* is the number of times

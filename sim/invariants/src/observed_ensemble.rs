@@ -8,6 +8,7 @@ use super::Facts;
 use super::history::History;
 use super::known_transactions::KnownTransactions;
 use super::observed_disk::{Disk, DiskChange};
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use zab::{Configuration, DiskOp, Epoch, LinkId, Message, PeerState, Phase, Role, Ticket, Zxid};
 use zabsim_types::ServerId;
@@ -24,7 +25,7 @@ pub enum Damage {
 }
 
 /// How far a leader has synchronized one learner on their current link.
-#[derive(Clone, Copy, Default, Debug)]
+#[derive(Clone, Copy, Default, PartialEq, Hash, Debug)]
 pub(super) struct LearnerProgress {
     /// The epoch offered in LEADERINFO.
     pub(super) offered: Option<Epoch>,
@@ -45,7 +46,7 @@ pub(super) struct LearnerProgress {
 }
 
 /// The last two links on which a server has sent to one other server.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy, Default, Hash)]
 struct RecentLinks {
     current: Option<LinkId>,
     /// The link that `current` replaced, if any.
@@ -53,6 +54,7 @@ struct RecentLinks {
 }
 
 /// What a disk held durably when it was damaged.
+#[derive(Clone, Hash)]
 pub(super) struct StateBeforeDamage {
     pub(super) history: History,
     /// The durable currentEpoch, or `None` if there was no valid file.
@@ -60,6 +62,7 @@ pub(super) struct StateBeforeDamage {
 }
 
 /// The observed state of one server.
+#[derive(Clone)]
 pub(super) struct Server {
     pub(super) id: ServerId,
     /// Whether the server's process is running.
@@ -113,6 +116,56 @@ pub(super) struct Server {
     links: Vec<RecentLinks>,
     /// Whether the apply stage is scheduled and has not run yet.
     pub(super) is_apply_scheduled: bool,
+}
+
+/// Omits the fields that only the checks of clients read, and `tail_range_at_crash`, which is read
+/// only during the crash that sets it.
+impl Hash for Server {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        let Server {
+            id,
+            up,
+            paused: _,
+            clock: _,
+            steps: _,
+            role,
+            term,
+            disk,
+            before_damage,
+            damaged_since_boot,
+            has_bit_rot,
+            has_bad_reads,
+            established,
+            committed,
+            applied,
+            has_delivered: _,
+            delivered,
+            acked_epoch,
+            disk_failed,
+            snap_in_memory,
+            tail_range_at_crash: _,
+            learners,
+            links,
+            is_apply_scheduled: _,
+        } = self;
+        (id, up, role, term, disk, disk_failed, links).hash(state);
+        (
+            before_damage,
+            damaged_since_boot,
+            has_bit_rot,
+            has_bad_reads,
+        )
+            .hash(state);
+        (established, committed, applied, delivered).hash(state);
+        (acked_epoch, snap_in_memory).hash(state);
+        // A default entry is equivalent to a missing one.
+        for learner in learners.iter().enumerate() {
+            if *learner.1 != LearnerProgress::default() {
+                learner.hash(state);
+            }
+        }
+        state.write_usize(usize::MAX);
+    }
 }
 
 impl Server {
@@ -204,6 +257,7 @@ pub(super) enum JointQuorum {
 }
 
 /// The observed state of all servers and transactions.
+#[derive(Clone)]
 pub(super) struct ObservedEnsemble {
     /// The ensemble's first configuration.
     initial_config: Configuration,
@@ -296,6 +350,33 @@ impl ObservedEnsemble {
 
     pub(super) fn servers(&self) -> impl Iterator<Item = &Server> {
         self.servers.iter().flatten()
+    }
+
+    /// Discards what no later check needs of each leader's synchronization progress: the zxids if
+    /// the learner is serving, and everything if the two servers are not connected.
+    pub(super) fn prune_learners(&mut self, are_connected: impl Fn(ServerId, ServerId) -> bool) {
+        for leader in 0..self.servers.len() {
+            let count = self.servers[leader]
+                .as_ref()
+                .map_or(0, |it| it.learners.len());
+            let leader = ServerId(leader as u8);
+            for learner in (0..count).map(|id| ServerId(id as u8)) {
+                let progress = self.server(leader).learner_progress(learner);
+                if progress.offered.is_none() {
+                    continue;
+                }
+                let is_serving = self.server(learner).role.is_some_and(|role| {
+                    role.phase == Phase::Broadcast && role.leader == Some(zab::PeerId(leader.0))
+                });
+                let progress = self.server_mut(leader).learner_progress_mut(learner);
+                if !are_connected(leader, learner) {
+                    *progress = LearnerProgress::default();
+                } else if is_serving {
+                    (progress.sync_point, progress.announced) = (Zxid::ZERO, Zxid::ZERO);
+                    (progress.snap, progress.up_to_date) = (None, None);
+                }
+            }
+        }
     }
 
     /// Whether the servers that satisfy `predicate` form a quorum of the configuration at `end`,

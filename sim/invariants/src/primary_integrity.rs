@@ -21,7 +21,7 @@ pub(super) const ABOUT: &str =
 
 /// The state needed to check late commits against what each leader had applied when it began to
 /// broadcast.
-#[derive(Default)]
+#[derive(Clone, Default, Hash)]
 pub(super) struct PrimaryIntegrity {
     /// Each epoch's leader, and its applied zxid at the first broadcast.
     first_broadcasts: BTreeMap<Epoch, (ServerId, Zxid)>,

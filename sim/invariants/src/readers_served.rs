@@ -21,7 +21,7 @@ pub(super) const ABOUT: &str =
     "in read-only mode, a server without a leader accepts connections after a grace period.";
 
 /// Tracks which servers must be in read-only mode.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct ReadersServed {
     /// The servers that must accept readers. Each value is the number of the last step in which the
     /// server had a valid reason to close a connection, or `None` if it has had none.

@@ -67,6 +67,7 @@ struct Activity {
 }
 
 /// The state of a server during one period in the broadcast phase.
+#[derive(Clone)]
 struct Term {
     /// The server's clock when it entered the broadcast phase.
     began: Time,
@@ -85,6 +86,7 @@ struct Term {
 }
 
 /// The timeout of each session, and the client activity that each server has seen.
+#[derive(Clone)]
 pub(super) struct SessionTimeout {
     tick_us: u64,
     sessions: Lookup<SessionId, NegotiatedTimeouts>,

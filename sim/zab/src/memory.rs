@@ -7,12 +7,12 @@ use crate::{DiskData, DiskOp, FileName, Input, Payload, format_files};
 use std::collections::BTreeMap;
 
 /// One server's data directory, held in memory.
-#[derive(Clone, Default, Debug)]
+#[derive(Clone, Default, Hash, Debug)]
 pub struct MemoryDisk {
     files: BTreeMap<FileName, MemoryFile>,
 }
 
-#[derive(Clone, Default, Debug)]
+#[derive(Clone, Default, Hash, Debug)]
 struct MemoryFile {
     bytes: Vec<u8>,
     /// The number of bytes that survive a crash. `None` if the file was never synced.
@@ -115,6 +115,11 @@ impl MemoryDisk {
             file.durable = Some(file.bytes.len());
             exists
         });
+    }
+
+    /// Whether any file has bytes that a crash could lose.
+    pub fn has_unsynced_bytes(&self) -> bool {
+        (self.files.values()).any(|file| file.bytes.len() > file.durable.unwrap_or(0))
     }
 
     /// Returns the files as they would be after a crash that loses all unsynced data.

@@ -51,7 +51,7 @@ pub(crate) struct Committed<'a> {
 }
 
 /// How to synchronize a learner.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) enum Decision {
     /// The learner already has the committed history.
     EmptyDiff,
@@ -68,7 +68,7 @@ pub(crate) enum Decision {
 }
 
 /// Why a learner needs a snapshot. Each reason has a coverage mark.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) enum SnapReason {
     /// The learner's last zxid precedes the available log.
     TooOld,

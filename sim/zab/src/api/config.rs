@@ -11,7 +11,7 @@ use zabsim_bugs::InjectedBugs;
 ///
 /// A *learner* is a follower or an observer. A *DIFF* is the list of transactions that a leader
 /// sends to a lagging learner. Names in parentheses are ZooKeeper's names for the settings.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Config {
     /// This server's ID, from 1 to 127.
     pub id: PeerId,

@@ -67,7 +67,7 @@ impl fmt::Display for FileName {
 ///
 /// Reads complete with [`Input::ReadDone`](crate::Input::ReadDone). All other operations that have
 /// a ticket complete with [`Input::DiskDone`](crate::Input::DiskDone).
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum DiskOp {
     /// Appends to a file, creating it if needed. The bytes are volatile until a `Sync` of the file
     /// completes.
@@ -134,7 +134,7 @@ pub enum DiskOp {
 }
 
 /// The result of a [`DiskOp::List`] or [`DiskOp::Read`].
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum DiskData {
     /// The files in the data directory, sorted.
     Files(Vec<FileName>),

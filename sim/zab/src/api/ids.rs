@@ -94,7 +94,7 @@ pub type Payload = Arc<[u8]>;
 
 /// A transaction in its log encoding, which `log.rs` defines. The leader encodes it once, and every
 /// server stores the same bytes.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Txn {
     /// The transaction's ID.
     pub zxid: Zxid,
@@ -112,7 +112,8 @@ pub struct Txn {
 pub struct LinkId(pub u64);
 
 /// Matches a disk operation to its completion. The peer assigns tickets, and never reuses one
-/// within a process's lifetime.
+/// within a process's lifetime, unless the driver calls
+/// [`Peer::restart_tickets`](crate::Peer::restart_tickets).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Ticket(pub u64);
 

@@ -34,7 +34,7 @@ use std::fmt;
 use std::sync::Arc;
 
 /// One version of an ensemble's members and quorum rule.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Configuration {
     version: Zxid,
     quorum: QuorumConfig,
@@ -158,7 +158,7 @@ impl Cursor<'_> {
 }
 
 /// A peer's active configuration and, during a reconfiguration, the pending one.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Membership {
     active: Arc<Configuration>,
     pending: Option<Arc<Configuration>>,

@@ -47,7 +47,7 @@ pub struct Vote {
 }
 
 /// An election message (`FastLeaderElection.Notification`).
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Notification {
     /// The sender's vote.
     pub vote: Vote,
@@ -61,7 +61,7 @@ pub struct Notification {
 
 /// A message between a learner and its leader. Each variant's description starts with ZooKeeper's
 /// packet type. The name in the Zab paper (DSN 2011) follows in parentheses.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum Message {
     /// FOLLOWERINFO or OBSERVERINFO (CEPOCH): the learner's first message on a link.
     LearnerInfo {

@@ -30,7 +30,7 @@ pub enum SyncSource {
 
 /// An event that a peer reports to the simulator. The peer emits the note in the same step in which
 /// the event happens.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum Note {
     /// The peer has loaded its state from disk.
     Recovered {

@@ -112,7 +112,7 @@ impl fmt::Debug for PeerSet {
 }
 
 /// The members of an ensemble and its quorum rule.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct QuorumConfig {
     /// The servers that vote. Must not be empty.
     pub voters: BTreeSet<PeerId>,
@@ -123,7 +123,7 @@ pub struct QuorumConfig {
 }
 
 /// The rule that decides whether a set of voters is a quorum.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum QuorumRule {
     /// More than half of the voters.
     Majority,

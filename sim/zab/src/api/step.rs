@@ -35,7 +35,7 @@ pub enum Delivery {
 }
 
 /// An event that the driver passes to [`Peer::step`](crate::Peer::step).
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum Input {
     /// Starts the peer. Must be the first input, and must not be repeated.
     Boot,

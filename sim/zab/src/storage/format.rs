@@ -194,7 +194,7 @@ pub(super) fn empty_snapshot() -> Payload {
 }
 
 /// A decoded snapshot.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Snapshot {
     /// The membership as of the snapshot. `None` means the initial configuration.
     pub(super) membership: Option<Membership>,

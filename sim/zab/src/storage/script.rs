@@ -6,7 +6,7 @@ use crate::{DiskOp, Effect, FileName, Payload, Ticket};
 use std::collections::VecDeque;
 
 /// A step of a script: a disk operation that has not been assigned a ticket yet.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Action {
     Append(FileName, Payload),
     Sync(FileName),
@@ -20,7 +20,7 @@ pub(super) enum Action {
 }
 
 /// Generates the unique tickets that match disk operations to their completions.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Tickets(u64);
 
 impl Tickets {

@@ -5,7 +5,7 @@
 use crate::Ticket;
 
 /// The waiters of in-flight disk operations, by ticket.
-#[derive(Debug)]
+#[derive(Clone, Hash, Debug)]
 pub(super) struct Waiters<W>(Vec<(Ticket, W)>);
 
 impl<W> Waiters<W> {
