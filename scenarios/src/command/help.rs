@@ -19,7 +19,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
         ],
     ),
     ("Test a server implementation", &["compare", "conform"]),
-    ("Maintainer tools", &["adopt", "bugs"]),
+    ("Maintainer tools", &["adopt", "bugs", "explore"]),
 ];
 
 /// Lists the subcommands under [`GROUPS`]. clap itself supports only one heading for them.

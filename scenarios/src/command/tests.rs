@@ -42,6 +42,10 @@ fn errors_state_the_problem_and_give_a_hint() {
         "check missing.edn",
         "replay missing.json",
         "bugs check no-such-bug",
+        "explore --bug no-such-bug",
+        "explore --crashes 10",
+        "explore --replay missing.json",
+        "explore --replay missing.json --crashes 1",
     ] {
         let (code, out, err) = zabsim(line);
         assert_eq!((code, out.as_str()), (USAGE, ""), "{line}");
@@ -65,4 +69,18 @@ fn renamed_flags_accept_their_released_names() {
             assert_eq!(parse(arguments(&line.replace("FLAG", name))), Ok(()));
         }
     }
+}
+
+#[test]
+fn explore_saves_and_replays_a_counterexample() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let file = directory.path().join("counterexample.json");
+    let file = file.display();
+    let small = "explore --transactions 0 --crashes 0";
+    assert_eq!(zabsim(small).0, 0);
+    assert_eq!(zabsim(&format!("{small} --max-states 10")).0, 6);
+    assert_eq!(zabsim(&format!("{small} --bug fear#6 --out {file}")).0, 1);
+    let (code, out, _) = zabsim(&format!("explore --replay {file}"));
+    assert_eq!(code, 1, "{out}");
+    assert!(out.contains("\nreproduced: "), "{out}");
 }

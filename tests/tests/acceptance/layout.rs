@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 /// The directories of the crates that must have no cycles. The shim is exempt, because its kernel
 /// state contains the objects of its system calls, which in turn use that state.
-const ACYCLIC_CRATES: [&str; 28] = [
+const ACYCLIC_CRATES: [&str; 29] = [
     "model",
     "model/properties",
     "model/collections",
@@ -32,6 +32,7 @@ const ACYCLIC_CRATES: [&str; 28] = [
     "sim",
     "sim/bugs",
     "sim/client",
+    "sim/explore",
     "sim/invariants",
     "sim/programs",
     "sim/security",
