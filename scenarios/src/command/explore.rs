@@ -2,15 +2,14 @@
 //! counterexample.
 
 use super::Output;
-use std::fs::File;
-use std::io::Read;
 use std::path::{Path, PathBuf};
 use zabsim_explore::{Bounds, Counterexample, Options, Verdict};
 use zabsim_format::format::bug_named;
+use zabsim_format::library::read_bounded;
 use zabsim_runner::run::shell_word;
 use zabsim_support::atomic_file;
 
-/// The number of bytes read from a counterexample file. Real files have a few kilobytes.
+/// The maximum size of a counterexample file. Real files have a few kilobytes.
 const FILE_BYTES_MAX: u64 = 16 << 20;
 
 #[derive(clap::Args)]
@@ -103,14 +102,8 @@ fn options(arguments: &Arguments) -> Result<Options, String> {
 }
 
 fn read_counterexample(file: &Path) -> Result<Counterexample, String> {
-    let (name, mut text) = (file.display(), String::new());
-    File::open(file)
-        .and_then(|opened| opened.take(FILE_BYTES_MAX).read_to_string(&mut text))
-        .map_err(|error| {
-            format!(
-                "cannot read {name}: {error}\n\
-                 hint: pass a file that `zabsim explore --out` has written"
-            )
-        })?;
+    let name = file.display();
+    let text = read_bounded(file, FILE_BYTES_MAX, "counterexample")
+        .map_err(|reason| format!("{name}: {reason}"))?;
     Counterexample::from_json(&text).map_err(|error| format!("{name}: {error}"))
 }
