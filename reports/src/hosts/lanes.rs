@@ -79,7 +79,7 @@ pub(crate) fn hosts(report: &RunReport, recording: &Recording) -> Vec<Host> {
     add_claims(&mut hosts, report, recording.end);
     add_sessions(&mut hosts, &owners, report, recording);
     add_cuts(&mut hosts, &owners, recording);
-    add_downtime(&mut hosts, report);
+    add_downtime(&mut hosts, report, recording.end);
     hosts
 }
 
@@ -212,9 +212,9 @@ fn add_cuts(hosts: &mut [Host], owners: &BTreeMap<ProcessId, usize>, recording: 
     }
 }
 
-/// Adds the periods from a program's failure to its restart. A start has no event type, but it is
-/// the program's next untyped entry with the topic `Process`.
-fn add_downtime(hosts: &mut [Host], report: &RunReport) {
+/// Adds the periods from a program's failure to its restart, or else to `end`. A start has no event
+/// type, so it is taken to be the program's next untyped entry with the topic `Process`.
+fn add_downtime(hosts: &mut [Host], report: &RunReport, end: Time) {
     let indexes = indexes(hosts);
     let mut failed_at: Vec<Option<Time>> = vec![None; hosts.len()];
     let entries = report.timeline.iter();
@@ -234,5 +234,9 @@ fn add_downtime(hosts: &mut [Host], report: &RunReport) {
             }
             _ => {}
         }
+    }
+    for (host, since) in hosts.iter_mut().zip(failed_at) {
+        let until = end;
+        host.down.extend(since.map(|since| Period { since, until }));
     }
 }

@@ -222,7 +222,7 @@ fn the_cuts_of_one_partition_are_merged() {
 }
 
 #[test]
-fn a_program_is_down_from_its_failure_to_its_restart() {
+fn a_program_is_down_from_its_failure_to_its_restart_or_the_end() {
     let mut run = Run::passing();
     for at in [10, 50] {
         let summary = String::new();
@@ -234,7 +234,7 @@ fn a_program_is_down_from_its_failure_to_its_restart() {
         run.add(entry);
     }
     let hosts = run.view().hosts;
-    assert_eq!(hosts[0].down, [period(10, 14)]);
+    assert_eq!(hosts[0].down, [period(10, 14), period(50, 100)]);
     assert!(hosts[1].down.is_empty());
 }
 
