@@ -85,6 +85,9 @@ pub fn copy_saved(from: &Path, to: &Path) -> Result<(), String> {
     if Index::read(&source).is_none() || target.symlink_metadata().is_ok() {
         return Ok(());
     }
+    fs::create_dir_all(to)
+        .and_then(|()| create_private_directory(&target))
+        .map_err(|error| format!("cannot create {}: {error}", target.display()))?;
     for file in Listing::of(&source, &[""]).files {
         let original = source.join(&file.path);
         copy_range(&original, &target.join(&file.path), 0, file.bytes)
@@ -124,7 +127,7 @@ fn keep(
     if files.is_empty() {
         return Ok(None);
     }
-    fs::create_dir(target).map_err(|error| {
+    create_private_directory(target).map_err(|error| {
         format!(
             "cannot keep the hosts' files in {}: {error}\nhint: save the run to another directory",
             target.display()
@@ -155,6 +158,18 @@ fn keep(
         omitted: index.omitted.len(),
         warning,
     }))
+}
+
+/// Creates a directory that only its owner can enter, because a host may have protected its keys
+/// with the mode of a directory.
+fn create_private_directory(path: &Path) -> io::Result<()> {
+    #[cfg(unix)]
+    {
+        use std::os::unix::fs::DirBuilderExt;
+        fs::DirBuilder::new().mode(0o700).create(path)
+    }
+    #[cfg(not(unix))]
+    fs::create_dir(path)
 }
 
 fn kept_file(file: &Selected) -> KeptFile {

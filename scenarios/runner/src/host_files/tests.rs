@@ -149,6 +149,8 @@ fn a_private_file_stays_private() {
     fixture.keep(LIMITS).expect("no error");
     let copy = fs::metadata(fixture.path("saved/hosts/a/key")).expect("a copy");
     assert_eq!(copy.mode() & 0o7777, 0o600);
+    let directory = fs::metadata(fixture.target()).expect("a directory");
+    assert_eq!(directory.mode() & 0o777, 0o700);
 }
 
 #[test]
