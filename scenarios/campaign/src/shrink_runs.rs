@@ -21,12 +21,9 @@ const BUILT_IN_WATCHDOG: Duration = Duration::from_secs(10);
 /// because every candidate that still hangs runs until the limit.
 const HANG_WATCHDOG: Duration = Duration::from_secs(2);
 
-/// The shortest wall-clock limit of a candidate with programs or real servers.
-const PROCESS_WATCHDOG_MIN: Duration = Duration::from_secs(60);
-
-/// The wall-clock limit of a candidate with programs or real servers outside a campaign. A run of a
-/// large system can take minutes if its processes restart often.
-const PROCESS_WATCHDOG: Duration = Duration::from_secs(15 * 60);
+/// The default wall-clock limit of a candidate with programs or real servers. A run of a large
+/// system can take minutes if its processes restart often.
+const PROCESS_WATCHDOG: Duration = Duration::from_secs(10 * 60);
 
 /// A [`Runner`] that uses worker processes.
 pub struct ShrinkRuns<'a> {
@@ -82,6 +79,13 @@ impl<'a> ShrinkRuns<'a> {
         ShrinkRuns::new(&config, stop, None)
     }
 
+    /// Sets the wall-clock limit of a run with programs or real servers. Other runs get at most
+    /// this limit.
+    pub fn with_watchdog(mut self, watchdog: Duration) -> ShrinkRuns<'a> {
+        self.config.watchdog = watchdog;
+        self
+    }
+
     /// Returns the error if a worker could not be started.
     pub fn broken(&self) -> Option<&str> {
         self.spawn_error.get().map(String::as_str)
@@ -129,12 +133,16 @@ impl Runner for ShrinkRuns<'_> {
             seed,
             wanted: target.cloned(),
         };
-        match active.worker.call(&request, limit, Some(self.stop)) {
+        let time_left = self.deadline.map_or(Duration::MAX, |deadline| {
+            deadline.saturating_duration_since(clock::now())
+        });
+        let allowed = limit.min(time_left);
+        match active.worker.call(&request, allowed, Some(self.stop)) {
             Outcome::Response(Response::Tried(tried)) => {
                 *slot = Some(active);
                 tried
             }
-            Outcome::TimedOut => {
+            Outcome::TimedOut if allowed == limit => {
                 active.worker.kill();
                 to_attempt(candidate, timeout_failure(limit), target)
             }
@@ -145,7 +153,8 @@ impl Runner for ShrinkRuns<'_> {
                     false => to_attempt(candidate, exit, target),
                 }
             }
-            Outcome::Response(_) | Outcome::Stopped => {
+            // A run that the deadline ends is not a hang.
+            Outcome::TimedOut | Outcome::Response(_) | Outcome::Stopped => {
                 active.worker.kill();
                 Attempt::NoRun
             }
@@ -164,7 +173,7 @@ impl Runner for ShrinkRuns<'_> {
 /// shrinker looks for, and `watchdog` is the limit that applied to the original run.
 fn time_limit(candidate: &Scenario, target: Option<&Fingerprint>, watchdog: Duration) -> Duration {
     if !candidate.programs.is_empty() || candidate.plan.ensemble.foreign.is_some() {
-        watchdog.max(PROCESS_WATCHDOG_MIN)
+        watchdog
     } else if target == Some(&timeout_failure(watchdog).fingerprint) {
         watchdog.min(HANG_WATCHDOG)
     } else {

@@ -40,6 +40,9 @@ pub(super) struct Arguments {
     /// core]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=256))]
     jobs: Option<u16>,
+    /// Count a run of programs or real servers as hung after this wall-clock time [default: 10m]
+    #[arg(long, value_name = "TIME")]
+    watchdog: Option<String>,
     /// Write to this file [default: minimal.toml next to run.json, or ./NAME-SEED-minimal.toml]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
@@ -63,6 +66,9 @@ struct Failure {
 }
 
 pub(super) fn shrink(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+    let watchdog = (arguments.watchdog.as_deref())
+        .map(|text| options::positive_duration("--watchdog", text))
+        .transpose()?;
     let failure = load_failure(arguments)?;
     let file = arguments.out.as_ref().unwrap_or(&failure.file);
     if file.exists() && !arguments.force {
@@ -77,7 +83,10 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
         return shrink_with(&failure, file, arguments.budget, &Threads(threads), output);
     }
     let stop = Stop::on_signals()?;
-    let shrink_runs = ShrinkRuns::with_workers(threads, MEMORY_MIB, &stop);
+    let mut shrink_runs = ShrinkRuns::with_workers(threads, MEMORY_MIB, &stop);
+    if let Some(watchdog) = watchdog {
+        shrink_runs = shrink_runs.with_watchdog(watchdog);
+    }
     let done = shrink_with(&failure, file, arguments.budget, &shrink_runs, output);
     match shrink_runs.broken() {
         Some(reason) => Err(reason.to_string()),
