@@ -192,3 +192,64 @@ fn a_run_is_planned_with_the_initial_configuration() {
     let stale = plan(Zxid::ZERO);
     assert_eq!(stale.as_deref(), Some("planned-with-older-configuration"));
 }
+
+#[test]
+fn an_initial_barrier_node_counts_only_until_its_round() {
+    let enter = |initial: &str, written: Option<&str>| {
+        let nodes = [("/start", initial), ("/start/ephemeral", "")];
+        violation("barrier", &nodes, |ensemble| {
+            if let Some(data) = written {
+                ensemble.execute(1, set("/start", data));
+            }
+            let token = ensemble.execute(1, ephemeral("/start/own"));
+            ensemble.execute(1, list("/start"));
+            let (size, round) = (2, 2);
+            let entered = RecipeStep::BarrierEntered { token, size, round };
+            ensemble.step(1, "/start", entered);
+        })
+    };
+    assert_eq!(enter("1\n1 departed", None), None);
+    assert_eq!(enter("1", Some("2\n2 ephemeral")), None);
+    let admitted = "1\n1 ephemeral";
+    assert_eq!(enter(admitted, None).as_deref(), Some("entered-early"));
+    assert_eq!(enter("", Some(admitted)).as_deref(), Some("entered-early"));
+}
+
+#[test]
+fn an_initial_ephemeral_node_ends_with_its_owner() {
+    const GATE: &str = "/ephemeral";
+    let find_open = |is_replaced: bool| {
+        violation("gate", &[(GATE, GATE_CLOSED)], |ensemble| {
+            if is_replaced {
+                ensemble.execute(1, delete(GATE));
+                ensemble.execute(1, ephemeral(GATE));
+                ensemble.execute(1, set(GATE, GATE_CLOSED));
+            }
+            ensemble.step(1, GATE, RecipeStep::GateReached { visit: 1 });
+            ensemble.expire_session(OWNER);
+            ensemble.execute(1, list("/"));
+            let (visit, closed) = (1, false);
+            ensemble.step(1, GATE, RecipeStep::GateFound { visit, closed });
+        })
+    };
+    assert_eq!(find_open(false), None);
+    assert_eq!(find_open(true).as_deref(), Some("stale-gate-state"));
+}
+
+#[test]
+fn a_refresh_before_the_first_response_requires_the_initial_nodes() {
+    let refresh = |caches_root: bool| {
+        violation("convergence", &[("/tree", "")], |ensemble| {
+            ensemble.step(1, "/tree", RecipeStep::ViewBegun { view: 1, levels: 1 });
+            ensemble.step(1, "/tree", RecipeStep::ViewAsked { view: 1 });
+            ensemble.execute(1, list("/tree"));
+            if caches_root {
+                let version = zxid_of(0);
+                ensemble.step(1, "/tree", RecipeStep::ViewShown { view: 1, version });
+            }
+            ensemble.step(1, "/tree", RecipeStep::ViewFresh { view: 1 });
+        })
+    };
+    assert_eq!(refresh(true), None);
+    assert_eq!(refresh(false).as_deref(), Some("view-lacks-node"));
+}

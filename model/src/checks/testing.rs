@@ -457,6 +457,11 @@ impl TestEnsemble {
     /// Expires the client's session.
     pub fn expire(&mut self, client: u32) {
         let session = self.client_mut(client).session;
+        self.expire_session(session);
+    }
+
+    /// Like `expire`, for a session that need not have a client, such as one of an initial tree.
+    pub fn expire_session(&mut self, session: SessionId) {
         let stamp = self.next_stamp(session);
         self.leader.close_session(stamp);
         self.append_txn(stamp, Xid(0), TxnKind::CloseSession);

@@ -6,6 +6,9 @@
 //! checkpoint, in order and once each. If the run ended with a fault-free period
 //! (`Options::quiet_end`), the checkpoint must be past all elements.
 //!
+//! A pipeline that precedes the log is checked only if the log writes one of its elements, results
+//! or checkpoints. Otherwise, the log does not show that any client runs the pipeline.
+//!
 //! Source: Akidau et al., "The dataflow model" (VLDB 2015), and "MillWheel" (VLDB 2013) on
 //! checkpoints and exactly-once delivery.
 

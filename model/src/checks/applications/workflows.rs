@@ -5,7 +5,8 @@
 //! creating a child of the workflow's node. The child's data is the configuration version to use.
 //!
 //! Definitions and plans that precede the log are left out, because the history does not show which
-//! of their tasks have already taken effect.
+//! of their tasks have already taken effect. A run that the log plans is also left out, unless the
+//! log has written its workflow's definition before. The workflow checks do not examine such runs.
 
 use crate::checks::replay::history::{At, RecipeRecord};
 use crate::checks::{Evidence, NO_COMMITTED_LOG};

@@ -4,7 +4,8 @@
 //! A client arrives by creating an ephemeral node. It may enter only if the required number of
 //! nodes existed at a single zxid. That zxid must be between the creation of the client's node and
 //! the newest zxid that its session has seen. A *round* is one use of the barrier, and nodes left
-//! over from earlier rounds do not count.
+//! over from earlier rounds do not count. A client reports its round when it enters. The owner of a
+//! node that precedes the log reports nothing, so that node's round comes from the barrier's data.
 //!
 //! A client may leave only if every client in its round has finished. A client finishes when it
 //! reports that it is done. It also counts as finished once the leaving client has seen a state in
@@ -14,11 +15,13 @@
 //! finite element analysis" (ICPP 1978), which named the barrier; CURATOR-233 and Curator #1290.
 
 use super::claims::{Hold, Recipe, collect_holds, session_close_zxids};
+use crate::checks::replay::Replay;
 use crate::checks::replay::contenders::Contender;
+use crate::checks::replay::node_lifetimes::lifetimes_of;
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::Lookup;
 use zabsim_types::diagnosis;
-use zabsim_types::{HistoryKind, RecipeEvent, RecipeStep, Zxid};
+use zabsim_types::{Data, HistoryKind, RecipeEvent, RecipeStep, Zxid};
 
 pub(crate) const CHECK: Check = Check {
     name: "barrier",
@@ -63,10 +66,16 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             nodes.push(node);
         }
     }
+    let listed = listed_rounds(evidence, replay, &nodes);
+    let round_of = |node: &Contender| {
+        let path: &str = &node.path;
+        let from_data = listed.get(path).filter(|_| precedes_log(node, replay));
+        rounds.get(&node.created).or(from_data).copied()
+    };
     for entry in &entries {
         finding.examined += 1;
         let (hold, size) = (&entry.hold, entry.size);
-        let arrived = max_concurrent_nodes(entry, &nodes[&hold.object_index], &rounds);
+        let arrived = max_concurrent_nodes(entry, &nodes[&hold.object_index], &round_of);
         if arrived < size as usize {
             finding.fail_with_events(hold.time, &[hold.claimed_at as u32], || {
                 let (client, object) = (hold.process.0, hold.object);
@@ -125,20 +134,63 @@ fn barrier_entry<'a>(evidence: &Evidence<'a>, hold: Hold<'a>) -> Option<Entry<'a
     }
 }
 
+/// Whether `node` existed before the first transaction of the log.
+fn precedes_log(node: &Contender, replay: &Replay<'_>) -> bool {
+    node.created <= replay.starting.newest_zxid
+}
+
+/// The highest round that a barrier's data ever lists for each child, by the child's path. Covers
+/// only barriers with a child that precedes the log. `nodes` has the children of each barrier, by
+/// the barrier's object index.
+fn listed_rounds(
+    evidence: &Evidence<'_>,
+    replay: &Replay<'_>,
+    nodes: &Lookup<u32, Vec<&Contender>>,
+) -> Lookup<String, u32> {
+    let mut rounds: Lookup<String, u32> = Lookup::new();
+    let mut changes_by_path = None;
+    for (object, children) in nodes.in_order() {
+        if !children.iter().any(|node| precedes_log(node, replay)) {
+            continue;
+        }
+        let barrier = evidence.history.objects[*object as usize];
+        let changes_by_path = changes_by_path.get_or_insert_with(|| lifetimes_of(replay));
+        let changes = changes_by_path.get(barrier).map_or(&[][..], Vec::as_slice);
+        for data in changes.iter().filter_map(|change| change.data) {
+            for (round, name) in admitted_children(data) {
+                let path = format!("{}/{name}", barrier.trim_end_matches('/'));
+                let highest = rounds.entry(path).or_default();
+                *highest = round.max(*highest);
+            }
+        }
+    }
+    rounds
+}
+
+/// The round and name of each admitted child in a barrier's `data`. The data has the latest round
+/// on its first line, and then one `ROUND NAME` line for each child. Malformed lines are skipped.
+fn admitted_children(data: &Data) -> impl Iterator<Item = (u32, &str)> {
+    let text = std::str::from_utf8(data.as_deref().unwrap_or_default()).unwrap_or_default();
+    text.lines().skip(1).filter_map(|line| {
+        let (round, name) = line.split_once(' ')?;
+        Some((round.parse::<u32>().ok()?, name))
+    })
+}
+
 /// The highest number of barrier nodes that existed at the same time, including the entering
-/// client's node. `rounds` maps each node's creation zxid to its round.
+/// client's node. `round_of` returns a node's round, or `None` if it has no known round.
 ///
 /// Considers the states from the client's arrival to the last zxid that the client saw. The count
 /// grows only when a node is created, so it suffices to examine the states at those creations.
 fn max_concurrent_nodes(
     entry: &Entry<'_>,
     nodes: &[&Contender],
-    rounds: &Lookup<Zxid, u32>,
+    round_of: &dyn Fn(&Contender) -> Option<u32>,
 ) -> usize {
     let (token, newest_seen) = (entry.hold.token, entry.hold.newest_seen);
     let counts_for_round = |node: &&&Contender| {
-        let round = rounds.get(&node.created);
-        round.is_none_or(|round| *round >= entry.round)
+        let round = round_of(node);
+        round.is_none_or(|round| round >= entry.round)
     };
     let count_at = |state: Zxid| {
         let exists = |node: &&&Contender| {

@@ -10,8 +10,9 @@
 //! - A view that reports itself fresh is at least as new as its *refresh point*.
 //!
 //! The refresh point is the newest zxid that any client had seen when the view was last asked to
-//! refresh. A fresh view must not cache a version that was already replaced or deleted at that
-//! point. It must also contain every node that has existed continuously since then.
+//! refresh. It is at least the newest version of the nodes that precede the log. A fresh view must
+//! not cache a version that was already replaced or deleted at that point. It must also contain
+//! every node that has existed continuously since then.
 //!
 //! Source: Terry et al., "Session guarantees for weakly consistent replicated data" (PDIS'94),
 //! monotonic reads; Shapiro et al., "Conflict-free replicated data types" (SSS'11), eventual
@@ -43,7 +44,7 @@ struct View<'a> {
     cached: Lookup<&'a str, Zxid>,
     /// The newest version ever cached for each path.
     newest_cached: Lookup<&'a str, Zxid>,
-    /// The newest zxid that any client had seen when a refresh was last requested.
+    /// The zxid that a fresh view must include, or zero if no refresh has been requested.
     refresh_point: Zxid,
 }
 
@@ -123,7 +124,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             }
             RecipeStep::ViewAsked { view } => {
                 if let Some(view) = views.get_mut(&(record.client, view)) {
-                    view.refresh_point = newest_seen;
+                    view.refresh_point = newest_seen.max(replay.starting.newest_zxid);
                 }
             }
             RecipeStep::ViewFresh { view } => {

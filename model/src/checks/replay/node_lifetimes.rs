@@ -5,6 +5,7 @@
 use super::Replay;
 use crate::committed_log::TxnKind;
 use std::collections::BTreeMap;
+use zabsim_collections::Lookup;
 use zabsim_types::{Data, SessionId, Zxid};
 
 /// A creation, data change or deletion of a node. The default stands for a node that has never
@@ -23,6 +24,8 @@ pub(crate) type NodeChanges<'a> = Vec<Change<'a>>;
 pub(crate) fn lifetimes_of<'a>(replay: &'a Replay<'_>) -> BTreeMap<&'a str, NodeChanges<'a>> {
     let mut changes_by_path: BTreeMap<&str, NodeChanges<'_>> = BTreeMap::new();
     let mut ephemerals: BTreeMap<&str, SessionId> = BTreeMap::new();
+    // The ephemeral nodes that each session has ever owned. `ephemerals` has the current owners.
+    let mut paths_by_owner: Lookup<SessionId, Vec<&str>> = Lookup::new();
     for node in replay.starting.in_any_order() {
         let change = Change {
             zxid: node.mzxid,
@@ -31,6 +34,8 @@ pub(crate) fn lifetimes_of<'a>(replay: &'a Replay<'_>) -> BTreeMap<&'a str, Node
         changes_by_path.insert(&node.path, vec![change]);
         if node.owner != SessionId::NONE {
             ephemerals.insert(&node.path, node.owner);
+            let owned = paths_by_owner.entry(node.owner).or_default();
+            owned.push(&node.path);
         }
     }
     for txn in &replay.witness.txns {
@@ -44,6 +49,7 @@ pub(crate) fn lifetimes_of<'a>(replay: &'a Replay<'_>) -> BTreeMap<&'a str, Node
                 } => {
                     if *ephemeral {
                         ephemerals.insert(path, txn.session);
+                        paths_by_owner.entry(txn.session).or_default().push(path);
                     }
                     (path, Some(data))
                 }
@@ -53,16 +59,15 @@ pub(crate) fn lifetimes_of<'a>(replay: &'a Replay<'_>) -> BTreeMap<&'a str, Node
                     (path, None)
                 }
                 TxnKind::CloseSession => {
-                    ephemerals.retain(|path, owner| {
-                        let survives = *owner != txn.session;
-                        if !survives {
+                    for path in paths_by_owner.remove(&txn.session).unwrap_or_default() {
+                        if ephemerals.get(path) == Some(&txn.session) {
+                            ephemerals.remove(path);
                             changes_by_path.entry(path).or_default().push(Change {
                                 zxid: txn.zxid,
                                 data: None,
                             });
                         }
-                        survives
-                    });
+                    }
                     return;
                 }
                 _ => return,
