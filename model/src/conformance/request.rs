@@ -28,8 +28,8 @@ impl Request {
     /// The fixed xid of `setWatches` requests.
     pub const SET_WATCHES_XID: i32 = -8;
 
-    /// Returns the request's xid. Unless the protocol fixes that xid, first increments `last_xid`,
-    /// which is the connection's counter.
+    /// Returns the request's xid. Unless the protocol fixes that xid, first increments the
+    /// connection's counter `last_xid`.
     pub fn assign_xid(&self, last_xid: &mut i32) -> i32 {
         match self {
             Request::Ping => Request::PING_XID,

@@ -19,7 +19,7 @@ pub(crate) const AFTERMATH_US: u64 = 10_000_000;
 /// The minimum margin on each side of the period, in microseconds.
 const MARGIN_MIN_US: u64 = 500_000;
 
-/// What the host view shows first.
+/// The period, claims and hosts that a violation concerns. The host view opens on them.
 #[derive(Debug, Serialize)]
 pub(crate) struct Focus {
     /// The initial window.

@@ -214,7 +214,7 @@ impl fmt::Display for Replay {
     }
 }
 
-/// What to do with a step that is not possible in the current state.
+/// The handling of a step that is not possible in the current state.
 #[derive(Clone, Copy, PartialEq)]
 enum OnImpossible {
     Skip,

@@ -11,7 +11,7 @@ use std::cell::OnceCell;
 use std::hash::{Hash, Hasher};
 use std::rc::Rc;
 
-/// What the checks observe in one step.
+/// The input of the checks for one step.
 #[derive(Hash)]
 pub(crate) struct Observed {
     /// The observations in order, each batch with its server's ID.

@@ -89,7 +89,7 @@ impl State {
 
 /// A step that was taken.
 pub(crate) struct Transition {
-    /// What the servers did, in order. Empty if a server panicked.
+    /// The outcomes of the servers' events, in order. Empty if a server panicked.
     pub(crate) outcomes: Vec<Rc<Outcome>>,
     /// The next state, or the violation that ends the execution.
     pub(crate) next: Result<State, Violation>,

@@ -60,8 +60,8 @@ fn may_go_first(model: &mut Model, state: &State, follower: u8) -> Option<()> {
 /// it has sent a message that the follower has not received.
 ///
 /// In this model, a leader with such a link ends its role only if a server with a higher
-/// acceptedEpoch connects. The third server has none, and can get one only from another leader,
-/// which it cannot elect alone. A leader also drops a follower in response to ACKEPOCH, but no
+/// acceptedEpoch connects. The third server has none, and can get one only from another leader. It
+/// cannot elect that leader alone. A leader also drops a follower in response to ACKEPOCH, but no
 /// message to that follower is in flight then.
 fn is_link_permanent(state: &State, follower: u8, leader: u8) -> bool {
     let epoch = state.node(leader).peer.role().epoch;

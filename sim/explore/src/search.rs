@@ -20,7 +20,7 @@ const CACHE_CAPACITY: usize = 1 << 16;
 /// The number of new states between two progress reports.
 const PROGRESS_STATES: u64 = 1_000_000;
 
-/// What to explore, and how.
+/// The bounds, injected bugs and limits of a search.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Options {
@@ -67,8 +67,8 @@ pub fn explore(options: &Options, progress: &mut dyn FnMut(u64)) -> Result<Repor
     Ok(search(options, CACHE_CAPACITY, progress).0)
 }
 
-/// Like [`explore`] for valid options. Also returns the sum of the hashes of the final states, in
-/// which no step is possible, so that tests can compare searches.
+/// Like [`explore`] for valid options. Also returns the sum of the hashes of the final states, so
+/// that tests can compare searches. A state is final if no step is possible in it.
 pub(crate) fn search(
     options: &Options,
     cache_capacity: usize,

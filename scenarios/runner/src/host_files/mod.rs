@@ -31,7 +31,7 @@ const LIMITS: Limits = Limits {
     files: 10_000,
 };
 
-/// What [`save`] wrote. `Display` prints the directory and the counts on one line.
+/// The result of [`save`]. `Display` prints the directory and the counts on one line.
 #[derive(Debug)]
 pub struct Summary {
     directory: PathBuf,
