@@ -4,7 +4,7 @@ const MILLION: i128 = 1_000_000;
 
 /// A linear mapping between the simulator's *global* time and the program's *local* time. Both are
 /// in nanoseconds, and `u64::MAX` means "never".
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Clock {
     /// The simulator's time at the last change of rate, in nanoseconds.
     global_origin: u64,

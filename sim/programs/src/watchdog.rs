@@ -68,6 +68,12 @@ impl Watchdog {
         self.memory = File::options().read(true).write(true).open(path).ok();
     }
 
+    /// Uses `memory` as the shared memory.
+    #[cfg(target_os = "linux")]
+    pub fn attach_to(&mut self, memory: File) {
+        self.memory = Some(memory);
+    }
+
     /// Forgets earlier checks. Call this before waiting for each message.
     pub fn reset(&mut self) {
         (self.calls, self.stall) = (None, None);

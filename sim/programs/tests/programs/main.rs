@@ -4,6 +4,7 @@
 #![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 
 mod calls;
+mod checkpoints;
 mod clients;
 mod controls;
 mod determinism;

@@ -4,6 +4,7 @@
 //! (`PR_SET_SYSCALL_USER_DISPATCH`). The layers, from the top:
 //!
 //! - `entry`: process startup, and the traps through which a program enters the shim.
+//! - `checkpoint`: freezes the program between two steps, and restores forks of it.
 //! - `calls`: the dispatch table, and one module for each family of system calls.
 //! - `kernel`: the state that all processes share, the scheduler and the link to the simulator.
 //!   That state includes the pipes, timers and other objects that `calls` defines, so these two
@@ -22,6 +23,7 @@
 //! computer.
 
 mod calls;
+mod checkpoint;
 mod entry;
 mod kernel;
 pub mod sys;

@@ -1,7 +1,7 @@
 //! The top-level messages between the simulator and the shim. All times are in nanoseconds on the
 //! program's own clock, which may drift from the simulator's.
 
-use super::codec::{Field, encode_struct};
+use super::codec::{Field, encode_enum, encode_struct};
 use super::messages::{Control, Event, Input, Output};
 use std::net::Ipv4Addr;
 
@@ -78,6 +78,22 @@ pub struct DiskSetup {
     pub sync: (u64, u64),
 }
 encode_struct!(DiskSetup { kept sync });
+
+/// What the simulator sends to a program that is between two steps.
+#[derive(Clone, Debug)]
+pub enum Request {
+    /// Run a step.
+    Step {
+        /// The step's times and inputs.
+        resume: Resume,
+    },
+    /// Become a checkpoint.
+    Freeze {},
+}
+encode_enum!(Request {
+    0 Step { resume }
+    1 Freeze {}
+});
 
 /// Starts a step, during which the program runs until it needs the simulator.
 #[derive(Clone, Debug)]

@@ -275,6 +275,13 @@ pub enum Control {
         /// The new address.
         address: Ipv4Addr,
     },
+    /// Changes the seed of all later scheduling decisions, disk latencies and random bytes.
+    Reseed {
+        /// The new seed.
+        seed: u64,
+        /// The new number of preemptions per 1,000 system calls.
+        switches: u32,
+    },
 }
 encode_enum!(Control {
     0 Datagram { from to bytes }
@@ -283,6 +290,7 @@ encode_enum!(Control {
     3 Signal { signal }
     4 WriteDelay { min_ns max_ns }
     5 Address { address }
+    6 Reseed { seed switches }
 });
 
 /// An action of a program that [`Output`] does not cover, or a diagnostic.

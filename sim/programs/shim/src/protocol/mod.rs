@@ -2,18 +2,24 @@
 //!
 //! Messages are length-prefixed frames on a Unix socket. The simulator sends a [`Setup`], and the
 //! shim responds with an error number, which is 0 if the command can be executed. After that, each
-//! step is one [`Resume`] followed by one or more [`Report`]s.
+//! step is one [`Request`] followed by one or more [`Report`]s. `checkpoint.rs` describes the
+//! messages of checkpoints.
 
+mod checkpoint;
 mod codec;
 mod frames;
 mod messages;
 
+pub use checkpoint::{Freezing, FrozenProcess, InodeKey, LockCall, Restore};
 pub use codec::{Field, frame};
-pub use frames::{DiskSetup, Mount, Report, Resume, Setup};
+pub use frames::{DiskSetup, Mount, Report, Request, Resume, Setup};
 pub use messages::{Control, Event, Input, Output};
 
 /// Maximum number of bytes on a connection that are sent but not yet read.
 pub const WINDOW: usize = 256 << 10;
+
+/// The address at which every process maps the shim's heap.
+pub const HEAP_ADDRESS: usize = 0x5000_0000_0000;
 
 /// The size of the file that backs the shim's heap. Untouched pages cost nothing, and most programs
 /// use less than a megabyte.

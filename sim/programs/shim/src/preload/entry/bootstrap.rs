@@ -84,9 +84,12 @@ fn reserve_descriptors() -> SysResult {
     let empty = fs::memory_file(&[])?;
     let placeholder = fs::open(&fs::descriptor_path(empty.0), O_PATH)?;
     native!(dup2, placeholder.0, reserved::PLACEHOLDER)?;
+    arm_lifeline()
+}
 
-    // Make Linux kill this process group when the simulator closes the lifeline pipe. If the
-    // simulator has already exited, the first message to or from it detects that.
+/// Makes Linux kill this process group when the simulator closes the lifeline pipe. If the simulator
+/// has already exited, the first message to or from it detects that.
+pub fn arm_lifeline() -> SysResult {
     native!(
         fcntl,
         reserved::LIFELINE,

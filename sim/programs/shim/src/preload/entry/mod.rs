@@ -1,7 +1,7 @@
 //! The entry points through which control passes to the shim: process startup, native signal
 //! handlers and the vDSO.
 
-mod bootstrap;
+pub mod bootstrap;
 mod loader;
 mod loops;
 #[cfg(preloaded)]

@@ -8,7 +8,7 @@
 use crate::preload::calls::signal::SignalInfo;
 use crate::preload::prelude::*;
 use crate::preload::sys::kill_program;
-use crate::protocol::{Control, Field, Input, Report, Resume, frame};
+use crate::protocol::{Control, Field, Input, Report, Request, frame};
 use std::collections::BTreeSet;
 use std::mem::take;
 
@@ -213,7 +213,12 @@ impl Task {
     /// Waits for a step and applies its inputs. The scheduler can call this after the current
     /// thread has exited, so it must not access that thread's state.
     pub fn begin_step(mut self) {
-        let step: Resume = receive();
+        let step = loop {
+            match receive() {
+                Request::Step { resume } => break resume,
+                Request::Freeze {} => self.freeze(),
+            }
+        };
         self.now = self.now.max(step.now);
         self.epoch = step.epoch;
         let link = &mut self.link;
@@ -243,6 +248,7 @@ impl Task {
             }
             Control::WriteDelay { min_ns, max_ns } => self.fs.disk.write_delay = (min_ns, max_ns),
             Control::Address { address } => self.change_address(address),
+            Control::Reseed { seed, switches } => self.reseed(seed, switches),
         }
     }
 

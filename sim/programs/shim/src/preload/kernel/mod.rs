@@ -13,6 +13,7 @@ use super::calls::ipc::Ipc;
 use super::calls::net::Network;
 use super::calls::process::exec::PendingExec;
 use super::calls::time::timers::SignalTimer;
+use super::checkpoint::Freezer;
 use super::entry::stall::{CountingLoop, Probe};
 use super::sys::heap;
 use crate::protocol::Setup;
@@ -21,6 +22,10 @@ use process::{INIT, Pid, Process, Thread};
 use random::Random;
 use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut};
+
+// Arbitrary numbers that distinguish the random streams of one seed.
+const ENTROPY: u64 = 2;
+const DISK_LATENCY: u64 = 4;
 
 /// The complete state of a simulated host.
 pub struct Kernel {
@@ -55,6 +60,7 @@ pub struct Kernel {
     pub probe: Option<Box<Probe>>,
     /// The counting loop that a probe found most recently.
     pub counting_loop: Option<Box<CountingLoop>>,
+    pub freezer: Freezer,
     /// The source of the random bytes that the program requests.
     pub entropy: Random,
     /// The random stream from which disk delays are sampled.
@@ -78,6 +84,13 @@ impl Kernel {
         self.processes
             .get_mut(&self.pid)
             .expect("the running process exists")
+    }
+
+    /// Derives all later random choices from `seed`. `switches` is the new rate of preemptions.
+    pub fn reseed(&mut self, seed: u64, switches: u32) {
+        (self.setup.seed, self.setup.switches) = (seed, switches);
+        self.entropy = Random::new(seed, ENTROPY);
+        self.disk_latency = Random::new(seed, DISK_LATENCY);
     }
 
     /// Returns a number greater than all previous ones.
@@ -117,9 +130,9 @@ impl Task {
             exec: None,
             probe: None,
             counting_loop: None,
-            // The numbers are arbitrary. They only distinguish the random streams of one seed.
-            entropy: Random::new(setup.seed, 2),
-            disk_latency: Random::new(setup.seed, 4),
+            freezer: Freezer::default(),
+            entropy: Random::new(setup.seed, ENTROPY),
+            disk_latency: Random::new(setup.seed, DISK_LATENCY),
             last_serial: 0,
             setup,
         };

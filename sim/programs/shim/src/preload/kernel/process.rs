@@ -8,7 +8,9 @@ use super::file::FileId;
 use crate::preload::calls::memory::{Location, SharedMapping};
 use crate::preload::calls::process::credentials::Credentials;
 use crate::preload::calls::signal::SignalInfo;
+use crate::preload::checkpoint::Advice;
 use crate::preload::sys::context::{Action, Stack};
+use crate::preload::sys::continuation::Continuation;
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU32;
 
@@ -90,6 +92,8 @@ pub struct Thread {
     pub robust_list: usize,
     /// The owner of the priority-inheritance futex for which the thread is waiting, if any.
     pub pi_owner: Option<Pid>,
+    /// Where the thread continues in a branch. It is valid only while the program is frozen.
+    pub continuation: Continuation,
 }
 
 /// The executable and address space of a process. `fork` copies it and `execve` replaces it.
@@ -110,6 +114,8 @@ pub struct Image {
     pub shared_mappings: Vec<SharedMapping>,
     /// Shim stacks left by exited threads. New threads reuse them.
     pub free_stacks: Vec<Stack>,
+    /// The `madvise` settings to apply again in a branch. Empty unless the program is frozen.
+    pub lifted_advice: Vec<Advice>,
 }
 
 /// The attributes that a child inherits.

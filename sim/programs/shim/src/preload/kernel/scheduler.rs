@@ -58,6 +58,11 @@ pub struct Scheduler {
     busy_time_ns: u64,
 }
 
+/// The value of [`Thread::parking`] that lets the thread run. `arch::wake_and_exit` stores it too.
+const RUN: u32 = 1;
+/// The value of [`Thread::parking`] that makes the thread save itself for a checkpoint.
+const SAVE: u32 = 2;
+
 /// A pointer to [`Thread::parking`], which a thread may use while it is not scheduled.
 #[derive(Clone, Copy)]
 pub struct Parking(*const AtomicU32);
@@ -65,21 +70,39 @@ pub struct Parking(*const AtomicU32);
 #[allow(unsafe_code, reason = "a parked thread cannot borrow from the kernel")]
 impl Parking {
     pub fn of(thread: &Thread) -> Self {
-        Self(&raw const *thread.parking)
+        Self::at(&thread.parking)
+    }
+
+    /// Uses any word that outlives its waiter.
+    pub fn at(word: &AtomicU32) -> Self {
+        Self(word)
     }
 
     /// Blocks the calling native thread until another thread calls `unpark`.
     pub fn park(self) {
-        // SAFETY: the word is not freed while its native thread can still wait on it.
-        while unsafe { &*self.0 }.swap(0, SeqCst) == 0 {
-            let _ = native!(futex, self.0, FUTEX_WAIT);
+        loop {
+            // SAFETY: the word is not freed while its native thread can still wait on it.
+            match unsafe { &*self.0 }.swap(0, SeqCst) {
+                RUN => return,
+                SAVE => Task.save_thread(),
+                _ => _ = native!(futex, self.0, FUTEX_WAIT),
+            }
         }
     }
 
     /// Lets the thread continue from its current or next `park`.
     pub fn unpark(self) {
+        self.wake(RUN);
+    }
+
+    /// Makes the thread save itself for a checkpoint. In a branch, it is parked again.
+    pub fn request_save(self) {
+        self.wake(SAVE);
+    }
+
+    fn wake(self, command: u32) {
         // SAFETY: as in `park`.
-        unsafe { &*self.0 }.store(1, SeqCst);
+        unsafe { &*self.0 }.store(command, SeqCst);
         let _ = native!(futex, self.0, FUTEX_WAKE, 1);
     }
 }

@@ -3,6 +3,7 @@
 
 use super::{SysResult, native};
 use crate::abi::*;
+pub use crate::protocol::InodeKey;
 
 /// A native descriptor that is closed on drop.
 pub struct OwnedFd(pub i32);
@@ -23,9 +24,6 @@ impl Drop for OwnedFd {
         let _ = native!(close, self.0);
     }
 }
-
-/// The native device and inode numbers, which identify a file.
-pub type InodeKey = (u64, u64);
 
 /// `struct stat`.
 #[repr(C)]
@@ -48,10 +46,6 @@ pub struct Stat {
 }
 
 impl Stat {
-    pub fn key(&self) -> InodeKey {
-        (self.device, self.inode)
-    }
-
     /// Whether the file has the type `file_type`, such as `S_IFDIR`.
     pub fn is(&self, file_type: u32) -> bool {
         self.mode & S_IFMT == file_type

@@ -12,7 +12,7 @@ use std::sync::atomic::AtomicI32;
 
 /// The address of the heap. The first page holds the words that the simulator's watchdog reads and
 /// writes, the allocator's state, and the `Kernel` struct.
-const START: usize = 0x5000_0000_0000;
+const START: usize = crate::protocol::HEAP_ADDRESS;
 /// The address of the allocator's state, which follows 64 bytes for the watchdog's words.
 const STATE: *mut State = (START + 64) as *mut State;
 /// The address of the `Kernel` struct.

@@ -2,10 +2,12 @@
 
 pub mod arch;
 pub mod context;
+pub mod continuation;
 pub mod cpuid;
 pub mod elf;
 pub mod fs;
 pub mod heap;
+pub mod rights;
 pub mod stash;
 pub mod user;
 

@@ -5,77 +5,49 @@
 //! needs no privileges, and Linux releases the files when the program ends.
 
 use super::fs::OwnedFd;
-use super::user::{ControlHeader, MessageHeader};
-use super::{SysResult, arch, reserved};
+use super::{SysResult, reserved, rights};
 use crate::abi::{errno::*, *};
-
-/// An `SCM_RIGHTS` control message with one descriptor.
-#[repr(C)]
-struct Rights {
-    header: ControlHeader,
-    fd: i32,
-}
-
-/// Sends or receives one message. `call` is `sendmsg` or `recvmsg`. Returns the message's ticket
-/// and descriptor.
-fn transfer(
-    call: usize,
-    socket: i32,
-    mut ticket: u64,
-    fd: i32,
-    flags: usize,
-) -> SysResult<(u64, i32)> {
-    let length = size_of::<ControlHeader>() + size_of::<i32>();
-    let header = ControlHeader {
-        length,
-        level: SOL_SOCKET as u32,
-        kind: SCM_RIGHTS as u32,
-    };
-    let mut rights = Rights { header, fd };
-    let part = [&raw mut ticket as usize, size_of::<u64>()];
-    let mut message = MessageHeader {
-        parts: &raw const part as usize,
-        part_count: 1,
-        control: &raw mut rights as usize,
-        control_length: size_of::<Rights>(),
-        ..MessageHeader::default()
-    };
-    arch::syscall(
-        call,
-        [
-            socket as usize,
-            &raw mut message as usize,
-            flags | MSG_DONTWAIT,
-            0,
-            0,
-            0,
-        ],
-    )?;
-    Ok((ticket, rights.fd))
-}
 
 /// Stores a duplicate of `fd` under a unique ticket.
 pub fn put(ticket: u64, fd: i32) -> SysResult<()> {
-    transfer(nr::sendmsg, reserved::STASH[0], ticket, fd, 0)
-        .map(drop)
-        .or(Err(ETOOMANYREFS))
+    rights::send(reserved::STASH[0], ticket, fd, MSG_DONTWAIT).or(Err(ETOOMANYREFS))
+}
+
+/// Removes the oldest file from the stash, and returns it with its ticket.
+fn take_oldest() -> SysResult<(u64, OwnedFd)> {
+    // Check that a descriptor is free, because Linux would otherwise discard the received file.
+    OwnedFd::new(super::native!(dup, reserved::PLACEHOLDER))?;
+    rights::receive(reserved::STASH[1], MSG_DONTWAIT)
+}
+
+/// Returns the number of files in the stash.
+pub fn count() -> SysResult {
+    let mut tickets = Vec::new();
+    loop {
+        let (ticket, file) = match take_oldest() {
+            Err(EAGAIN) => return Ok(0),
+            result => result?,
+        };
+        put(ticket, file.0)?;
+        if tickets.contains(&ticket) {
+            return Ok(tickets.len());
+        }
+        tickets.push(ticket);
+    }
 }
 
 /// Removes the file with `ticket` from the stash, and opens it in this process as the lowest free
 /// descriptor.
 pub fn take(ticket: u64) -> SysResult<OwnedFd> {
-    // Check that a descriptor is free, because Linux would otherwise discard the received file.
-    OwnedFd::new(super::native!(dup, reserved::PLACEHOLDER))?;
     // Receive the queued files one by one, and requeue each that does not match. If the first
     // ticket comes back, the whole queue has been searched.
     let mut first = None;
     loop {
-        let (found, fd) = transfer(nr::recvmsg, reserved::STASH[1], 0, -1, 0)?;
-        let file = OwnedFd(fd);
+        let (found, file) = take_oldest()?;
         if found == ticket {
             return Ok(file);
         }
-        put(found, fd)?;
+        put(found, file.0)?;
         if first == Some(found) {
             return Err(EBADF);
         }

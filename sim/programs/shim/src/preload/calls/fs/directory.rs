@@ -132,7 +132,8 @@ impl Task {
         }
         self.report_listing(directory, &entries);
         for entry in &mut entries {
-            entry.inode = match self.fs.inodes.get(&(directory.key.0, entry.inode)) {
+            let key = self.fs.aliases.key((directory.key.0, entry.inode));
+            entry.inode = match self.fs.inodes.get(&key) {
                 Some(inode) => inode.number,
                 None => inode_number(&join(&directory.path, &entry.name), 0),
             };

@@ -61,12 +61,17 @@ impl Task {
                 .is_some_and(|inode| inode.is_tracked)
     }
 
+    /// Returns the inode number by which reports refer to `file`, or 0 for `None`.
+    fn native_inode(self, file: Option<&Identity>) -> u64 {
+        file.map_or(0, |file| self.fs.aliases.native(file.key).1)
+    }
+
     /// Reports a change of `length` bytes at offset `at`. `size` is the previous size of the file,
     /// and `old` is the previous contents of the range.
     fn report_write(self, file: &Identity, at: usize, length: usize, size: usize, old: Vec<u8>) {
         let [at, length, size] = [at as u64, length as u64, size as u64];
         self.queue_output(Output::Wrote {
-            file: file.key.1,
+            file: self.native_inode(Some(file)),
             at,
             length,
             size,
@@ -221,11 +226,11 @@ impl Task {
         match file.file_type {
             S_IFREG | S_IFDIR if self.tracks_writes(&file) => {
                 let path = fs::read_link(AT_FDCWD, &fs::descriptor_path(fd))?;
-                self.wait_for_sync(file.key.1)?;
+                self.wait_for_sync(Some(&file))?;
                 // Report the fsync only for the host's own storage. Syncing a file on another file
                 // system does not commit the journal of the host's disk.
                 if matches!(self.storage_of(&path), Storage::Disk | Storage::Temporary) {
-                    self.report_sync(file.key.1, file_name(&file.path));
+                    self.report_sync(Some(&file));
                     if file.file_type == S_IFDIR {
                         self.queue_event(Event::DirectorySynced { path });
                     }
@@ -240,8 +245,8 @@ impl Task {
     /// Implements `sync` and `syncfs`.
     pub fn sync_all(mut self) -> SysResult {
         if self.setup.disk.is_some() {
-            self.wait_for_sync(0)?;
-            self.report_sync(0, b"");
+            self.wait_for_sync(None)?;
+            self.report_sync(None);
             for inode in self.fs.inodes.values_mut() {
                 inode.unsynced_from = None;
             }
@@ -249,9 +254,9 @@ impl Task {
         Ok(0)
     }
 
-    /// Blocks for the duration of an fsync, then fails if an error was injected. `file` is a native
-    /// inode number, or 0 for all files.
-    fn wait_for_sync(mut self, file: u64) -> SysResult {
+    /// Blocks for the duration of an fsync, then fails if an error was injected. `file` is `None`
+    /// for all files.
+    fn wait_for_sync(mut self, file: Option<&Identity>) -> SysResult {
         let Some(setup) = &self.setup.disk else {
             return Ok(0);
         };
@@ -262,16 +267,18 @@ impl Task {
             .saturating_add(self.disk_latency.between(extra));
         self.block(Wait::Disk, Some(self.after(delay)));
         if std::mem::take(&mut self.fs.disk.next_sync_fails) {
+            let file = self.native_inode(file);
             self.queue_event(Event::SyncFailed { file });
             return Err(EIO);
         }
         Ok(0)
     }
 
-    /// Reports that a file is durable. `file` is its native inode number, or 0 for all files.
-    fn report_sync(self, file: u64, name: &[u8]) {
+    /// Reports that a file is durable. `file` is `None` for all files.
+    fn report_sync(self, file: Option<&Identity>) {
+        let name = file.map_or(&[][..], |file| file_name(&file.path));
         self.queue_output(Output::Synced {
-            file,
+            file: self.native_inode(file),
             name: String::from_utf8_lossy(name).into_owned(),
         });
     }

@@ -4,6 +4,7 @@
 //! differ between runs, generates the files that describe the host, and reports changes to the
 //! simulator.
 
+mod aliases;
 mod crossing;
 mod directory;
 mod disk;
@@ -33,6 +34,7 @@ pub struct FileSystem {
     pub inotify: Vec<FileId>,
     /// The virtual metadata of every file that the program has examined or changed.
     inodes: BTreeMap<InodeKey, inodes::Inode>,
+    aliases: aliases::Aliases,
     /// The number of files created so far. It makes the inode numbers of new files distinct.
     files_created: u64,
     /// Whether the temporary directories have been created.

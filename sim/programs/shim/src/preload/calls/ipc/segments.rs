@@ -81,6 +81,12 @@ impl Task {
         Ok(0)
     }
 
+    /// Returns the stash tickets of all segments.
+    pub fn segment_tickets(self) -> Vec<u64> {
+        let objects = self.ipc.segments.objects.values();
+        objects.map(|object| object.value.ticket).collect()
+    }
+
     /// Counts the mappings of segment `id` in all processes.
     fn attachments(self, id: i32) -> u64 {
         let mappings = self

@@ -1,0 +1,132 @@
+//! Freezes a program between two steps. The thread that received the request is the *coordinator*.
+//! It tells each parked thread to save itself, waits for it, and finally saves itself.
+
+use super::{Advice, report_frozen, thaw};
+use crate::preload::kernel::link;
+use crate::preload::kernel::scheduler::Parking;
+use crate::preload::prelude::*;
+use crate::preload::sys::fs::OwnedFd;
+use crate::preload::sys::{kill_program, rights, stash};
+use crate::protocol::{Freezing, FrozenProcess};
+
+impl Task {
+    /// Turns the program into a checkpoint. Returns in each branch, or immediately after a refusal.
+    ///
+    /// If the calling thread has already exited, it does not exist in a branch. Another thread then
+    /// continues its work.
+    #[cold]
+    pub fn freeze(mut self) {
+        if let Some(reason) = self.obstacle_to_freezing() {
+            let reason = reason.into();
+            return link::send(&Freezing::Refused { reason });
+        }
+        link::send(&Freezing::Started {
+            processes: self.frozen_processes(),
+            segments: self.segment_tickets().len() as u32,
+        });
+        for ticket in self.segment_tickets() {
+            let file = stash::take(ticket);
+            let sent = file.and_then(|file| rights::send(reserved::LINK, ticket, file.0, 0));
+            sent.unwrap_or_else(|_| kill_program());
+        }
+        for tid in self.threads.keys().copied().collect::<Vec<_>>() {
+            if tid != self.tid {
+                self.freezer.current = tid;
+                Parking::of(&self.threads[&tid]).request_save();
+                Parking::at(&self.freezer.saved).park();
+            }
+        }
+        let Some(parking) = self.threads.get(&self.tid).map(Parking::of) else {
+            report_frozen();
+            exit_thread();
+        };
+        self.freezer.current = self.tid;
+        self.save_thread();
+        // Wait until all processes of the branch are restored.
+        parking.park();
+    }
+
+    /// Describes why the program cannot be frozen now, or returns `None` if it can.
+    fn obstacle_to_freezing(self) -> Option<&'static str> {
+        let caller = native!(gettid).unwrap_or(0) as i32;
+        let mut threads = self.threads.iter();
+        if !self.link.started {
+            Some("it has not started")
+        } else if self.threads.values().any(|it| it.wait == Wait::Vfork) {
+            Some("a process is between vfork and execve")
+        } else if threads.any(|(tid, it)| it.native_id == caller && *tid != self.tid) {
+            Some("a process has just ended outside the simulation")
+        } else if stash::count() != Ok(self.segment_tickets().len()) {
+            Some("an open file is in transit over a Unix socket")
+        } else {
+            None
+        }
+    }
+
+    fn frozen_processes(self) -> Vec<FrozenProcess> {
+        let is_native = |file: &FileId| matches!(self.files[file].kind, Kind::Native(_));
+        let mut frozen = Vec::new();
+        for (&pid, process) in &self.processes {
+            if let Some((_, thread)) = self.threads_of(pid).next() {
+                let descriptors = process.descriptors.iter().map(|(fd, file)| (*fd, *file));
+                frozen.push(FrozenProcess {
+                    pid,
+                    native_thread: thread.native_id,
+                    descriptors: descriptors.filter(|(_, file)| is_native(file)).collect(),
+                });
+            }
+        }
+        frozen
+    }
+
+    /// Saves the calling thread, which the coordinator has selected. Returns in each branch.
+    #[cold]
+    pub fn save_thread(mut self) {
+        let tid = self.freezer.current;
+        if let Some(thread) = self.threads.get_mut(&tid) {
+            thread.continuation.save(suspend);
+        }
+    }
+}
+
+/// Runs in a thread that has saved itself. The first thread of a process serves requests to fork,
+/// and returns in each fork. Any other thread exits.
+extern "C" fn suspend() {
+    let mut task = Task;
+    let tid = task.freezer.current;
+    let pid = task.threads[&tid].pid;
+    let is_first = task.threads_of(pid).next().map(|(first, _)| first) == Some(tid);
+    let control = is_first.then(|| {
+        let prepared = Advice::lift_all().and_then(|lifted| {
+            task.target(pid)?.image.lifted_advice = lifted;
+            open_control_socket(pid)
+        });
+        prepared.unwrap_or_else(|_| kill_program())
+    });
+    if tid == task.tid {
+        report_frozen();
+    } else {
+        Parking::at(&task.freezer.saved).unpark();
+    }
+    match control {
+        Some(control) => thaw::serve(control, tid),
+        None => exit_thread(),
+    }
+}
+
+/// Creates the socket on which the process `pid` receives requests to fork, and hands its other end
+/// to the simulator.
+fn open_control_socket(pid: Pid) -> SysResult<OwnedFd> {
+    let mut pair = [0i32; 2];
+    native!(socketpair, AF_UNIX, SOCK_STREAM, 0, &raw mut pair)?;
+    let [own, other] = pair.map(OwnedFd);
+    rights::send(reserved::LINK, pid as u64, other.0, 0)?;
+    Ok(own)
+}
+
+/// Ends the native thread, and leaves its stack in memory.
+fn exit_thread() -> ! {
+    loop {
+        let _ = native!(exit);
+    }
+}

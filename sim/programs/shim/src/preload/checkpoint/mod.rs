@@ -1,0 +1,40 @@
+//! The program's side of a checkpoint. `protocol/checkpoint.rs` describes the messages.
+//!
+//! `fork` copies only the calling thread. To *freeze* a program, every thread therefore saves itself
+//! on its own stack. One thread of each process stays alive and forks on request, and the others
+//! exit. To *thaw* a fork, that thread replaces everything that is still shared with the checkpoint
+//! and recreates the other threads.
+//!
+//! A frozen program never changes its heap, so the simulator's copy of the heap matches the stacks
+//! of every fork.
+
+mod advice;
+mod freeze;
+mod thaw;
+
+use super::kernel::process::Pid;
+use super::sys::{native, reserved};
+use crate::abi::MSG_NOSIGNAL;
+pub use advice::Advice;
+use std::sync::atomic::AtomicU32;
+
+/// Coordinates the threads while the program freezes.
+#[derive(Default)]
+pub struct Freezer {
+    /// The thread that is saving itself.
+    current: Pid,
+    /// The futex through which that thread reports that it is saved.
+    saved: AtomicU32,
+}
+
+/// Sends a status to the simulator without allocating.
+fn send_status(socket: i32, status: i32) {
+    let frame = [4, status];
+    let length = size_of_val(&frame);
+    let _ = native!(sendto, socket, frame.as_ptr(), length, MSG_NOSIGNAL);
+}
+
+/// Tells the simulator that the program has stopped changing its heap.
+fn report_frozen() {
+    send_status(reserved::LINK, 0);
+}

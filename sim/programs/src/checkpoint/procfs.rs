@@ -1,0 +1,128 @@
+//! Parses the descriptors and memory mappings of a process. `proc(5)` describes the formats.
+
+use rustix::fs::OFlags;
+use std::ffi::OsStr;
+use std::ops::Range;
+use std::os::unix::ffi::OsStrExt;
+use std::path::PathBuf;
+use std::{fs, io};
+use zabsim_shim::protocol::{HEAP_ADDRESS, LockCall, Restore};
+
+const PROT_WRITE: u32 = 2;
+
+/// The state of an open file.
+pub struct Descriptor {
+    pub flags: OFlags,
+    pub position: u64,
+    /// The instructions that take the file's locks again.
+    pub locks: Vec<Restore>,
+}
+
+/// A `MAP_SHARED` mapping.
+pub struct Mapping {
+    pub range: Range<u64>,
+    /// The `PROT_` flags.
+    protection: u32,
+    /// The position in the file.
+    pub offset: u64,
+    pub inode: u64,
+    pub path: PathBuf,
+}
+
+fn invalid(file: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("cannot parse {file}"))
+}
+
+/// Reads the state of descriptor `fd` in the process of the native thread `id`.
+pub fn descriptor(id: i32, fd: i32) -> io::Result<Descriptor> {
+    let file = format!("/proc/{id}/fdinfo/{fd}");
+    let text = fs::read_to_string(&file)?;
+    let values = |name| text.lines().filter_map(move |line| line.strip_prefix(name));
+    let parse = || {
+        let flags = u32::from_str_radix(values("flags:").next()?.trim(), 8).ok()?;
+        let locks = values("lock:").map(|line| parse_lock(fd, line));
+        Some(Descriptor {
+            flags: OFlags::from_bits_retain(flags),
+            position: values("pos:").next()?.trim().parse().ok()?,
+            locks: locks.collect::<Option<_>>()?,
+        })
+    };
+    parse().ok_or_else(|| invalid(&file))
+}
+
+/// Parses a line such as `1: POSIX ADVISORY WRITE 12 fe:00:34 0 EOF`.
+fn parse_lock(fd: i32, line: &str) -> Option<Restore> {
+    let words: Vec<&str> = line.split_whitespace().collect();
+    let [_, kind, _, access, _, _, first, last] = words[..] else {
+        return None;
+    };
+    let start: u64 = first.parse().ok()?;
+    let call = match kind {
+        "FLOCK" => LockCall::Flock {},
+        "POSIX" | "OFDLCK" => LockCall::Range {
+            is_of_description: kind == "OFDLCK",
+            start,
+            length: last.parse().map_or(0, |last: u64| last + 1 - start),
+        },
+        _ => return None,
+    };
+    Some(Restore::Lock {
+        fd,
+        is_exclusive: access == "WRITE",
+        call,
+    })
+}
+
+/// Lists the shared mappings in the process of the native thread `id`, except the shim's heap.
+pub fn shared_mappings(id: i32) -> io::Result<Vec<Mapping>> {
+    let file = format!("/proc/{id}/maps");
+    let mut mappings = Vec::new();
+    for line in fs::read(&file)?.split(|byte| *byte == b'\n') {
+        let fields: Vec<&[u8]> = line.splitn(6, |byte| *byte == b' ').collect();
+        if fields.get(1).is_some_and(|access| access.ends_with(b"s")) {
+            mappings.push(parse_mapping(&fields).ok_or_else(|| invalid(&file))?);
+        }
+    }
+    mappings.retain(|mapping| mapping.range.start != HEAP_ADDRESS as u64);
+    Ok(mappings)
+}
+
+/// Parses the fields of a line such as `7f00-7f10 rw-s 00000000 00:01 34 /dev/zero (deleted)`.
+fn parse_mapping(fields: &[&[u8]]) -> Option<Mapping> {
+    let [range, access, offset, _device, inode, path] = *fields else {
+        return None;
+    };
+    let text = |bytes| str::from_utf8(bytes).ok();
+    let hex = |digits| u64::from_str_radix(digits, 16).ok();
+    let (start, end) = text(range)?.split_once('-')?;
+    // `PROT_READ`, `PROT_WRITE` and `PROT_EXEC` are the bits 0 to 2.
+    let bits = (0..3).filter(|bit| access.get(*bit) != Some(&b'-'));
+    Some(Mapping {
+        range: hex(start)?..hex(end)?,
+        protection: bits.map(|bit| 1 << bit).sum(),
+        offset: hex(text(offset)?)?,
+        inode: text(inode)?.parse().ok()?,
+        path: OsStr::from_bytes(path.trim_ascii_start()).into(),
+    })
+}
+
+impl Mapping {
+    pub fn is_writable(&self) -> bool {
+        self.protection & PROT_WRITE != 0
+    }
+
+    /// Whether the name under which the file was mapped is gone, or never existed.
+    pub fn is_deleted(&self) -> bool {
+        self.path.as_os_str().as_bytes().ends_with(b" (deleted)")
+    }
+
+    /// Returns the instruction that maps another file in its place.
+    pub fn instruction(&self) -> Restore {
+        Restore::Mapping {
+            start: self.range.start,
+            length: self.range.end - self.range.start,
+            protection: self.protection,
+            offset: self.offset,
+        }
+    }
+}

@@ -1,0 +1,311 @@
+//! Records the open files, locks and shared mappings of frozen processes, which `/proc` lists, and
+//! recreates them for a branch.
+
+use super::channel::Channel;
+use super::contents::Contents;
+use super::snapshot::{Copies, Snapshot, key, timestamps};
+use super::{procfs, unsupported};
+use rustix::fs::{Mode, OFlags, SealFlags, SeekFrom};
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::fs::{self, File, Metadata};
+use std::io;
+use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use zabsim_shim::protocol::{FrozenProcess, InodeKey, Restore};
+
+/// Identifies a file without a name: whether it is on the snapshot's file system rather than in
+/// memory, and its inode number. The device number is no help, because `stat` and `/proc/PID/maps`
+/// disagree about it on overlay file systems.
+type NamelessId = (bool, u64);
+
+/// Where a branch finds its version of a file.
+#[derive(Clone, Debug)]
+enum Source {
+    /// A restored file, or a link in `/proc` to a file that all branches only read.
+    Path(PathBuf),
+    Nameless(NamelessId),
+}
+
+/// A removed file, a `memfd` or anonymous shared memory.
+#[derive(Debug, Default)]
+struct Nameless {
+    contents: Contents,
+    /// The mapped parts that have been copied to `contents`, as (offset, length).
+    copied: Vec<(u64, u64)>,
+    /// The original's metadata, or `None` if it is only mapped, so that no call can observe it.
+    metadata: Option<Metadata>,
+    /// The seals of a `memfd`.
+    seals: Option<SealFlags>,
+}
+
+/// An open file description, which several descriptors and processes may share.
+#[derive(Debug)]
+struct Description {
+    source: Source,
+    flags: OFlags,
+    position: u64,
+}
+
+/// What the processes of a program share.
+#[derive(Debug, Default)]
+pub struct Resources {
+    /// The open file descriptions, by the shim's ID.
+    descriptions: BTreeMap<u64, Description>,
+    nameless: BTreeMap<NamelessId, Nameless>,
+    /// The System V segments, each with its ticket in the shim's stash.
+    segments: Vec<(u64, Source)>,
+}
+
+/// What one process uses.
+#[derive(Debug)]
+pub struct ProcessResources {
+    directory: Source,
+    /// The instruction that restores each descriptor, with the ID of its description.
+    descriptors: Vec<(Restore, u64)>,
+    /// The instruction that restores each shared mapping, with the mapped file.
+    mappings: Vec<(Restore, Source)>,
+    locks: Vec<Restore>,
+}
+
+impl Resources {
+    /// Records the System V segment that `file` backs.
+    pub fn add_segment(&mut self, ticket: u64, file: &File, files: &Snapshot) -> io::Result<()> {
+        let source = self.source_of(&link_to(file), files)?;
+        self.segments.extend(source.map(|source| (ticket, source)));
+        Ok(())
+    }
+
+    /// Records what the frozen `processes` use, and returns each one's part.
+    pub fn inspect(
+        &mut self,
+        processes: &[FrozenProcess],
+        files: &Snapshot,
+    ) -> io::Result<Vec<ProcessResources>> {
+        // Descriptors come first, because they give access to the whole of a file that another
+        // process maps only in part.
+        let all = processes
+            .iter()
+            .map(|it| self.inspect_descriptors(it, files));
+        let mut all = all.collect::<io::Result<Vec<_>>>()?;
+        for (process, resources) in processes.iter().zip(&mut all) {
+            resources.mappings = self.inspect_mappings(process.native_thread, files)?;
+        }
+        Ok(all)
+    }
+
+    fn inspect_descriptors(
+        &mut self,
+        process: &FrozenProcess,
+        files: &Snapshot,
+    ) -> io::Result<ProcessResources> {
+        let id = process.native_thread;
+        let directory = PathBuf::from(format!("/proc/{id}/cwd"));
+        let source = self.source_of(&directory, files)?;
+        let mut resources = ProcessResources {
+            directory: source.unwrap_or(Source::Path(directory)),
+            descriptors: Vec::new(),
+            mappings: Vec::new(),
+            locks: Vec::new(),
+        };
+        for &(fd, description) in &process.descriptors {
+            let link = PathBuf::from(format!("/proc/{id}/fd/{fd}"));
+            let info = procfs::descriptor(id, fd)?;
+            let writes = info.flags.intersects(OFlags::WRONLY | OFlags::RDWR);
+            let source = match self.source_of(&link, files)? {
+                Some(source) => source,
+                None if (writes && fs::metadata(&link)?.is_file()) || !info.locks.is_empty() => {
+                    return Err(outside(&link.read_link()?));
+                }
+                None => Source::Path(link),
+            };
+            self.descriptions.entry(description).or_insert(Description {
+                source,
+                flags: info.flags,
+                position: info.position,
+            });
+            let close_on_exec = info.flags.contains(OFlags::CLOEXEC);
+            let restore = Restore::Descriptor { fd, close_on_exec };
+            resources.descriptors.push((restore, description));
+            resources.locks.extend(info.locks);
+        }
+        Ok(resources)
+    }
+
+    fn inspect_mappings(
+        &mut self,
+        id: i32,
+        files: &Snapshot,
+    ) -> io::Result<Vec<(Restore, Source)>> {
+        let mut mappings = Vec::new();
+        for mapping in procfs::shared_mappings(id)? {
+            let is_covered = files.covers(&mapping.path);
+            let source = match files.path_of(mapping.inode).filter(|_| is_covered) {
+                Some(path) => Source::Path(path.to_owned()),
+                None if mapping.is_deleted() => {
+                    let nameless_id = (is_covered, mapping.inode);
+                    let file = self.nameless.entry(nameless_id).or_default();
+                    let covered = (mapping.offset, mapping.range.end - mapping.range.start);
+                    if file.metadata.is_none() && !file.copied.contains(&covered) {
+                        let memory = File::open(format!("/proc/{id}/mem"))?;
+                        file.contents
+                            .add(&memory, mapping.range.clone(), mapping.offset)?;
+                        file.copied.push(covered);
+                    }
+                    Source::Nameless(nameless_id)
+                }
+                None if mapping.is_writable() => return Err(outside(&mapping.path)),
+                None => continue,
+            };
+            mappings.push((mapping.instruction(), source));
+        }
+        Ok(mappings)
+    }
+
+    /// Returns where a branch finds its own copy of the file behind a `link` in `/proc`. Returns
+    /// `None` for a file of the real machine.
+    fn source_of(&mut self, link: &Path, files: &Snapshot) -> io::Result<Option<Source>> {
+        let (metadata, is_covered) = (fs::metadata(link)?, files.covers(&link.read_link()?));
+        if let Some(path) = files.path_of(metadata.ino()).filter(|_| is_covered) {
+            return Ok(Some(Source::Path(path.to_owned())));
+        }
+        if metadata.nlink() > 0 || !metadata.is_file() {
+            return Ok(None);
+        }
+        let id = (is_covered, metadata.ino());
+        if let Entry::Vacant(entry) = self.nameless.entry(id) {
+            let file = File::open(link)?;
+            entry.insert(Nameless {
+                contents: Contents::read(&file)?,
+                copied: Vec::new(),
+                metadata: Some(metadata),
+                seals: rustix::fs::fcntl_get_seals(&file).ok(),
+            });
+        }
+        Ok(Some(Source::Nameless(id)))
+    }
+
+    /// Creates the files of one branch.
+    pub fn reopen(&self, copies: &Copies) -> io::Result<BranchFiles<'_>> {
+        let mut files = BranchFiles {
+            segments: &self.segments,
+            nameless: BTreeMap::new(),
+            descriptions: BTreeMap::new(),
+            moves: copies.moves.clone(),
+        };
+        for (&(is_covered, inode), original) in &self.nameless {
+            let copy = original.copy(is_covered.then_some(&copies.root))?;
+            if let Some(metadata) = &original.metadata {
+                files.moves.push((key(metadata), key(&copy.metadata()?)));
+            }
+            files.nameless.insert((is_covered, inode), copy);
+        }
+        for (id, description) in &self.descriptions {
+            let file = files.open(&description.source, description.flags)?;
+            if description.position > 0 {
+                rustix::fs::seek(&file, SeekFrom::Start(description.position))?;
+            }
+            files.descriptions.insert(*id, file);
+        }
+        Ok(files)
+    }
+}
+
+impl Nameless {
+    /// Creates a copy on the file system of `directory`, where the program can later link it, or in
+    /// memory for `None`.
+    fn copy(&self, directory: Option<&PathBuf>) -> io::Result<File> {
+        let flags = OFlags::TMPFILE | OFlags::RDWR | OFlags::CLOEXEC;
+        let copy = match directory.map(|path| rustix::fs::open(path, flags, Mode::RWXU)) {
+            Some(Ok(file)) => {
+                let file = File::from(file);
+                self.contents.write_to(&file)?;
+                file
+            }
+            // Some file systems lack `O_TMPFILE`.
+            Some(Err(_)) | None => self.contents.to_memory_file()?,
+        };
+        if let Some(metadata) = &self.metadata {
+            copy.set_permissions(metadata.permissions())?;
+            rustix::fs::futimens(&copy, &timestamps(metadata))?;
+        }
+        if let Some(seals) = self.seals.filter(|_| directory.is_none()) {
+            rustix::fs::fcntl_add_seals(&copy, seals)?;
+        }
+        Ok(copy)
+    }
+}
+
+/// The files of a branch, while its processes are being restored.
+pub struct BranchFiles<'a> {
+    segments: &'a [(u64, Source)],
+    nameless: BTreeMap<NamelessId, File>,
+    descriptions: BTreeMap<u64, OwnedFd>,
+    moves: Vec<(InodeKey, InodeKey)>,
+}
+
+impl BranchFiles<'_> {
+    fn open(&self, source: &Source, flags: OFlags) -> io::Result<OwnedFd> {
+        let path = match source {
+            Source::Path(path) => path,
+            Source::Nameless(id) => &link_to(&self.nameless[id]),
+        };
+        // A link in `/proc` must be followed, and already leads to the file itself.
+        let flags = match path.starts_with("/proc") {
+            true => flags - OFlags::NOFOLLOW,
+            false => flags,
+        };
+        let flags = (flags - OFlags::TMPFILE) | OFlags::CLOEXEC;
+        rustix::fs::open(path, flags, Mode::empty()).map_err(|error| {
+            let error = io::Error::from(error);
+            let message = format!("cannot open {}: {error}", path.display());
+            io::Error::new(error.kind(), message)
+        })
+    }
+
+    /// Restores what the shim keeps for the whole program. Call it for one process.
+    pub fn restore_shared(&self, link: &Channel<'_>) -> io::Result<()> {
+        for (ticket, source) in self.segments {
+            link.send(&Restore::Segment {})?;
+            link.send_file(*ticket, &self.open(source, OFlags::RDWR)?)?;
+        }
+        let moves = self.moves.clone();
+        link.send(&Restore::Inodes { moves })
+    }
+
+    /// Restores the resources of the process that is listening on `link`.
+    pub fn restore_process(
+        &self,
+        process: &ProcessResources,
+        link: &Channel<'_>,
+    ) -> io::Result<()> {
+        link.send(&Restore::Directory {})?;
+        link.send_file(0, &self.open(&process.directory, OFlags::PATH)?)?;
+        for (instruction, description) in &process.descriptors {
+            link.send(instruction)?;
+            link.send_file(0, &self.descriptions[description])?;
+        }
+        for (instruction, source) in &process.mappings {
+            // Prefer write access, because the program may make a mapping writable later.
+            let file = self.open(source, OFlags::RDWR);
+            let file = file.or_else(|_| self.open(source, OFlags::RDONLY))?;
+            link.send(instruction)?;
+            link.send_file(0, &file)?;
+        }
+        process.locks.iter().try_for_each(|lock| link.send(lock))
+    }
+}
+
+/// Returns the path through which this process can open `file` again.
+fn link_to(file: &File) -> PathBuf {
+    format!("/proc/self/fd/{}", file.as_raw_fd()).into()
+}
+
+/// Returns the error for a file of the real machine whose state branches would share.
+fn outside(path: &Path) -> io::Error {
+    let path = path.display();
+    unsupported(format!(
+        "it writes to or locks {path}, which is outside its own directories"
+    ))
+}

@@ -1,0 +1,173 @@
+//! Copies a directory tree to memory, and restores it for each branch of a checkpoint.
+//!
+//! A snapshot keeps contents, file types, hard links, permissions and timestamps. The timestamps
+//! matter because the shim stores virtual metadata in them. Restored files have new inode numbers.
+
+use super::contents::Contents;
+use super::unsupported;
+use crate::directories::empty_directory;
+use rustix::fs::{AtFlags, CWD, FileType, Mode, Timespec, Timestamps, mknodat, utimensat};
+use std::collections::BTreeMap;
+use std::fs::{self, File, Metadata};
+use std::io;
+use std::os::unix::fs::{MetadataExt, symlink};
+use std::path::{Path, PathBuf};
+use zabsim_shim::protocol::InodeKey;
+
+/// The most memory that a snapshot may take, in MiB.
+const MIB_MAX: usize = 512;
+
+/// A copy of a directory tree.
+#[derive(Debug)]
+pub struct Snapshot {
+    root: PathBuf,
+    /// The files below `root`. A directory precedes its entries.
+    entries: Vec<Entry>,
+    /// The index of the first entry with each inode number.
+    by_inode: BTreeMap<u64, usize>,
+}
+
+#[derive(Debug)]
+struct Entry {
+    path: PathBuf,
+    metadata: Metadata,
+    kind: Kind,
+}
+
+#[derive(Debug)]
+enum Kind {
+    Directory,
+    File(Contents),
+    /// Another name of the entry with this index.
+    HardLink(usize),
+    /// A symbolic link with this target.
+    Symlink(PathBuf),
+    /// A named pipe or a socket.
+    Node,
+}
+
+/// The files that [`Snapshot::restore`] has created.
+#[derive(Debug)]
+pub struct Copies {
+    pub(super) root: PathBuf,
+    /// The device and inode numbers of each original and of its copy.
+    pub(super) moves: Vec<(InodeKey, InodeKey)>,
+}
+
+impl Copies {
+    /// Iterates over the inode numbers of each original and of its copy.
+    pub fn inodes(&self) -> impl Iterator<Item = (u64, u64)> {
+        self.moves.iter().map(|(old, new)| (old.1, new.1))
+    }
+}
+
+pub(super) fn key(metadata: &Metadata) -> InodeKey {
+    (metadata.dev(), metadata.ino())
+}
+
+impl Snapshot {
+    /// Copies everything below the directory `root`. No program may be using it during the call.
+    ///
+    /// # Errors
+    /// Fails with [`io::ErrorKind::Unsupported`] if the files hold more than 512 MiB of data.
+    pub fn take(root: &Path) -> io::Result<Self> {
+        let mut snapshot = Self {
+            root: root.canonicalize()?,
+            entries: Vec::new(),
+            by_inode: BTreeMap::new(),
+        };
+        let (mut pending, mut stored_bytes) = (vec![snapshot.root.clone()], 0);
+        while let Some(directory) = pending.pop() {
+            for entry in fs::read_dir(directory)? {
+                let entry = snapshot.add(entry?.path())?;
+                match &entry.kind {
+                    Kind::Directory => pending.push(entry.path.clone()),
+                    Kind::File(contents) => stored_bytes += contents.stored_bytes(),
+                    _ => {}
+                }
+                if stored_bytes > MIB_MAX << 20 {
+                    let reason = format!("the files hold more than {MIB_MAX} MiB of data");
+                    return Err(unsupported(reason));
+                }
+            }
+        }
+        Ok(snapshot)
+    }
+
+    fn add(&mut self, path: PathBuf) -> io::Result<&Entry> {
+        let (metadata, index) = (path.symlink_metadata()?, self.entries.len());
+        let kind = match *self.by_inode.entry(metadata.ino()).or_insert(index) {
+            first if first != index => Kind::HardLink(first),
+            _ if metadata.is_dir() => Kind::Directory,
+            _ if metadata.is_symlink() => Kind::Symlink(path.read_link()?),
+            _ if metadata.is_file() => Kind::File(Contents::read(&File::open(&path)?)?),
+            _ => Kind::Node,
+        };
+        self.entries.push(Entry {
+            path,
+            metadata,
+            kind,
+        });
+        Ok(&self.entries[index])
+    }
+
+    /// Replaces everything below the directory with the copy. No program may be using it.
+    pub fn restore(&self) -> io::Result<Copies> {
+        empty_directory(&self.root)?;
+        for Entry {
+            path,
+            metadata,
+            kind,
+        } in &self.entries
+        {
+            match kind {
+                Kind::Directory => fs::create_dir(path)?,
+                Kind::File(contents) => contents.write_to(&File::create_new(path)?)?,
+                Kind::HardLink(first) => fs::hard_link(&self.entries[*first].path, path)?,
+                Kind::Symlink(target) => symlink(target, path)?,
+                Kind::Node => {
+                    let kind = FileType::from_raw_mode(metadata.mode());
+                    mknodat(CWD, path, kind, Mode::empty(), 0)?
+                }
+            }
+        }
+        // Finish a directory after its entries, because it may become read-only.
+        let entries = self.entries.iter().rev();
+        let moves = entries.filter(|entry| !matches!(entry.kind, Kind::HardLink(_)));
+        Ok(Copies {
+            root: self.root.clone(),
+            moves: moves.map(Entry::finish).collect::<io::Result<_>>()?,
+        })
+    }
+
+    /// Whether `path` is below the snapshot's directory.
+    pub(super) fn covers(&self, path: &Path) -> bool {
+        path.starts_with(&self.root)
+    }
+
+    /// Returns a name of the file with this inode number, or `None` if it has none in the snapshot.
+    pub(super) fn path_of(&self, inode: u64) -> Option<&Path> {
+        Some(&self.entries[*self.by_inode.get(&inode)?].path)
+    }
+}
+
+impl Entry {
+    /// Gives the copy the original's permissions and timestamps. Returns the keys of both.
+    fn finish(&self) -> io::Result<(InodeKey, InodeKey)> {
+        let Self { path, metadata, .. } = self;
+        let copy = path.symlink_metadata()?;
+        if !metadata.is_symlink() && copy.mode() != metadata.mode() {
+            fs::set_permissions(path, metadata.permissions())?;
+        }
+        utimensat(CWD, path, &timestamps(metadata), AtFlags::SYMLINK_NOFOLLOW)?;
+        Ok((key(metadata), key(&copy)))
+    }
+}
+
+pub(super) fn timestamps(metadata: &Metadata) -> Timestamps {
+    let time = |tv_sec, tv_nsec| Timespec { tv_sec, tv_nsec };
+    Timestamps {
+        last_access: time(metadata.atime(), metadata.atime_nsec()),
+        last_modification: time(metadata.mtime(), metadata.mtime_nsec()),
+    }
+}
