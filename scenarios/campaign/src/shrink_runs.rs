@@ -30,6 +30,7 @@ pub struct ShrinkRuns<'a> {
     config: WorkerConfig,
     stop: &'a Stop,
     deadline: Option<Instant>,
+    has_checkpoints: bool,
     /// One slot per parallel run. A slot is `None` until its worker starts, and after the worker
     /// fails.
     workers: Vec<Mutex<Option<Slot>>>,
@@ -61,6 +62,7 @@ impl<'a> ShrinkRuns<'a> {
             config,
             stop,
             deadline,
+            has_checkpoints: true,
             spawn_error: OnceLock::new(),
         }
     }
@@ -83,6 +85,12 @@ impl<'a> ShrinkRuns<'a> {
     /// this limit.
     pub fn with_watchdog(mut self, watchdog: Duration) -> ShrinkRuns<'a> {
         self.config.watchdog = watchdog;
+        self
+    }
+
+    /// Makes every run start its processes, instead of continuing from a checkpoint.
+    pub fn without_checkpoints(mut self) -> ShrinkRuns<'a> {
+        self.has_checkpoints = false;
         self
     }
 
@@ -132,6 +140,7 @@ impl Runner for ShrinkRuns<'_> {
         let request = Request::Try {
             seed,
             wanted: target.cloned(),
+            may_use_checkpoint: self.has_checkpoints,
         };
         let time_left = self.deadline.map_or(Duration::MAX, |deadline| {
             deadline.saturating_duration_since(clock::now())
@@ -161,6 +170,10 @@ impl Runner for ShrinkRuns<'_> {
         }
     }
 
+    fn has_checkpoints(&self) -> bool {
+        self.has_checkpoints
+    }
+
     fn is_over(&self) -> bool {
         let is_late = self
             .deadline
@@ -172,7 +185,7 @@ impl Runner for ShrinkRuns<'_> {
 /// Returns the wall-clock limit of one run of `candidate`. `target` is the fingerprint that the
 /// shrinker looks for, and `watchdog` is the limit that applied to the original run.
 fn time_limit(candidate: &Scenario, target: Option<&Fingerprint>, watchdog: Duration) -> Duration {
-    if !candidate.programs.is_empty() || candidate.plan.ensemble.foreign.is_some() {
+    if candidate.has_processes() {
         watchdog
     } else if target == Some(&timeout_failure(watchdog).fingerprint) {
         watchdog.min(HANG_WATCHDOG)

@@ -318,7 +318,10 @@ impl Worker {
 impl Drop for Worker {
     fn drop(&mut self) {
         self.requests = None;
-        let _ = self.process.wait();
+        // A worker that was killed or has crashed could not remove its hosts' files.
+        if !self.process.wait().is_ok_and(|status| status.success()) {
+            zabsim_simulator::remove_run_directories(false);
+        }
     }
 }
 

@@ -1,32 +1,86 @@
 //! Generates the concrete scenario for a seed. An ordinary scenario gets its random faults. A fully
 //! generated scenario (`generate_all`) also gets its ensemble, environment and workloads.
+//!
+//! A run with branch points must equal its parent until it branches. Its first parent's seed
+//! therefore generates the scenario, and each seed supplies only the faults that start in its part
+//! of the run.
 
 use super::format::Scenario;
 use super::{random, situations};
+use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
+use zabsim_simulator::plan::{BranchPoint, Fault, Trigger};
 
 impl Scenario {
     /// Returns the concrete scenario for `seed`, with its random faults appended to the scripted
     /// ones. A fully generated scenario also gets its ensemble and workloads. Only the workloads'
     /// own choices remain random, and the same seed reproduces them.
     pub fn draw(&self, seed: u64) -> Scenario {
+        let branching = self.plan.branching().for_seed(seed);
+        let first_seed = (branching.points.first()).map_or(seed, |point| point.parent_seed);
         let mut generated = match self.whole {
-            true => situations::draw(self, seed)
-                .unwrap_or_else(|| random::generate_scenario(self, seed)),
+            true => situations::draw(self, first_seed)
+                .unwrap_or_else(|| random::generate_scenario(self, first_seed)),
             false => self.clone(),
         };
+        generated.plan.set_branching(&branching);
         if let Some(profile) = generated.random.take() {
-            let faults = zabsim_simulator::generate_faults(seed, &profile, &generated.plan);
-
-            let host_faults = zabsim_simulator::generate_host_faults(
-                seed,
-                &profile,
-                &generated.plan,
-                &generated.programs,
-            );
+            let faults = generated.random_faults(&profile, &branching.points, seed);
             generated.plan.faults.extend(faults);
-            generated.plan.faults.extend(host_faults);
         }
         generated.seed = Some(seed);
         generated
+    }
+
+    /// Generates the faults of each part of the run between `points`. `seed` is the last part's.
+    fn random_faults(&self, profile: &str, points: &[BranchPoint], seed: u64) -> Vec<Fault> {
+        let last = BranchPoint::new(u64::MAX, seed);
+        let (mut all, mut from_us) = (Vec::new(), 0);
+        let (mut previous_seed, mut changes) = (None, 0);
+        for part in points.iter().chain([&last]) {
+            let (seed, plan, programs) = (part.parent_seed, &self.plan, &self.programs);
+            changes += u32::from(previous_seed.replace(seed).is_some_and(|it| it != seed));
+            let mut faults = zabsim_simulator::generate_faults(seed, profile, plan);
+            let of_hosts = zabsim_simulator::generate_host_faults(seed, profile, plan, programs);
+            faults.extend(of_hosts);
+            if !points.is_empty() {
+                retain_starting_in(&mut faults, from_us..=part.at_us);
+            }
+            if changes > 0 {
+                let suffix = format!("-branch-{changes}");
+                faults.iter_mut().for_each(|it| relabel(it, &suffix));
+            }
+            all.append(&mut faults);
+            from_us = part.at_us.saturating_add(1);
+        }
+        all
+    }
+}
+
+/// Keeps the faults that fire, or start to wait for their event, within `period_us`. Also keeps the
+/// faults that follow those.
+fn retain_starting_in(faults: &mut Vec<Fault>, period_us: RangeInclusive<u64>) {
+    let mut kept = BTreeSet::new();
+    faults.retain(|fault| {
+        let is_kept = match &fault.trigger {
+            Trigger::After { label, .. }
+            | Trigger::On {
+                after: Some(label), ..
+            } => kept.contains(label),
+            Trigger::At(at) | Trigger::On { not_before: at, .. } => period_us.contains(&at.0),
+        };
+        is_kept && kept.insert(fault.label.clone())
+    });
+}
+
+/// Appends `suffix` to the fault's label and to the label that it waits for.
+fn relabel(fault: &mut Fault, suffix: &str) {
+    fault.label += suffix;
+    if let Trigger::After { label, .. }
+    | Trigger::On {
+        after: Some(label), ..
+    } = &mut fault.trigger
+    {
+        *label += suffix;
     }
 }

@@ -30,7 +30,7 @@ use zabsim_format::format::Scenario;
 use zabsim_model::Options;
 use zabsim_model::{CommittedLog, znode};
 use zabsim_reports::{SaveError, Saved, save_with};
-use zabsim_simulator::plan::{Plan, ServerProgram};
+use zabsim_simulator::plan::{Plan, ServerProgram, WarmUp};
 use zabsim_simulator::seed_text;
 use zabsim_simulator::{
     ExternalSettings, Live, NOT_EXERCISED, Program, RecordedInputs, RunOptions, Runtime, Trace,
@@ -162,9 +162,11 @@ pub fn run_as(
     let loaded = (scenario.load_tree()).unwrap_or_else(|reason| panic!("{reason}"));
     generated.take_tree_source();
     generated.plan = workload::allowed(&generated.workloads, generated.plan);
+    let (mut holds, start_us) = (generated.holds.clone(), generated.clients_start_us());
+    holds.iter_mut().for_each(|hold| hold.at_us += start_us);
     let (mut clients, script) = workload::scripted_programs(
         &generated.workloads,
-        &generated.holds,
+        &holds,
         &generated.plan,
         &generated.beliefs,
     );
@@ -205,7 +207,10 @@ pub fn run_as(
     let mut report = outcome.report;
     report.seed = seed_text(seed);
     report.version = build();
-    let added = added_to(&generated.plan);
+    // The seed decides whether a generated plan has a warm-up, so use the original's.
+    let mut described = generated.plan.clone();
+    described.set_branching(&scenario.plan.branching());
+    let added = added_to(&described);
     report.reproduce = reproduce(named, &report.seed, corpus.map(Corpus::dir), &added);
     for bug in generated.plan.bugs.iter() {
         report.about += &format!(" Injected: {bug}, {}.", bug.entry().title);
@@ -265,9 +270,9 @@ pub fn reproduce(named: &str, seed: &str, corpus: Option<&Path>, added: &str) ->
     command + added
 }
 
-/// Returns the `--bug` and `--zookeeper` options that reproduce `plan`, each with a leading space.
-/// They are needed because these settings may have come from the command line rather than from the
-/// scenario file.
+/// Returns the `--bug`, `--zookeeper` and `--warm-up` options that reproduce `plan`, each with a
+/// leading space. They are needed because these settings may have come from the command line rather
+/// than from the scenario file.
 pub fn added_to(plan: &Plan) -> String {
     let mut options = String::new();
     for bug in plan.bugs.iter() {
@@ -276,6 +281,9 @@ pub fn added_to(plan: &Plan) -> String {
     let servers = plan.ensemble.foreign.as_ref().map(|real| &real.program);
     if let Some(ServerProgram::ZooKeeper(release)) = servers {
         options += &format!(" --zookeeper {}", shell_word(release));
+    }
+    if plan.branching().warm_up == Some(WarmUp::default()) {
+        options += " --warm-up";
     }
     options
 }

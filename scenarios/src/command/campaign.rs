@@ -65,7 +65,12 @@ pub(super) struct Arguments {
     /// Inject a bug (`zabsim list bugs`) into every scenario, by ID or alias (repeatable)
     #[arg(long = "bug", value_name = "ID")]
     bugs: Vec<String>,
-    /// Execute this percentage of runs twice and compare their trace hashes to verify determinism
+    /// Start programs and real servers for every run. By default, most runs continue from a
+    /// checkpoint after a shared warm-up, if the scenario allows that
+    #[arg(long)]
+    cold: bool,
+    /// Execute this percentage of runs twice and compare their trace hashes to verify determinism.
+    /// The second execution uses no checkpoint
     #[arg(long, value_name = "PERCENT")]
     recheck: Option<String>,
     /// Kill a run after this wall-clock time, excluding time spent waiting for a CPU
@@ -263,6 +268,9 @@ fn load_scenarios(
         let mut scenario = library::find_named(named).map_err(|error| error.to_string())?;
         inject_bugs(&mut scenario, &arguments.bugs)?;
         select_servers(&mut scenario, arguments.zookeeper.as_deref())?;
+        if scenario.benefits_from_warm_up() && !arguments.cold {
+            scenario.add_warm_up(None);
+        }
         for remark in remarks(&scenario) {
             output.note(&format!("{name}: {remark}"));
         }

@@ -72,7 +72,7 @@ pub(super) fn load(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
     out.map_or(Ok(()), |out| servers::may_write(out, arguments.force))?;
     // A plan with a `first_configuration` reconfigures the ensemble. A reconfiguration cannot be
     // confined to a subtree, so such a plan needs servers that hold no data.
-    let chroot = match generated.plan.ensemble.rules.first_configuration {
+    let chroot = match generated.plan.first_configuration() {
         Some(_) => load::check_servers(&setup, &|| stop.is_set()).map(|()| None)?,
         None => load::chroot_if_used(&servers, &|| stop.is_set())?,
     };

@@ -14,7 +14,7 @@ use zabsim_runner::run::subjects::Subject;
 use zabsim_runner::run::warnings::{ReportedWarnings, Warning};
 use zabsim_runner::run::{Finished, RunSettings, run_as, shell_word};
 use zabsim_runner::{divergence, host_files};
-use zabsim_simulator::{parse_seeds, seed_text, unchecked_lock};
+use zabsim_simulator::{Checkpoints, parse_seeds, seed_text, unchecked_lock};
 use zabsim_types::run::Verdict;
 
 #[derive(clap::Args)]
@@ -32,6 +32,9 @@ pub(super) struct Arguments {
     /// version or a class path
     #[arg(long, value_name = "PATH")]
     zookeeper: Option<String>,
+    /// Add a warm-up, as a campaign does. Consecutive seeds then share a checkpoint
+    #[arg(long)]
+    warm_up: bool,
     /// Run this inclusive range of seeds, as in 1..50. Print one line per unexpected result, then a
     /// summary
     #[arg(long, value_name = "FIRST..LAST")]
@@ -67,6 +70,9 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, 
     let mut scenario = found.map_err(|error| error.to_string())?;
     inject_bugs(&mut scenario, &arguments.bugs)?;
     select_servers(&mut scenario, arguments.zookeeper.as_deref())?;
+    if arguments.warm_up {
+        scenario.add_warm_up(None);
+    }
     for remark in remarks(&scenario) {
         output.note(&remark);
     }
@@ -88,7 +94,15 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, 
         run_as(&scenario, &name, seed, options)
     };
     match &arguments.seeds {
-        Some(range) => run_several(arguments, &scenario, &run, parse_seeds(range)?, output),
+        Some(range) => {
+            let checkpoints = Checkpoints::new(1);
+            let run = |seed| checkpoints.during(|| run(seed));
+            let code = run_several(arguments, &scenario, &run, parse_seeds(range)?, output);
+            if let Some(reason) = checkpoints.take_refusal() {
+                output.warning(&Warning::of_refused_checkpoint(&reason).message);
+            }
+            code
+        }
         None => run_one(arguments, &scenario, &run, output),
     }
 }

@@ -155,7 +155,7 @@ impl SavedRun {
         let mut finished = Box::new(finished);
         // Restore the saved scenario text. The rerun's text also has the environment variables that
         // `pinned_scenario` added, which describe this machine and not the scenario.
-        if !self.scenario.programs.is_empty() || self.scenario.plan.ensemble.foreign.is_some() {
+        if self.scenario.has_processes() {
             finished
                 .report
                 .scenario_toml

@@ -438,9 +438,9 @@ fn initial_configuration(
             ));
         }
     };
-    let rules = plan.clone().reconfigurable().ensemble.rules;
-    let text = rules
-        .first_configuration
+    let reconfigurable = plan.clone().reconfigurable();
+    let text = reconfigurable
+        .first_configuration()
         .expect("a reconfigurable plan has a configuration");
     let with_clients = |line: &str| {
         let server = line

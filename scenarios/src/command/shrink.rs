@@ -28,6 +28,9 @@ pub(super) struct Arguments {
     /// version or a class path
     #[arg(long, value_name = "PATH")]
     zookeeper: Option<String>,
+    /// Add a warm-up if RUN is a scenario, as a campaign does
+    #[arg(long)]
+    warm_up: bool,
     /// Try at most this number of runs
     #[arg(
         long,
@@ -43,6 +46,9 @@ pub(super) struct Arguments {
     /// Count a run of programs or real servers as hung after this wall-clock time [default: 10m]
     #[arg(long, value_name = "TIME")]
     watchdog: Option<String>,
+    /// Start programs and real servers for every run, instead of continuing from a checkpoint
+    #[arg(long)]
+    cold: bool,
     /// Write to this file [default: minimal.toml next to run.json, or ./NAME-SEED-minimal.toml]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
@@ -86,6 +92,9 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     let mut shrink_runs = ShrinkRuns::with_workers(threads, MEMORY_MIB, &stop);
     if let Some(watchdog) = watchdog {
         shrink_runs = shrink_runs.with_watchdog(watchdog);
+    }
+    if arguments.cold {
+        shrink_runs = shrink_runs.without_checkpoints();
     }
     let done = shrink_with(&failure, file, arguments.budget, &shrink_runs, output);
     match shrink_runs.broken() {
@@ -169,6 +178,9 @@ fn load_failure(arguments: &Arguments) -> Result<Failure, String> {
         let mut scenario =
             library::find_named(&arguments.run).map_err(|error| error.to_string())?;
         select_servers(&mut scenario, arguments.zookeeper.as_deref())?;
+        if arguments.warm_up {
+            scenario.add_warm_up(None);
+        }
         let seed = options::seed(arguments.seed.as_deref(), &scenario)?;
         let file = format!("{}-{}-{MINIMAL}", scenario.plan.name, seed_text(seed));
         return Ok(Failure {
@@ -189,6 +201,13 @@ fn load_failure(arguments: &Arguments) -> Result<Failure, String> {
         return Err(format!(
             "{} is a saved run, which has its own servers\n\
              hint: omit --zookeeper, or pass a scenario",
+            path.display()
+        ));
+    }
+    if arguments.warm_up {
+        return Err(format!(
+            "{} is a saved run, which has its own scenario\n\
+             hint: omit --warm-up, or pass a scenario",
             path.display()
         ));
     }

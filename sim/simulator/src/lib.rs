@@ -61,7 +61,7 @@ pub use faults::{
     validate_entries,
 };
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
-pub use hosts::zookeeper::find_servers;
+pub use hosts::{directory::remove_run_directories, zookeeper::find_servers};
 pub use plan::programs::{
     COPIES_MAX, ClaimSpec, InvalidProgram, InvalidTarget, Lapse, ProgramSpec, RequiredHolder, WHAT,
     validate_host_targets, validate_programs,
@@ -74,6 +74,7 @@ pub use record::trace::TraceLine;
 pub use record::unchecked_locks::unchecked_lock;
 pub use record::unclaimed::Unclaimed;
 pub use run::catalog::{checks, marks};
+pub use run::checkpoints::Checkpoints;
 pub use run::commands::{ResolvedCommand, ResolvedCommands};
 pub use run::live::{Live, run_live, run_recorded};
 pub use run::programs::{NOT_EXERCISED, calm_period, check_required_holders, run_with_programs};
@@ -91,6 +92,10 @@ pub use zabsim_server::{ConnId, Monitor, NodeState, Rules};
 pub fn find_servers(_: &plan::RealServerSettings) -> Result<(), String> {
     Err("`[server]` requires Linux on x86-64 with glibc".to_string())
 }
+
+/// Does nothing, because runs have directories only on x86-64 Linux with glibc.
+#[cfg(not(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu")))]
+pub fn remove_run_directories(_including_own: bool) {}
 
 // Former names, kept for compatibility.
 #[doc(hidden)]

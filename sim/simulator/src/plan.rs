@@ -8,6 +8,7 @@
 #[doc(hidden)]
 pub mod action_table;
 mod actions;
+mod branching;
 #[doc(hidden)]
 pub mod fields;
 mod hints;
@@ -23,6 +24,7 @@ pub mod settings;
 pub(crate) mod streams;
 
 pub use actions::{Action, ProgramFault};
+pub use branching::{BranchPoint, Branching, SEEDS_PER_COLD_RUN, SEEDS_PER_WARM_UP, WarmUp};
 pub use hints::{Hint, HintLevel};
 pub use host_options::{FileSource, HostOptions, ProgramKind, Readiness, RestartPolicy};
 pub use host_target::HostTarget;
@@ -333,12 +335,12 @@ impl Plan {
 
     /// Enables reconfiguration for clients that have write access to the configuration node.
     pub fn reconfigurable(mut self) -> Plan {
-        if self.ensemble.rules.first_configuration.is_none() {
+        if self.first_configuration().is_none() {
             let mut text = self.first_members();
             if self.ensemble.foreign.is_some() {
                 text = text.replace("version=0", &format!("version={FIRST_REAL_VERSION:x}"));
             }
-            self.ensemble.rules.first_configuration = Some(text.into());
+            self.set_first_configuration(Some(&text));
         }
         self
     }

@@ -12,6 +12,7 @@
 //! thread, so a reused thread would keep the keys of an earlier run.
 
 pub(crate) mod catalog;
+pub(crate) mod checkpoints;
 pub(crate) mod commands;
 mod history_checks;
 mod inspect;
@@ -33,10 +34,11 @@ use crate::environment::server_process::Software;
 use crate::environment::software::{BuiltInSoftware, PlaceholderSoftware};
 use crate::environment::starting_tree::StartingTree;
 use crate::plan::limits::Capture;
-use crate::plan::{Ensemble, Plan};
+use crate::plan::{Branching, Ensemble, Plan};
 use crate::record::recording::Recorder;
 use crate::record::trace::TraceLine;
-use crate::simulator::{Ending, Finding, NOTIFY_TICKS_MAX, Simulator};
+use crate::simulator::{Branches, Ending, Finding, NOTIFY_TICKS_MAX, Simulator};
+use checkpoints::Checkpoints;
 use report::conclude;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -128,22 +130,22 @@ pub fn run(plan: &Plan, seed: u64, programs: Vec<Program>, options: RunOptions) 
 }
 
 /// Like [`run`], but `drive` supplies external clients and determines the length of the safety
-/// phase.
+/// phase. `has_programs` specifies whether those clients belong to unmodified programs.
 pub(crate) fn simulate_live(
     plan: &Plan,
     seed: u64,
     programs: Vec<Program>,
     options: RunOptions,
-    settings: ExternalSettings,
+    (settings, has_programs): (ExternalSettings, bool),
     drive: impl FnOnce(&mut Simulator) + Send + 'static,
 ) -> RunOutcome {
     assert_clients_for(plan, &programs);
     let mut plan = plan.clone();
     if let Some(configuration) = &settings.first_configuration {
-        plan.ensemble.rules.first_configuration = Some(configuration.clone());
+        plan.set_first_configuration(Some(configuration));
     }
-    simulate(
-        &plan,
+    simulate_with(
+        (&plan, has_programs),
         seed,
         options,
         Box::new(move |simulator| {
@@ -170,10 +172,27 @@ type Driver = Box<dyn FnOnce(&mut Simulator) -> Ending + Send>;
 
 /// Creates a simulation on its own thread, drives it with `driver`, and runs the final checks.
 pub(crate) fn simulate(plan: &Plan, seed: u64, options: RunOptions, driver: Driver) -> RunOutcome {
+    simulate_with((plan, false), seed, options, driver)
+}
+
+/// Like [`simulate`]. `has_programs` specifies whether `driver` adds or replays unmodified programs.
+fn simulate_with(
+    (plan, has_programs): (&Plan, bool),
+    seed: u64,
+    options: RunOptions,
+    driver: Driver,
+) -> RunOutcome {
     if let Err(problem) = crate::validate(plan) {
         panic!("invalid plan '{}': {problem}", plan.name);
     }
     let (mut plan, capture) = (plan.clone(), Capture::current());
+    let branching = plan.branching().for_seed(seed);
+    plan.set_branching(&Branching::default());
+    let mut branches = Branches::new(&branching, seed, has_programs);
+    if let Some(checkpoints) = Checkpoints::current() {
+        let checkpoint_use = checkpoints.begin(&plan, &branching);
+        branches.use_cache(checkpoints, checkpoint_use);
+    }
     let starting_tree = StartingTree::current();
     if let Some(start) = &starting_tree {
         let ensemble = &mut plan.ensemble;
@@ -185,11 +204,12 @@ pub(crate) fn simulate(plan: &Plan, seed: u64, options: RunOptions, driver: Driv
         let software = software(&plan.ensemble);
         let mut simulator = Simulator::new(
             plan,
-            seed,
+            branches.first_seed(),
             software,
             executor(options.runtime),
             options.keep_trace,
         );
+        simulator.set_branches(branches);
         if let Some(start) = starting_tree {
             simulator.start_from(start);
         }
@@ -242,7 +262,7 @@ fn catch_panic(simulator: &mut Simulator, driver: impl FnOnce(&mut Simulator) ->
 
 /// Runs the safety phase for its planned duration, and then the remaining phases.
 fn run_phases(simulator: &mut Simulator) -> Ending {
-    simulator.run_until(Time(simulator.plan.safety_us));
+    simulator.run_until(simulator.clients_start().plus(simulator.plan.safety_us));
     finish(simulator)
 }
 

@@ -11,6 +11,7 @@ mod acl;
 mod action;
 #[cfg(test)]
 mod alias_tests;
+mod branching;
 mod claims;
 mod command;
 mod expect;
@@ -118,6 +119,7 @@ impl Scenario {
             holds: optional_list(&top, "hold")?,
         };
         tree::read(&top, &mut scenario)?;
+        branching::read(&top, &mut scenario)?;
         top.finish()?;
         program::expand_program_names(&mut scenario, &locations)?;
         scenario.validate(&locations)?;

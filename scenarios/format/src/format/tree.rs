@@ -32,19 +32,19 @@ pub struct LoadedTree {
 impl Scenario {
     /// The path in the `tree` key, or `None` if the servers start empty.
     pub fn tree_source(&self) -> Option<&str> {
-        let stored = self.plan.ensemble.rules.first_configuration.as_deref();
-        stored?.strip_prefix(PREFIX)
+        self.plan.first_configuration()?.strip_prefix(PREFIX)
     }
 
     /// Sets the `tree` key.
     pub fn set_tree_source(&mut self, path: &str) {
-        self.plan.ensemble.rules.first_configuration = Some(format!("{PREFIX}{path}").into());
+        self.plan
+            .set_first_configuration(Some(&format!("{PREFIX}{path}")));
     }
 
     /// Removes the `tree` key and returns its value.
     pub fn take_tree_source(&mut self) -> Option<String> {
         let path = self.tree_source()?.to_owned();
-        self.plan.ensemble.rules.first_configuration = None;
+        self.plan.set_first_configuration(None);
         Some(path)
     }
 

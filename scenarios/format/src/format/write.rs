@@ -45,6 +45,7 @@ impl Scenario {
         for program in &self.programs {
             out.push_str(&super::program::write(program));
         }
+        out.push_str(&super::branching::write(&plan.branching()));
         if let Some(profile) = &self.random {
             out.push_str(&format!("\n[random]\nprofile = {}\n", quoted(profile)));
             if self.whole {

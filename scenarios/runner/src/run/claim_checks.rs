@@ -146,6 +146,9 @@ pub(crate) fn check_claims(
     let Some(timing) = timing else {
         return (found, unchecked);
     };
+    // No client can hold anything during a warm-up that precedes the clients.
+    let start = Time(generated.clients_start_us());
+    let disruptions = [timing.disruptions, &[(Time::ZERO, start)]].concat();
     for held in &generated.expect.held {
         // Choose the time up to which the resource must have a holder. Scripted clients release
         // everything when the fault period ends, but programs keep running.
@@ -155,9 +158,9 @@ pub(crate) fn check_claims(
             .any(|program| program.may_claim(&held.what))
         {
             true => timing.programs_end,
-            false => Time(generated.plan.safety_us),
+            false => start.plus(generated.plan.safety_us),
         };
-        match first_vacancy(held, history, &calm(timing.disruptions, end)) {
+        match first_vacancy(held, history, &calm(&disruptions, end)) {
             Ok(gap) => found.extend(gap.map(|gap| ClaimViolation {
                 at: gap.due,
                 diagnosis: gap.diagnosis(),

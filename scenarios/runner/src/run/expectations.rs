@@ -178,8 +178,9 @@ impl Run<'_> {
     fn ended_early(&self, outcome: &RunOutcome) -> bool {
         let report = &outcome.report;
         let liveness = report.checks.iter().find(|check| check.name == "liveness");
-        let is_halted = liveness.is_some_and(|check| check.examined == 0)
-            || report.virtual_ms < self.generated.plan.safety_us / 1_000;
+        let end_us = self.generated.clients_start_us() + self.generated.plan.safety_us;
+        let is_halted =
+            liveness.is_some_and(|check| check.examined == 0) || report.virtual_ms < end_us / 1_000;
         let has_programs = !self.generated.programs.is_empty();
         (report.verdict != Verdict::Pass && is_halted)
             || (has_programs && self.fault_free_period(outcome).is_none())

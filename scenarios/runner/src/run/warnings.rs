@@ -21,6 +21,14 @@ pub struct Warning {
 }
 
 impl Warning {
+    /// Returns the warning that runs are slower because no checkpoint could be taken, for `reason`.
+    pub fn of_refused_checkpoint(reason: &str) -> Warning {
+        Warning {
+            hint: None,
+            message: format!("every run repeats the startup, which cannot be saved: {reason}"),
+        }
+    }
+
     /// Returns the warnings of a run. `inputs` is `None` if the run had no external clients.
     pub fn all(report: &RunReport, inputs: Option<&RecordedInputs>) -> Vec<Warning> {
         let mut warnings = Vec::new();

@@ -29,6 +29,8 @@
 //!   in worker processes. A run that hangs or aborts counts only if that is the failure being
 //!   shrunk. Such a run reports no failure time and no history. Its workloads therefore cannot be
 //!   converted to explicit operations, and can only be removed entirely.
+//! - If the runner has checkpoints, real processes first get a warm-up or a branch point. The seeds
+//!   then differ only after it, and so does the claim of 1-minimality. The last candidate removes it.
 //! - User programs stay because they are under test, but their number of copies is reduced.
 //! - Permission to lose data (`data_loss`) is removed first, because with that permission a few
 //!   wiped disks can imitate any bug. A setting only moves toward its default or decreases. The
@@ -42,6 +44,7 @@
 //! - Explicit operations come from the history of the last run. They do not capture everything that
 //!   a recipe does, so if a recipe check fails, the workload may stay and be reduced instead.
 
+mod branching;
 mod comments;
 mod expectations;
 mod explicit;
@@ -235,7 +238,7 @@ pub fn shrink(
         history: failure.history,
         on_improved,
     };
-    work.shrink();
+    work.shrink(runner.has_checkpoints());
     Ok(work.best)
 }
 
@@ -270,21 +273,31 @@ struct Shrinker<'a> {
 }
 
 impl Shrinker<'_> {
-    /// Runs the whole search, and leaves the result in `self.best`.
-    fn shrink(&mut self) {
+    /// Runs the whole search, and leaves the result in `self.best`. `has_checkpoints` specifies
+    /// whether runs are cheaper if they share their beginning.
+    fn shrink(&mut self, has_checkpoints: bool) {
+        if has_checkpoints {
+            self.try_one(SEEDS, |best| {
+                branching::with_warm_up(&best.scenario, best.seed)
+            });
+            self.try_one(1, |best| {
+                branching::with_branch_point(&best.scenario, best.seed)
+            });
+        }
         // Remove irrelevant expectations first, so that the search cannot drift to a scenario that
         // misses a different expectation in a similar way.
         self.remove_chunks(|_| 1, expectations::count, expectations::without);
         // If data loss is allowed, a few wiped disks can imitate any bug. Most failures do not need
         // that permission, so try to remove it before the search can exploit it.
-        self.try_candidates(SEEDS, |best, at| {
-            (at == 0).then(|| Some(without_data_loss(&best.scenario)))
-        });
+        self.try_one(SEEDS, |best| Some(without_data_loss(&best.scenario)));
         // Runs are expensive while the scenario is large, so the coarse rounds use few seeds. The
         // fine rounds retry the parts that remain.
         while self.run_round(Shrinker::coarse_round) {}
         // A round that changes nothing has tried every candidate.
         while self.run_round(Shrinker::fine_round) {}
+        self.try_one(SEEDS_FOR_SIMPLER, |best| {
+            Some(branching::without_branching(&best.scenario))
+        });
         self.best.state = match (self.search.is_stopped, self.search.is_budget_exhausted()) {
             (true, _) => State::UnderWay,
             (false, true) => State::Spent,
@@ -305,8 +318,8 @@ impl Shrinker<'_> {
         self.cut_fault_period(SEEDS_FOR_SIMPLER);
         self.make_explicit();
         self.remove_parts(|candidates| (COARSE_RUNS / candidates.max(1) as u64).clamp(1, SEEDS));
-        self.try_candidates(SEEDS_FOR_SIMPLER, |best, at| {
-            (at == 0).then(|| shorten::halve_all_times(&best.scenario))
+        self.try_one(SEEDS_FOR_SIMPLER, |best| {
+            shorten::halve_all_times(&best.scenario)
         });
     }
 
@@ -324,7 +337,8 @@ impl Shrinker<'_> {
         self.try_candidates(seeds, |best, at| match at {
             0 => Some(shorten::truncate_at(
                 &best.scenario,
-                (best.violation.at_ms + 1) * 1_000,
+                ((best.violation.at_ms + 1) * 1_000)
+                    .saturating_sub(best.scenario.clients_start_us()),
             )),
             1 => Some(shorten::truncate_at(
                 &best.scenario,
@@ -363,9 +377,7 @@ impl Shrinker<'_> {
             let size = *sizes.get(at)?;
             Some(Some(remove::with_servers(&best.scenario, size)))
         });
-        self.try_candidates(seeds(1), |best, at| {
-            (at == 0).then(|| remove::with_fewer_joiners(&best.scenario))
-        });
+        self.try_one(seeds(1), |best| remove::with_fewer_joiners(&best.scenario));
         self.remove_chunks(seeds, |s| s.plan.ops.len(), remove::without_ops);
         self.remove_chunks(seeds, |s| s.holds.len(), remove::without_holds);
         // A fault that waits for the nth event needs n operations, so reduce n as they are removed.
@@ -378,9 +390,7 @@ impl Shrinker<'_> {
     /// Tries to halve all scheduled times, each gap between them and each duration. Then tries to
     /// round them.
     fn shorten_times(&mut self) {
-        self.try_candidates(SEEDS, |best, at| {
-            (at == 0).then(|| shorten::halve_all_times(&best.scenario))
-        });
+        self.try_one(SEEDS, |best| shorten::halve_all_times(&best.scenario));
         self.try_candidates(SEEDS, |best, at| {
             let points = shorten::scheduled_times(&best.scenario).len();
             (at < points).then(|| shorten::halve_gap(&best.scenario, at))
@@ -435,6 +445,11 @@ impl Shrinker<'_> {
                 more => more.div_ceil(2),
             };
         }
+    }
+
+    /// Tries `candidate(best)` with up to `seeds` seeds, and repeats that after each success.
+    fn try_one(&mut self, seeds: u64, candidate: impl Fn(&Shrunk) -> Option<Scenario>) {
+        self.try_candidates(seeds, |best, at| (at == 0).then(|| candidate(best)));
     }
 
     /// Tries `candidate(best, 0)`, `candidate(best, 1)` and so on, each with up to `seeds` seeds.

@@ -25,6 +25,11 @@ pub trait Runner: Sync {
         target: Option<&Fingerprint>,
     ) -> Attempt;
 
+    /// Whether runs continue from checkpoints. The shrinker then makes them share their beginning.
+    fn has_checkpoints(&self) -> bool {
+        false
+    }
+
     /// Whether the search must stop, for example after a signal or a deadline.
     fn is_over(&self) -> bool {
         false
@@ -51,8 +56,8 @@ pub struct FailingRun {
     pub fingerprint: Fingerprint,
     /// The violated check, with its time and message.
     pub violation: Violation,
-    /// The client history. Empty if the scenario has no workload to convert to operations, or if
-    /// the run hung or aborted its process.
+    /// The client history, with times counted like those of explicit operations. Empty if the
+    /// scenario has no workload to convert to operations, or if the run hung or aborted its process.
     pub history: Vec<HistoryEvent>,
 }
 
@@ -75,10 +80,15 @@ pub fn attempt(candidate: &Scenario, seed: u64, target: Option<&Fingerprint>) ->
     if target.is_some_and(|target| *target != fingerprint) {
         return Attempt::Otherwise(None);
     }
-    let history = match finished.drawn.workloads.is_empty() {
+    let mut history = match finished.drawn.workloads.is_empty() {
         true => Vec::new(),
         false => finished.history,
     };
+    let start_us = finished.drawn.clients_start_us();
+    history.retain(|event| event.time.0 >= start_us);
+    history
+        .iter_mut()
+        .for_each(|event| event.time.0 -= start_us);
     Attempt::Shows(Box::new(FailingRun {
         fingerprint,
         violation,

@@ -98,8 +98,9 @@ impl Program {
 
 impl Checkpoint {
     /// Starts a program that continues exactly as the frozen one would have. `copies` is the result
-    /// of restoring the snapshot that the checkpoint was taken with.
-    pub fn branch(&self, copies: &Copies) -> io::Result<Program> {
+    /// of restoring the snapshot that the checkpoint was taken with. The copies of the program's
+    /// open files that have no name are added to it.
+    pub fn branch(&self, copies: &mut Copies) -> io::Result<Program> {
         let heap = self.heap.to_memory_file()?;
         let files = self.resources.reopen(copies)?;
         let (socket, shim_socket) = UnixStream::pair()?;

@@ -187,7 +187,7 @@ impl Resources {
     }
 
     /// Creates the files of one branch.
-    pub fn reopen(&self, copies: &Copies) -> io::Result<BranchFiles<'_>> {
+    pub fn reopen(&self, copies: &mut Copies) -> io::Result<BranchFiles<'_>> {
         let mut files = BranchFiles {
             segments: &self.segments,
             nameless: BTreeMap::new(),
@@ -197,7 +197,9 @@ impl Resources {
         for (&(is_covered, inode), original) in &self.nameless {
             let copy = original.copy(is_covered.then_some(&copies.root))?;
             if let Some(metadata) = &original.metadata {
-                files.moves.push((key(metadata), key(&copy.metadata()?)));
+                let moved = (key(metadata), key(&copy.metadata()?));
+                files.moves.push(moved);
+                copies.moves.extend(is_covered.then_some(moved));
             }
             files.nameless.insert((is_covered, inode), copy);
         }

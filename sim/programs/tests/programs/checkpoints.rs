@@ -56,7 +56,7 @@ fn assert_branches_match(command: &[&str], moments: impl IntoIterator<Item = u64
         let files = Snapshot::take(root.path()).unwrap();
         let checkpoint = program.into_checkpoint(&files).unwrap();
         for _ in 0..2 {
-            let mut branch = checkpoint.branch(&files.restore().unwrap()).unwrap();
+            let mut branch = checkpoint.branch(&mut files.restore().unwrap()).unwrap();
             let outputs = [before.clone(), run(&mut branch, moment..1_000)].concat();
             assert_eq!(text(&outputs, 1), text(&expected, 1), "step {moment}");
             assert!(outputs == expected, "step {moment}");
@@ -92,7 +92,7 @@ fn a_branch_of_a_branch_keeps_the_identity_of_files() {
         outputs.extend(run(&mut program, first..first + 3));
         let files = Snapshot::take(root.path()).unwrap();
         let checkpoint = program.into_checkpoint(&files).unwrap();
-        program = checkpoint.branch(&files.restore().unwrap()).unwrap();
+        program = checkpoint.branch(&mut files.restore().unwrap()).unwrap();
     }
     outputs.extend(run(&mut program, 9..1_000));
     assert_eq!(text(&outputs, 1), text(&expected, 1));
@@ -107,7 +107,7 @@ fn a_branch_reports_the_inode_numbers_of_its_own_files() {
     run(&mut program, 0..2);
     let files = Snapshot::take(root.path()).unwrap();
     let checkpoint = program.into_checkpoint(&files).unwrap();
-    let mut branch = checkpoint.branch(&files.restore().unwrap()).unwrap();
+    let mut branch = checkpoint.branch(&mut files.restore().unwrap()).unwrap();
     let step = branch.step(2 * STEP_NS, u64::MAX, &[]).unwrap();
     let written = step.outputs.iter().find_map(|(_, output)| match output {
         Output::Wrote { file, .. } => Some(*file),
@@ -140,7 +140,7 @@ fn a_new_seed_changes_only_what_follows_the_checkpoint() {
     let files = Snapshot::take(root.path()).unwrap();
     let checkpoint = program.into_checkpoint(&files).unwrap();
     let random_line = |seed| {
-        let mut branch = checkpoint.branch(&files.restore().unwrap()).unwrap();
+        let mut branch = checkpoint.branch(&mut files.restore().unwrap()).unwrap();
         branch.control(Control::Reseed { seed, switches: 0 });
         let printed = text(&run(&mut branch, 4..1_000), 1);
         printed.lines().last().unwrap().to_owned()

@@ -74,6 +74,8 @@ pub(crate) enum Event {
     ContinueFault { injection: u32, step: u32 },
     /// The simulator closes an extra connection that a fault opened for a client's session.
     CloseDuplicate { link: u32 },
+    /// The warm-up ends, and the faults begin.
+    EndWarmUp,
 }
 
 /// A queue entry. The *greater* entry is due first, because `BinaryHeap` is a max-heap.

@@ -10,19 +10,18 @@ use crate::plan::limits::{Capture, HOST_ACTIONS_MAX, HostAction};
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::path::PathBuf;
-use zabsim_programs::{Event, Program};
+use zabsim_programs::{Action, Event};
 use zabsim_types::Time;
 
-/// Records the last step of `program` in `capture`, and returns the events that the simulator must
+/// Records the `events` and `actions` of a step in `capture`, and returns the events that the simulator must
 /// act on, with their times. `time` converts the program's clock, in nanoseconds, to virtual time.
 pub(super) fn record_step(
     capture: &Capture,
     host: &str,
-    program: &mut Program,
+    (mut events, actions): (Vec<(u64, Event)>, Vec<Action>),
     shared_files: &mut SharedFiles,
     time: impl Fn(u64) -> Time,
 ) -> Vec<(u64, Event)> {
-    let mut events = program.take_events();
     for (_, event) in &events {
         shared_files.observe(event);
     }
@@ -42,7 +41,7 @@ pub(super) fn record_step(
             }
         }
         let room = HOST_ACTIONS_MAX - activity.actions.len();
-        let actions = program.take_actions().into_iter().take(room);
+        let actions = actions.into_iter().take(room);
         activity.actions.extend(actions.map(|action| HostAction {
             at_us: time(action.time).0,
             host: host.to_string(),

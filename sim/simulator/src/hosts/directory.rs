@@ -9,7 +9,8 @@ use std::fs::{self, DirBuilder, File};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
-use zabsim_programs::remove_directory;
+use std::sync::{Arc, Mutex, PoisonError};
+use zabsim_programs::{empty_directory, remove_directory};
 
 /// Maximum number of concurrent runs.
 const RUNS_MAX: u32 = 1_000;
@@ -23,7 +24,10 @@ pub(super) fn scratch_name(host: &str) -> String {
     format!("{host}.tmp")
 }
 
-/// A directory that one run owns exclusively.
+/// The directories that this process has locked.
+static OWNED: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
+
+/// A directory that one run owns exclusively, or one checkpoint and its current branch.
 #[derive(Debug)]
 pub(crate) struct RunDirectory {
     path: PathBuf,
@@ -35,13 +39,7 @@ impl RunDirectory {
     /// Locks the first free directory and empties it.
     pub(crate) fn take() -> Result<RunDirectory, String> {
         let user = rustix::process::geteuid().as_raw();
-        // Use the canonical path, so that it is a prefix of the file paths that programs report,
-        // which are canonical.
-        let temporary = std::env::temp_dir();
-        let home = temporary
-            .canonicalize()
-            .unwrap_or(temporary)
-            .join(format!("zabsim-{user}"));
+        let home = home(user);
         let creation_error = |error: io::Error| {
             format!(
                 "cannot be started: cannot create a directory in {}: {error}; check TMPDIR",
@@ -97,9 +95,18 @@ impl RunDirectory {
             if current_inode.ok() != Some(lock.metadata()?.ino()) {
                 continue;
             }
-            empty(&path)?;
+            empty_directory(&path)?;
+            let mut owned = OWNED.lock().unwrap_or_else(PoisonError::into_inner);
+            owned.push(path.clone());
             return Ok(Some(RunDirectory { path, _lock: lock }));
         }
+    }
+
+    /// Empties the directory for the next branch of its checkpoint.
+    pub(super) fn reuse(self: &Arc<Self>) -> Result<Arc<Self>, String> {
+        let emptied = empty_directory(&self.path);
+        emptied.map_err(|error| format!("cannot empty {}: {error}", self.path.display()))?;
+        Ok(Arc::clone(self))
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -107,16 +114,37 @@ impl RunDirectory {
     }
 }
 
-/// Removes everything in a directory, including read-only trees.
-pub(super) fn empty(directory: &Path) -> io::Result<()> {
-    for entry in fs::read_dir(directory)? {
-        let entry = entry?;
-        match entry.file_type()?.is_dir() {
-            true => remove_directory(&entry.path())?,
-            false => fs::remove_file(entry.path())?,
+/// Returns the parent of the directories of `user`'s runs.
+fn home(user: u32) -> PathBuf {
+    // Use the canonical path, so that it is a prefix of the file paths that programs report, which
+    // are canonical.
+    let temporary = std::env::temp_dir();
+    let temporary = temporary.canonicalize().unwrap_or(temporary);
+    temporary.join(format!("zabsim-{user}"))
+}
+
+/// Removes the directories that killed processes have left behind.
+///
+/// With `including_own`, also removes those of this process's runs and checkpoints. Pass that only
+/// directly before exiting without running destructors.
+pub fn remove_run_directories(including_own: bool) {
+    if including_own {
+        let mut owned = OWNED.lock().unwrap_or_else(PoisonError::into_inner);
+        for path in std::mem::take(&mut *owned) {
+            // A running program may add a file while the directory is being removed.
+            let _ = (0..3).any(|_| remove_directory(&path).is_ok());
         }
     }
-    Ok(())
+    let user = rustix::process::geteuid().as_raw();
+    let home = home(user);
+    for entry in fs::read_dir(&home).into_iter().flatten().flatten() {
+        let name = entry.file_name();
+        if name.to_str().is_some_and(|it| it.parse::<u32>().is_ok()) {
+            // Dropping the directory removes it.
+            drop(RunDirectory::lock(&home, entry.path(), user));
+        }
+    }
+    let _ = fs::remove_dir(home);
 }
 
 /// Creates a directory and its missing parents, with a mode that does not depend on the umask.
@@ -141,6 +169,8 @@ impl Drop for RunDirectory {
     fn drop(&mut self) {
         // If the removal fails, the next run cleans up.
         let _ = remove_directory(&self.path);
+        let mut owned = OWNED.lock().unwrap_or_else(PoisonError::into_inner);
+        owned.retain(|path| *path != self.path);
         if let Some(home) = self.path.parent() {
             // The removal fails harmlessly while other runs have directories in the parent.
             let _ = fs::remove_dir(home);

@@ -51,6 +51,20 @@ pub(crate) struct Disk {
     directory_sync: bool,
 }
 
+impl Clone for Disk {
+    fn clone(&self) -> Disk {
+        Disk {
+            directory: self.directory.clone(),
+            preserved_directory: self.preserved_directory.clone(),
+            scratch: self.scratch.clone(),
+            writes: self.writes.clone(),
+            directory_changes: self.directory_changes.clone(),
+            crash_stream: self.crash_stream.duplicate(),
+            ..*self
+        }
+    }
+}
+
 /// What a machine crash does to one unsynced write.
 enum WriteOutcome {
     Lost,
@@ -170,6 +184,14 @@ impl Disk {
         }
     }
 
+    /// Makes the unsynced writes refer to the copies of their files. `copies` maps the inode numbers.
+    pub(super) fn renumber_inodes(&mut self, copies: &Lookup<u64, u64>) {
+        for (inode, mut writes) in std::mem::take(&mut self.writes).into_any_order() {
+            (writes.iter_mut()).for_each(|(_, write)| renumber(write, copies));
+            self.writes.insert(copy_of(inode, copies), writes);
+        }
+    }
+
     /// Treats all changes so far as durable.
     pub(crate) fn flush(&mut self) {
         self.writes.clear();
@@ -253,7 +275,7 @@ impl Disk {
             let temporary = entry?;
             if temporary.file_type()?.is_dir() {
                 fs::set_permissions(temporary.path(), fs::Permissions::from_mode(0o1777))?;
-                super::directory::empty(&temporary.path())?;
+                zabsim_programs::empty_directory(&temporary.path())?;
             }
         }
         Ok(loss)
@@ -361,6 +383,21 @@ impl Disk {
     fn path(&self, path: &[u8]) -> PathBuf {
         self.directory
             .join(Path::new(std::ffi::OsStr::from_bytes(path)))
+    }
+}
+
+/// Returns the inode number of the copy of a file. A file that no longer exists has no copy, and
+/// gets a number that no real file has.
+fn copy_of(inode: u64, copies: &Lookup<u64, u64>) -> u64 {
+    copies.get(&inode).copied().unwrap_or(inode | 1 << 63)
+}
+
+/// Makes a write or an fsync refer to the copy of its file. `copies` maps the inode numbers.
+pub(super) fn renumber(change: &mut Output, copies: &Lookup<u64, u64>) {
+    if let Output::Wrote { file, .. } | Output::Synced { file, .. } = change
+        && *file != ALL_FILES
+    {
+        *file = copy_of(*file, copies);
     }
 }
 

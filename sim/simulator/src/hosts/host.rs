@@ -10,8 +10,9 @@
 //! so that several hosts can run their steps in parallel.
 
 use super::activity::record_step;
-use super::disk::{Disk, Loss};
+use super::disk::{Disk, Loss, renumber};
 use super::exit::{Limitations, program_end};
+use super::guest::{Guest, StepReport, StepTimes};
 use super::shared_files::SharedFiles;
 use crate::environment::clock::Clock;
 use crate::environment::external::{ProgramEnd, WALL_CLOCK_START_US};
@@ -20,8 +21,9 @@ use crate::plan::Unsynced;
 use crate::plan::limits::Capture;
 use std::collections::VecDeque;
 use std::io;
-use zabsim_collections::CompactSort;
-use zabsim_programs::{Control, Error, Event, Input, Launch, Options, Output, Program, WINDOW};
+use std::path::Path;
+use zabsim_collections::{CompactSort, Lookup};
+use zabsim_programs::{Control, Error, Event, Input, Launch, Options, Output, WINDOW};
 use zabsim_types::Time;
 
 /// The length of a step while no other host can affect this host, in microseconds. See
@@ -51,6 +53,7 @@ pub(crate) struct Host {
     /// The isolation settings that the next call to [`Host::start`] uses.
     pub(crate) options: Options,
     pub(crate) disk: Disk,
+    pub(super) guest: Guest,
     /// Whether this host shares files with other hosts. Hosts that share files run their steps one
     /// at a time, so that their file accesses have a deterministic order.
     pub(crate) shares_files: bool,
@@ -77,9 +80,8 @@ pub(crate) struct Host {
     effects: VecDeque<(Time, Effect)>,
 }
 
-/// The processes of one start of the host's command, and the state that is discarded when they end.
+/// The state of one start of the host's command, which is discarded when its processes end.
 struct ProcessTree {
-    program: Program,
     /// Selects whether the processes' file reads and actions are recorded.
     capture: Capture,
     /// The start time of the current step, or `None` if every step has been collected.
@@ -106,6 +108,7 @@ impl Host {
             launch,
             options,
             disk,
+            guest: Guest::default(),
             shares_files: false,
             outside_files: SharedFiles::default(),
             clock: Clock::new(0, 0),
@@ -127,8 +130,8 @@ impl Host {
         self.start_count += 1;
         self.options.report_reads = true;
         self.options.report_actions = capture.keeps_host_activity;
+        self.guest.start(launch, &self.options)?;
         self.processes = Some(ProcessTree {
-            program: Program::start_with(&launch, &self.options)?,
             capture,
             step_started_at: None,
             wake_us: Some(self.clock.read(at)),
@@ -152,6 +155,7 @@ impl Host {
         // the processes have reported.
         self.collect_step();
         self.processes = None;
+        self.guest.kill();
         let buffered_outputs = self
             .effects
             .drain(..)
@@ -159,8 +163,48 @@ impl Host {
                 Effect::Output(output) => Some(output),
                 Effect::Event(_) | Effect::Exit(_) | Effect::Limitation(_) => None,
             });
-        self.disk.roll_back(buffered_outputs.collect())?;
-        self.disk.crash(unsynced)
+        let ahead: Vec<Output> = buffered_outputs.collect();
+        let loss = self.guest.tape.exchange((unsynced as u8, ahead.len()), || {
+            let crashed = (self.disk.roll_back(ahead)).and_then(|()| self.disk.crash(unsynced));
+            crashed.map_err(|error| error.to_string())
+        });
+        loss.unwrap_or(Ok(Loss::default()))
+            .map_err(io::Error::other)
+    }
+
+    /// Returns what `read` finds in the host's directory, or the default value after an error. All
+    /// reads must use this method, because the files do not exist while a tape is playing. `what`
+    /// distinguishes the kinds of read.
+    pub(crate) fn read_files<T: Clone + Default + Send + Sync + 'static>(
+        &mut self,
+        what: &str,
+        read: impl FnOnce(&Path) -> io::Result<T>,
+    ) -> T {
+        let read = || read(&self.launch.folder).unwrap_or_default();
+        self.guest.tape.exchange(what, read).unwrap_or_default()
+    }
+
+    /// Changes the seed and the preemption rate, of both the running processes and later ones.
+    pub(crate) fn reseed(&mut self, seed: u64, switches: u32) {
+        (self.launch.seed, self.launch.switches) = (seed, switches);
+        if self.processes.is_some() {
+            self.guest.control(Control::Reseed { seed, switches });
+        }
+    }
+
+    /// Makes all unsynced and buffered changes refer to the copies of their files. `copies` maps the
+    /// inode numbers.
+    pub(super) fn renumber_inodes(&mut self, copies: &Lookup<u64, u64>) {
+        self.disk.renumber_inodes(copies);
+        let buffered = self.effects.iter_mut().filter_map(|(_, it)| match it {
+            Effect::Output(output) => Some(output),
+            _ => None,
+        });
+        let reported = self.guest.early_report().into_iter();
+        let reported = reported.flat_map(|report| &mut report.step.outputs);
+        for output in buffered.chain(reported.map(|(_, output)| output)) {
+            renumber(output, copies);
+        }
     }
 
     /// Starts or ends a pause, a clock fault or a disk fault. These faults stay active when the
@@ -214,7 +258,7 @@ impl Host {
             fails_next: fails_next_sync.into(),
             is_full: (!self.disk_full_faults.is_empty()).into(),
         });
-        processes.program.control(Control::WriteDelay {
+        self.guest.control(Control::WriteDelay {
             min_ns: min_ns / WRITE_DELAY_DIVISOR,
             max_ns: max_ns / WRITE_DELAY_DIVISOR,
         });
@@ -243,7 +287,7 @@ impl Host {
     pub(crate) fn control(&mut self, control: Control) {
         if let Some(processes) = &mut self.processes {
             processes.has_communicated = true;
-            processes.program.control(control);
+            self.guest.control(control);
         }
         self.request_step();
     }
@@ -313,13 +357,12 @@ impl Host {
         };
         let from_us = self.clock.read(at);
         let until_us = self.clock.read(horizon).max(from_us + 1);
-        processes
-            .program
-            .set_wall_clock(self.wall_offset_us.saturating_mul(1_000));
-        // Ignore the error, because `collect_step` detects that the program has ended.
-        let _ = processes
-            .program
-            .resume(from_us * 1_000, until_us * 1_000, &processes.inputs);
+        let times = StepTimes {
+            from_ns: from_us * 1_000,
+            until_ns: until_us * 1_000,
+            wall_offset_ns: self.wall_offset_us.saturating_mul(1_000),
+        };
+        self.guest.resume(times, &processes.inputs);
         processes.inputs.clear();
         processes.step_started_at = Some(at);
         processes.needs_step = false;
@@ -358,14 +401,17 @@ impl Host {
         let start = processes.step_started_at.take()?;
         // Round up, so that no effect appears early.
         let to_virtual_time = |ns: u64| self.clock.time_of_reading(ns.div_ceil(1_000), start);
-        let (at, end) = match processes.program.wait() {
-            Err(error) => (start, Err(error.to_string())),
-            Ok(step) => {
-                let (name, program) = (&self.launch.host, &mut processes.program);
+        let (at, end) = match self.guest.wait() {
+            Err(error) => (start, Err(error)),
+            Ok(StepReport {
+                step,
+                events,
+                actions,
+            }) => {
                 let events = record_step(
                     &processes.capture,
-                    name,
-                    program,
+                    &self.launch.host,
+                    (events, actions),
                     &mut self.outside_files,
                     to_virtual_time,
                 )
@@ -404,6 +450,7 @@ impl Host {
         self.effects
             .push_back((at, end.map_or_else(Effect::Limitation, Effect::Exit)));
         self.processes = None;
+        self.guest.kill();
         None
     }
 }

@@ -6,16 +6,20 @@
 //! `simulator/hosts` drives.
 
 mod activity;
+mod checkpoint;
 pub(crate) mod directory;
 mod disk;
 mod exit;
+mod guest;
 mod host;
 pub(crate) mod launch;
 pub(crate) mod network;
 pub(crate) mod programs;
 pub(crate) mod shared_files;
+mod tape;
 pub(crate) mod zookeeper;
 
+pub(crate) use checkpoint::{CheckpointUse, HostsCheckpoint};
 pub(crate) use disk::Loss;
 pub(crate) use exit::OUTPUT_LIMIT_MESSAGE;
 pub(crate) use host::{Effect, Host};
@@ -55,7 +59,15 @@ pub(crate) struct Hosts {
 impl Hosts {
     /// Creates the state with an address for each of the plan's servers, but no machines yet. Fails
     /// if no working directory is available.
-    pub(crate) fn new(plan: &Plan, seed: u64) -> Result<Hosts, String> {
+    pub(crate) fn new(
+        plan: &Plan,
+        seed: u64,
+        checkpoint_use: &CheckpointUse,
+    ) -> Result<Hosts, String> {
+        let directory = match checkpoint_use {
+            CheckpointUse::Restore(checkpoint) => checkpoint.directory.reuse()?,
+            CheckpointUse::None | CheckpointUse::Take => Arc::new(RunDirectory::take()?),
+        };
         let mut hosts = Hosts {
             machines: Vec::new(),
             names: Vec::new(),
@@ -65,7 +77,7 @@ impl Hosts {
             aborting: LookupSet::new(),
             programs: programs::Programs::default(),
             ensemble: zookeeper::Observer::default(),
-            directory: Arc::new(RunDirectory::take()?),
+            directory,
         };
         for id in 1..=plan.ensemble.servers() {
             hosts.add(format!("s{id}"), Ipv4Addr::new(10, 0, 0, id as u8), None);

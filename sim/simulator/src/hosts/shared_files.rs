@@ -28,6 +28,11 @@ impl SharedFiles {
             _ => {}
         }
     }
+
+    /// Returns one of the paths that were written, or `None` if there is none.
+    pub(super) fn first_written(&self) -> Option<String> {
+        Some(String::from_utf8_lossy(self.written.first()?).into_owned())
+    }
 }
 
 /// Returns a warning for each of `hosts` that wrote to a path that another host used. `names` has

@@ -126,7 +126,7 @@ impl HostOptions {
     }
 
     /// Whether the host has a startup phase that faults must wait for.
-    pub(crate) fn delays_faults(&self) -> bool {
+    pub fn delays_faults(&self) -> bool {
         self.kind != Some(ProgramKind::Check)
             && (self.ready.is_some() || !self.setup.is_empty() || !self.after.is_empty())
     }

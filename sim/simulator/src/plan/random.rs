@@ -7,15 +7,36 @@
 //! The generator is ChaCha8, seeded with the XXH3 hash of the key. Sampling is implemented here
 //! because a library's distributions can change between versions, which would change the run of
 //! every seed.
+//!
+//! At a branch point, every stream of the run must change. Some are owned by the clients' futures,
+//! where the simulator cannot reach them. Each stream therefore notices the change itself, through a
+//! variable of the run's thread.
 
 use rand::rngs::ChaCha8Rng;
 use rand::{Rng, SeedableRng};
+use std::cell::Cell;
 use xxhash_rust::xxh3::xxh3_128_with_seed;
+
+thread_local! {
+    /// The number of times that this thread's run has changed its seed.
+    static GENERATION: Cell<u32> = const { Cell::new(0) };
+    /// The seed after the latest change.
+    static BRANCH_SEED: Cell<u64> = const { Cell::new(0) };
+}
+
+/// Makes the later numbers of every stream on this thread depend on `seed`. That includes streams
+/// that do not exist yet.
+pub(crate) fn reseed_streams(seed: u64) {
+    GENERATION.set(GENERATION.get() + 1);
+    BRANCH_SEED.set(seed);
+}
 
 /// A named stream of random numbers. It is not `Clone`, because a copy would repeat its numbers.
 #[derive(Debug)]
 pub struct Stream {
     rng: ChaCha8Rng,
+    /// The value of `GENERATION` for which `rng` is keyed.
+    generation: u32,
 }
 
 impl Stream {
@@ -32,11 +53,31 @@ impl Stream {
         }
         Stream {
             rng: ChaCha8Rng::from_seed(key),
+            generation: 0,
         }
+    }
+
+    /// Returns a stream with the same future numbers, for a checkpoint.
+    pub(crate) fn duplicate(&self) -> Stream {
+        Stream {
+            rng: ChaCha8Rng::deserialize_state(&self.rng.serialize_state()),
+            generation: self.generation,
+        }
+    }
+
+    /// Keys the stream with the seed of the run's current branch.
+    #[cold]
+    fn follow_branch(&mut self) {
+        let index = self.rng.next_u64();
+        *self = Stream::new(BRANCH_SEED.get(), super::streams::BRANCH, index);
+        self.generation = GENERATION.get();
     }
 
     /// Returns 64 random bits.
     pub fn next_u64(&mut self) -> u64 {
+        if self.generation != GENERATION.get() {
+            self.follow_branch();
+        }
         self.rng.next_u64()
     }
 

@@ -69,3 +69,9 @@ pub(crate) const NEMESIS_TARGETS: &str = "nemesis targets";
 pub(crate) const NEMESIS_MAJORITY: &str = "nemesis majority";
 /// Servers for a random target in an event pattern. The index is the hash of the fault's label.
 pub(crate) const NEMESIS_PATTERN: &str = "nemesis pattern";
+
+/// The replacement of a stream after a branch point. The index is the old stream's next number.
+pub(crate) const BRANCH: &str = "branch";
+/// Thread scheduling and random numbers of a host after a branch point. The index identifies the
+/// host.
+pub(crate) const BRANCH_HOST: &str = "branch host";

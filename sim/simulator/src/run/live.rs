@@ -244,9 +244,8 @@ pub fn run_live(
     settings: ExternalSettings,
     drive: impl FnOnce(&mut Live<'_>) + Send + 'static,
 ) -> RunOutcome {
-    simulate_live(plan, seed, programs, options, settings, move |simulator| {
-        drive(&mut Live::new(simulator));
-    })
+    let drive = move |simulator: &mut Simulator| drive(&mut Live::new(simulator));
+    simulate_live(plan, seed, programs, options, (settings, false), drive)
 }
 
 /// Reproduces a run with external clients from its recorded inputs.
@@ -260,9 +259,11 @@ pub fn run_recorded(
     options: RunOptions,
     recorded: RecordedInputs,
 ) -> RunOutcome {
-    let settings = recorded.settings.clone();
-    run_live(plan, seed, programs, options, settings, move |live| {
-        let mut discarded = Vec::new();
+    let is_of_program = |(_, input): &(Time, _)| matches!(input, ExternalInput::Program(..));
+    let has_programs = recorded.inputs.iter().any(is_of_program);
+    let settings = (recorded.settings.clone(), has_programs);
+    simulate_live(plan, seed, programs, options, settings, move |simulator| {
+        let (mut live, mut discarded) = (Live::new(simulator), Vec::new());
         // Free the inputs as they are consumed. The run records them again, so keeping them would
         // double the memory use.
         let mut inputs = recorded.inputs;

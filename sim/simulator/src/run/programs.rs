@@ -9,8 +9,8 @@ use crate::environment::host_event::HostEvent;
 use crate::environment::program::Program;
 use crate::plan::programs::{ProgramSpec, RequiredHolder, validate_programs};
 use crate::plan::{Expectation, Plan};
-use crate::run::live::{Live, run_live};
-use crate::run::{RunOptions, RunOutcome};
+use crate::run::live::Live;
+use crate::run::{RunOptions, RunOutcome, simulate_live};
 use crate::simulator::Simulator;
 use zabsim_model::holders;
 use zabsim_types::diagnosis;
@@ -57,8 +57,10 @@ pub fn run_with_programs(
         record_bytes_max: RECORD_BYTES_MAX,
     };
     let recovery_us = recovery_us(&programs, held);
-    let drive = move |live: &mut Live<'_>| run_phases(live, programs, recovery_us);
-    run_live(plan, seed, clients, options, settings, drive)
+    let drive = move |simulator: &mut Simulator| {
+        run_phases(&mut Live::new(simulator), programs, recovery_us)
+    };
+    simulate_live(plan, seed, clients, options, (settings, true), drive)
 }
 
 /// Drives the programs through startup, faults, recovery and the final checks. An event that

@@ -172,7 +172,7 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
         true => distinct_clients as u32,
         false => simulator.plan.clients,
     };
-    let (plan, seed) = (simulator.plan.clone(), simulator.seed);
+    let (plan, seed) = (simulator.plan.clone(), simulator.branches.run_seed);
     let (hash, lines) = simulator.finish();
     let wall = started.elapsed();
     let seed = format!("{seed:#018x}");

@@ -253,6 +253,7 @@ impl Simulator {
             }
             self.drop_unrecorded_data();
         }
+        self.pass_branch_points(until);
         self.now = self.now.max(until);
     }
 

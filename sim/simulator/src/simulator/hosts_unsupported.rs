@@ -12,6 +12,17 @@ use std::collections::BTreeMap;
 /// Uninhabited, because hosts cannot exist on this platform.
 pub(crate) enum Hosts {}
 
+/// Uninhabited, like [`Hosts`].
+pub(crate) enum HostsCheckpoint {}
+
+#[derive(Default)]
+pub(crate) enum CheckpointUse {
+    #[default]
+    None,
+    Take,
+    Restore(std::sync::Arc<HostsCheckpoint>),
+}
+
 pub(super) fn accepts_client(_: Option<&Hosts>, _: Node, _: u32) -> bool {
     true
 }
@@ -65,4 +76,7 @@ impl Simulator {
     pub(super) fn disturb_host_datagrams(&mut self, _: u32, _: u32, _: u32) {}
     pub(super) fn restore_host_paths(&mut self, _: u32) {}
     pub(super) fn heal_hosts(&mut self) {}
+    pub(super) fn start_warm_up_clients(&mut self, _: zabsim_types::Time) {}
+    pub(super) fn apply_checkpoint(&mut self) {}
+    pub(super) fn reseed_hosts(&mut self, _: u64) {}
 }

@@ -12,6 +12,7 @@
 //! faults.
 
 mod backend;
+mod branches;
 mod built_in_backend;
 mod claims;
 mod clients;
@@ -39,8 +40,10 @@ mod test_driver;
 pub(crate) mod test_requests;
 
 use crate::plan::streams;
+pub(crate) use branches::Branches;
 pub use clients::put_in_order;
 use ensemble_view::ensemble_view;
+pub(crate) use hosts::{CheckpointUse, HostsCheckpoint};
 pub use phases::LAST_READS;
 pub(crate) use setup::NOTIFY_TICKS_MAX;
 use setup::{CLOCK_START_US, new_checks, new_server, non_members};
@@ -105,7 +108,9 @@ const RECONNECT_US: u64 = 100_000;
 /// A simulated ensemble with its clients.
 pub(crate) struct Simulator {
     pub(crate) plan: Plan,
+    /// The seed with which the run started. Streams apply later seeds by themselves.
     pub(crate) seed: u64,
+    pub(crate) branches: Branches,
     pub(crate) now: Time,
     pub(crate) queue: Queue,
     pub(crate) net: Net,
@@ -245,6 +250,7 @@ impl Simulator {
             .collect();
         let mut simulator = Simulator {
             seed,
+            branches: Branches::new(&Default::default(), seed, false),
             now: Time::ZERO,
             queue: Queue::default(),
             net,
@@ -318,9 +324,7 @@ impl Simulator {
         for server in 0..self.servers.len() {
             self.start_server(server);
         }
-        for (client, program) in programs.into_iter().enumerate() {
-            self.start_program(client, program);
-        }
+        self.start_clients(programs);
     }
 
     /// Returns a client's network node.
@@ -330,15 +334,25 @@ impl Simulator {
 
     /// Adds a client process without a program and returns its index.
     pub(crate) fn new_client(&mut self) -> usize {
-        self.new_client_of(self.servers.iter().map(|server| server.id).collect())
+        self.new_client_of(self.server_ids())
+    }
+
+    fn server_ids(&self) -> Vec<ServerId> {
+        self.servers.iter().map(|server| server.id).collect()
     }
 
     /// Adds a client that connects only to `servers` and returns its index.
-    fn new_client_of(&mut self, mut servers: Vec<ServerId>) -> usize {
+    fn new_client_of(&mut self, servers: Vec<ServerId>) -> usize {
         let client = self.clients.len();
         if client >= self.plan.clients as usize {
             self.net.add_client();
         }
+        self.clients.push(self.client_process(client, servers));
+        client
+    }
+
+    /// Creates the process with the index `client`, which connects only to `servers`.
+    fn client_process(&self, client: usize, mut servers: Vec<ServerId>) -> ClientProcess {
         Stream::new(self.seed, streams::CLIENT_SERVERS, client as u64).shuffle(&mut servers);
         let guid_seed = Stream::new(self.seed, streams::CLIENT_GUID, client as u64).next_u64();
         let session = Session::new(zabsim_client::Config {
@@ -354,7 +368,7 @@ impl Simulator {
         let port = Port::new(guid_seed);
         port.set_injected_bugs(self.plan.bugs);
         port.call_by(&self.clients_with_commands, client as u32);
-        self.clients.push(ClientProcess {
+        ClientProcess {
             id: ProcessId(client as u32 + 1),
             session,
             session_before: SessionId::NONE,
@@ -372,8 +386,7 @@ impl Simulator {
             opened: false,
             completed: 0,
             completed_before_heal: 0,
-        });
-        client
+        }
     }
 
     /// Starts a client's program.
@@ -407,6 +420,7 @@ impl Simulator {
                 return;
             }
         }
+        self.pass_branch_points(until);
         self.now = self.now.max(until);
     }
 
@@ -416,6 +430,7 @@ impl Simulator {
             return false;
         };
         assert!(at >= self.now, "virtual time must not go backward");
+        self.pass_branch_points(at);
         self.events_at_instant = if at > self.now {
             0
         } else {
@@ -524,6 +539,7 @@ impl Simulator {
             Event::EndFault { injection } => self.undo(injection as usize),
             Event::ContinueFault { injection, step } => self.continue_injection(injection, step),
             Event::CloseDuplicate { link } => self.expire_duplicate(link),
+            Event::EndWarmUp => self.end_warm_up(),
         }
         self.end_claims_with_sessions();
         self.begin_early_expiry_spans();

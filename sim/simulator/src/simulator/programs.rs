@@ -4,7 +4,6 @@
 
 use super::Simulator;
 use super::claims::{Claimant, Terms};
-use crate::environment::event_queue::Event;
 use crate::environment::external::{ConnectionId, ProgramEnd, ProgramEvent, ProgramOrder};
 use crate::environment::host_event::{HostEvent, Impairment};
 use crate::environment::network::Node;
@@ -240,11 +239,8 @@ impl Simulator {
                 is_protected: protected,
                 ..ProgramProcess::default()
             });
-            // Unschedule the timed faults. `HostEvent::AllReady` schedules them again.
             if delays_faults {
-                self.nemesis.suspend_triggers();
-                self.queue
-                    .retain(|event| !matches!(event, Event::FireFault { .. }));
+                self.postpone_faults();
             }
             return;
         }
@@ -273,15 +269,7 @@ impl Simulator {
             }
             HostEvent::AllReady => {
                 self.log_text(Topic::Phase, "", summary);
-                self.nemesis.resume_triggers(now);
-                for (at, fault) in self.nemesis.timed_faults() {
-                    self.queue.push(
-                        at,
-                        Event::FireFault {
-                            fault: fault as u32,
-                        },
-                    );
-                }
+                self.on_programs_ready();
             }
             HostEvent::NeverReady | HostEvent::NotRunning | HostEvent::NotFinished => {
                 program.unmet_requirement.get_or_insert((now, event));

@@ -39,7 +39,7 @@ pub(crate) fn provision(
     options: &HostOptions,
     placeholders: &Placeholders<'_>,
 ) -> io::Result<Vec<PathBuf>> {
-    directory::empty(root)?;
+    zabsim_programs::empty_directory(root)?;
     for volume in &options.volumes {
         let shared = volume_directory(root, volume);
         directory::create_for_host(&shared)?;

@@ -24,6 +24,14 @@ const PREEMPTIONS_PER_MILLE: u32 = 20;
 /// to run as root.
 const DEFAULT_USER: u32 = 1_000;
 
+/// Returns the rate at which a run with `seed` preempts the threads of programs.
+pub(crate) fn preemptions_per_mille(seed: u64) -> u32 {
+    match seed % 4 {
+        3 => PREEMPTIONS_PER_MILLE,
+        _ => 0,
+    }
+}
+
 /// Creates the host `name`, with its directory below `root`. `number` is the zero-based index of
 /// this copy among the copies of all programs.
 pub(crate) fn program_host(
@@ -40,11 +48,7 @@ pub(crate) fn program_host(
         Stream::new(seed, streams::PROGRAM, number),
     );
     launch.seed = stream.next_u64();
-    launch.switches = if seed % 4 == 3 {
-        PREEMPTIONS_PER_MILLE
-    } else {
-        0
-    };
+    launch.switches = preemptions_per_mille(seed);
     launch.limits.output_bytes = OUTPUT_BYTES_MAX;
     if let Some(mib) = options.memory_mib {
         launch.limits.memory_bytes = u64::from(mib) << 20;

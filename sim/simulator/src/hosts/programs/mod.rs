@@ -11,7 +11,7 @@ mod taps;
 mod traffic;
 
 pub(crate) use files::{check_files, placed_executable, provision};
-pub(crate) use launch::{configure, program_host};
+pub(crate) use launch::{configure, preemptions_per_mille, program_host};
 pub(crate) use placeholders::Placeholders;
 pub(crate) use security::load_security;
 pub(crate) use taps::{Tap, add_pollers, log_streams, tap_files};

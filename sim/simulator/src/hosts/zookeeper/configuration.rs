@@ -5,7 +5,6 @@ use super::class_archive::{self, RunOnce};
 use super::members;
 use super::placeholders::placeholders;
 use super::release::{executable, resolve_class_path};
-use crate::hosts::directory::empty;
 use crate::hosts::host::Host;
 use crate::hosts::launch::{CLIENT_PORT, command, new_host, set_environment};
 use crate::plan::random::Stream;
@@ -63,7 +62,7 @@ pub(crate) fn server_hosts(
 pub(crate) fn wipe_data(directory: &Path) -> io::Result<()> {
     let data = directory.join("data");
     let id = fs::read(data.join("myid"));
-    empty(&data)?;
+    zabsim_programs::empty_directory(&data)?;
     id.map_or(Ok(()), |id| fs::write(data.join("myid"), id))
 }
 

@@ -16,6 +16,7 @@ mod output;
 mod placeholders;
 mod release;
 mod unobservable;
+mod warm_up;
 
 pub(crate) use class_archive::RunOnce;
 pub(crate) use client_port::EnsembleConnection;
@@ -25,6 +26,7 @@ pub(crate) use log_files::LogFiles;
 pub(crate) use members::{QUORUM_PORT, add_own_entry, configuration_of};
 pub(crate) use release::executable;
 pub use release::find_servers;
+pub(crate) use warm_up::warm_up_requests;
 
 use zabsim_collections::Lookup;
 use zabsim_types::run::Violation;

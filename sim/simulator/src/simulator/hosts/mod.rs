@@ -14,6 +14,7 @@
 //! Programs also affect the rest of the simulator only through recorded inputs.
 
 mod backend;
+mod branches;
 mod client_port;
 mod programs;
 mod properties;
@@ -25,6 +26,7 @@ mod session_closers;
 mod supervisor;
 
 pub(super) use crate::hosts::Hosts;
+pub(crate) use crate::hosts::{CheckpointUse, HostsCheckpoint};
 pub(super) use servers::accepts_client;
 
 use super::Simulator;

@@ -33,7 +33,10 @@ impl Simulator {
     pub(crate) fn add_programs(&mut self, specs: Vec<ProgramSpec>) -> Result<(), String> {
         let hosts = match &mut self.hosts {
             Some(hosts) => hosts,
-            none => none.insert(Box::new(Hosts::new(&self.plan, self.seed)?)),
+            none => {
+                let hosts = Hosts::new(&self.plan, self.seed, &self.branches.checkpoint_use)?;
+                none.insert(Box::new(hosts))
+            }
         };
         let names = ProgramSpec::all_names(&specs);
         let mut programs = Programs::new(specs, self.seed);
@@ -53,6 +56,7 @@ impl Simulator {
             let machine = machine.map_err(|error| format!("cannot be started: {error}"))?;
             hosts.add(name, program_address(ProgramId(number + 1)), Some(machine));
         }
+        hosts.insert_tapes(self.servers.len(), &self.branches.checkpoint_use);
         hosts.programs = programs;
         Ok(())
     }

@@ -89,8 +89,8 @@ impl Simulator {
             &TimelineEvent::LeaderEstablished { epoch: epoch.0 },
         );
         self.fire_note_triggers(server, None, "established");
-        let mut files = LogFiles::new(&self.host(server).launch.folder);
-        let observer = &mut self.hosts.as_mut().expect("the run has hosts").ensemble;
+        let hosts = &mut **self.hosts.as_mut().expect("the run has hosts");
+        let observer = &mut hosts.ensemble;
         let candidate = observer.candidates.remove(&server).unwrap_or_default();
         let history = candidate.history;
         let committed = observer.log.last();
@@ -104,10 +104,11 @@ impl Simulator {
             });
         }
         // The leader may have proposals that no packet has shown, so read them from its log files.
-        if history > committed {
-            observer
-                .log
-                .add_logged_proposals(files.read_remaining().unwrap_or_default());
+        if let Some(host) = hosts.machines[server].as_mut()
+            && history > committed
+        {
+            let logged = host.read_files("log", |it| LogFiles::new(it).read_remaining());
+            observer.log.add_logged_proposals(logged);
         }
         for txn in observer.log.establish(epoch.0, history) {
             self.append_committed(server, txn);
@@ -120,9 +121,10 @@ impl Simulator {
     /// Reports holes (missing committed transactions) in a restarting server's log. No packet
     /// reveals a hole, and clients may notice it much later or never.
     pub(super) fn report_log_holes(&mut self, server: usize) {
-        let files = LogFiles::new(&self.host(server).launch.folder);
         let committed = self.log.committed_so_far().txns.iter().map(|txn| txn.zxid);
-        let missing = match files.holes(committed).unwrap_or_default()[..] {
+        let committed: Vec<_> = committed.collect();
+        let holes = |directory: &_| LogFiles::new(directory).holes(committed.into_iter());
+        let missing = match self.host(server).read_files("holes", holes)[..] {
             [] => return,
             [one] => format!("{one}, which was committed"),
             ref all @ [first, .., last] => {

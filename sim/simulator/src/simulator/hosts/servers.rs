@@ -34,7 +34,8 @@ impl Simulator {
         let Some(spec) = &self.plan.ensemble.foreign else {
             return;
         };
-        let prepared = Hosts::new(&self.plan, self.seed).and_then(|mut hosts| {
+        let checkpoint_use = &self.branches.checkpoint_use;
+        let prepared = Hosts::new(&self.plan, self.seed, checkpoint_use).and_then(|mut hosts| {
             let machines = server_hosts(&self.plan, spec, self.seed, hosts.directory.path(), run);
             let machines = machines.map_err(|failure| format!("cannot be started: {failure}"))?;
             if let ([only], true) = (&machines[..], spec.speaks_zab) {
@@ -45,6 +46,7 @@ impl Simulator {
                 .servers
                 .resize_with(machines.len(), ObservedServer::default);
             hosts.machines = machines.into_iter().map(Some).collect();
+            hosts.insert_tapes(0, checkpoint_use);
             Ok(hosts)
         });
         match prepared {

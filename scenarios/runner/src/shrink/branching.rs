@@ -1,0 +1,43 @@
+//! Builds candidates whose runs share a beginning, so that they can continue from one checkpoint.
+
+use zabsim_format::format::Scenario;
+use zabsim_simulator::plan::{BranchPoint, Branching, Trigger};
+
+/// Returns the scenario with a warm-up that has `seed`, if it has real servers and no programs. The
+/// failure may not survive this change, because the faults then meet an ensemble that is running.
+pub(super) fn with_warm_up(scenario: &Scenario, seed: u64) -> Option<Scenario> {
+    let mut out = without_branching_yet(scenario).filter(|it| it.programs.is_empty())?;
+    out.add_warm_up(Some(seed));
+    Some(out)
+}
+
+/// Returns the scenario with a branch point before its first fault. The run with `seed` stays the
+/// same. Returns `None` if nothing precedes that fault.
+pub(super) fn with_branch_point(scenario: &Scenario, seed: u64) -> Option<Scenario> {
+    let mut out = without_branching_yet(scenario)?;
+    let starts = out.plan.faults.iter().filter_map(|it| match it.trigger {
+        Trigger::At(at) | Trigger::On { not_before: at, .. } => Some(at.0),
+        Trigger::After { .. } => None,
+    });
+    let at_us = match out.waits_for_programs() {
+        // Time 0 follows the programs' startup, and no shortened fault can move before it.
+        true => 0,
+        false => starts.min()?.checked_sub(1)?,
+    };
+    let mut branching = Branching::default();
+    branching.points.push(BranchPoint::new(at_us, seed));
+    out.plan.set_branching(&branching);
+    Some(out)
+}
+
+/// Returns the scenario without its warm-up and branch points.
+pub(super) fn without_branching(scenario: &Scenario) -> Scenario {
+    let mut out = scenario.clone();
+    out.plan.set_branching(&Branching::default());
+    out
+}
+
+/// Returns a copy of the scenario if it has real processes, and no branching yet.
+fn without_branching_yet(scenario: &Scenario) -> Option<Scenario> {
+    (scenario.has_processes() && scenario.plan.branching().is_empty()).then(|| scenario.clone())
+}

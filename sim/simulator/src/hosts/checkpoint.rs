@@ -1,0 +1,131 @@
+//! A checkpoint of all hosts of a run: their tapes, frozen processes, files and unsynced changes.
+//!
+//! The run that takes a checkpoint continues from a branch too. Frozen processes therefore never
+//! see a later change, and the first run of a checkpoint takes the same path as all others.
+
+use super::directory::RunDirectory;
+use super::disk::Disk;
+use super::guest::FrozenGuest;
+use super::tape::{Recording, Tape};
+use super::{Host, Hosts};
+use std::sync::Arc;
+use zabsim_collections::Lookup;
+use zabsim_programs::Snapshot;
+
+/// The state of the hosts at a branch point.
+pub(crate) struct HostsCheckpoint {
+    /// The hosts that have real processes, in order.
+    hosts: Vec<FrozenHost>,
+    files: Snapshot,
+    /// The directory that every branch must use. It is the last field, so that it is removed after
+    /// the processes are killed.
+    pub(super) directory: Arc<RunDirectory>,
+}
+
+struct FrozenHost {
+    tape: Recording,
+    guest: FrozenGuest,
+    disk: Disk,
+}
+
+/// What a run does about a checkpoint before its last branch point.
+#[derive(Clone, Default)]
+pub(crate) enum CheckpointUse {
+    #[default]
+    None,
+    /// The hosts record their tapes.
+    Take,
+    /// The hosts play the tapes of this checkpoint.
+    Restore(Arc<HostsCheckpoint>),
+}
+
+impl CheckpointUse {
+    /// Returns the tape of the host that is number `index` among those with real processes.
+    fn tape(&self, index: usize) -> Tape {
+        match self {
+            CheckpointUse::None => Tape::Off,
+            CheckpointUse::Take => Tape::Recording(Vec::new()),
+            CheckpointUse::Restore(checkpoint) => match checkpoint.hosts.get(index) {
+                Some(host) => Tape::Playing(host.tape.clone(), 0),
+                None => Tape::Diverged,
+            },
+        }
+    }
+}
+
+impl Hosts {
+    fn machines_mut(&mut self) -> impl Iterator<Item = &mut Host> {
+        self.machines.iter_mut().flatten()
+    }
+
+    /// Gives their tapes to the hosts that have just been added, starting with the ID `first`.
+    pub(crate) fn insert_tapes(&mut self, first: usize, checkpoint_use: &CheckpointUse) {
+        let earlier = self.machines[..first].iter().flatten().count();
+        for (index, host) in self.machines_mut().enumerate().skip(earlier) {
+            host.guest.tape = checkpoint_use.tape(index);
+        }
+    }
+
+    /// Freezes the hosts, whose tapes must be recording. They can then continue only through
+    /// [`Hosts::restore`]. An error names the obstacle, and leaves the hosts unusable.
+    pub(crate) fn freeze(&mut self) -> Result<HostsCheckpoint, String> {
+        self.machines_mut().for_each(|it| it.guest.finish_step());
+        if self.ensemble.standalone_log.is_some() {
+            return Err("a standalone server cannot be saved".to_string());
+        }
+        let files = Snapshot::take(self.directory.path()).map_err(|error| error.to_string())?;
+        let hosts = self.machines_mut().map(|host| {
+            let frozen = host.freeze(&files);
+            frozen.map_err(|reason| format!("{}: {reason}", host.launch.host))
+        });
+        Ok(HostsCheckpoint {
+            hosts: hosts.collect::<Result<_, _>>()?,
+            files,
+            directory: Arc::clone(&self.directory),
+        })
+    }
+
+    /// Whether the hosts have received exactly the requests that `checkpoint` has recorded.
+    pub(crate) fn has_reached(&mut self, checkpoint: &HostsCheckpoint) -> bool {
+        self.machines_mut().for_each(|it| it.guest.finish_step());
+        self.machines_mut().count() == checkpoint.hosts.len()
+            && (self.machines_mut()).all(|it| it.guest.tape.is_played_to_the_end())
+    }
+
+    /// Replaces the files and processes with a branch of `checkpoint`.
+    pub(crate) fn restore(&mut self, checkpoint: &HostsCheckpoint) -> Result<(), String> {
+        let mut copies = checkpoint.files.restore().map_err(|it| it.to_string())?;
+        for (host, frozen) in self.machines_mut().zip(&checkpoint.hosts) {
+            let thawed = host.guest.thaw(&frozen.guest, &mut copies);
+            thawed.map_err(|error| format!("{}: {error}", host.launch.host))?;
+        }
+        let mut inodes = Lookup::new();
+        for (original, copy) in copies.inodes() {
+            inodes.insert(original, copy);
+        }
+        for (host, frozen) in self.machines_mut().zip(&checkpoint.hosts) {
+            host.disk = frozen.disk.clone();
+            host.renumber_inodes(&inodes);
+        }
+        Ok(())
+    }
+}
+
+impl Host {
+    fn freeze(&mut self, files: &Snapshot) -> Result<FrozenHost, String> {
+        if let Some(report) = self.guest.early_report() {
+            (report.events.iter()).for_each(|(_, event)| self.outside_files.observe(event));
+        }
+        // A branch would find that file as the previous branch left it.
+        if let Some(path) = self.outside_files.first_written() {
+            return Err(format!(
+                "it wrote to {path}, which is outside its own directories"
+            ));
+        }
+        Ok(FrozenHost {
+            tape: (self.guest.tape.take_recording()).ok_or("its command did not start")?,
+            guest: self.guest.freeze(files).map_err(|it| it.to_string())?,
+            disk: self.disk.clone(),
+        })
+    }
+}

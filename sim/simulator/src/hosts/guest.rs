@@ -1,0 +1,156 @@
+//! The real processes of a host. Every exchange with them passes through the host's [`Tape`], so no
+//! process exists while the tape is playing.
+
+use super::tape::Tape;
+use std::io;
+use std::mem::take;
+use zabsim_programs::{
+    Action, Checkpoint, Control, Copies, Error, Event, Input, Launch, Options, Program, Snapshot,
+    Step,
+};
+
+/// Everything that the processes reported in one step.
+#[derive(Clone)]
+pub(super) struct StepReport {
+    pub(super) step: Step,
+    pub(super) events: Vec<(u64, Event)>,
+    pub(super) actions: Vec<Action>,
+}
+
+/// The times of a step on the host's monotonic clock, and that clock's offset from the wall clock.
+/// All are in nanoseconds.
+#[derive(Clone, Copy, Hash)]
+pub(super) struct StepTimes {
+    pub(super) from_ns: u64,
+    pub(super) until_ns: u64,
+    pub(super) wall_offset_ns: u64,
+}
+
+/// Runs one start of a host's command at a time.
+#[derive(Default)]
+pub(crate) struct Guest {
+    pub(crate) tape: Tape,
+    /// The running processes. `None` if there are none, or while the tape is playing.
+    program: Option<Program>,
+    /// The settings of a command that has been started but has not run a step. A checkpoint starts
+    /// such a command again instead of freezing it.
+    unstarted: Option<Box<(Launch, Options)>>,
+    /// The control messages for the next step.
+    controls: Vec<Control>,
+    /// Whether a step has begun, and its report has not been received.
+    is_stepping: bool,
+    /// The report that was received for a checkpoint, until [`Guest::wait`] returns it.
+    early_report: Option<Result<StepReport, String>>,
+}
+
+/// A [`Guest`] in a checkpoint.
+pub(super) enum FrozenGuest {
+    Stopped,
+    Unstarted(Box<(Launch, Options)>),
+    Running(Box<Checkpoint>),
+}
+
+impl Guest {
+    pub(super) fn start(&mut self, launch: Launch, options: &Options) -> Result<(), Error> {
+        self.kill();
+        let mut started = Ok(None);
+        // The tape cannot hold an error. A start that failed therefore differs in playback.
+        let has_started = self.tape.exchange(format!("{launch:?} {options:?}"), || {
+            started = Program::start_with(&launch, options).map(Some);
+            started.is_ok()
+        });
+        self.program = started?;
+        if has_started != Some(true) {
+            self.tape = Tape::Diverged;
+        }
+        self.unstarted = Some(Box::new((launch, options.clone())));
+        Ok(())
+    }
+
+    pub(super) fn kill(&mut self) {
+        *self = Guest {
+            tape: take(&mut self.tape),
+            ..Guest::default()
+        };
+    }
+
+    /// Queues a control message for the next step.
+    pub(super) fn control(&mut self, control: Control) {
+        self.controls.push(control);
+    }
+
+    /// Begins a step, and returns without waiting for it.
+    pub(super) fn resume(&mut self, times: StepTimes, inputs: &[Input]) {
+        let controls = take(&mut self.controls);
+        (self.is_stepping, self.unstarted) = (true, None);
+        self.tape.exchange((times, &controls, inputs), || {
+            let Some(program) = &mut self.program else {
+                return;
+            };
+            controls.iter().for_each(|it| program.control(it.clone()));
+            program.set_wall_clock(times.wall_offset_ns);
+            // Ignore the error, because `wait` detects that the program has ended.
+            let _ = program.resume(times.from_ns, times.until_ns, inputs);
+        });
+    }
+
+    /// Waits for the step that [`Guest::resume`] began. An error means that zabsim cannot simulate
+    /// the processes further.
+    pub(super) fn wait(&mut self) -> Result<StepReport, String> {
+        self.early_report.take().unwrap_or_else(|| self.receive())
+    }
+
+    fn receive(&mut self) -> Result<StepReport, String> {
+        self.is_stepping = false;
+        let report = self.tape.exchange("wait", || {
+            let program = self.program.as_mut().ok_or(Error::Over.to_string())?;
+            Ok(StepReport {
+                step: program.wait().map_err(|error| error.to_string())?,
+                events: program.take_events(),
+                actions: program.take_actions(),
+            })
+        });
+        report.unwrap_or_else(|| Err("the run differs from its checkpoint".to_string()))
+    }
+
+    /// Lets the current step finish, if there is one, and keeps its report for [`Guest::wait`].
+    pub(super) fn finish_step(&mut self) {
+        if self.is_stepping {
+            self.early_report = Some(self.receive());
+        }
+    }
+
+    /// Moves the processes into a checkpoint. Call [`Guest::finish_step`] first.
+    pub(super) fn freeze(&mut self, files: &Snapshot) -> io::Result<FrozenGuest> {
+        let has_ended = |report: &Result<StepReport, String>| match report {
+            Ok(report) => report.step.end.is_some(),
+            Err(_) => true,
+        };
+        Ok(match (self.program.take(), &self.unstarted) {
+            (_, Some(settings)) => FrozenGuest::Unstarted(settings.clone()),
+            (Some(program), _) if !self.early_report.as_ref().is_some_and(has_ended) => {
+                FrozenGuest::Running(Box::new(program.into_checkpoint(files)?))
+            }
+            _ => FrozenGuest::Stopped,
+        })
+    }
+
+    /// Continues with a branch of `frozen`, and turns the tape off.
+    pub(super) fn thaw(&mut self, frozen: &FrozenGuest, copies: &mut Copies) -> io::Result<()> {
+        self.tape = Tape::Off;
+        self.program = match frozen {
+            FrozenGuest::Stopped => None,
+            FrozenGuest::Unstarted(settings) => {
+                let started = Program::start_with(&settings.0, &settings.1);
+                Some(started.map_err(io::Error::other)?)
+            }
+            FrozenGuest::Running(checkpoint) => Some(checkpoint.branch(copies)?),
+        };
+        Ok(())
+    }
+
+    /// Returns the report of a finished step that [`Guest::wait`] has not returned yet.
+    pub(super) fn early_report(&mut self) -> Option<&mut StepReport> {
+        self.early_report.as_mut()?.as_mut().ok()
+    }
+}

@@ -1,0 +1,99 @@
+//! Records how a host's real processes and files responded to the simulator, and plays that back.
+//!
+//! The simulator holds futures, so a checkpoint cannot copy it. A run that uses a checkpoint instead
+//! executes the simulator from the start, with the hosts' responses from their tapes. A tape also
+//! holds a digest of each request. A run that differs from the recorded one in anything that reaches
+//! a host is therefore detected, whatever its plan.
+
+use std::any::Any;
+use std::hash::{Hash, Hasher};
+use std::sync::Arc;
+use xxhash_rust::xxh3::Xxh3;
+
+/// The digest of a request, and the response.
+type Exchange = (u64, Box<dyn Any + Send + Sync>);
+
+/// A finished recording.
+pub(crate) type Recording = Arc<[Exchange]>;
+
+#[derive(Default)]
+pub(crate) enum Tape {
+    /// Requests are executed.
+    #[default]
+    Off,
+    /// Requests are executed and recorded.
+    Recording(Vec<Exchange>),
+    /// Responses come from the recording, starting at this index.
+    Playing(Recording, usize),
+    /// A request differed from the recorded one, so the run must be abandoned.
+    Diverged,
+}
+
+fn digest(request: impl Hash) -> u64 {
+    let mut hasher = Xxh3::new();
+    request.hash(&mut hasher);
+    hasher.finish()
+}
+
+impl Tape {
+    /// Returns the response to `request`, from `execute` or from the recording. Returns `None` if the
+    /// run has diverged from the recording.
+    pub(crate) fn exchange<T: Clone + Send + Sync + 'static>(
+        &mut self,
+        request: impl Hash,
+        execute: impl FnOnce() -> T,
+    ) -> Option<T> {
+        match self {
+            Tape::Off => Some(execute()),
+            Tape::Recording(exchanges) => {
+                let response = execute();
+                exchanges.push((digest(request), Box::new(response.clone())));
+                Some(response)
+            }
+            Tape::Playing(recording, next) => {
+                let recorded = recording.get(*next).filter(|it| it.0 == digest(request));
+                let response = recorded.and_then(|(_, it)| it.downcast_ref().cloned());
+                *next += 1;
+                if response.is_none() {
+                    *self = Tape::Diverged;
+                }
+                response
+            }
+            Tape::Diverged => None,
+        }
+    }
+
+    /// Stops recording, and returns the result. Returns `None` if the tape is not recording.
+    pub(super) fn take_recording(&mut self) -> Option<Recording> {
+        match std::mem::take(self) {
+            Tape::Recording(exchanges) => Some(exchanges.into()),
+            _ => None,
+        }
+    }
+
+    /// Whether the whole recording has been played without a difference.
+    pub(super) fn is_played_to_the_end(&self) -> bool {
+        matches!(self, Tape::Playing(recording, next) if *next == recording.len())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn playback_returns_the_recorded_responses_until_a_request_differs() {
+        let mut tape = Tape::Recording(Vec::new());
+        assert_eq!(tape.exchange("first", || 1), Some(1));
+        assert_eq!(tape.exchange("second", || 2), Some(2));
+        let recording = tape.take_recording().unwrap();
+        let play = |requests: &[&str]| {
+            let mut tape = Tape::Playing(recording.clone(), 0);
+            let responses = requests.iter().map(|it| tape.exchange(it, || 0));
+            (responses.collect::<Vec<_>>(), tape.is_played_to_the_end())
+        };
+        assert_eq!(play(&["first", "second"]), (vec![Some(1), Some(2)], true));
+        assert_eq!(play(&["first"]), (vec![Some(1)], false));
+        assert_eq!(play(&["other", "second"]), (vec![None, None], false));
+    }
+}

@@ -1,0 +1,182 @@
+//! Lets runs with different seeds share their beginning.
+//!
+//! A *branch point* is a time at which a run changes its seed. Runs that agree in everything before
+//! a branch point are identical up to it, so they can continue from one checkpoint. A *warm-up* is a
+//! fault-free period before the scenario proper, and ends in a branch point.
+//!
+//! [`Plan`] is in the released API and cannot gain a field. Its branching is therefore stored as the
+//! first line of `Rules::first_configuration`, and is removed before the run starts.
+
+use super::Plan;
+use serde::{Deserialize, Serialize};
+
+/// Marks the first line of `Rules::first_configuration` as a [`Branching`] in JSON.
+const PREFIX: &str = "branching=";
+
+/// The number of consecutive seeds that share a warm-up, unless the plan sets its seed.
+pub const SEEDS_PER_WARM_UP: u64 = 256;
+
+/// Unless the plan sets the warm-up's seed, one seed in this number has no warm-up, so that faults
+/// also occur during startup. It is prime, so those seeds are spread over all shards.
+pub const SEEDS_PER_COLD_RUN: u64 = 31;
+
+/// The remainder of the seeds that have no warm-up. It is low, so that a short campaign has such a
+/// run, but is not the default seed.
+const COLD_REMAINDER: u64 = 2;
+
+/// The default length of a warm-up in a run without programs, in microseconds.
+const WARM_UP_US: u64 = 10_000_000;
+
+/// The seeds that a run uses before its own.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Branching {
+    /// The warm-up, or `None` for a cold run, whose faults start with its processes.
+    pub warm_up: Option<WarmUp>,
+    /// The branch points after the warm-up, in order of time.
+    pub points: Vec<BranchPoint>,
+}
+
+/// A fault-free period in which the system starts. The times of faults count from its end.
+///
+/// Without programs, so do the times of operations, and the clients start at its end. Until then,
+/// additional clients send requests to real servers.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct WarmUp {
+    /// The seed of the warm-up. `None` derives it from the run's seed; see
+    /// [`Branching::for_seed`].
+    pub seed: Option<u64>,
+    /// The length in microseconds, counted from when all programs are ready. `None` means 0 in a
+    /// run with programs, and otherwise 10 seconds.
+    pub duration_us: Option<u64>,
+}
+
+/// A time at which a run changes its seed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct BranchPoint {
+    /// The time in microseconds, counted like the time of a fault. Events at exactly this time
+    /// precede the change.
+    pub at_us: u64,
+    /// The seed up to this point. The next branch point's seed follows it, or else the run's own.
+    pub parent_seed: u64,
+}
+
+impl BranchPoint {
+    /// Returns the point at which a run leaves the run with `parent_seed`.
+    pub fn new(at_us: u64, parent_seed: u64) -> BranchPoint {
+        BranchPoint { at_us, parent_seed }
+    }
+}
+
+impl WarmUp {
+    /// Returns the length in microseconds.
+    pub fn length_us(&self, has_programs: bool) -> u64 {
+        let default_us = if has_programs { 0 } else { WARM_UP_US };
+        self.duration_us.unwrap_or(default_us)
+    }
+}
+
+impl Branching {
+    /// Whether the run uses only its own seed.
+    pub fn is_empty(&self) -> bool {
+        self.warm_up.is_none() && self.points.is_empty()
+    }
+
+    /// Decides the warm-up of the run with `seed`, if its seed is not set.
+    ///
+    /// [`SEEDS_PER_WARM_UP`] consecutive seeds get the same warm-up, except that one in
+    /// [`SEEDS_PER_COLD_RUN`] gets none. A run with branch points gets the warm-up of its first
+    /// parent.
+    pub fn for_seed(mut self, seed: u64) -> Branching {
+        let seed = self.points.first().map_or(seed, |point| point.parent_seed);
+        if let Some(warm_up) = self.warm_up.as_mut().filter(|it| it.seed.is_none()) {
+            warm_up.seed = Some(seed / SEEDS_PER_WARM_UP);
+            if seed % SEEDS_PER_COLD_RUN == COLD_REMAINDER {
+                self.warm_up = None;
+            }
+        }
+        self
+    }
+}
+
+impl Plan {
+    /// Returns the warm-up and the branch points.
+    pub fn branching(&self) -> Branching {
+        let (json, _) = self.split_first_configuration();
+        let parsed = json.and_then(|json| serde_json::from_str(json).ok());
+        parsed.unwrap_or_default()
+    }
+
+    /// Replaces the warm-up and the branch points.
+    pub fn set_branching(&mut self, branching: &Branching) {
+        let configuration = self.first_configuration().map(str::to_owned);
+        self.join_first_configuration(branching, configuration.as_deref());
+    }
+
+    /// Returns `Rules::first_configuration` without the branching.
+    pub fn first_configuration(&self) -> Option<&str> {
+        self.split_first_configuration().1
+    }
+
+    /// Sets `Rules::first_configuration`, and keeps the branching.
+    pub fn set_first_configuration(&mut self, configuration: Option<&str>) {
+        self.join_first_configuration(&self.branching(), configuration);
+    }
+
+    fn split_first_configuration(&self) -> (Option<&str>, Option<&str>) {
+        let stored = self.ensemble.rules.first_configuration.as_deref();
+        let Some(rest) = stored.and_then(|text| text.strip_prefix(PREFIX)) else {
+            return (None, stored);
+        };
+        match rest.split_once('\n') {
+            Some((json, configuration)) => (Some(json), Some(configuration)),
+            None => (Some(rest), None),
+        }
+    }
+
+    fn join_first_configuration(&mut self, branching: &Branching, configuration: Option<&str>) {
+        let json = || serde_json::to_string(branching).expect("numbers can be serialized");
+        let line = (!branching.is_empty()).then(|| format!("{PREFIX}{}", json()));
+        self.ensemble.rules.first_configuration = match (line, configuration) {
+            (Some(line), Some(configuration)) => Some(format!("{line}\n{configuration}").into()),
+            (Some(line), None) => Some(line.into()),
+            (None, configuration) => configuration.map(Into::into),
+        };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn automatic() -> Branching {
+        Branching {
+            warm_up: Some(WarmUp::default()),
+            points: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn the_branching_and_the_first_configuration_do_not_overwrite_each_other() {
+        let mut plan = Plan::of(3, 1);
+        plan.set_branching(&automatic());
+        assert_eq!(plan.first_configuration(), None);
+        let mut plan = plan.reconfigurable();
+        assert_eq!(plan.branching(), automatic());
+        plan.set_branching(&Branching::default());
+        assert_eq!(plan, Plan::of(3, 1).reconfigurable());
+    }
+
+    #[test]
+    fn blocks_of_seeds_share_a_warm_up_and_some_seeds_have_none() {
+        let warm_up = |seed| automatic().for_seed(seed).warm_up.map(|it| it.seed);
+        assert_eq!(warm_up(1), Some(Some(0)));
+        assert_eq!(warm_up(255), Some(Some(0)));
+        assert_eq!(warm_up(256), Some(Some(1)));
+        let cold: Vec<u64> = (1..100).filter(|seed| warm_up(*seed).is_none()).collect();
+        assert_eq!(cold, [2, 33, 64, 95]);
+        assert_eq!(automatic().for_seed(1).for_seed(2), automatic().for_seed(1));
+    }
+}

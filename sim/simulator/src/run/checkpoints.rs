@@ -1,0 +1,137 @@
+//! A cache of checkpoints, with which runs skip the real processes' part of what they share.
+//!
+//! A checkpoint is taken at a run's last branch point. A later run with the same seeds up to that
+//! point *tries* it: the hosts respond from the checkpoint's tapes, and verify that they receive the
+//! recorded requests. After any difference, the run is abandoned and executed again. The cache
+//! therefore never changes a result.
+
+use crate::plan::{Branching, Plan};
+use crate::simulator::{CheckpointUse, HostsCheckpoint};
+use std::cell::RefCell;
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+thread_local! {
+    /// The cache that `Checkpoints::during` has set for this thread, if any.
+    static CURRENT: RefCell<Option<Checkpoints>> = const { RefCell::new(None) };
+}
+
+/// The name and the branching of a plan. Only plans with the same key can share a checkpoint.
+type Key = (String, Branching);
+
+/// Keeps the most recently used checkpoints, with their frozen processes. Clones share the cache,
+/// and only one of them may execute a run at a time.
+#[derive(Clone)]
+pub struct Checkpoints(Arc<Mutex<Cache>>);
+
+#[derive(Default)]
+struct Cache {
+    capacity: usize,
+    /// The checkpoints, the most recently used first.
+    entries: VecDeque<(Key, Arc<HostsCheckpoint>)>,
+    /// The keys for which taking a checkpoint has failed, so that it is not attempted again.
+    refused: Vec<Key>,
+    /// The reason for the latest failure, until the caller takes it.
+    refusal: Option<String>,
+    /// The key of the current run.
+    key: Key,
+    /// The number of entries that the current run has already tried or skipped.
+    tried: usize,
+    /// Whether the current execution must be discarded.
+    is_void: bool,
+    /// The number of runs that have continued from an existing checkpoint.
+    hits: u64,
+}
+
+impl Checkpoints {
+    /// Creates a cache of at most `capacity` checkpoints, and at least one. Each takes about as much
+    /// memory as the processes and files of its run.
+    pub fn new(capacity: usize) -> Checkpoints {
+        Checkpoints(Arc::new(Mutex::new(Cache {
+            capacity: capacity.max(1),
+            ..Cache::default()
+        })))
+    }
+
+    /// Calls `run`, which must execute one simulation, and lets that use the cache. Calls it again
+    /// if the simulation turns out not to match the checkpoint that it tried.
+    pub fn during<T>(&self, mut run: impl FnMut() -> T) -> T {
+        /// Restores the thread's previous cache when dropped, even if `run` panics.
+        struct Restore(Option<Checkpoints>);
+        impl Drop for Restore {
+            fn drop(&mut self) {
+                CURRENT.set(self.0.take());
+            }
+        }
+        let _restore = Restore(CURRENT.replace(Some(self.clone())));
+        self.lock().tried = 0;
+        loop {
+            let result = run();
+            if !std::mem::take(&mut self.lock().is_void) {
+                return result;
+            }
+        }
+    }
+
+    /// Returns the number of runs that have continued from an earlier run's checkpoint.
+    pub fn hits(&self) -> u64 {
+        self.lock().hits
+    }
+
+    /// Returns why a checkpoint could not be taken, if that has happened since the last call. Runs
+    /// are then correct but slower.
+    pub fn take_refusal(&self) -> Option<String> {
+        self.lock().refusal.take()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Cache> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The cache that applies to a run started on this thread, if any.
+    pub(crate) fn current() -> Option<Checkpoints> {
+        CURRENT.with_borrow(Clone::clone)
+    }
+
+    /// Decides how an execution of `plan` with `branching` uses the cache.
+    pub(crate) fn begin(&self, plan: &Plan, branching: &Branching) -> CheckpointUse {
+        let cache = &mut *self.lock();
+        cache.key = (plan.name.clone(), branching.clone());
+        if branching.is_empty() || cache.refused.contains(&cache.key) {
+            return CheckpointUse::None;
+        }
+        while let Some((key, checkpoint)) = cache.entries.get(cache.tried) {
+            cache.tried += 1;
+            if *key == cache.key {
+                // The execution counts only if it reaches the checkpoint.
+                cache.is_void = true;
+                return CheckpointUse::Restore(Arc::clone(checkpoint));
+            }
+        }
+        CheckpointUse::Take
+    }
+
+    /// Records that the execution continues from the checkpoint that it tried.
+    pub(crate) fn record_hit(&self) {
+        let cache = &mut *self.lock();
+        cache.entries.make_contiguous()[..cache.tried].rotate_right(1);
+        cache.is_void = false;
+        cache.hits += 1;
+    }
+
+    /// Stores the checkpoint that the execution has taken. After an error, the run is executed
+    /// again without one.
+    pub(crate) fn store(&self, taken: Result<HostsCheckpoint, String>) {
+        let cache = &mut *self.lock();
+        match taken {
+            Ok(checkpoint) => {
+                (cache.entries).push_front((cache.key.clone(), Arc::new(checkpoint)));
+                cache.entries.truncate(cache.capacity);
+            }
+            Err(reason) => {
+                cache.refused.push(cache.key.clone());
+                (cache.refusal, cache.is_void) = (Some(reason), true);
+            }
+        }
+    }
+}

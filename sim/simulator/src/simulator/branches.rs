@@ -1,0 +1,199 @@
+//! Runs the warm-up, and changes the seed at branch points. `plan/branching.rs` defines both.
+//!
+//! A branch point is not a queued event, because an additional event would change where the hosts'
+//! steps end. A branch point that keeps the seed therefore leaves the run exactly as it was.
+
+use super::{CheckpointUse, Simulator};
+use crate::Checkpoints;
+use crate::environment::event_queue::Event;
+use crate::environment::program::Program;
+use crate::plan::random::reseed_streams;
+use crate::plan::seed::short_seed;
+use crate::plan::{BranchPoint, Branching};
+use std::collections::VecDeque;
+use std::mem::take;
+use zabsim_types::Time;
+use zabsim_types::run::Topic;
+
+/// A time that no run reaches.
+const NEVER: Time = Time(u64::MAX);
+
+/// The progress of a run through its warm-up and branch points.
+pub(crate) struct Branches {
+    /// The seed of the current part of the run.
+    seed: u64,
+    /// The seed of the last part, which identifies the run.
+    pub(crate) run_seed: u64,
+    /// The length of the warm-up in microseconds, or `None` if there is none or it has ended.
+    warm_up_us: Option<u64>,
+    /// Whether the run has unmodified programs, which start during the warm-up.
+    has_programs: bool,
+    /// The clients' programs, while they wait for the end of the warm-up.
+    waiting: Vec<Program>,
+    /// The branch points that have not been passed.
+    points: VecDeque<BranchPoint>,
+    /// The time of the first of `points`. It is [`NEVER`] while the time of the faults is unknown.
+    next_at: Time,
+    /// The cache that the run uses, if any.
+    pub(super) checkpoints: Option<Checkpoints>,
+    pub(super) checkpoint_use: CheckpointUse,
+}
+
+impl Branches {
+    /// Creates the state at the start of the run with `run_seed`. The warm-up's seed must be set.
+    pub(crate) fn new(branching: &Branching, run_seed: u64, has_programs: bool) -> Branches {
+        let first_parent = branching.points.first().map(|point| point.parent_seed);
+        let warm_up = branching.warm_up;
+        Branches {
+            seed: (warm_up.and_then(|it| it.seed).or(first_parent)).unwrap_or(run_seed),
+            run_seed,
+            warm_up_us: warm_up.map(|it| it.length_us(has_programs)),
+            has_programs,
+            waiting: Vec::new(),
+            points: branching.points.iter().copied().collect(),
+            next_at: NEVER,
+            checkpoints: None,
+            checkpoint_use: CheckpointUse::None,
+        }
+    }
+
+    /// Returns the seed with which the run starts. It determines what a run samples only once, such
+    /// as clock offsets.
+    pub(crate) fn first_seed(&self) -> u64 {
+        self.seed
+    }
+
+    /// Makes the run take or restore a checkpoint at its last branch point.
+    pub(crate) fn use_cache(&mut self, checkpoints: Checkpoints, checkpoint_use: CheckpointUse) {
+        (self.checkpoints, self.checkpoint_use) = (Some(checkpoints), checkpoint_use);
+    }
+}
+
+impl Simulator {
+    /// Applies the run's branching. Call it before anything starts.
+    pub(crate) fn set_branches(&mut self, branches: Branches) {
+        self.branches = branches;
+        self.schedule_branch_point();
+        let Some(warm_up_us) = self.branches.warm_up_us else {
+            return;
+        };
+        self.postpone_faults();
+        if !self.branches.has_programs {
+            (self.queue).retain(|event| !matches!(event, Event::ScriptedOp { .. }));
+            self.ops_due = 0;
+            self.queue.push(Time(warm_up_us), Event::EndWarmUp);
+        }
+    }
+
+    /// Returns the time at which the clients start, which is the end of the warm-up in a run without
+    /// programs. It is valid only before that time.
+    pub(crate) fn clients_start(&self) -> Time {
+        let warm_up_us = self.branches.warm_up_us;
+        Time(
+            warm_up_us
+                .filter(|_| !self.branches.has_programs)
+                .unwrap_or(0),
+        )
+    }
+
+    /// Starts the clients' `programs`, or the warm-up that precedes them.
+    pub(super) fn start_clients(&mut self, programs: Vec<Program>) {
+        if self.branches.warm_up_us.is_some() && !self.branches.has_programs {
+            self.branches.waiting = programs;
+            return self.start_warm_up_clients(self.clients_start());
+        }
+        for (client, program) in programs.into_iter().enumerate() {
+            self.start_program(client, program);
+        }
+    }
+
+    /// Unschedules the faults until [`Self::begin_faults`]. Call it before the first event.
+    pub(super) fn postpone_faults(&mut self) {
+        self.nemesis.suspend_triggers();
+        (self.queue).retain(|event| !matches!(event, Event::FireFault { .. }));
+        self.schedule_branch_point();
+    }
+
+    /// Handles the moment at which all programs have been ready.
+    pub(super) fn on_programs_ready(&mut self) {
+        match self.branches.warm_up_us {
+            // Even an empty warm-up ends later. The programs' remaining events at the current time
+            // would otherwise precede its end in the original run, but follow it in a replay.
+            Some(warm_up_us) => {
+                (self.queue).push(self.now.plus(warm_up_us.max(1)), Event::EndWarmUp)
+            }
+            None => self.begin_faults(),
+        }
+    }
+
+    /// Schedules the faults and branch points, whose times count from now.
+    fn begin_faults(&mut self) {
+        self.nemesis.resume_triggers(self.now);
+        for (at, fault) in self.nemesis.timed_faults() {
+            let fault = fault as u32;
+            self.queue.push(at, Event::FireFault { fault });
+        }
+        self.schedule_branch_point();
+    }
+
+    /// Ends the warm-up, and starts everything that has waited for it.
+    pub(super) fn end_warm_up(&mut self) {
+        self.branches.warm_up_us = None;
+        self.log_text(Topic::Phase, "", "the warm-up ends".to_string());
+        self.branch();
+        self.begin_faults();
+        if self.branches.has_programs {
+            return;
+        }
+        for (at, op) in self.nemesis.timed_ops() {
+            self.schedule_op(self.now.plus(at.0), op);
+        }
+        // Create the clients again, so that the new seed selects their servers.
+        for client in 0..self.plan.clients as usize {
+            self.clients[client] = self.client_process(client, self.server_ids());
+        }
+        let programs = take(&mut self.branches.waiting);
+        self.start_clients(programs);
+    }
+
+    fn schedule_branch_point(&mut self) {
+        let next = self.faults_begin().zip(self.branches.points.front());
+        self.branches.next_at = next.map_or(NEVER, |(origin, point)| origin.plus(point.at_us));
+    }
+
+    /// Passes the branch points before `time`. Call it before virtual time advances to `time`.
+    #[inline]
+    pub(super) fn pass_branch_points(&mut self, time: Time) {
+        while time > self.branches.next_at {
+            self.pass_branch_point();
+        }
+    }
+
+    #[cold]
+    fn pass_branch_point(&mut self) {
+        self.now = self.now.max(self.branches.next_at);
+        self.branches.points.pop_front();
+        self.schedule_branch_point();
+        let parent_seed = self.branches.seed;
+        self.branch();
+        if self.branches.seed != parent_seed {
+            let text = format!("the run branches from seed {}", short_seed(parent_seed));
+            self.log_text(Topic::Phase, "", text);
+        }
+    }
+
+    /// Continues with the next seed. At the last branch point, first takes or restores a checkpoint.
+    fn branch(&mut self) {
+        let seed = match self.branches.points.front() {
+            Some(point) => point.parent_seed,
+            None => {
+                self.apply_checkpoint();
+                self.branches.run_seed
+            }
+        };
+        if seed != std::mem::replace(&mut self.branches.seed, seed) {
+            reseed_streams(seed);
+            self.reseed_hosts(seed);
+        }
+    }
+}

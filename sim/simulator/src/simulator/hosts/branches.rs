@@ -1,0 +1,67 @@
+//! The hosts' part in a warm-up and at a branch point: requests for real servers, checkpoints, and
+//! new seeds.
+
+use crate::hosts::programs::preemptions_per_mille;
+use crate::hosts::zookeeper::warm_up_requests;
+use crate::plan::random::Stream;
+use crate::plan::streams;
+use crate::simulator::{CheckpointUse, Simulator};
+use std::mem::take;
+use zabsim_types::{ServerId, Time};
+
+impl Simulator {
+    /// Starts a client on each voter that sends requests until `end`, if the servers are real.
+    pub(in crate::simulator) fn start_warm_up_clients(&mut self, end: Time) {
+        if self.plan.ensemble.foreign.is_none() {
+            return;
+        }
+        for id in (1..=self.plan.ensemble.voters).map(ServerId) {
+            let client = self.new_client_of(vec![id]);
+            self.start_program(client, warm_up_requests(id, end));
+        }
+    }
+
+    /// Takes or restores the run's checkpoint, if it uses one. A failure halts this execution, which
+    /// the cache then repeats.
+    pub(in crate::simulator) fn apply_checkpoint(&mut self) {
+        let (Some(hosts), Some(cache)) = (&mut self.hosts, &self.branches.checkpoints) else {
+            return;
+        };
+        let can_continue = match take(&mut self.branches.checkpoint_use) {
+            CheckpointUse::None => true,
+            CheckpointUse::Take => {
+                let taken = hosts.freeze();
+                let taken = taken.and_then(|it| hosts.restore(&it).map(|()| it));
+                let is_taken = taken.is_ok();
+                cache.store(taken);
+                is_taken
+            }
+            CheckpointUse::Restore(checkpoint) => {
+                let is_hit = hosts.has_reached(&checkpoint) && hosts.restore(&checkpoint).is_ok();
+                if is_hit {
+                    cache.record_hit();
+                }
+                is_hit
+            }
+        };
+        if !can_continue {
+            self.halt_at_limitation("the hosts", "they cannot continue from a checkpoint");
+        }
+    }
+
+    /// Derives the thread schedules and random bytes of all real processes from `seed`.
+    pub(in crate::simulator) fn reseed_hosts(&mut self, seed: u64) {
+        let servers = self.servers.len();
+        let machines = self.hosts.iter_mut().flat_map(|hosts| &mut hosts.machines);
+        for (host, machine) in machines.enumerate() {
+            if let Some(machine) = machine {
+                let switches = match host < servers {
+                    true => 0,
+                    false => preemptions_per_mille(seed),
+                };
+                let mut stream = Stream::new(seed, streams::BRANCH_HOST, host as u64);
+                machine.reseed(stream.next_u64(), switches);
+            }
+        }
+    }
+}
