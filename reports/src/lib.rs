@@ -62,6 +62,7 @@ pub use reproduce::{seed, typed};
 pub use shiviz::{SHIVIZ_PARSER, shiviz};
 pub use sqlite::{RunId, RunRow, Tables, ViolationRow, sqlite};
 pub use text::{RECORD, render, render_without_hints};
+pub use timeline::excerpt::timeline_excerpt;
 pub use violation::{in_words, reason};
 pub use zabsim_types::visible::{shown, visible};
 

@@ -5,6 +5,7 @@
 //! rank 0 is the most important. Entries are ranked and merged by their typed events, not by their
 //! text.
 
+pub(crate) mod excerpt;
 mod merged_line;
 #[cfg(test)]
 mod tests;

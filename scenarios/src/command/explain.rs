@@ -1,5 +1,7 @@
 //! `zabsim explain`: describes the failure of a saved run in prose.
 
+mod cause;
+
 use super::Output;
 use super::saved_run::excerpt;
 use super::saved_run::{Reopened, SavedRun, describe_writes, recording_of, violated_guarantee};
@@ -11,10 +13,15 @@ use zabsim_runner::run::shell_word;
 pub(super) struct Arguments {
     /// Explain this saved run (run.json or its directory)
     run: PathBuf,
+    #[command(flatten)]
+    search: cause::SearchOptions,
 }
 
 pub(super) fn explain(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
     let saved = SavedRun::read(&arguments.run)?;
+    if arguments.search.cause {
+        return cause::explain(&saved, &arguments.run, &arguments.search, output);
+    }
     // Rerun the simulation, and record only a short window in detail. An explanation uses only
     // roles, faults and operations, which are always recorded for the whole run.
     let (reopened, _) = saved.recorded(excerpt::VIEWER_EVENTS, excerpt::focus(&saved.report));

@@ -76,6 +76,7 @@ pub use record::unclaimed::Unclaimed;
 pub use run::catalog::{checks, marks};
 pub use run::checkpoints::Checkpoints;
 pub use run::commands::{ResolvedCommand, ResolvedCommands};
+pub use run::fault_origin::faults_begin;
 pub use run::live::{Live, run_live, run_recorded};
 pub use run::programs::{NOT_EXERCISED, calm_period, check_required_holders, run_with_programs};
 pub use run::properties::{PropertyCheck, check_properties};

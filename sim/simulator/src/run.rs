@@ -14,6 +14,7 @@
 pub(crate) mod catalog;
 pub(crate) mod checkpoints;
 pub(crate) mod commands;
+pub(crate) mod fault_origin;
 mod history_checks;
 mod inspect;
 pub(crate) mod live;

@@ -1,0 +1,37 @@
+//! Renders a few entries of a run's timeline in the format of the short timeline.
+
+use super::{Builder, RANK_MAX, align_columns, rank_entries, topic_rank};
+use crate::visible;
+use zabsim_types::run::{RunReport, TimelineEntry};
+use zabsim_types::text::short;
+
+/// The number of lines above which the least important topics are only counted.
+const LINES_MAX: usize = 12;
+
+/// The maximum length of a line, in characters.
+const CHARS_MAX: usize = 200;
+
+/// Renders `entries`, which are a part of the timeline of `report`, as indented and escaped lines.
+/// If there are many entries, the last line counts the least important ones.
+pub fn timeline_excerpt(report: &RunReport, entries: &[TimelineEntry]) -> Vec<String> {
+    let mut items = rank_entries(entries);
+    // An excerpt has room for the topics that the short timeline always hides.
+    for item in &mut items {
+        item.rank = item.rank.or(Some(topic_rank(item.entry.topic)));
+    }
+    let mut builder = Builder::default();
+    for rank_max in (0..=RANK_MAX).rev() {
+        builder = Builder::build(&items, rank_max);
+        if builder.lines.len() <= LINES_MAX {
+            break;
+        }
+    }
+    let timeline = builder.into_short_timeline(report);
+    let mut lines: Vec<String> = (align_columns(&timeline.lines).into_iter())
+        .map(|line| visible(&short(line, CHARS_MAX)).replace('\n', "␊"))
+        .collect();
+    if !timeline.omitted_counts.is_empty() {
+        lines.push(format!("  not shown: {}", timeline.omitted_counts));
+    }
+    lines
+}

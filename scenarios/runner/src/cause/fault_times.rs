@@ -1,0 +1,58 @@
+//! Finds the times at which a run's faults became part of its branches.
+//!
+//! A branch keeps a random fault if the fault started to wait for its trigger before the branch
+//! point, and then also keeps the faults that follow it. Such a fault can make a failure likely
+//! well before the timeline shows it.
+
+use std::collections::BTreeMap;
+use zabsim_simulator::RANDOM_PREFIX;
+use zabsim_simulator::plan::{Plan, Trigger};
+use zabsim_types::Time;
+use zabsim_types::run::{TimelineEntry, Topic};
+use zabsim_types::timeline::TimelineEvent;
+
+/// A fault that fired in a run.
+#[derive(Clone, Debug)]
+pub(super) struct FiredFault {
+    /// The time from which every branch has the fault in its plan. `None` for a scripted fault,
+    /// which all branches have.
+    pub(super) scheduled: Option<Time>,
+    /// The fault's entry in the timeline.
+    pub(super) entry: TimelineEntry,
+}
+
+/// Returns the faults in `timeline`. `plan` is the run's generated plan, and its faults began at
+/// `origin`. `has_random_faults` specifies whether branches generate their own faults.
+pub(super) fn fired_faults(
+    plan: &Plan,
+    timeline: &[TimelineEntry],
+    origin: Time,
+    has_random_faults: bool,
+) -> Vec<FiredFault> {
+    let mut starts: BTreeMap<&str, Time> = BTreeMap::new();
+    for fault in &plan.faults {
+        let start = match &fault.trigger {
+            Trigger::After { label, .. }
+            | Trigger::On {
+                after: Some(label), ..
+            } => starts.get(label.as_str()).copied(),
+            Trigger::At(at) | Trigger::On { not_before: at, .. } => Some(origin.plus(at.0)),
+        };
+        if let Some(start) = start
+            && has_random_faults
+            && fault.label.starts_with(RANDOM_PREFIX)
+        {
+            starts.insert(fault.label.as_str(), start);
+        }
+    }
+    let mut fired = Vec::new();
+    for entry in timeline.iter().filter(|entry| entry.topic == Topic::Fault) {
+        if let TimelineEvent::FaultInjected { label, .. } = entry.event() {
+            fired.push(FiredFault {
+                scheduled: starts.get(label.as_str()).copied(),
+                entry: entry.clone(),
+            });
+        }
+    }
+    fired
+}

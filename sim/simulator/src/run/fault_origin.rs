@@ -1,0 +1,82 @@
+//! Determines when the faults of a finished run began. The times of faults and branch points count
+//! from then. `simulator/branches.rs` applies the same rules while a run is in progress.
+
+use crate::environment::external::ExternalInput;
+use crate::environment::host_event::HostEvent;
+use crate::plan::Plan;
+use zabsim_types::Time;
+
+/// Returns the virtual time at which faults begin in the run of `plan` with `seed`. `inputs` are
+/// the run's recorded inputs, and are empty if it has no programs. Returns `None` if the faults
+/// waited for programs that never became ready. A run that fails in its warm-up ends before this
+/// time.
+pub fn faults_begin(plan: &Plan, seed: u64, inputs: &[(Time, ExternalInput)]) -> Option<Time> {
+    let (mut has_programs, mut waits, mut ready) = (false, false, None);
+    for (at, input) in inputs {
+        let ExternalInput::Program(_, event) = input else {
+            continue;
+        };
+        match HostEvent::of(event) {
+            Some(HostEvent::Declared { delays_faults, .. }) => {
+                has_programs = true;
+                waits |= delays_faults;
+            }
+            Some(HostEvent::AllReady) => ready = ready.or(Some(*at)),
+            _ => {}
+        }
+    }
+    match plan.branching().for_seed(seed).warm_up {
+        Some(warm_up) if has_programs => Some(ready?.plus(warm_up.length_us(true).max(1))),
+        Some(warm_up) => Some(Time(warm_up.length_us(false))),
+        None if waits => ready,
+        None => Some(Time::ZERO),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::{Branching, WarmUp};
+    use zabsim_types::ProgramId;
+
+    #[test]
+    fn faults_begin_after_the_programs_are_ready_and_after_the_warm_up() {
+        let input = |at_us, event: HostEvent| {
+            (
+                Time(at_us),
+                ExternalInput::Program(ProgramId(1), event.into()),
+            )
+        };
+        let declared = |delays_faults| {
+            let event = HostEvent::Declared {
+                name: "app".into(),
+                program: "app".into(),
+                protected: false,
+                delays_faults,
+            };
+            input(0, event)
+        };
+        let ready = || input(700, HostEvent::AllReady);
+        let cold = Plan::of(3, 1);
+        assert_eq!(faults_begin(&cold, 1, &[]), Some(Time::ZERO));
+        assert_eq!(faults_begin(&cold, 1, &[declared(false)]), Some(Time::ZERO));
+        assert_eq!(faults_begin(&cold, 1, &[declared(true)]), None);
+        assert_eq!(
+            faults_begin(&cold, 1, &[declared(true), ready()]),
+            Some(Time(700))
+        );
+
+        let mut warm = Plan::of(3, 1);
+        warm.set_branching(&Branching {
+            warm_up: Some(WarmUp::default()),
+            points: Vec::new(),
+        });
+        assert_eq!(faults_begin(&warm, 1, &[]), Some(Time::from_ms(10_000)));
+        assert_eq!(
+            faults_begin(&warm, 1, &[declared(false), ready()]),
+            Some(Time(701))
+        );
+        // Seed 2 is one of the seeds that skip the warm-up.
+        assert_eq!(faults_begin(&warm, 2, &[]), Some(Time::ZERO));
+    }
+}
