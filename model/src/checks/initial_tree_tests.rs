@@ -144,6 +144,21 @@ fn an_initial_contender_keeps_its_place() {
 }
 
 #[test]
+fn the_owner_of_an_initial_contender_must_be_woken_if_it_resumes_its_session() {
+    let nodes = [("/lock", ""), ("/lock/ephemeral", "")];
+    let wait = |resumes: bool| {
+        violation("no-lost-wakeup", &nodes, |ensemble| {
+            if resumes {
+                ensemble.resume_session(1, OWNER);
+            }
+            ensemble.step(1, "/lock", RecipeStep::LockWanted);
+        })
+    };
+    assert_eq!(wait(false), None);
+    assert_eq!(wait(true).as_deref(), Some("first-waiter-not-woken"));
+}
+
+#[test]
 fn a_pipeline_resumes_from_its_initial_checkpoint() {
     let nodes = [
         ("/beam", ""),

@@ -8,7 +8,8 @@
 //! To avoid checking the whole history each time, the caller can split it into *pieces*. A finished
 //! piece is never examined again. A piece may end when no session is open, no request is in flight
 //! and all servers have applied the same zxid. Later events then depend only on the piece's final
-//! tree. The history does not show such points, so the caller must identify them.
+//! tree. The history does not show such points, so the caller must identify them. The log does show
+//! the open sessions, so a piece continues while one that it created is open.
 
 use super::service::well_formed;
 use super::{ALL, Evidence, Options, Report};
@@ -47,7 +48,7 @@ impl Pieces {
     /// piece may end here.
     ///
     /// Returns the reports and whether the piece ended. A piece does not end if its log contradicts
-    /// the reference model.
+    /// the reference model, or leaves a session open that is not from the initial tree.
     pub fn check(
         &mut self,
         history: &[HistoryEvent],
@@ -93,7 +94,9 @@ impl Pieces {
         let replay = evidence
             .replay
             .filter(|replay| replay.wrong_write.is_none());
-        let tree = replay.map(|replay| replay.tree).filter(|_| ends);
+        // The next piece would not know the locks, waits and watches of an open session.
+        let tree = replay.map(|replay| replay.tree);
+        let tree = tree.filter(|tree| ends && !tree.has_new_sessions());
         let has_ended = tree.is_some();
         if has_ended {
             (self.finished_events, self.finished_txns, self.tree) =
@@ -106,9 +109,11 @@ impl Pieces {
 
 #[cfg(test)]
 mod tests {
-    use super::super::testing::{TestEnsemble, create, delete, get, list, sequential, set};
+    use super::super::testing::{
+        TestEnsemble, create, delete, ephemeral, get, list, sequential, set,
+    };
     use super::*;
-    use zabsim_types::Op;
+    use zabsim_types::{Op, RecipeStep};
 
     /// A client connects, works on existing nodes and closes its session.
     fn run_client_session(ensemble: &mut TestEnsemble, client: u32) {
@@ -118,6 +123,27 @@ mod tests {
         ensemble.execute(client, sequential("/kept/n-"));
         ensemble.execute(client, list("/kept"));
         ensemble.execute(client, Op::CloseSession);
+    }
+
+    #[test]
+    fn a_lost_wakeup_is_found_although_the_wait_began_before_a_requested_end() {
+        let mut ensemble = TestEnsemble::new(2, 1);
+        ensemble.execute(1, create("/lock"));
+        ensemble.execute(1, ephemeral("/lock/a"));
+        ensemble.step(2, "/lock", RecipeStep::LockWanted);
+        ensemble.execute(2, ephemeral("/lock/b"));
+        let mut pieces = Pieces::default();
+        let run = ensemble.clone().finish();
+        let (_, ended) = pieces.check(&run.history, &run.witness, &run.options, Time::ZERO, true);
+
+        ensemble.execute(1, delete("/lock/a"));
+        let mut run = ensemble.finish();
+        run.options.quiet_end = true;
+        let (all, _) = pieces.diagnose(&run.history, &run.witness, &run.options, Time::ZERO, true);
+        let causes = all.into_iter().filter_map(|one| one.cause);
+        let codes: Vec<String> = causes.map(|cause| cause.code).collect();
+        assert_eq!(codes, ["first-waiter-not-woken"]);
+        assert!(!ended, "both sessions were open");
     }
 
     #[test]

@@ -454,6 +454,12 @@ impl TestEnsemble {
         self.deliver_all(client);
     }
 
+    /// Attaches the client to an existing session, such as one of an initial tree.
+    pub fn resume_session(&mut self, client: u32, session: SessionId) {
+        self.client_mut(client).session = session;
+        self.reconnect_unchecked(client, 0);
+    }
+
     /// Expires the client's session.
     pub fn expire(&mut self, client: u32) {
         let session = self.client_mut(client).session;

@@ -262,6 +262,11 @@ impl Model {
         nodes.filter(|(_, node)| node.czxid != Zxid::ZERO)
     }
 
+    /// Whether any session is open that is not from the initial tree.
+    pub(crate) fn has_new_sessions(&self) -> bool {
+        self.sessions.len() > self.initial_sessions().len()
+    }
+
     /// The sessions of the initial tree that are still open.
     pub(crate) fn initial_sessions(&self) -> Vec<SessionId> {
         let sessions = self.initial_sessions.iter().copied();

@@ -69,7 +69,9 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let listed = listed_rounds(evidence, replay, &nodes);
     let round_of = |node: &Contender| {
         let path: &str = &node.path;
-        let from_data = listed.get(path).filter(|_| precedes_log(node, replay));
+        let from_data = listed
+            .get(path)
+            .filter(|_| replay.starting.precedes_log(node.created));
         rounds.get(&node.created).or(from_data).copied()
     };
     for entry in &entries {
@@ -134,11 +136,6 @@ fn barrier_entry<'a>(evidence: &Evidence<'a>, hold: Hold<'a>) -> Option<Entry<'a
     }
 }
 
-/// Whether `node` existed before the first transaction of the log.
-fn precedes_log(node: &Contender, replay: &Replay<'_>) -> bool {
-    node.created <= replay.starting.newest_zxid
-}
-
 /// The highest round that a barrier's data ever lists for each child, by the child's path. Covers
 /// only barriers with a child that precedes the log. `nodes` has the children of each barrier, by
 /// the barrier's object index.
@@ -150,7 +147,10 @@ fn listed_rounds(
     let mut rounds: Lookup<String, u32> = Lookup::new();
     let mut changes_by_path = None;
     for (object, children) in nodes.in_order() {
-        if !children.iter().any(|node| precedes_log(node, replay)) {
+        if !children
+            .iter()
+            .any(|node| replay.starting.precedes_log(node.created))
+        {
             continue;
         }
         let barrier = evidence.history.objects[*object as usize];

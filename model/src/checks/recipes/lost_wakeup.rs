@@ -100,18 +100,20 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         else {
             continue;
         };
-        // The owner of a node in the initial tree is gone, like a crashed client.
-        if oldest.created <= replay.starting.newest_zxid {
+        let owner = owners.get(&oldest.owner);
+        let state = owner.and_then(|owner| states.get(owner));
+        // The owner of a node in the initial tree is gone, or may have held the lock from the
+        // start, unless it has resumed its session and reported a step.
+        if state.is_none() && replay.starting.precedes_log(oldest.created) {
             continue;
         }
-        let owner = owners.get(&oldest.owner);
         if owner.is_some_and(|owner| connected.get(owner) == Some(&false)) {
             continue;
         }
         let client = owner.map_or("an unknown client".to_owned(), |owner| {
             format!("client {}", owner.0)
         });
-        match owner.and_then(|owner| states.get(owner)) {
+        match state {
             Some(ClientState::Holding) => {}
             Some(ClientState::Waiting(recipe)) => finding.fail(end, || {
                 let (path, verb) = (&oldest.path, recipe.verb());

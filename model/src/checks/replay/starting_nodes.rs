@@ -1,6 +1,9 @@
 //! The nodes that exist before the first transaction of the replayed log. They come from an initial
 //! tree or from an earlier piece of the history. A check that derives a node's state from the log
 //! must start from them.
+//!
+//! An ephemeral node among them belongs to a session of the initial tree, because a piece ends only
+//! when all other sessions have ended.
 
 use crate::reference::Model;
 use zabsim_types::{Data, SessionId, ZPath, Zxid};
@@ -46,6 +49,11 @@ impl StartingNodes {
             nodes,
             newest_zxid: newest_zxid.unwrap_or(Zxid::ZERO),
         }
+    }
+
+    /// Whether the node that the transaction `created` created existed before the log.
+    pub fn precedes_log(&self, created: Zxid) -> bool {
+        created <= self.newest_zxid
     }
 
     /// All nodes, in no particular order.
