@@ -58,7 +58,6 @@ mod lazy_monitor;
 mod model;
 mod monitor;
 mod node;
-mod panics;
 mod reduction;
 mod report;
 mod search;

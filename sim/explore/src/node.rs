@@ -7,15 +7,16 @@
 use crate::bounds::Bounds;
 use crate::hashing::Shared;
 use crate::monitor::{Observation, Violation, quorum};
-use crate::panics;
 use crate::step::index;
 use std::collections::VecDeque;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 use zab::{
     Config, Delivery, DiskOp, Effect, InjectedBugs, Input, LinkId, MemoryDisk, Message,
     Notification, Payload, Peer, PeerId, PeerState, Phase, Time, Timer, Txn, Zxid,
 };
+use zabsim_invariants::panics;
 
 /// Something that happens to one server.
 #[derive(Hash)]
@@ -131,7 +132,7 @@ impl Node {
             observations: Vec::new(),
             notifications: Vec::new(),
         };
-        panics::catch(|| driver.handle(event)).map_err(|message| Violation {
+        panics::caught(AssertUnwindSafe(|| driver.handle(event))).map_err(|message| Violation {
             check: Violation::PANIC.to_owned(),
             code: Violation::PANIC.to_owned(),
             message: format!("s{} panics: {message}", self.id()),

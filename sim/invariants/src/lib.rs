@@ -104,6 +104,7 @@ mod no_illegal_event;
 mod nothing_forgotten;
 mod observed_disk;
 mod observed_ensemble;
+pub mod panics;
 mod prefix_consistency;
 mod primary_integrity;
 mod prompt_reads;

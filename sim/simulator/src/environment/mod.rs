@@ -10,7 +10,6 @@ pub(crate) mod external;
 pub(crate) mod host_event;
 pub(crate) mod membership;
 pub(crate) mod network;
-pub mod panics;
 pub(crate) mod program;
 pub mod real_time;
 pub(crate) mod scripted_ops;
@@ -19,3 +18,5 @@ pub(crate) mod server_status;
 pub(crate) mod setup_error;
 pub(crate) mod software;
 pub(crate) mod starting_tree;
+
+pub use zabsim_invariants::panics;
