@@ -7,8 +7,9 @@ const BAR = 15; // the height of a bar
 const TICK_ROW = 12; // the height of the row of log lines
 const LANE_PADDING = 6;
 const BAR_ROWS_MAX = 3; // for a host's claims, and for its sessions; the rest share the last row
+const LINK_ROWS_MAX = 4; // for a host's connections to other hosts
 const HOST_FAULT_ROWS_MAX = 6;
-const CONNECTORS_MAX = 16; // more lines from hosts to servers would hide the lanes
+const CONNECTORS_MAX = 16; // more lines between hosts would hide the lanes
 
 class HostDiagram extends TimeCanvas {
   constructor(hosts, canvas, overview, told) {
@@ -30,7 +31,7 @@ class HostDiagram extends TimeCanvas {
     this.lanes = hosts.map((host) => ({
       host,
       rows: [
-        ...this.claimRows(host), ...HostDiagram.sessionRows(host),
+        ...this.claimRows(host), ...HostDiagram.sessionRows(host), ...HostDiagram.linkRows(host),
         { kind: "cuts", periods: host.cuts }, { kind: "down", periods: host.down },
       ],
     }));
@@ -66,6 +67,23 @@ class HostDiagram extends TimeCanvas {
     }
     for (const { periods, expiries } of rows) {
       for (const list of [periods, expiries]) list.sort((a, b) => a.since - b.since);
+    }
+    return rows;
+  }
+
+  /** Gives each destination a row while there are rows left, and then shares the free rows. */
+  static linkRows({ links }) {
+    const rows = [];
+    for (const link of links) {
+      const to = `${link.peer}:${link.port}`;
+      const free = rows.filter(({ until }) => until <= link.since);
+      let row = free.find((other) => other.to === to);
+      if (!row && rows.length < LINK_ROWS_MAX) {
+        rows.push(row = { kind: "links", periods: [], until: 0 });
+      }
+      row ??= free[0] ?? rows.at(-1);
+      row.periods.push(link);
+      Object.assign(row, { to, until: Math.max(row.until, link.until) });
     }
     return rows;
   }
@@ -145,6 +163,7 @@ class HostDiagram extends TimeCanvas {
       for (const row of lane.shown) {
         if (row.kind === "claims") this.drawClaims(lane.host, row);
         else if (row.kind === "sessions") this.drawSessions(lane.host, row);
+        else if (row.kind === "links") this.drawLinks(lane.host, row);
         else this.drawOutages(lane.host, row);
       }
       this.drawLogLines(lane);
@@ -232,20 +251,31 @@ class HostDiagram extends TimeCanvas {
     });
   }
 
-  /** Draws a line from a host to a server wherever a connection between them opens. */
+  /** Draws a line from a host to a server or another host wherever a connection to it opens. */
   drawConnectors() {
     const { pen, view } = this;
-    const opens = ({ state, since }) => (
-      state === "connected" && since >= view.from && since <= view.to);
-    const connectors = this.lanes.flatMap(({ shown }) => shown).flatMap(({ periods, top }) => (
-      periods.filter(opens).map((period) => [period, top])));
-    if (connectors.length > CONNECTORS_MAX) return;
-    for (const [{ server, since }, top] of connectors) {
-      const x = this.x(since), bottom = this.servers[server - 1].top - 1;
-      this.tint("accent", 0.4, x, top, 1, bottom - top);
-      pen.beginPath();
-      pen.arc(x + 0.5, bottom, 2.5, 0, 2 * Math.PI);
-      pen.fill();
+    const lanes = new Map(this.lanes.map((lane) => [lane.host.name, lane]));
+    const toServer = ({ state, server }) => (
+      state === "connected" ? this.servers[server - 1].top - 1 : undefined);
+    const toHost = ({ peer, end }, top) => {
+      const lane = end === "refused" ? undefined : lanes.get(peer);
+      // End just inside the edge of the peer's lane that faces the connection's bar.
+      return lane && (lane.top > top ? lane.top + 3 : lane.top + lane.height - 3);
+    };
+    const kinds = [["sessions", "accent", toServer], ["links", "violet", toHost]];
+    for (const [kind, colour, endOf] of kinds) {
+      const rows = this.lanes.flatMap(({ shown }) => shown).filter((row) => row.kind === kind);
+      const connectors = rows.flatMap(({ periods, top }) => periods
+        .filter(({ since }) => since >= view.from && since <= view.to)
+        .map((period) => ({ x: this.x(period.since), top, end: endOf(period, top) }))
+        .filter(({ end }) => end !== undefined));
+      if (connectors.length > CONNECTORS_MAX) continue;
+      for (const { x, top, end } of connectors) {
+        this.tint(colour, 0.4, x, Math.min(top, end), 1, Math.abs(end - top));
+        pen.beginPath();
+        pen.arc(x + 0.5, end, 2.5, 0, 2 * Math.PI);
+        pen.fill();
+      }
     }
   }
 
@@ -306,6 +336,23 @@ class HostDiagram extends TimeCanvas {
       const indent = state === "unaware" ? 4 : 0; // after the expiry's cross
       this.barLabel(texts, x + indent, y, width - indent, state === "connected" ? "ink" : "soft");
     }
+  }
+
+  /** Draws a row of connections to other hosts. A reset or a timeout ends its bar with a cross. */
+  drawLinks({ name }, { periods, top: y }) {
+    const crosses = [];
+    this.eachVisible(periods, (link, x, width, room) => {
+      const { since, until, count, end } = link, texts = Hosts.describeLink(link);
+      const isRefused = end === "refused";
+      if (isRefused) this.tint("bad", 1, x, y + BAR - 2, Math.max(3, width), 2);
+      else this.bar("violet", 0.16, x, y, width);
+      this.barLabel(texts, x, y, Math.min(width - 4, room), isRefused ? "soft" : "ink");
+      if (["reset", "timed-out"].includes(end)) crosses.push(this.x(until));
+      const times = count > 1 && `${count} ${isRefused ? "attempts" : "connections"}`;
+      const parts = [`${name} is ${texts[0]}`, during(since, until), times, LINK_ENDS[end]];
+      this.mark(x, y, width, BAR, parts.filter(Boolean).join(", "));
+    });
+    for (const x of crosses) this.cross(x, y + BAR / 2);
   }
 
   /** Labels the expiry at `x`, on the side where it covers none of the row's connected `bars`. */
@@ -375,16 +422,19 @@ class HostDiagram extends TimeCanvas {
 function hostLegend({ run, list, focus, lines }) {
   const has = (key) => list.some((host) => host[key].length);
   const sessions = list.flatMap((host) => host.sessions);
+  const ends = new Set(list.flatMap((host) => host.links).map(({ end }) => end));
   const logs = (category) => lines.some((line) => line.host && line.category === category);
   const hasCrosses = sessions.some(({ expired }) => expired !== null)
-    || lines.some(({ isFailure }) => isFailure);
+    || lines.some(({ isFailure }) => isFailure) || ends.has("reset") || ends.has("timed-out");
   return [
     has("claims") && [{ look: "claim" }, "claim"],
     focus.claims.length && [{ look: "claim violating" }, "claim at the violation"],
     focus.overlap && [{ look: "overlap" }, "overlap"],
     sessions.length && [{ look: "session" }, "connected session"],
     sessions.length && [{ look: "disconnected" }, "disconnected session"],
-    hasCrosses && [{ look: "sign", sign: "×" }, "session expiry or program failure"],
+    has("links") && [{ look: "link" }, "connection to a host"],
+    ends.has("refused") && [{ look: "link-refused" }, "refused connection"],
+    hasCrosses && [{ look: "sign", sign: "×" }, "expiry, broken connection or program failure"],
     run.faults.length && [{ look: "host-fault" }, "fault"],
     logs("stdout") && [{ look: "tick" }, "stdout"],
     logs("stderr") && [{ look: "tick stderr" }, "stderr"],

@@ -7,6 +7,14 @@ const OUTPUT_STREAMS = { output: "stdout", "error-output": "stderr" };
 /** Formats a time with a no-break space, which keeps it on one line with its unit. */
 const unbrokenSeconds = (us) => seconds(us).replace(" ", "\u00a0");
 
+/** How a connection to another host ended, for each `end` that is worth mentioning. */
+const LINK_ENDS = {
+  "closed-by-peer": "closed by the peer",
+  reset: "reset",
+  "timed-out": "timed out",
+  "program-ended": "ended with the process",
+};
+
 class Hosts {
   constructor(run) {
     const { hosts, focus } = run.hosts;
@@ -14,10 +22,13 @@ class Hosts {
     this.servers = Array.from({ length: run.servers }, (_, i) => (
       { name: `s${i + 1}`, periods: this.serverPeriods(i + 1) }));
     this.list = hosts.map((host, index) => ({
-      ...host, index, isInvolved: focus.hosts.includes(index), lines: [],
+      ...host, index, isInvolved: focus.hosts.includes(index), lines: [], callers: [],
     }));
     for (const [host, claim] of focus.claims) hosts[host].claims[claim].isInViolation = true;
     const byName = new Map(this.list.map((host) => [host.name, host]));
+    for (const { name, links } of this.list) {
+      for (const link of links) byName.get(link.peer)?.callers.push({ ...link, name });
+    }
     /** The log: one line for each timeline entry. `host` is undefined for other subjects. */
     this.lines = run.timeline.map(([at, who, topic, text, event], index) => {
       // A session's expiry is an event of a server, but it matters to the session's owner.
@@ -76,6 +87,12 @@ class Hosts {
     }[state];
   }
 
+  /** Describes a period of connections to another host, first in full and then in shorter forms. */
+  static describeLink({ peer, port, end }) {
+    return end === "refused" ? [`refused by ${peer}:${port}`, "refused"]
+      : [`connected to ${peer}:${port}`, `→ ${peer}:${port}`, `→ ${peer}`];
+  }
+
   static describeCut({ servers }) {
     return `cut off from ${servers.map((server) => `s${server}`).join(" ")}`;
   }
@@ -97,9 +114,15 @@ class Hosts {
       else if (outlivesSession) phrases.push(`its session expired at ${unbrokenSeconds(expired)}`);
     }
     phrases.push(...host.cuts.filter(isOn).map(Hosts.describeCut));
-    if (phrases.length) return [...new Set(phrases)];
+    // Connections come last, because there can be more of them than the panel shows.
+    const links = host.links.filter(isOn).map((link) => Hosts.describeLink(link)[0]);
+    const callers = host.callers.filter((link) => link.end !== "refused" && isOn(link));
+    const names = [...new Set(callers.map(({ name }) => name))];
+    // A caller does not notice a power loss, so its connection can outlast the host.
+    if (names.length && !host.down.some(isOn)) links.push(`connections from ${names.join(", ")}`);
+    if (phrases.length) return [...new Set([...phrases, ...links])];
     const output = host.lines.findLast((line) => line.at <= at && line.category !== "events");
-    return output ? [`last output: ${output.text}`] : [];
+    return [...(output ? [`last output: ${output.text}`] : []), ...links];
   }
 
   /** Splits a server's run into periods whose `state` is `leader`, `up`, `paused` or `down`. */

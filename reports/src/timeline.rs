@@ -116,8 +116,12 @@ pub(crate) fn short_timeline(report: &RunReport) -> ShortTimeline {
             "{count} writes with stale fencing tokens were rejected"
         ));
     }
-    if !later.is_empty() {
-        let more = counted(later.len() as u64, "event");
+    let later = later
+        .iter()
+        .filter(|entry| !is_peer_connection(entry))
+        .count();
+    if later > 0 {
+        let more = counted(later as u64, "event");
         builder.remarks.push(format!("{more} after the violation"));
     }
     builder.into_short_timeline(report)
@@ -133,15 +137,22 @@ fn rank_entries(entries: &[TimelineEntry]) -> Vec<RankedEntry<'_>> {
             _ => topic_rank(entry.topic),
         };
         let is_fault_end = entry.topic == Topic::FaultOver;
+        let is_shown = entry.topic != Topic::Recovery && !is_peer_connection(entry);
         RankedEntry {
             entry,
             event,
-            rank: (entry.topic != Topic::Recovery).then_some(rank),
+            rank: is_shown.then_some(rank),
             text: is_fault_end.then(|| fault_description(entry, &entries[..index])),
             is_mass_reopen: false,
         }
     };
     (0..entries.len()).map(item).collect()
+}
+
+/// Whether the entry is about connections between programs, which only the host view shows.
+fn is_peer_connection(entry: &TimelineEntry) -> bool {
+    entry.topic == Topic::Connection
+        && matches!(entry.event(), TimelineEvent::PeerConnections { .. })
 }
 
 /// Hides the fenced writes if there are too many to list, because they are routine under faults.
@@ -185,7 +196,8 @@ fn rank_connection_losses(items: &mut [RankedEntry<'_>]) {
         if !matches!(
             topic,
             Topic::Connection | Topic::Session | Topic::Expiry | Topic::Death
-        ) {
+        ) || is_peer_connection(items[index].entry)
+        {
             continue;
         }
         let loss = disconnected.remove(&**who);

@@ -1,11 +1,11 @@
-//! Groups a run's claims, sessions and outages by host. Every list covers the whole run and is
-//! sorted by start time.
+//! Groups a run's claims, sessions, connections and outages by host. Every list covers the whole
+//! run and is sorted by start time.
 
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::recording::{Connection, Lane, Recording};
 use zabsim_types::run::{RunReport, Topic};
-use zabsim_types::timeline::{HoldEnd, HoldKind, TimelineEvent};
+use zabsim_types::timeline::{ConnectionEnd, HoldEnd, HoldKind, TimelineEvent};
 use zabsim_types::{ProcessId, ServerId, SessionId, Time};
 
 /// One lane of the host view: a copy of a program, or another holder of a claim.
@@ -14,6 +14,8 @@ pub(crate) struct Host {
     pub(crate) name: String,
     pub(crate) claims: Vec<Claim>,
     pub(crate) sessions: Vec<Session>,
+    /// The connections that the program opened to other hosts.
+    pub(crate) links: Vec<Link>,
     pub(crate) cuts: Vec<ServerCut>,
     /// The periods from a failure of the program to its restart.
     pub(crate) down: Vec<Period>,
@@ -60,6 +62,20 @@ pub(crate) struct ServerConnection {
     pub(crate) until: Time,
 }
 
+/// A period in which a program had TCP connections to a port of another host, or was refused by it.
+#[derive(PartialEq, Eq, Debug, Serialize)]
+pub(crate) struct Link {
+    /// The name of the other host.
+    pub(crate) peer: String,
+    pub(crate) port: u16,
+    /// The number of connections, or of refused attempts.
+    pub(crate) count: u32,
+    pub(crate) since: Time,
+    pub(crate) until: Time,
+    /// How the last connection ended.
+    pub(crate) end: ConnectionEnd,
+}
+
 /// A period in which the paths between a program and some servers were blocked, in at least one
 /// direction.
 #[derive(PartialEq, Eq, Debug, Serialize)]
@@ -78,6 +94,7 @@ pub(crate) fn hosts(report: &RunReport, recording: &Recording) -> Vec<Host> {
         .collect();
     add_claims(&mut hosts, report, recording.end);
     add_sessions(&mut hosts, &owners, report, recording);
+    add_links(&mut hosts, report);
     add_cuts(&mut hosts, &owners, recording);
     add_downtime(&mut hosts, report, recording.end);
     hosts
@@ -185,6 +202,32 @@ fn add_sessions(
     }
 }
 
+/// Adds the programs' connections to other hosts.
+fn add_links(hosts: &mut [Host], report: &RunReport) {
+    let indexes = indexes(hosts);
+    let entries = report.timeline.iter();
+    for entry in entries.filter(|entry| entry.topic == Topic::Connection) {
+        if let TimelineEvent::PeerConnections {
+            peer,
+            port,
+            count,
+            duration_us,
+            end,
+        } = entry.event()
+            && let Some(&host) = indexes.get(&entry.who)
+        {
+            hosts[host].links.push(Link {
+                peer,
+                port,
+                count,
+                since: entry.at,
+                until: entry.at.plus(duration_us),
+                end,
+            });
+        }
+    }
+}
+
 /// Adds the cuts between programs and servers. The recording has a cut for each client, server and
 /// direction, and those with the same period become one.
 fn add_cuts(hosts: &mut [Host], owners: &BTreeMap<ProcessId, usize>, recording: &Recording) {
@@ -212,27 +255,27 @@ fn add_cuts(hosts: &mut [Host], owners: &BTreeMap<ProcessId, usize>, recording: 
     }
 }
 
-/// Adds the periods from a program's failure to its restart, or else to `end`. A start has no event
-/// type, so it is taken to be the program's next untyped entry with the topic `Process`.
+/// Adds the periods from a program's failure to its restart, or else to `end`.
 fn add_downtime(hosts: &mut [Host], report: &RunReport, end: Time) {
     let indexes = indexes(hosts);
     let mut failed_at: Vec<Option<Time>> = vec![None; hosts.len()];
     let entries = report.timeline.iter();
-    for entry in entries.filter(|entry| entry.topic == Topic::Process) {
+    let entries = entries.filter(|entry| entry.topic == Topic::Process);
+    // Earlier releases stored a start without a type, so any untyped entry stands in for it.
+    let mut events = entries.clone().map(|entry| entry.event());
+    let start = events.find(|event| *event == TimelineEvent::ProgramStarted);
+    let start = start.unwrap_or(TimelineEvent::Other);
+    for entry in entries {
         let Some(&host) = indexes.get(&entry.who) else {
             continue;
         };
-        match entry.event() {
-            TimelineEvent::ProgramFailed { .. } => {
-                failed_at[host].get_or_insert(entry.at);
-            }
-            TimelineEvent::Other => {
-                if let Some(since) = failed_at[host].take().filter(|since| *since < entry.at) {
-                    let until = entry.at;
-                    hosts[host].down.push(Period { since, until });
-                }
-            }
-            _ => {}
+        let (event, until) = (entry.event(), entry.at);
+        if matches!(event, TimelineEvent::ProgramFailed { .. }) {
+            failed_at[host].get_or_insert(entry.at);
+        } else if event == start
+            && let Some(since) = failed_at[host].take().filter(|since| *since < until)
+        {
+            hosts[host].down.push(Period { since, until });
         }
     }
     for (host, since) in hosts.iter_mut().zip(failed_at) {

@@ -1,5 +1,5 @@
-//! Tests the host view of the HTML report in a real browser, on runs of small shell programs. The
-//! tests print a notice and pass if no browser is installed.
+//! Tests the host view of the HTML report in a real browser, on runs of small scripts. The tests
+//! print a notice and pass if no browser is installed.
 
 use super::run_page::{Page, READY, assert_no_errors, page_of, parse_seconds};
 use serde_json::json;
@@ -32,6 +32,32 @@ duration = '5s'
 name = 'node'
 run = ['sh', '-c', 'sleep 1; for i in $(seq 100); do echo "$0 line $i"; done', '{name}']
 copies = 10
+"#;
+
+/// `caller` is refused at about 1 s, and is connected to `web` from 3 s until a reset at about 5 s.
+const CONNECTED: &str = r#"
+name = 'connected'
+servers = 0
+duration = '8s'
+fault = [{ at = '5s', do = { reset = { between = 'caller', and = 'web' } } }]
+
+[[program]]
+name = 'web'
+run = ['python3', '-BSc', '''
+import socket, time
+time.sleep(2)
+caller = socket.create_server(("", 8080)).accept()
+time.sleep(6)''']
+
+[[program]]
+name = 'caller'
+run = ['python3', '-BSc', '''
+import socket, time
+for delay in 1, 2:
+    time.sleep(delay)
+    web = socket.socket()
+    web.connect_ex(("web", 8080))
+time.sleep(5)''']
 "#;
 
 /// Runs `scenario`, and opens its report at the initial view.
@@ -129,4 +155,28 @@ fn many_hosts_and_long_logs_are_paged() {
     assert_eq!(browser.text("#log .text"), "node-10 line 77");
     assert_eq!(browser.text("#host-range"), "Hosts 9 to 10 of 10");
     assert_no_errors(&mut browser, "many hosts");
+}
+
+#[test]
+fn connections_between_programs_are_shown() {
+    let Some(mut browser) = Browser::start("connections_between_programs_are_shown") else {
+        return;
+    };
+    let page = open(&mut browser, CONNECTED);
+    let log = browser.text("#log");
+    assert!(log.contains("is refused by web:8080"), "{log}");
+    assert!(log.contains("until a reset"), "{log}");
+    assert!(
+        browser
+            .text("#host-legend")
+            .contains("connection to a host")
+    );
+    for (at, is_connected) in [(2, false), (4, true), (6, false)] {
+        browser.open_at(&page.file, &format!("#at={at}"), READY);
+        let states = browser.text("#host-states");
+        for phrase in ["connected to web:8080", "connections from caller"] {
+            assert_eq!(states.contains(phrase), is_connected, "{at} s: {states}");
+        }
+    }
+    assert_no_errors(&mut browser, "connected");
 }

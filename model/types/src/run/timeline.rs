@@ -92,6 +92,23 @@ pub enum TimelineEvent {
         /// The problem and its remedy.
         summary: String,
     },
+    /// A program starts or restarts. Runs of earlier releases have a display-only entry instead.
+    ProgramStarted,
+    /// A program begins a period in which it has TCP connections to a port of another host, or in
+    /// which that port refuses them. Connections that overlap or follow closely share one period.
+    /// Connections to ZooKeeper's client port appear as sessions instead.
+    PeerConnections {
+        /// The name of the other host.
+        peer: String,
+        /// The port on the other host.
+        port: u16,
+        /// The number of connections, or of refused attempts.
+        count: u32,
+        /// The length of the period.
+        duration_us: u64,
+        /// How the last connection ends.
+        end: ConnectionEnd,
+    },
     /// A program exits with an error, is killed, or hangs.
     ProgramFailed {
         /// How it ended.
@@ -217,6 +234,27 @@ pub enum HoldEnd {
     },
     /// It is a lease that is never released.
     Lease,
+    /// It lasts until the run ends.
+    EndOfRun,
+}
+
+/// How a TCP connection between hosts ends, for the program that opened it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum ConnectionEnd {
+    /// The program closes it.
+    Closed,
+    /// The peer closes it. The peer's kernel also does so if the peer's process ends.
+    ClosedByPeer,
+    /// The program receives a reset.
+    Reset,
+    /// TCP's retransmission or keepalive timeout expires.
+    TimedOut,
+    /// The program exits or is killed.
+    ProgramEnded,
+    /// The peer refuses it, so it never opens.
+    Refused,
     /// It lasts until the run ends.
     EndOfRun,
 }

@@ -1,9 +1,9 @@
 //! The data of the host view, on which the HTML report of a run with programs opens. It has each
-//! host's claims, sessions and outages, and the period to show first (see `crate::hosts`).
+//! host's claims, sessions, connections and outages, and the period to show first (see
+//! `crate::hosts`).
 //!
-//! It uses only typed data. The recording identifies neither the programs that a fault targets nor
-//! the peers of a connection between programs, so the view shows those only as text. The scripts
-//! take faults, servers and log lines from the data that all reports have.
+//! It uses only typed data. The scripts take faults, servers and log lines from the data that all
+//! reports have.
 
 #[cfg(test)]
 mod tests;

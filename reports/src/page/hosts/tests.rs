@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use zabsim_types::cause::Cause;
 use zabsim_types::recording::{Connection, Cut, FaultSpan, Lane, ProgramLane, Recording};
 use zabsim_types::run::{RunReport, TimelineEntry, Topic, Verdict, Violation};
-use zabsim_types::timeline::{HoldEnd, HoldKind, TimelineEvent};
+use zabsim_types::timeline::{ConnectionEnd, HoldEnd, HoldKind, TimelineEvent};
 use zabsim_types::{ProcessId, ServerId, SessionId, Time};
 
 fn time(seconds: u64) -> Time {
@@ -222,7 +222,7 @@ fn the_cuts_of_one_partition_are_merged() {
 }
 
 #[test]
-fn a_program_is_down_from_its_failure_to_its_restart_or_the_end() {
+fn a_program_is_down_from_its_failure_to_its_untyped_restart_or_the_end() {
     let mut run = Run::passing();
     for at in [10, 50] {
         let summary = String::new();
@@ -236,6 +236,47 @@ fn a_program_is_down_from_its_failure_to_its_restart_or_the_end() {
     let hosts = run.view().hosts;
     assert_eq!(hosts[0].down, [period(10, 14), period(50, 100)]);
     assert!(hosts[1].down.is_empty());
+}
+
+#[test]
+fn a_power_loss_does_not_end_the_downtime() {
+    let mut run = Run::passing();
+    let summary = String::new();
+    run.event(
+        10,
+        "a",
+        Topic::Process,
+        TimelineEvent::ProgramFailed { summary },
+    );
+    let text = "loses power".to_string();
+    run.add(TimelineEntry::note(
+        time(12),
+        "a".into(),
+        Topic::Process,
+        text,
+    ));
+    run.event(20, "a", Topic::Process, TimelineEvent::ProgramStarted);
+    assert_eq!(run.view().hosts[0].down, [period(10, 20)]);
+}
+
+#[test]
+fn a_connection_is_in_the_lane_of_the_host_that_opened_it() {
+    let mut run = Run::passing();
+    let connections = TimelineEvent::PeerConnections {
+        peer: "a".into(),
+        port: 80,
+        count: 2,
+        duration_us: time(3).0,
+        end: ConnectionEnd::TimedOut,
+    };
+    run.event(5, "b", Topic::Connection, connections);
+    let hosts = run.view().hosts;
+    let expected = json!([{
+        "peer": "a", "port": 80, "count": 2,
+        "since": time(5), "until": time(8), "end": "timed-out",
+    }]);
+    assert_eq!(json!(hosts[1].links), expected);
+    assert!(hosts[0].links.is_empty());
 }
 
 #[test]

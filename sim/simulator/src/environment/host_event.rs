@@ -8,7 +8,9 @@
 use super::external::{ProgramEvent, ProgramOrder};
 use crate::plan::{Hint, HintLevel, Unsynced};
 use serde::{Deserialize, Serialize};
-use zabsim_types::{ServerId, Zxid};
+use zabsim_types::run::{TimelineEntry, Topic};
+use zabsim_types::timeline::{ConnectionEnd, TimelineEvent};
+use zabsim_types::{ServerId, Time, Zxid};
 
 /// A recorded fact about a program's host.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -41,6 +43,9 @@ pub enum HostEvent {
     Terminating,
     /// The host connected to this `host:port` for the first time.
     Connected(String),
+    /// A period of the host's connections to another host began or was completed. Only reports use
+    /// this event, so it is not part of the trace.
+    PeerConnections(PeerPeriod),
     /// The host accepted its first connection, or received its first datagram.
     Contacted,
     /// The machine crashed. The text describes the effect on its disk.
@@ -100,6 +105,44 @@ pub struct ClaimChange {
     pub(crate) held: bool,
     /// The fencing token as the program printed it, if any. It is not necessarily a number.
     pub(crate) token: Option<String>,
+}
+
+/// A period in which a host had TCP connections to a port of another host, or was refused by it.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct PeerPeriod {
+    /// The position among the host's periods. A later event with the same index replaces this one.
+    pub(crate) index: u32,
+    /// The name of the other host.
+    pub(crate) peer: String,
+    pub(crate) port: u16,
+    /// The number of connections, or of refused attempts.
+    pub(crate) count: u32,
+    pub(crate) since: Time,
+    /// When and how the last connection ended, or `None` if one is open.
+    pub(crate) end: Option<(Time, ConnectionEnd)>,
+}
+
+impl PeerPeriod {
+    /// Adds the period to its host's `periods`, or replaces its earlier version.
+    pub(crate) fn store_in(self, periods: &mut Vec<PeerPeriod>) {
+        match periods.get_mut(self.index as usize) {
+            Some(earlier) => *earlier = self,
+            None => periods.push(self),
+        }
+    }
+
+    /// Returns the timeline entry of the period, which belongs to the host named `host`.
+    pub(crate) fn entry(&self, host: &str, run_end: Time) -> TimelineEntry {
+        let (until, end) = self.end.unwrap_or((run_end, ConnectionEnd::EndOfRun));
+        let event = TimelineEvent::PeerConnections {
+            peer: self.peer.clone(),
+            port: self.port,
+            count: self.count,
+            duration_us: until.since(self.since),
+            end,
+        };
+        TimelineEntry::new(self.since, host.to_owned(), Topic::Connection, &event)
+    }
 }
 
 /// The prefix that marks a `ProgramEvent::Misses` as a JSON-encoded host event. No address starts

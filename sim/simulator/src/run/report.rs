@@ -140,6 +140,7 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
             },
         ));
     }
+    timeline.extend(simulator.peer_connection_entries());
     timeline.extend(claims::lines(&records.history, &options.unaware));
     let timeline = client_timeline::merge(timeline, &records.history, &crashed_clients, &programs);
     // A program counts once, however many sessions it opens over its restarts.

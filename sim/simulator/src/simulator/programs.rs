@@ -5,7 +5,7 @@
 use super::Simulator;
 use super::claims::{Claimant, Terms};
 use crate::environment::external::{ConnectionId, ProgramEnd, ProgramEvent, ProgramOrder};
-use crate::environment::host_event::{HostEvent, Impairment};
+use crate::environment::host_event::{HostEvent, Impairment, PeerPeriod};
 use crate::environment::network::Node;
 use crate::plan::programs::Lapse;
 use crate::record::trace::{Actor, Entry, describe_program_event};
@@ -13,7 +13,7 @@ use crate::simulator::Finding;
 use std::sync::Arc;
 use zabsim_types::cause::{Cause, Diagnosis, LastOutput, without_copy_number};
 use zabsim_types::recording::ProgramLane;
-use zabsim_types::run::{Topic, Verdict, Violation};
+use zabsim_types::run::{TimelineEntry, Topic, Verdict, Violation};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{ClaimEnd, ProcessId, ProgramId, Time};
 
@@ -32,6 +32,8 @@ pub(crate) struct ProgramProcess {
     has_started: bool,
     /// Whether the program has communicated with another program or host.
     has_peers: bool,
+    /// The periods of the program's connections to other hosts, in order of their start.
+    peer_periods: Vec<PeerPeriod>,
     /// The program's first `NeverReady`, `NotRunning` or `NotFinished` event, with its time.
     unmet_requirement: Option<(Time, HostEvent)>,
     /// When and how the program ended permanently, or `None` if it has not.
@@ -196,6 +198,7 @@ impl Simulator {
             ProgramEvent::Ends(end) | ProgramEvent::Stops(end) if *end != ProgramEnd::Exited(0) => {
                 self.log_event(topic, name, &TimelineEvent::ProgramFailed { summary });
             }
+            ProgramEvent::Starts(_) => self.log_event(topic, name, &TimelineEvent::ProgramStarted),
             _ => self.log_text(topic, name, summary),
         }
         self.record(Actor::Program(id.0), &Entry::Program(event));
@@ -262,6 +265,9 @@ impl Simulator {
             // trace either.
             HostEvent::HintLevels(_) | HostEvent::Listening(_) | HostEvent::Committed(_) => return,
             HostEvent::CutAssertion(_) | HostEvent::ClockFault => return,
+            HostEvent::PeerConnections(period) => {
+                return period.store_in(&mut program.peer_periods);
+            }
             HostEvent::UnfinishedLine { .. } => return self.log_text(Topic::Output, name, summary),
             HostEvent::Connected(_) => self.log_text(Topic::Connection, name, summary),
             HostEvent::SetUp | HostEvent::Ready | HostEvent::Terminating => {
@@ -396,6 +402,14 @@ impl Simulator {
             }
         });
         lanes.collect()
+    }
+
+    /// Returns the timeline entries for the programs' connections to other hosts.
+    pub(crate) fn peer_connection_entries(&self) -> impl Iterator<Item = TimelineEntry> {
+        self.programs().iter().flat_map(|program| {
+            let periods = program.peer_periods.iter();
+            periods.map(|period| period.entry(&program.name, self.now))
+        })
     }
 
     /// Returns the verdict and violation for the first program that failed, if any.

@@ -1,6 +1,7 @@
 //! Estimates the size of a saved run in bytes, so that a run can end before it fills a disk.
 
 use crate::environment::external::ProgramEvent;
+use crate::environment::host_event::HostEvent;
 use zabsim_types::{ClientFrame, Data, HistoryEvent, HistoryKind, Op, OpResult, Reply, ZPath};
 
 /// Size of an event without data, including its numbers and names.
@@ -40,6 +41,10 @@ pub(super) fn of_frame(frame: &ClientFrame) -> u64 {
 
 /// Estimates the size of a program event, which is saved as an input and in the timeline.
 pub(super) fn of_program(event: &ProgramEvent) -> u64 {
+    // These events have their own limit. Counting them would change when a run ends.
+    if matches!(HostEvent::of(event), Some(HostEvent::PeerConnections(_))) {
+        return 0;
+    }
     let line = match event {
         ProgramEvent::Prints(line) | ProgramEvent::PrintsError(line) => line.len() as u64,
         ProgramEvent::Claims { line, .. } => line.len() as u64,

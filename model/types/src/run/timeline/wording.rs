@@ -1,6 +1,6 @@
 //! The English text of timeline events. Nothing parses it.
 
-use super::{HoldEnd, HoldKind, TimelineEvent};
+use super::{ConnectionEnd, HoldEnd, HoldKind, TimelineEvent};
 use crate::run::LONE_CHECK;
 use crate::text::quoted;
 use crate::text::rounded_duration;
@@ -36,6 +36,14 @@ impl TimelineEvent {
             Observing { leader } => format!("observe{s} {leader}"),
             Crashed { .. } => format!("crash{es}"),
             Restarted => format!("restart{s}"),
+            ProgramStarted => format!("start{s}"),
+            PeerConnections {
+                peer,
+                port,
+                end: ConnectionEnd::Refused,
+                ..
+            } => format!("{is} refused by {peer}:{port}"),
+            PeerConnections { peer, port, .. } => format!("{is} connected to {peer}:{port}"),
             Warning { summary } => format!("warning: {summary}"),
             ProgramFailed { summary } | Operation { summary, .. } => summary.clone(),
             LeaderExpiredSession { session, owner, .. } => match owner {
@@ -119,6 +127,12 @@ impl TimelineEvent {
             Reconnected {
                 after_us: Some(us), ..
             } => format!(" after {}", rounded_duration(*us)),
+            PeerConnections {
+                count,
+                duration_us,
+                end,
+                ..
+            } => describe_connections(*count, *duration_us, *end),
             Held { end, .. } => match end {
                 HoldEnd::Released { after_us } => format!(" for {}", rounded_duration(*after_us)),
                 HoldEnd::Lost => " until its connection is lost".into(),
@@ -174,6 +188,25 @@ fn describe_hold(kind: HoldKind, object: &str, is_plural: bool) -> String {
         HoldKind::Leadership => format!("lead{s} {object}"),
         HoldKind::Barrier => format!("{is} inside the barrier {object}"),
         HoldKind::Claim => format!("claim{s} {}", quoted(object)),
+    }
+}
+
+/// The details of a [`TimelineEvent::PeerConnections`].
+fn describe_connections(count: u32, duration_us: u64, end: ConnectionEnd) -> String {
+    let duration = rounded_duration(duration_us);
+    let period = match end {
+        ConnectionEnd::Refused if count == 1 => return String::new(),
+        ConnectionEnd::Refused => return format!(" {count} times in {duration}"),
+        ConnectionEnd::Closed => format!(" for {duration}"),
+        ConnectionEnd::ClosedByPeer => format!(" for {duration}, until the peer closes"),
+        ConnectionEnd::Reset => format!(" for {duration}, until a reset"),
+        ConnectionEnd::TimedOut => format!(" for {duration}, until a TCP timeout"),
+        ConnectionEnd::ProgramEnded => format!(" for {duration}, until its process ends"),
+        ConnectionEnd::EndOfRun => " until the end of the run".into(),
+    };
+    match count {
+        1 => period,
+        _ => format!("{period} ({count} connections)"),
     }
 }
 

@@ -2,6 +2,7 @@
 //! behavior. Each copy of a program runs on its own simulated machine, a *host*.
 
 mod claims;
+mod connections;
 mod files;
 mod launch;
 mod line_buffers;
@@ -55,6 +56,8 @@ pub(crate) struct Programs {
     /// The host and number of each socket on which a fault delays one of ZooKeeper's four-letter
     /// admin commands.
     pub(crate) delayed_admin_commands: BTreeSet<(HostId, u32)>,
+    /// The connections that the programs have opened to other hosts.
+    pub(crate) peer_connections: connections::PeerConnections,
     /// Whether the event queue holds an `Event::DeliverToPrograms`.
     pub(crate) is_delivery_scheduled: bool,
 }

@@ -74,6 +74,9 @@ fn host_event(event: &HostEvent) -> String {
         HostEvent::AllReady => "all programs are ready; fault times count from here".into(),
         HostEvent::Terminating => "receives SIGTERM".into(),
         HostEvent::Connected(to) => format!("connects to {to} for the first time"),
+        HostEvent::PeerConnections(period) => {
+            format!("has connections to {}:{}", period.peer, period.port)
+        }
         HostEvent::Contacted => "is contacted for the first time".into(),
         HostEvent::PowerLost(disk) => format!("loses power ({disk})"),
         HostEvent::Traffic { bytes, digest } => {

@@ -16,6 +16,7 @@
 mod backend;
 mod branches;
 mod client_port;
+mod peer_connections;
 mod programs;
 mod properties;
 mod quorum;
@@ -145,6 +146,9 @@ impl Simulator {
             self.hosts().scheduled[host] = None;
             self.schedule_host(host);
             self.schedule_hosts();
+            if !self.is_server(host) {
+                self.record_peer_connections();
+            }
         }
         is_real_server
     }

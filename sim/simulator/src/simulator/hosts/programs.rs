@@ -17,6 +17,7 @@ use crate::plan::{ProgramKind, Readiness};
 use crate::simulator::Simulator;
 use zabsim_programs::{Control, Event as GuestEvent, Input, Output};
 use zabsim_types::ProgramId;
+use zabsim_types::timeline::ConnectionEnd;
 
 /// Maximum number of lines that a program may print. A byte limit is not enough, because each
 /// stored line has a fixed overhead.
@@ -104,6 +105,8 @@ impl Simulator {
                 .into_iter()
                 .for_each(|warning| self.warn(host, warning));
         }
+        self.hosts().programs.peer_connections.finish();
+        self.record_peer_connections();
         for host in self.program_hosts() {
             self.hosts().network.stop(now, host, false);
             self.hosts().machines[host] = None;
@@ -241,6 +244,10 @@ impl Simulator {
                     self.on_program_ready(host);
                 }
             }
+            Effect::Output(Output::Close { connection }) => {
+                let all = &mut self.hosts().programs.peer_connections;
+                all.end(now, host, *connection, ConnectionEnd::Closed);
+            }
             Effect::Output(Output::Unlisten { port }) => {
                 let unit = self.unit(host);
                 unit.is_ready &= unit.options.ready != Some(Readiness::Port(*port));
@@ -272,6 +279,7 @@ impl Simulator {
     /// Tracks which of a program's connections were accepted or refused, and whether a peer has
     /// contacted it.
     pub(super) fn observe_program_delivery(&mut self, host: HostId, delivery: &Delivery) {
+        self.observe_peer_connection(host, delivery);
         let mut destination =
             |flow: &Flow| format!("{}:{}", self.hosts().names[flow.peer], flow.port);
         match delivery {

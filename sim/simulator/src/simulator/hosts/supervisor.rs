@@ -246,6 +246,8 @@ impl Simulator {
             .stop_host(host, unsynced)
             .filter(|_| unsynced != Unsynced::Kept);
         self.close_ensemble_connections(host);
+        let now = self.now;
+        self.hosts().programs.peer_connections.stop(now, host);
         self.record_unfinished_lines(host, |_| true);
         let unit = self.unit(host);
         unit.is_ready = false;
