@@ -114,7 +114,8 @@ pub fn check(run: &Observed<'_>) -> (Evaluation, BTreeMap<String, u64>) {
                 let found = diagnosis!(
                     "unreadable",
                     "{who} wrote the invalid SDK record {text}: {error}"
-                );
+                )
+                .about_host(who);
                 invalid = Some((line.at, found));
                 break;
             }
@@ -140,7 +141,8 @@ pub fn check(run: &Observed<'_>) -> (Evaluation, BTreeMap<String, u64>) {
                 "too-many-assertions",
                 "{who} exceeds the limit of {ASSERTIONS_MAX} distinct assertions; move varying \
                  values from messages to details"
-            );
+            )
+            .about_host(who);
             invalid = Some((line.at, found));
             marks.clear();
             break;
@@ -173,5 +175,7 @@ fn describe_failure(who: &str, name: &str, line: &str) -> Diagnosis {
     } else if !details.is_null() {
         message += &format!("; details: {}", short(details.to_string(), DETAILS_MAX));
     }
-    Diagnosis::new("assertion-failed", message).with("assertion", name.replace('"', ""))
+    Diagnosis::new("assertion-failed", message)
+        .about_host(who)
+        .with("assertion", name.replace('"', ""))
 }

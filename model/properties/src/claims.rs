@@ -190,19 +190,20 @@ impl<'a> Claims<'a> {
                     if is_allowed {
                         return None;
                     }
-                    diagnosis!(
+                    let found = diagnosis!(
                         "token-not-increasing",
                         "{who} acquired {what} with token {token}, but {} had token {before} at {}",
                         earlier.holder.name,
                         earlier.from
-                    )
+                    );
+                    found.about_host(earlier.holder.name)
                 }
                 (Ok(token), _) => {
                     highest.insert(&period.what, (token, period));
                     return None;
                 }
             };
-            Some((at, found.with("claim", &period.what)))
+            Some((at, found.about_host(who).with("claim", &period.what)))
         }))
     }
 }
@@ -223,11 +224,15 @@ fn find_conflict(new: &Period<'_>, all: &[&Period<'_>]) -> Option<Diagnosis> {
             true => (since(new), since(other)),
             false => (since(other), since(new)),
         };
-        return Some(diagnosis!(
-            "shared-and-exclusive",
-            "{writer} holds {} exclusively while {reader} shares it",
-            excerpt(&new.what)
-        ));
+        return Some(
+            diagnosis!(
+                "shared-and-exclusive",
+                "{writer} holds {} exclusively while {reader} shares it",
+                excerpt(&new.what)
+            )
+            .about_host(other.holder.name)
+            .about_host(new.holder.name),
+        );
     }
     let default = (!is_shared(new)).then_some(1);
     let limit = same_mode
@@ -239,6 +244,7 @@ fn find_conflict(new: &Period<'_>, all: &[&Period<'_>]) -> Option<Diagnosis> {
         .map(|period| (period.holder.name, *period))
         .collect();
     (holders.len() > limit as usize).then(|| {
+        let names = holders.keys().map(ToString::to_string).collect();
         let holders: Vec<String> = holders.into_values().map(since).collect();
         diagnosis!(
             "too-many-holders",
@@ -247,5 +253,6 @@ fn find_conflict(new: &Period<'_>, all: &[&Period<'_>]) -> Option<Diagnosis> {
             holders.len(),
             holders.join(", ")
         )
+        .with_presentation(|shown| shown.hosts = names)
     })
 }

@@ -89,7 +89,8 @@ fn check_never_printed(run: &Observed<'_>, program: &str, pattern: &Regex) -> Ev
         let found = diagnosis!(
             "forbidden-line",
             "{who} printed {text}, which matches {quoted_pattern}"
-        );
+        )
+        .about_host(who);
         (line.at, found.with("pattern", pattern))
     });
     Evaluation::new(
@@ -156,7 +157,8 @@ fn check_printed(run: &Observed<'_>, printers: &[Printer<'_>], pattern: &str) ->
         let found = diagnosis!(
             "missing-line",
             "{name} never printed a line that matches {quoted_pattern}"
-        );
+        )
+        .about_host(name);
         (run.end, found.with("pattern", pattern))
     });
     let examined = printers.last().map_or(0, |program| program.times.len());
@@ -230,7 +232,8 @@ fn check_recurring(
             "no-progress",
             "{} printed no line that matches {quoted_pattern} from {start} to {due}, {reason}",
             printer.name
-        );
+        )
+        .about_host(printer.name);
         // `printed` becomes part of the failure's fingerprint. Without it, shrinking could turn a
         // stall into a program that never started.
         let has_printed = printer.times.first().is_some_and(|first| *first <= start);
@@ -287,7 +290,9 @@ fn check_processed(
                 diagnosis!(
                     "processed-twice",
                     "item {item} was processed {first}, and again {second}"
-                ),
+                )
+                .about_host(&run.author(lines[0]).name)
+                .about_host(&run.author(lines[1]).name),
             )
         });
     let (done, mut lost): (Vec<_>, Vec<_>) = submitted
@@ -308,7 +313,8 @@ fn check_processed(
                 excerpt(item),
                 author_and_time(lines[0]),
                 lost.len()
-            );
+            )
+            .about_host(&run.author(lines[0]).name);
             (run.end, found)
         });
     let detail = format!(

@@ -120,7 +120,8 @@ impl Model {
                 "a fault changed the clock that {}'s start and end times come from; write `invoke` \
                  entries, or set `protected = true`",
                 copy.name
-            );
+            )
+            .about_host(&copy.name);
             return Ok(Evaluation::new(0, "operations").undecided(run.end, found));
         }
         let mut merged = Merged::new(run, records, self.object)?;
@@ -159,7 +160,7 @@ impl Model {
                      or set `protected = true` and let the client exit",
                     copy.name
                 );
-                evaluation.undecided(at, found)
+                evaluation.undecided(at, found.about_host(&copy.name))
             }
             (violation, _) => evaluation.failing(violation),
         })

@@ -187,7 +187,9 @@ pub(crate) fn check_exists(
         (!node.exists_with(children)).then(|| {
             (
                 at,
-                describe_missing(&node, children, &when).with("path", template),
+                describe_missing(&node, children, &when)
+                    .about_path(path)
+                    .with("path", template),
             )
         })
     });
@@ -267,6 +269,7 @@ pub(crate) fn check_views(
                 duration(within_us)
             ),
         };
+        let found = found.about_host(who).about_path(&path);
         failures.push((run.end, found.with("path", template)));
     }
     Evaluation::new(examined, format!("views of {template}")).failing(failures)

@@ -1,8 +1,8 @@
 //! The data that reports need to present a violation without parsing its message. It is stored in
 //! [`Cause::context`], so it is not part of fingerprints.
 
-use crate::Time;
 use crate::cause::{Cause, Diagnosis};
+use crate::{ServerId, Time, Zxid};
 
 /// The prefix of the context keys that this module owns.
 const PREFIX: &str = "report-";
@@ -24,6 +24,24 @@ pub struct Presentation {
     pub unexpected: bool,
     /// The operations in the diagram of an application history, in order of invocation.
     pub operations: Vec<ShownOperation>,
+    /// The names of the hosts that the violation concerns. A *host* runs one copy of a program.
+    pub hosts: Vec<String>,
+    /// The paths of the znodes that the violation concerns.
+    pub paths: Vec<String>,
+    /// The server that lacks a transaction, if the violation concerns one.
+    pub missing_write: Option<MissingWrite>,
+}
+
+/// A server whose log or tree ends before a transaction that it should have.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct MissingWrite {
+    /// The server that lacks the transaction.
+    pub server: ServerId,
+    /// The last transaction of the log or tree.
+    pub last: Zxid,
+    /// The transaction that the log or tree should have. It is newer than `last`.
+    pub required: Zxid,
 }
 
 /// An operation that helps to explain a violation. It comes from an application history: the calls
@@ -33,6 +51,8 @@ pub struct Presentation {
 pub struct ShownOperation {
     /// The name of the client that invoked it.
     pub client: String,
+    /// The name of the client's host. It is empty in runs of earlier releases.
+    pub host: String,
     /// The request and its result.
     pub text: String,
     /// Its position in the merged history of all clients, in the form that the violation's message
@@ -82,6 +102,7 @@ impl Cause {
             let time = |name: &str| field(name)?.parse().ok().map(Time);
             Some(ShownOperation {
                 client: field("client")?,
+                host: field("host").unwrap_or_default(),
                 text: field("text")?,
                 place: field("place")?,
                 from: time("from-us")?,
@@ -89,7 +110,19 @@ impl Cause {
                 conflicts: field("conflicts").is_some(),
             })
         });
+        let list = |name: &str| (0..).map_while(|n| get(&format!("{name}-{n}"))).collect();
+        let missing_write = || {
+            let zxid = |key: &str| get(key)?.parse().ok().map(Zxid);
+            Some(MissingWrite {
+                server: ServerId(get("missing-server")?.parse().ok()?),
+                last: zxid("missing-last")?,
+                required: zxid("missing-required")?,
+            })
+        };
         Presentation {
+            hosts: list("host"),
+            paths: list("path"),
+            missing_write: missing_write(),
             summary: get("summary"),
             condensed: get("condensed"),
             waiting: waiting.collect(),
@@ -114,9 +147,20 @@ impl Cause {
         set("condensed", shown.condensed);
         set("timed-out", shown.timed_out.then(|| true.to_string()));
         set("unexpected", shown.unexpected.then(|| true.to_string()));
+        for (name, values) in [("host", shown.hosts), ("path", shown.paths)] {
+            for (n, value) in values.into_iter().enumerate() {
+                set(&format!("{name}-{n}"), Some(value));
+            }
+        }
+        if let Some(missing) = shown.missing_write {
+            set("missing-server", Some(missing.server.0.to_string()));
+            set("missing-last", Some(missing.last.0.to_string()));
+            set("missing-required", Some(missing.required.0.to_string()));
+        }
         for (n, operation) in shown.operations.into_iter().enumerate() {
             let mut field = |name: &str, value| set(&format!("op-{n}-{name}"), value);
             field("client", Some(operation.client));
+            field("host", Some(operation.host));
             field("text", Some(operation.text));
             field("place", Some(operation.place));
             field("from-us", Some(operation.from.0.to_string()));
@@ -140,6 +184,31 @@ impl Diagnosis {
         self.cause = self.cause.with_presentation(edit);
         self
     }
+
+    /// Adds a name to [`Presentation::hosts`].
+    #[must_use]
+    pub fn about_host(self, name: &str) -> Diagnosis {
+        self.with_presentation(|shown| shown.hosts.push(name.to_owned()))
+    }
+
+    /// Adds a path to [`Presentation::paths`].
+    #[must_use]
+    pub fn about_path(self, path: &str) -> Diagnosis {
+        self.with_presentation(|shown| shown.paths.push(path.to_owned()))
+    }
+
+    /// Records that the log or tree of `server` ends with `last`, but should have `required`. Does
+    /// nothing unless `required` is the newer one.
+    #[must_use]
+    pub fn about_missing_write(self, server: ServerId, last: Zxid, required: Zxid) -> Diagnosis {
+        self.with_presentation(|shown| {
+            shown.missing_write = (last < required).then_some(MissingWrite {
+                server,
+                last,
+                required,
+            });
+        })
+    }
 }
 
 #[cfg(test)]
@@ -153,6 +222,13 @@ mod tests {
             condensed: Some("two\nlines".into()),
             waiting: (0..12).map(client).collect(),
             timed_out: true,
+            hosts: (0..12).map(|n| format!("app-{n}")).collect(),
+            paths: vec!["/a b".into()],
+            missing_write: Some(MissingWrite {
+                server: ServerId(2),
+                last: Zxid::ZERO,
+                required: Zxid::new(3, 4),
+            }),
             ..Presentation::default()
         };
         let cause = Cause::new("stuck").with_presentation(|empty| *empty = shown.clone());

@@ -274,7 +274,7 @@ pub struct FaultSpan {
     pub kind: Word,
     /// A description of the fault and its targets.
     pub what: String,
-    /// The processes named in the description.
+    /// The servers, clients and programs that the fault targets.
     pub lanes: Vec<Lane>,
     /// The time at which the fault fired.
     pub since: Time,

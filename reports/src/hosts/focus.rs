@@ -28,6 +28,10 @@ pub(crate) struct Focus {
     pub(crate) object: Option<String>,
     /// The claims on `object` at the violation, each as the indexes of its host and of the claim.
     pub(crate) claims: Vec<(usize, usize)>,
+    /// The claims that best explain the violation: `claims`, or the last claim on `object` if it is
+    /// vacant.
+    #[serde(skip)]
+    pub(crate) leads: Vec<(usize, usize)>,
     /// The period in which all of `claims` were held, or `None` if there are fewer than two.
     pub(crate) overlap: Option<Period>,
     /// The indexes of the hosts that the violation concerns.
@@ -43,6 +47,7 @@ impl Focus {
             },
             object: None,
             claims: Vec::new(),
+            leads: Vec::new(),
             overlap: None,
             hosts: Vec::new(),
         };
@@ -60,12 +65,11 @@ impl Focus {
             let claim = |&(host, claim): &(usize, usize)| &hosts[host].claims[claim];
             focus.claims = held_claims(hosts, object, from, at);
             focus.overlap = overlap(&focus.claims.iter().map(claim).collect::<Vec<_>>());
-            // If the resource is vacant, its last holder is the best lead.
-            let leads = match focus.claims.is_empty() {
+            focus.leads = match focus.claims.is_empty() {
                 true => Vec::from_iter(last_claim(hosts, object, at)),
                 false => focus.claims.clone(),
             };
-            for lead in &leads {
+            for lead in &focus.leads {
                 let Claim { since, until, .. } = *claim(lead);
                 let disruption = last_disruption(&hosts[lead.0], since, until.min(at));
                 start = start.min(disruption.unwrap_or(since));
@@ -141,7 +145,7 @@ fn held_claims(hosts: &[Host], object: &str, from: Time, to: Time) -> Vec<(usize
 }
 
 /// Returns the last claim on `object` that began by the time `at`.
-pub(crate) fn last_claim(hosts: &[Host], object: &str, at: Time) -> Option<(usize, usize)> {
+fn last_claim(hosts: &[Host], object: &str, at: Time) -> Option<(usize, usize)> {
     let earlier = claims_on(hosts, object).filter(|(_, claim)| claim.since <= at);
     let (indexes, _) = earlier.max_by_key(|(_, claim)| claim.since)?;
     Some(indexes)

@@ -2,14 +2,14 @@
 //! connection, faults, crash and last output. Also selects the failover closest to them.
 
 use super::facts::{Facts, Rank};
-use super::run::{Run, distance, mentions};
+use super::run::{Run, distance, program_lane};
 use super::subjects::Subject;
 use crate::hosts::focus::AFTERMATH_US;
-use crate::leader_terms::terms;
 use crate::text::PROGRAM;
 use std::ops::RangeInclusive;
 use zabsim_model::TxnKind;
 use zabsim_types::Time;
+use zabsim_types::recording::Lane;
 use zabsim_types::run::{TimelineEntry, Topic};
 use zabsim_types::text::{quoted, rounded_duration};
 use zabsim_types::timeline::TimelineEvent;
@@ -23,15 +23,16 @@ const ERROR_WORDS: [&str; 5] = ["error", "exception", "panic", "fatal", "assert"
 /// Adds the events of `subjects`.
 pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
     for subject in subjects {
+        let lane = program_lane(subject.host);
         add_claim(run, subject, facts);
         let before_expiry = add_expiry(run, subject, facts);
         let lost = before_expiry.or_else(|| add_lost_connection(run, subject, facts));
         if let Some(lost) = lost {
-            add_fault(run, subject.name, lost, Rank::Key, facts);
+            add_fault(run, lane, lost, Rank::Key, facts);
             add_failover(run, lost, facts);
         }
         let period = subject.since..=subject.pivot;
-        add_fault_during(run, subject.name, period, Rank::Related, facts);
+        add_fault_during(run, lane, period, Rank::Related, facts);
         add_crash(run, subject, facts);
         add_output(run, subject, facts);
     }
@@ -136,17 +137,17 @@ fn add_lost_connection(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) 
     Some(lost.at)
 }
 
-/// Adds the fault that names the host or server `name` and is closest to `time`, among those that
+/// Adds the fault that targets the process `lane` and is closest to `time`, among those that
 /// began by then and ended recently.
-pub(super) fn add_fault(run: &Run<'_>, name: &str, time: Time, rank: Rank, facts: &mut Facts) {
+pub(super) fn add_fault(run: &Run<'_>, lane: Lane, time: Time, rank: Rank, facts: &mut Facts) {
     let since = Time(time.0.saturating_sub(AFTERMATH_US));
-    add_fault_during(run, name, since..=time, rank, facts);
+    add_fault_during(run, lane, since..=time, rank, facts);
 }
 
-/// Adds the fault that names `name` and was active last in `period`.
+/// Adds the fault that targets `lane` and was active last in `period`.
 fn add_fault_during(
     run: &Run<'_>,
-    name: &str,
+    lane: Lane,
     period: RangeInclusive<Time>,
     rank: Rank,
     facts: &mut Facts,
@@ -154,7 +155,7 @@ fn add_fault_during(
     let (since, time) = period.into_inner();
     let faults =
         run.recording.faults.iter().filter(|fault| {
-            fault.since <= time && fault.until >= since && mentions(&fault.what, name)
+            fault.since <= time && fault.until >= since && run.targets(fault, lane)
         });
     let faults: Vec<_> = faults.collect();
     let Some(closest) = faults.iter().map(|fault| time.since(fault.until)).min() else {
@@ -177,8 +178,7 @@ fn add_fault_during(
 
 /// Adds the failover that was in progress at `time` or had just ended, if there is one.
 fn add_failover(run: &Run<'_>, time: Time, facts: &mut Facts) {
-    let terms = terms(run.recording);
-    let failover = terms.windows(2).rev().find_map(|pair| {
+    let failover = run.terms.windows(2).rev().find_map(|pair| {
         let (old, new) = (pair[0], pair[1]);
         let began = old.until.map_or(new.since, |until| until.min(new.since));
         let is_near = began <= time && time.since(new.since) <= AFTERMATH_US / 2;

@@ -2,7 +2,8 @@
 //! followed by their state at the violation.
 //!
 //! Every line is a recorded fact. Only the selection is a heuristic, so no line states that one
-//! event caused another. The number and the length of the lines are bounded.
+//! event caused another. The selection uses typed data, and never the wording of a violation or a
+//! fault. The number and the length of the lines are bounded.
 
 mod calls;
 mod facts;

@@ -1,5 +1,5 @@
-//! Selects facts about znodes: who created and deleted those that a violation names, which writes
-//! took effect without a response, and who holds the znode that a waiting client last accessed.
+//! Selects facts about znodes: who created and deleted those that a violation concerns, which
+//! writes took effect without a response, and who holds the znode that a waiter last accessed.
 
 use super::calls::{Call, Outcome};
 use super::facts::{Facts, Rank};
@@ -11,8 +11,8 @@ use zabsim_types::cause::without_copy_number;
 use zabsim_types::recording::Znode;
 use zabsim_types::{Op, OpKind, Time, Zxid, parent_of};
 
-/// The maximum number of znodes taken from a violation's message.
-const NAMED_MAX: usize = 2;
+/// The maximum number of znodes of a violation whose creation and deletion are listed.
+const CITED_MAX: usize = 2;
 
 /// The maximum number of clients whose last request is listed.
 const WAITERS_MAX: usize = 3;
@@ -20,7 +20,7 @@ const WAITERS_MAX: usize = 3;
 /// Adds the facts about the znodes of the violation and of `subjects`.
 pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
     if !run.recording.programs.is_empty() {
-        for node in named_nodes(run) {
+        for node in cited_nodes(run) {
             add_creation(run, node, facts);
             add_deletion(run, node, facts);
         }
@@ -34,31 +34,26 @@ pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
     }
 }
 
-/// Returns the latest incarnation of each znode whose path appears in the violation's message.
-fn named_nodes<'a>(run: &'a Run<'_>) -> Vec<&'a Znode> {
-    let words = run.violation.message.split([' ', '"', ',', ';']);
-    let paths = words.filter(|word| word.starts_with('/'));
-    let nodes = paths.filter_map(|path| latest_node(run, path));
-    nodes.take(NAMED_MAX).collect()
+/// Returns the latest incarnation of each znode that the violation concerns: its own paths, a claim
+/// that is named after a znode, and the znodes of the operations that it cites.
+fn cited_nodes<'a>(run: &'a Run<'_>) -> Vec<&'a Znode> {
+    let own = run.shown.paths.iter().chain(run.cause.fields.get("claim"));
+    let cited = run.cited_operations();
+    let cited = cited.filter_map(|operation| operation.path.as_deref());
+    let mut nodes: Vec<&Znode> = Vec::new();
+    for path in own.map(String::as_str).chain(cited) {
+        if nodes.len() < CITED_MAX && nodes.iter().all(|node| &*node.path != path) {
+            nodes.extend(latest_node(run, path));
+        }
+    }
+    nodes
 }
 
 /// Returns the last incarnation of `path` that was created by the violation.
 fn latest_node<'a>(run: &'a Run<'_>, path: &str) -> Option<&'a Znode> {
     let mut nodes = run.recording.znodes.iter().rev();
-    let horizon = horizon(run)?;
+    let horizon = run.horizon?;
     nodes.find(|node| &*node.path == path && created(node).is_some_and(|zxid| zxid <= horizon))
-}
-
-/// The last transaction that is known to have committed by the violation, if any is.
-fn horizon(run: &Run<'_>) -> Option<Zxid> {
-    let states = run
-        .recording
-        .states
-        .iter()
-        .filter(|change| change.at <= run.at);
-    let seen = run.calls.iter().filter(|call| call.answered().is_some());
-    let committed = states.map(|change| change.state.committed);
-    committed.chain(seen.filter_map(|call| call.zxid)).max()
 }
 
 fn created(node: &Znode) -> Option<Zxid> {
@@ -99,9 +94,9 @@ fn add_deletion(run: &Run<'_>, node: &Znode, facts: &mut Facts) {
             facts.event(Rank::Key, call.since, text);
         }
         (None, Some(at)) if txn.what == TxnKind::CloseSession => {
-            if let Some(name) = run.session_owner(txn.session) {
-                add_session_end(run, &name, &txn.session.to_string(), at, facts);
-                add_fault(run, &name, at, Rank::Related, facts);
+            if let Some(client) = run.session_client(txn.session) {
+                add_session_end(run, &run.name(client), &txn.session.to_string(), at, facts);
+                add_fault(run, run.lane(client), at, Rank::Related, facts);
             }
         }
         _ => {}
@@ -143,12 +138,13 @@ fn add_foreign_deletion(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts)
             .filter(|owner| *owner != call.session && call.since >= subject.earliest())?;
         let (name, owner) = (run.name(call.client), run.session_owner(session)?);
         let is_relevant = name != owner && (name == subject.name || owner == subject.name);
-        is_relevant.then_some((call.since, name, &node.path, owner))
+        is_relevant.then_some((call.since, call.client, &node.path, owner))
     });
-    if let Some((at, name, path, owner)) = deletions.max() {
+    if let Some((at, client, path, owner)) = deletions.max() {
+        let name = run.name(client);
         let text = format!("{name} deletes the ephemeral {path}, which {owner} owns");
         facts.event(Rank::Key, at, text);
-        add_fault(run, &name, at, Rank::Related, facts);
+        add_fault(run, run.lane(client), at, Rank::Related, facts);
     }
 }
 
@@ -168,7 +164,7 @@ fn add_waiters(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
         .collect();
     if run.recording.programs.is_empty() {
         // The violation describes what a built-in client waits for, but not who holds a znode.
-        for waiting in run.cause.presentation().waiting {
+        for waiting in &run.shown.waiting {
             let last = run
                 .calls
                 .iter()
@@ -208,7 +204,7 @@ fn sets_watch(call: &Call<'_>) -> bool {
 
 /// Describes the znode that `call` accessed, as it was at the violation.
 fn add_node_state(run: &Run<'_>, call: &Call<'_>, facts: &mut Facts) {
-    let (Some(path), Some(horizon)) = (call.path(), horizon(run)) else {
+    let (Some(path), Some(horizon)) = (call.path(), run.horizon) else {
         return;
     };
     let Some(node) = latest_node(run, path) else {

@@ -1,16 +1,16 @@
 //! Selects facts about servers that lack a committed write: the server behind a stale read,
-//! and the servers that lack a write which the violation cites.
+//! and the server that lacks a write according to the violation.
 
 use super::calls::Call;
 use super::facts::{Facts, Rank};
 use super::host_events::add_fault;
 use super::nodes::add_call;
-use super::run::{Run, mentions};
+use super::run::Run;
 use super::subjects::Subject;
-use crate::leader_terms::{Term, terms};
-use std::collections::{BTreeMap, BTreeSet};
-use zabsim_types::recording::{Lane, Znode};
-use zabsim_types::{OpKind, ServerId, Time, Zxid, parent_of};
+use crate::leader_terms::Term;
+use zabsim_types::presentation::MissingWrite;
+use zabsim_types::recording::Lane;
+use zabsim_types::{OpKind, ServerId, Time, parent_of};
 
 /// A program's read counts as related to a violation for this long, in microseconds.
 const RECENT_US: u64 = 1_000_000;
@@ -26,25 +26,13 @@ pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
 
 /// Adds the last related read that missed a write which was acknowledged before the read began.
 fn add_stale_read(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
-    let evidence = run.recording.evidence.iter();
-    let cited: BTreeSet<_> = evidence
-        .filter_map(|evidence| {
-            Some(
-                run.recording
-                    .operations
-                    .get(evidence.operation? as usize)?
-                    .id,
-            )
-        })
-        .collect();
-    let shown = run.cause.presentation().operations;
     let is_related = |call: &&Call<'_>| {
         let name = run.name(call.client);
-        let mut conflicts = shown.iter().filter(|shown| shown.conflicts);
-        cited.contains(&call.id)
+        let mut conflicts = run.shown.operations.iter().filter(|shown| shown.conflicts);
+        run.cited_operations().any(|cited| cited.id == call.id)
             || conflicts.any(|shown| {
                 (shown.from..=shown.until.unwrap_or(run.at)).contains(&call.since)
-                    && mentions(&shown.client, &name)
+                    && shown.host == name
             })
             || run.at.since(call.since) <= RECENT_US
                 && subjects.iter().any(|subject| subject.name == name)
@@ -76,7 +64,7 @@ fn add_stale_read(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
     if let Some(text) = describe_isolation(run, server, at) {
         facts.event(Rank::Key, at, text);
     }
-    add_fault(run, &server.to_string(), at, Rank::Key, facts);
+    add_fault(run, Lane::Server(server), at, Rank::Key, facts);
 }
 
 /// Returns the first write that `read` did not see, if it was acknowledged before `read` began.
@@ -109,9 +97,9 @@ fn missed_write<'a>(run: &'a Run<'a>, read: &Call<'_>) -> Option<&'a Call<'a>> {
 
 /// Describes how `server` was separated from the current leader at `at`, if it was.
 fn describe_isolation(run: &Run<'_>, server: ServerId, at: Time) -> Option<String> {
-    let mut terms = terms(run.recording);
-    terms.retain(|term| term.since <= at && term.until.is_none_or(|until| at < until));
-    let current = terms.iter().max_by_key(|term| term.epoch)?;
+    let is_current = |term: &&Term| term.since <= at && term.until.is_none_or(|until| at < until);
+    let mut terms = run.terms.iter().filter(is_current);
+    let current = terms.clone().max_by_key(|term| term.epoch)?;
     let Term {
         server: leader,
         epoch,
@@ -121,7 +109,7 @@ fn describe_isolation(run: &Run<'_>, server: ServerId, at: Time) -> Option<Strin
     if leader == server {
         return None;
     }
-    if let Some(own) = terms.iter().find(|term| term.server == server) {
+    if let Some(own) = terms.find(|term| term.server == server) {
         return Some(format!(
             "{server} still acts as the leader of epoch {}, but {leader} has led epoch {epoch} \
              since {since}",
@@ -137,54 +125,29 @@ fn describe_isolation(run: &Run<'_>, server: ServerId, at: Time) -> Option<Strin
     ))
 }
 
-/// For a violation among servers, names the cited servers that lack a cited, committed write.
+/// For a violation among servers, names the newest committed change that the server lacks.
 fn add_missing_write(run: &Run<'_>, facts: &mut Facts) {
-    if !run.recording.evidence.is_empty() {
-        return;
-    }
-    let zxids = run.history.txns().iter().rev().map(|txn| txn.zxid);
-    let found = zxids
-        .filter(|zxid| run.violation.message.contains(&zxid.to_string()))
-        .find_map(|zxid| Some((zxid, describe_change(&run.recording.znodes, zxid)?)));
-    let Some((zxid, change)) = found else {
+    let Some(MissingWrite {
+        server,
+        last,
+        required,
+        ..
+    }) = run.shown.missing_write
+    else {
         return;
     };
-    let states = run
-        .recording
-        .states
-        .iter()
-        .filter(|change| change.at <= run.at);
-    let states: BTreeMap<ServerId, _> =
-        states.map(|change| (change.server, change.state)).collect();
-    let message = &run.violation.message;
-    let cited = states
-        .into_iter()
-        .filter(|(server, _)| mentions(message, &server.to_string()));
-    // A tree normally trails its log, so it counts only if the violation cites its position.
-    let ends = cited.map(
-        |(server, state)| match message.contains(&state.applied.to_string()) {
-            true => (server, state.applied),
-            false => (server, state.logged.max(state.applied)),
-        },
-    );
-    // A zxid of zero can also mean that the server's progress is unknown.
-    let is_behind = |end: Zxid| Zxid::default() < end && end < zxid;
-    for (server, end) in ends.filter(|(_, end)| is_behind(*end)) {
+    let changes = run.recording.znodes.iter().flat_map(|node| {
+        let kinds = std::iter::once("creation").chain(std::iter::repeat("update"));
+        let writes = node.values.iter().map(|(zxid, _)| *zxid).zip(kinds);
+        let deletion = node.deleted.map(|zxid| (zxid, "deletion"));
+        writes
+            .chain(deletion)
+            .map(|(zxid, kind)| (zxid, kind, &node.path))
+    });
+    let missing = changes.filter(|(zxid, ..)| last < *zxid && *zxid <= required);
+    if let Some((zxid, kind, path)) = missing.max_by_key(|(zxid, ..)| *zxid) {
         facts.state(format!(
-            "{server} was last seen at {end}, without {change} at {zxid}"
+            "{server} was last seen at {last}, without the {kind} of {path} at {zxid}"
         ));
     }
-}
-
-/// Describes what the transaction `zxid` did to a znode, or returns `None` if it changed none.
-fn describe_change(nodes: &[Znode], zxid: Zxid) -> Option<String> {
-    nodes.iter().find_map(|node| {
-        let change = match node.values.iter().position(|(written, _)| *written == zxid) {
-            Some(0) => "creation",
-            Some(_) => "update",
-            None if node.deleted == Some(zxid) => "deletion",
-            None => return None,
-        };
-        Some(format!("the {change} of {}", node.path))
-    })
 }

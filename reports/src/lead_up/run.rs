@@ -2,12 +2,14 @@
 
 use super::calls::{Call, ClientHistory};
 use crate::hosts::lanes::{self, Host, client_name};
+use crate::leader_terms::{Term, terms};
 use crate::violation::cause;
 use std::collections::BTreeMap;
 use zabsim_types::cause::Cause;
-use zabsim_types::recording::Recording;
+use zabsim_types::presentation::Presentation;
+use zabsim_types::recording::{FaultSpan, Lane, Operation, Recording};
 use zabsim_types::run::{RunReport, Verdict, Violation};
-use zabsim_types::{ProcessId, SessionId, Time, Zxid};
+use zabsim_types::{ProcessId, ProgramId, SessionId, Time, Zxid};
 
 /// The codes of violations in which something failed to happen. Their checks wait for a deadline,
 /// so the origin can be long before the violation.
@@ -28,12 +30,18 @@ pub(super) struct Run<'a> {
     pub(super) recording: &'a Recording,
     pub(super) history: ClientHistory<'a>,
     pub(super) cause: Cause,
+    /// The presentation of `cause`.
+    pub(super) shown: Presentation,
     /// The end of the violation's millisecond.
     pub(super) at: Time,
     /// The programs, in the order of `recording.programs`, and then any other holders of claims.
     pub(super) hosts: Vec<Host>,
     /// The calls that began by `at`, in order of invocation.
     pub(super) calls: Vec<Call<'a>>,
+    /// The last transaction that is known to have committed by `at`, if any is.
+    pub(super) horizon: Option<Zxid>,
+    /// The terms of ZooKeeper's leaders in the whole run.
+    pub(super) terms: Vec<Term>,
     /// The index in `calls` of each transaction's request.
     writes: BTreeMap<Zxid, usize>,
 }
@@ -58,15 +66,23 @@ impl<'a> Run<'a> {
                 writes.entry(zxid).or_insert(index);
             }
         }
+        let states = recording.states.iter().filter(|change| change.at <= at);
+        let committed = states.map(|change| change.state.committed);
+        let seen = calls.iter().filter(|call| call.answered().is_some());
+        let horizon = committed.chain(seen.filter_map(|call| call.zxid)).max();
+        let cause = cause(report);
         Run {
             report,
             violation,
             recording,
             history,
-            cause: cause(report),
+            shown: cause.presentation(),
+            cause,
             at,
             hosts: lanes::hosts(report, recording),
             calls,
+            horizon,
+            terms: terms(recording),
             writes,
         }
     }
@@ -86,11 +102,37 @@ impl<'a> Run<'a> {
         client_name(self.recording, client)
     }
 
+    /// The lane of a client's program, or of the client itself if it is built in.
+    pub(super) fn lane(&self, client: ProcessId) -> Lane {
+        let mut programs = self.recording.programs.iter();
+        let host = programs.position(|program| program.clients.contains(&client));
+        host.map_or(Lane::Client(client), program_lane)
+    }
+
+    /// Whether `fault` targets the process `lane`. A fault on a client also targets its program.
+    pub(super) fn targets(&self, fault: &FaultSpan, lane: Lane) -> bool {
+        fault.lanes.iter().any(|target| match *target {
+            Lane::Client(client) => self.lane(client) == lane,
+            target => target == lane,
+        })
+    }
+
+    /// The client that had `session`, if it ever connected.
+    pub(super) fn session_client(&self, session: SessionId) -> Option<ProcessId> {
+        let mut connections = self.recording.connections.iter();
+        Some(connections.find(|open| open.session == session)?.client)
+    }
+
     /// The name of the program or client that had `session`, if it ever connected.
     pub(super) fn session_owner(&self, session: SessionId) -> Option<String> {
-        let mut connections = self.recording.connections.iter();
-        let connection = connections.find(|open| open.session == session)?;
-        Some(self.name(connection.client))
+        Some(self.name(self.session_client(session)?))
+    }
+
+    /// The operations that the violation cites as evidence.
+    pub(super) fn cited_operations(&self) -> impl Iterator<Item = &'a Operation> {
+        let recording = self.recording;
+        let evidence = recording.evidence.iter();
+        evidence.filter_map(|evidence| recording.operations.get(evidence.operation? as usize))
     }
 
     /// The time at which a leader expired a program's session, if it did so by the violation.
@@ -112,12 +154,9 @@ impl<'a> Run<'a> {
     }
 }
 
-/// Whether `text` contains `name` as a whole name, so `app-1` is not found in `app-12`. Faults and
-/// some violations record their hosts only in their descriptions. This search does not depend on
-/// the wording around the name.
-pub(super) fn mentions(text: &str, name: &str) -> bool {
-    let mut words = text.split(|c: char| !c.is_alphanumeric() && c != '-' && c != '_');
-    words.any(|word| word == name)
+/// The lane of the program with the index `host`.
+pub(super) fn program_lane(host: usize) -> Lane {
+    Lane::Program(ProgramId(host as u32 + 1))
 }
 
 /// The distance from `time` to the period from `since` to `until`, in microseconds.

@@ -1,8 +1,8 @@
 //! Selects the programs that a violation concerns, and for each the time around which its events
 //! matter. It extends the host view's [`Focus`] with the hosts of failed application properties.
 
-use super::run::{Run, mentions};
-use crate::hosts::focus::{AFTERMATH_US, Focus, last_claim};
+use super::run::Run;
+use crate::hosts::focus::{AFTERMATH_US, Focus};
 use crate::hosts::lanes::Claim;
 use zabsim_types::Time;
 use zabsim_types::cause::without_copy_number;
@@ -41,12 +41,8 @@ impl Subject<'_> {
 /// servers or built-in clients.
 pub(super) fn subjects<'a>(run: &'a Run<'_>) -> Vec<Subject<'a>> {
     let focus = Focus::of(run.report, run.recording, &run.hosts);
-    let claims = match (&focus.object, focus.claims.is_empty()) {
-        (Some(object), true) => Vec::from_iter(last_claim(&run.hosts, object, run.at)),
-        _ => focus.claims.clone(),
-    };
     let subject = |host: usize| {
-        let claim = claims.iter().find(|(holder, _)| *holder == host);
+        let claim = focus.leads.iter().find(|(holder, _)| *holder == host);
         let claim = claim.map(|(_, index)| &run.hosts[host].claims[*index]);
         let last_call = || Some(run.calls_of(host).next_back()?.since);
         let progress = claim
@@ -70,13 +66,14 @@ pub(super) fn subjects<'a>(run: &'a Run<'_>) -> Vec<Subject<'a>> {
 /// Returns the indexes of the programs that the violation concerns, the most certain first.
 fn involved_hosts(run: &Run<'_>, focus: &Focus) -> Vec<usize> {
     let programs = &run.recording.programs;
-    let shown = run.cause.presentation();
+    let shown = &run.shown;
     let is_cited = |host: &usize| {
         let program = &programs[*host];
-        let mut conflicts = shown.operations.iter().filter(|shown| shown.conflicts);
+        let operations = shown.operations.iter().map(|operation| &operation.host);
+        let waiting = shown.waiting.iter().map(|client| &client.who);
+        let mut names = shown.hosts.iter().chain(operations).chain(waiting);
         let mut evidence = run.recording.evidence.iter();
-        mentions(&run.violation.message, &program.name)
-            || conflicts.any(|shown| mentions(&shown.client, &program.name))
+        names.any(|name| *name == program.name)
             || evidence.any(|evidence| program.clients.contains(&evidence.client))
     };
     let all = || 0..programs.len();

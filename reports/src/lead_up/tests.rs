@@ -1,12 +1,12 @@
 //! Tests of the selected facts, on small runs. All times are in milliseconds.
 
 use super::facts::{Facts, Rank};
-use super::run::mentions;
+use super::run::program_lane;
 use super::{ClientHistory, lead_up};
 use zabsim_model::{CommittedLog, CommittedTxn, TxnKind};
-use zabsim_types::cause::Cause;
-use zabsim_types::recording::{Connection, FaultSpan, ProgramLane, Recording, RoleChange};
-use zabsim_types::recording::{ServerState, StateChange, Znode};
+use zabsim_types::cause::{Cause, Diagnosis};
+use zabsim_types::recording::{Connection, FaultSpan, Lane, ProgramLane};
+use zabsim_types::recording::{Recording, RoleChange, Znode};
 use zabsim_types::run::{RunReport, TimelineEntry, Topic, Violation};
 use zabsim_types::timeline::{HoldEnd, HoldKind, TimelineEvent};
 use zabsim_types::{CallId, CreateMode, ErrorCode, HistoryEvent, HistoryKind, Op, OpResult};
@@ -14,6 +14,10 @@ use zabsim_types::{ProcessId, Reply, ServerId, SessionId, Time, Xid, Zxid};
 
 fn zxid(counter: u32) -> Zxid {
     Zxid::new(1, counter)
+}
+
+fn diagnosis(code: &str) -> Diagnosis {
+    Diagnosis::new(code, String::new())
 }
 
 fn create() -> Op {
@@ -138,23 +142,24 @@ impl Run {
         self.event(ms, who, Topic::Turn, held);
     }
 
-    fn fault(&mut self, since_ms: u64, until_ms: u64, what: &str) {
+    fn fault(&mut self, since_ms: u64, until_ms: u64, target: Lane, what: &str) {
         self.recording.faults.push(FaultSpan {
             label: "fault".into(),
             kind: "partition".into(),
             what: what.into(),
-            lanes: Vec::new(),
+            lanes: vec![target],
             since: Time::from_ms(since_ms),
             until: Time::from_ms(until_ms),
         });
     }
 
     /// Ends the run with a violation, and returns the explanation's lines without indentation.
-    fn fail(&mut self, at_ms: u64, cause: Cause, message: &str) -> Vec<String> {
+    /// The violation's message has names that must not affect the selection.
+    fn fail(&mut self, at_ms: u64, cause: Cause) -> Vec<String> {
         let violation = Violation {
             check: "check".into(),
             at_ms,
-            message: message.into(),
+            message: "app-1 s1 /lock ⟨1,1⟩".into(),
         };
         self.report.violation = Some(violation.clone());
         self.report.set_cause(cause);
@@ -169,8 +174,14 @@ impl Run {
 fn a_split_brain_lists_the_fault_the_expiry_and_the_deleted_znode() {
     let mut run = Run::new();
     run.claim(1_000, "app-1");
-    run.fault(2_000, 50_000, "cuts off app-1");
-    run.fault(2_500, 50_000, "cuts off app-12");
+    run.fault(2_000, 50_000, program_lane(0), "cuts off the leader");
+    run.fault(
+        2_500,
+        50_000,
+        Lane::Server(ServerId(3)),
+        "pauses s3, not app-1",
+    );
+    run.fault(3_000, 50_000, Lane::Client(ProcessId(1)), "delays c1");
     run.recording.connections[0].until = Some(Time::from_ms(4_000));
     let expiry = TimelineEvent::LeaderExpiredSession {
         session: SessionId(1),
@@ -181,13 +192,14 @@ fn a_split_brain_lists_the_fault_the_expiry_and_the_deleted_znode() {
     run.commit(TxnKind::CloseSession);
     run.recording.znodes[0].deleted = Some(zxid(2));
     run.claim(8_011, "app-2");
-    run.fault(9_000, 9_000, "crashes app-2");
+    run.fault(9_000, 9_000, program_lane(1), "crashes app-2");
     let cause = Cause::new("overlapping-claims").with("claim", "office");
     assert_eq!(
-        run.fail(8_011, cause, ""),
+        run.fail(8_011, cause),
         [
             "1.000s  app-1 claims \"office\"",
-            "2.000s  fault: cuts off app-1, still active at the violation",
+            "2.000s  fault: cuts off the leader, still active at the violation",
+            "3.000s  fault: delays c1, still active at the violation",
             "4.000s  app-1 loses its connection to s1",
             "8.000s  app-1's session 0x1 expires 11 ms before the violation, which deletes /lock",
             "8.011s  app-2 claims \"office\"",
@@ -208,7 +220,7 @@ fn a_deadlock_names_the_owner_of_the_watched_znode_and_its_lost_response() {
     run.answered(2_000, 1, create(), 2, Err(ErrorCode::NodeExists));
     let stat = Default::default();
     run.answered(3_000, 2, watch(), 2, Ok(Reply::Exists { stat }));
-    let lines = run.fail(90_000, Cause::new("no-progress"), "app-2 is silent");
+    let lines = run.fail(90_000, diagnosis("no-progress").about_host("app-2").cause);
     assert_eq!(
         lines,
         [
@@ -239,7 +251,10 @@ fn a_read_is_stale_only_if_it_began_after_the_write_was_acknowledged() {
         run.acquire(write_ms);
         run.answered(9_000, 2, watch(), 0, Err(ErrorCode::NoNode));
         run.events.sort_by_key(|event| event.time);
-        run.fail(9_010, Cause::new("assertion-failed"), "app-2 failed")
+        run.fail(
+            9_010,
+            diagnosis("assertion-failed").about_host("app-2").cause,
+        )
     };
     assert_eq!(
         explain(8_000)[1..],
@@ -253,33 +268,33 @@ fn a_read_is_stale_only_if_it_began_after_the_write_was_acknowledged() {
 }
 
 #[test]
-fn a_server_without_a_cited_write_is_named() {
-    let mut run = Run::new();
-    run.log.txns[0].zxid = zxid(5);
-    run.recording.znodes[0].values[0].0 = zxid(5);
-    for (server, logged) in [
-        (1, zxid(5)),
-        (2, zxid(4)),
-        (3, Zxid::default()),
-        (4, zxid(3)),
-    ] {
-        run.recording.states.push(StateChange {
-            at: Time::ZERO,
-            server: ServerId(server),
-            state: ServerState {
-                logged,
-                ..ServerState::default()
-            },
-        });
-    }
+fn a_lagging_server_is_named_with_the_newest_change_that_it_should_have() {
+    let explain = |last, required| {
+        let mut run = Run::new();
+        run.recording.znodes[0].values.push((zxid(3), None));
+        run.recording.znodes[0].deleted = Some(zxid(6));
+        let found = diagnosis("lost").about_missing_write(ServerId(2), zxid(last), zxid(required));
+        run.fail(1_000, found.cause)
+    };
     assert_eq!(
-        run.fail(
-            1_000,
-            Cause::new("lost"),
-            "⟨1,5⟩ is lost among s1, s2 and s3"
-        ),
-        ["s2 was last seen at ⟨1,4⟩, without the creation of /lock at ⟨1,5⟩"]
+        explain(2, 5),
+        ["s2 was last seen at ⟨1,2⟩, without the update of /lock at ⟨1,3⟩"]
     );
+    assert_eq!(explain(3, 5), [""; 0]);
+}
+
+#[test]
+fn the_creation_of_a_znode_is_listed_if_the_violation_concerns_it() {
+    let explain = |found: Diagnosis| {
+        let mut run = Run::new();
+        run.acquire(500);
+        run.fail(1_000, found.cause)
+    };
+    assert_eq!(
+        explain(diagnosis("misuse").about_path("/lock")),
+        ["0.500s  app-1 creates the ephemeral /lock in session 0x1"]
+    );
+    assert_eq!(explain(diagnosis("misuse")), [""; 0]);
 }
 
 #[test]
@@ -295,11 +310,4 @@ fn the_output_is_bounded_and_inert_and_keeps_key_events() {
     assert_eq!(text.lines().count(), 18, "{text}");
     assert!(text.len() < 6_000 && !text.contains('\u{1b}'), "{text}");
     assert!(text.ends_with("0.500s  key\n"), "{text}");
-}
-
-#[test]
-fn only_a_whole_name_is_a_mention() {
-    assert!(mentions("cuts s1 app-1 | s2", "app-1"));
-    assert!(mentions("app-1's view", "app-1"));
-    assert!(!mentions("cuts app-12 | my-app-1", "app-1"));
 }

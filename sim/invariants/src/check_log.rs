@@ -5,9 +5,9 @@
 //! invariant thousands of times.
 
 use super::{CHECKS, CheckId, STEP_CHECKS};
-use zabsim_types::Time;
 use zabsim_types::cause::{Cause, Diagnosis};
 use zabsim_types::run::{CheckReport, Violation};
+use zabsim_types::{ServerId, Time, Zxid};
 
 /// Returns `set` or `none` for an epoch in a violation's cause. The cause omits the epoch's number,
 /// which varies between runs of the same bug.
@@ -15,6 +15,18 @@ pub(super) const fn presence(epoch: Option<zab::Epoch>) -> &'static str {
     match epoch {
         Some(_) => "set",
         None => "none",
+    }
+}
+
+/// Adapts [`Diagnosis::about_missing_write`] to ZAB's zxids.
+pub(super) trait Lacking {
+    /// Records that the log or tree of `server` ends with `last`, but should have `required`.
+    fn lacking(self, server: ServerId, last: zab::Zxid, required: zab::Zxid) -> Diagnosis;
+}
+
+impl Lacking for Diagnosis {
+    fn lacking(self, server: ServerId, last: zab::Zxid, required: zab::Zxid) -> Diagnosis {
+        self.about_missing_write(server, Zxid(last.0), Zxid(required.0))
     }
 }
 

@@ -7,7 +7,7 @@
 //! (EuroSys'25) I-11; ZOOKEEPER-3023 (DIFF applied asynchronously), 2807.
 
 use super::CheckId::CommitConsistency as ID;
-use super::check_log::CheckLog;
+use super::check_log::{CheckLog, Lacking};
 use super::observed_ensemble::ObservedEnsemble;
 use zab::Zxid;
 use zabsim_types::ServerId;
@@ -55,6 +55,7 @@ pub(super) fn on_synchronized(
             "{learner} acknowledges NEWLEADER while its \
              tree is at {applied}; {leader} synchronized it up to {sync_point}"
         )
+        .lacking(learner, applied, sync_point)
     });
 }
 
@@ -84,5 +85,6 @@ pub(super) fn on_serving(ensemble: &ObservedEnsemble, check_log: &mut CheckLog, 
              {announced} before UPTODATE",
             s.applied
         )
+        .lacking(server, s.applied, announced)
     });
 }

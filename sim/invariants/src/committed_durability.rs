@@ -12,10 +12,11 @@
 //! specification, `CommittedLogDurability`; ZOOKEEPER-3911, 4643, 2325.
 
 use super::CheckId::CommittedDurability as ID;
-use super::check_log::CheckLog;
+use super::check_log::{CheckLog, Lacking};
 use super::observed_ensemble::{JointQuorum, ObservedEnsemble, Server};
 use zab::Zxid;
 use zabsim_types::ServerId;
+use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
 
 pub(super) const NAME: &str = "committed-durability";
@@ -24,23 +25,30 @@ pub(super) const ABOUT: &str = "every committed transaction is durable on a quor
 /// Runs the check after `leader` extended the committed sequence.
 #[inline]
 pub(super) fn on_commit(ensemble: &ObservedEnsemble, check_log: &mut CheckLog, leader: ServerId) {
-    check_quorum(ensemble, check_log, || format!("{leader} has committed it"));
+    check_quorum(ensemble, check_log, |found| {
+        found.map_message(|text| format!("{text}; {leader} has committed it"))
+    });
 }
 
 /// Runs the check after the disk of `server` lost or replaced data.
 pub(super) fn on_loss(ensemble: &ObservedEnsemble, check_log: &mut CheckLog, server: ServerId) {
-    check_quorum(ensemble, check_log, || {
-        format!("{server}'s disk has lost it or an earlier transaction")
+    check_quorum(ensemble, check_log, |found| {
+        let tail = ensemble.server(server).disk.history.durable_tail();
+        found
+            .lacking(server, tail, ensemble.transactions.last_committed())
+            .map_message(|text| {
+                format!("{text}; {server}'s disk has lost it or an earlier transaction")
+            })
     });
 }
 
-/// Checks that the last committed transaction is durable on a quorum. `describe_trigger` describes
-/// the event that prompted the check, for the violation's message.
+/// Checks that the last committed transaction is durable on a quorum. `add_trigger` adds the event
+/// that prompted the check to the violation.
 #[inline]
 fn check_quorum(
     ensemble: &ObservedEnsemble,
     check_log: &mut CheckLog,
-    describe_trigger: impl Fn() -> String,
+    add_trigger: impl Fn(Diagnosis) -> Diagnosis,
 ) {
     let last = ensemble.transactions.last_committed();
     if last == Zxid::ZERO {
@@ -56,12 +64,11 @@ fn check_quorum(
         ID,
         ensemble.is_quorum_for(last, JointQuorum::ReconfigOnly, holds_last_commit),
         || {
-            diagnosis!(
+            add_trigger(diagnosis!(
                 "not-durable-on-quorum",
-                "{last} is committed but durable only on {}, which is not a quorum; {}",
-                ensemble.format_servers(holds_last_commit),
-                describe_trigger()
-            )
+                "{last} is committed but durable only on {}, which is not a quorum",
+                ensemble.format_servers(holds_last_commit)
+            ))
             .with(
                 "holders",
                 if ensemble.servers().any(holds_last_commit) {

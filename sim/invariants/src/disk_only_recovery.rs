@@ -27,7 +27,7 @@
 //! Source: ZOOKEEPER-2845, 3642, 2832, 1489, 1264.
 
 use super::CheckId::DiskOnlyRecovery as ID;
-use super::check_log::CheckLog;
+use super::check_log::{CheckLog, Lacking};
 use super::decode::{self, Record};
 use super::history::History;
 use super::observed_ensemble::{ObservedEnsemble, Server};
@@ -122,6 +122,7 @@ impl DiskOnlyRecovery {
                     "{id} starts an election with a tree at {}; a restart would recover {tail}",
                     server.applied
                 )
+                .lacking(id, server.applied, tail)
             });
         }
         self.check_new_bytes(ensemble, check_log, id, files);
@@ -172,6 +173,7 @@ impl DiskOnlyRecovery {
                     "{id} would restart with a history that ends with {last}; its log is durable \
                      up to {tail}"
                 )
+                .lacking(id, last, tail)
             },
         );
         check_rebuilt_tree(ensemble, check_log, id, &offline);
@@ -371,6 +373,7 @@ fn check_tail_after_crash(check_log: &mut CheckLog, server: &Server, last: Zxid)
              {durable} and written up to {issued}",
             server.id
         )
+        .lacking(server.id, last, durable)
     });
 }
 
@@ -414,6 +417,7 @@ fn check_no_snapshot_beyond_tail(check_log: &mut CheckLog, server: &Server) {
             server.id,
             history.tail()
         )
+        .lacking(server.id, history.tail(), zxid)
     });
 }
 
@@ -432,6 +436,7 @@ pub(super) fn on_recovered(
             "{server} has recovered a history that ends with {last}; its log on disk ends with \
              {tail}"
         )
+        .lacking(server, last, tail)
     });
 }
 
@@ -473,5 +478,6 @@ pub(super) fn on_applied(
                 None => String::new(),
             }
         )
+        .lacking(server, tail, zxid)
     });
 }

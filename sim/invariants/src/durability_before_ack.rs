@@ -26,7 +26,7 @@
 //! `Leader.tryToCommit`; ZOOKEEPER-3911, 4643, 4646, 1282, 335.
 
 use super::CheckId::DurabilityBeforeAck as ID;
-use super::check_log::{CheckLog, presence};
+use super::check_log::{CheckLog, Lacking, presence};
 use super::observed_ensemble::{JointQuorum, ObservedEnsemble, Server};
 use zab::{Epoch, Message, PeerState, Zxid};
 use zabsim_types::ServerId;
@@ -175,6 +175,7 @@ fn check_ack_epoch(
             "{from} reports to {to} in ACKEPOCH that its log ends \
              with {last}; on disk it ends with {tail}"
         )
+        .lacking(from, tail, last)
     });
     check_log.require(ID, current.is_none() || current == disk.current, || {
         diagnosis!(
@@ -213,6 +214,7 @@ fn check_ack_new_leader(
             "{from} acknowledges NEWLEADER({epoch}) with a log durable up to {tail}; {to} \
              synchronized it up to {sync_point}"
         )
+        .lacking(from, tail, sync_point)
     });
 }
 
@@ -229,7 +231,8 @@ fn check_ack(ensemble: &ObservedEnsemble, check_log: &mut CheckLog, from: Server
         false => diagnosis!(
             "acked-before-durable",
             "{from} acknowledges {zxid} while its log is durable only up to {tail}"
-        ),
+        )
+        .lacking(from, tail, zxid),
     });
 }
 
@@ -297,6 +300,7 @@ pub(super) fn on_current_epoch(
             format_epoch(progress.new_leader),
             progress.sync_point
         )
+        .lacking(server, tail, progress.sync_point)
         .with("current", presence(epoch))
         .with("newleader", presence(progress.new_leader))
     });
@@ -317,6 +321,7 @@ pub(super) fn on_established(
             "{leader} has established epoch {epoch} on \
              the history up to {end}; its log is durable up to {tail}"
         )
+        .lacking(leader, tail, end)
     });
     let hash = ensemble.transactions.get(end).map_or(0, |f| f.hash);
     let is_synced = |s: &Server| {
@@ -351,6 +356,7 @@ pub(super) fn on_logged(
             "logged-before-durable",
             "{server} treats its log as durable up to {zxid}, but it is synced only up to {tail}"
         )
+        .lacking(server, tail, zxid)
     });
 }
 

@@ -76,6 +76,7 @@ impl EphemeralOwners {
                             "deleted-foreign-ephemeral",
                             "{zxid} closes session {session} and deletes {path}, which is {owner}"
                         )
+                        .about_path(path)
                         .with("owner", if is_owned { "session" } else { "none" })
                     });
                     self.remove_ephemeral(path);
@@ -90,6 +91,9 @@ impl EphemeralOwners {
                             .collect::<Vec<_>>()
                             .join(", ")
                     )
+                    .with_presentation(|shown| {
+                        shown.paths.extend(left.first().map(ToString::to_string))
+                    })
                 });
             }
             TxnBody::Create {
@@ -104,6 +108,7 @@ impl EphemeralOwners {
                         "{zxid} creates the ephemeral node {path} for session {owner}, which is \
                          not in the session table"
                     )
+                    .about_path(path)
                 });
                 if let Some(nodes) = nodes {
                     nodes.insert(path.clone());

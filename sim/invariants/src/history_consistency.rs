@@ -10,7 +10,7 @@
 //! ZOOKEEPER-2845, 1154, 962, 2832, 1489.
 
 use super::CheckId::HistoryConsistency as ID;
-use super::check_log::CheckLog;
+use super::check_log::{CheckLog, Lacking};
 use super::decode::Record;
 use super::observed_ensemble::{ObservedEnsemble, follows};
 use zab::{PeerState, Phase, Zxid};
@@ -38,6 +38,7 @@ pub(super) fn on_append(
             record.zxid,
             record.prev
         )
+        .lacking(server, tail, record.prev)
     });
     if ensemble.server(server).acked_epoch.is_some() {
         check_in_leaders_log(ensemble, check_log, server, record.zxid, record.hash);

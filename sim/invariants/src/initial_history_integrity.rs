@@ -6,7 +6,7 @@
 //! (EuroSys'25) I-8; ZOOKEEPER-3911, 4643, 4646, 1282, 2325.
 
 use super::CheckId::InitialHistoryIntegrity as ID;
-use super::check_log::CheckLog;
+use super::check_log::{CheckLog, Lacking};
 use super::observed_ensemble::ObservedEnsemble;
 use zab::{Epoch, Zxid};
 use zabsim_types::ServerId;
@@ -52,6 +52,7 @@ impl InitialHistoryIntegrity {
                 "{leader} has established epoch {epoch} on a history that ends with {end} and \
                  lacks {committed}, which is committed"
             )
+            .lacking(leader, end, committed)
         });
         if self.newest.is_none_or(|(newest, ..)| newest < epoch) {
             self.newest = Some((epoch, leader, end));
@@ -72,6 +73,7 @@ impl InitialHistoryIntegrity {
                     "{by} commits {zxid} though {leader} has established epoch {epoch} on a \
                      history that ends with {end}"
                 )
+                .lacking(leader, end, zxid)
             });
         }
     }

@@ -7,7 +7,7 @@
 //! `LocalPrimaryOrder`; ZOOKEEPER-1277 (the counter overflows into the epoch).
 
 use super::CheckId::LocalPrimaryOrder as ID;
-use super::check_log::CheckLog;
+use super::check_log::{CheckLog, Lacking};
 use super::observed_ensemble::ObservedEnsemble;
 use std::hash::{Hash, Hasher};
 use zab::{Epoch, Zxid};
@@ -94,5 +94,6 @@ pub(super) fn on_delivered(check_log: &mut CheckLog, server: ServerId, before: Z
             zxid.epoch(),
             Zxid(zxid.0 - 1)
         )
+        .lacking(server, before, Zxid(zxid.0 - 1))
     });
 }

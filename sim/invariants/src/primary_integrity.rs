@@ -8,7 +8,7 @@
 //! Source: ZAB, DSN'11 §III, "Primary integrity"; ZooKeeper TLA+ specification, `PrimaryIntegrity`.
 
 use super::CheckId::PrimaryIntegrity as ID;
-use super::check_log::CheckLog;
+use super::check_log::{CheckLog, Lacking};
 use super::observed_ensemble::ObservedEnsemble;
 use std::collections::BTreeMap;
 use zab::{Epoch, Zxid};
@@ -55,6 +55,7 @@ impl PrimaryIntegrity {
                 "{leader} broadcasts {zxid} while its tree is at \
                  {applied}, although {committed} is committed"
             )
+            .lacking(leader, applied, committed)
         });
     }
 
@@ -74,6 +75,7 @@ impl PrimaryIntegrity {
                 "{zxid} is committed after {leader} has begun to broadcast in epoch {epoch} on a \
                  tree that ended with {applied}"
             )
+            .lacking(*leader, *applied, zxid)
         });
     }
 }

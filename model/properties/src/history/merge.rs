@@ -35,6 +35,8 @@ pub(super) struct Merged {
     pub(super) calls: Calls,
     /// A name such as `worker-2/0` for each process of the merged history.
     clients: Vec<String>,
+    /// The name of each process's host, such as `worker-2`.
+    hosts: Vec<String>,
     /// The virtual time at which each entry was written.
     written_at: Vec<Time>,
     /// The start and end to show in a diagram for each single-entry operation, by line.
@@ -126,9 +128,9 @@ impl Merged {
             let number = process_numbers
                 .entry((write.instance, write.start, process))
                 .or_insert_with(|| {
-                    merged
-                        .clients
-                        .push(format!("{}/{process}", run.author(write).name));
+                    let host = &run.author(write).name;
+                    merged.clients.push(format!("{host}/{process}"));
+                    merged.hosts.push(host.clone());
                     merged.clients.len() - 1
                 });
             let mut entry = entry.clone();
@@ -181,6 +183,7 @@ impl Merged {
             shown
                 .client
                 .clone_from(&self.clients[call.process as usize]);
+            shown.host.clone_from(&self.hosts[call.process as usize]);
             (shown.text, shown.from, shown.until) = (call.words(), from, until);
             shown.place = format!("process {}, line {}", call.process, call.line);
             shown.conflicts = example.shown.contains(index);

@@ -41,7 +41,10 @@ impl Unreadable<'_> {
         });
         let reason = short(self.reason.replace('\n', "; "), 500);
         let found = diagnosis!("unreadable", "the history is invalid{place}: {reason}");
-        (self.write.map_or(run.end, |write| write.at), found)
+        match self.write {
+            Some(write) => (write.at, found.about_host(&run.author(write).name)),
+            None => (run.end, found),
+        }
     }
 }
 

@@ -118,6 +118,8 @@ impl Overlap<'_, '_> {
 
     fn diagnosis(&self) -> Diagnosis {
         let found = Diagnosis::new("overlapping-claims", self.to_string())
+            .about_host(&self.older.claim.who)
+            .about_host(&self.newer.claim.who)
             .with("claim", &self.newer.claim.what)
             .with("first", without_copy_number(&self.older.claim.who))
             .with("second", without_copy_number(&self.newer.claim.who))

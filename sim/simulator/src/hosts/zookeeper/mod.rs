@@ -29,6 +29,7 @@ pub use release::find_servers;
 pub(crate) use warm_up::warm_up_requests;
 
 use zabsim_collections::Lookup;
+use zabsim_types::cause::Cause;
 use zabsim_types::run::Violation;
 use zabsim_types::{ServerId, Time, Zxid};
 use zabsim_wire::{ClientConnection, QuorumStream};
@@ -43,7 +44,7 @@ pub(crate) struct Observer {
     /// `None` for an ensemble.
     pub(crate) standalone_log: Option<LogFiles>,
     /// The first violation in which a new leader lacked a committed transaction, if any.
-    pub(crate) lost: Option<Violation>,
+    pub(crate) lost: Option<(Violation, Cause)>,
     /// The prospective leaders, by server index.
     pub(crate) candidates: Lookup<usize, Candidate>,
 }

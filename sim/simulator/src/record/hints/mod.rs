@@ -60,6 +60,8 @@ pub(crate) fn add_to_report(
         let message = format!("{} {summary}", host.name);
         if host.level(hint) == HintLevel::Error && report.verdict == Verdict::Pass {
             let found = diagnosis!("misuse", "{message}")
+                .about_host(&host.name)
+                .about_path(misuse.path)
                 .with("program", &host.program)
                 .with("path", path_shape(misuse.path));
             report.record_violation_with(name, misuse.at, found, Verdict::Fail);

@@ -2,10 +2,9 @@
 
 use super::shared_zxid;
 use crate::record::trace::{describe_message, describe_notification};
-use zabsim_collections::CompactSort;
 use zabsim_server::describe;
-use zabsim_types::recording::{Lane, Word};
-use zabsim_types::{ClientFrame, ProcessId, ServerFrame, ServerId, Zxid, text};
+use zabsim_types::recording::Word;
+use zabsim_types::{ClientFrame, ServerFrame, Zxid, text};
 
 /// The description of a message in a recording.
 #[derive(Debug)]
@@ -172,19 +171,4 @@ pub(super) fn phase(phase: zab::Phase) -> Word {
         zab::Phase::Broadcast => "broadcast",
         zab::Phase::Stopped => "stopped",
     })
-}
-
-/// Returns the processes that a fault's description mentions, as in `crashes s1 s3`.
-pub(super) fn lanes_in(description: &str) -> Vec<Lane> {
-    let names = description.split(|c: char| !c.is_ascii_alphanumeric());
-    let mut lanes: Vec<Lane> = names
-        .filter_map(|name| match name.split_at_checked(1)? {
-            ("s", id) => Some(Lane::Server(ServerId(id.parse().ok()?))),
-            ("c", id) => Some(Lane::Client(ProcessId(id.parse().ok()?))),
-            _ => None,
-        })
-        .collect();
-    lanes.compact_sort();
-    lanes.dedup();
-    lanes
 }

@@ -21,7 +21,7 @@ use labels::Label;
 pub use saved::{PICTURE, recording_of_saved_run};
 use std::collections::{BTreeMap, VecDeque};
 use window::Window;
-use zabsim_collections::Lookup;
+use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::recording::{
     Cut, FaultSpan, Lane, Life, Liveness, Message, Place, Recording, RoleChange, ServerState,
     StateChange, Step, StepInput, Word,
@@ -595,15 +595,24 @@ impl Recorder {
 
     // Faults.
 
-    /// Records that a fault took effect.
-    pub(crate) fn fault_injected(&mut self, at: Time, label: &str, kind: &str, what: &str) {
+    /// Records that a fault took effect on the processes `lanes`.
+    pub(crate) fn fault_injected(
+        &mut self,
+        at: Time,
+        label: &str,
+        kind: &str,
+        what: &str,
+        mut lanes: Vec<Lane>,
+    ) {
+        lanes.compact_sort();
+        lanes.dedup();
         self.faults
             .insert(label.to_string(), self.recording.faults.len());
         self.recording.faults.push(FaultSpan {
             label: label.to_string(),
             kind: Word::Owned(kind.to_string()),
             what: what.to_string(),
-            lanes: labels::lanes_in(what),
+            lanes,
             since: at,
             until: at,
         });

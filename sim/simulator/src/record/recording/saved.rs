@@ -7,7 +7,7 @@ use zabsim_collections::CompactSort;
 use zabsim_types::recording::{Lane, Life, Liveness, Recording, RoleChange};
 use zabsim_types::run::{RunReport, Topic};
 use zabsim_types::timeline::TimelineEvent;
-use zabsim_types::{HistoryEvent, ServerId, Time};
+use zabsim_types::{HistoryEvent, ProcessId, ServerId, Time};
 
 /// The name of the file, next to `run.json`, that stores the recording of a test's run. The
 /// recording is saved because only the test itself could reproduce the run.
@@ -19,7 +19,13 @@ pub fn recording_of_saved_run(report: &RunReport, history: &[HistoryEvent]) -> R
     let mut recorder = Recorder::default();
     for fault in &report.faults {
         let at = Time::from_ms(fault.at_ms);
-        recorder.fault_injected(at, &fault.kind, &fault.kind, &fault.what);
+        recorder.fault_injected(
+            at,
+            &fault.kind,
+            &fault.kind,
+            &fault.what,
+            lanes_in(&fault.what),
+        );
     }
     recorder.recording.lives = infer_liveness(report);
     recorder.recording.roles = infer_roles(report);
@@ -29,6 +35,19 @@ pub fn recording_of_saved_run(report: &RunReport, history: &[HistoryEvent]) -> R
     let lanes = (report.servers as u8, clients.fold(report.clients, u32::max));
     let end = Time::from_ms(report.virtual_ms);
     recorder.finish(end, lanes, history, report.violation.clone(), &[])
+}
+
+/// Returns the servers and clients in a stored fault's description, as in `crashes s1 s3`. A report
+/// has no other record of a fault's targets.
+fn lanes_in(description: &str) -> Vec<Lane> {
+    let names = description.split(|c: char| !c.is_ascii_alphanumeric());
+    names
+        .filter_map(|name| match name.split_at_checked(1)? {
+            ("s", id) => Some(Lane::Server(ServerId(id.parse().ok()?))),
+            ("c", id) => Some(Lane::Client(ProcessId(id.parse().ok()?))),
+            _ => None,
+        })
+        .collect()
 }
 
 /// Infers the servers' uptime. A server is down from a crash until its next timeline entry.

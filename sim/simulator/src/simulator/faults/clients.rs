@@ -12,6 +12,7 @@ use crate::plan::streams;
 use crate::plan::{Action, Target};
 use xxhash_rust::xxh3::xxh3_64;
 use zabsim_client::Input;
+use zabsim_types::recording::Lane;
 use zabsim_types::{ClientFrame, ConnectRequest, ServerId, SessionId};
 
 /// A fault on the paths between a client and the servers.
@@ -29,7 +30,7 @@ impl Simulator {
     /// Crashes the target clients permanently.
     pub(super) fn kill_clients(&mut self, context: FaultContext) -> Option<String> {
         let clients = self.pick_clients(context);
-        self.apply_to_clients(&clients, "kills", |simulator, client| {
+        self.apply_to_clients(context, &clients, "kills", |simulator, client| {
             match simulator.clients[client].external {
                 // The simulator cannot kill an external process, so it resets the connection.
                 Some(_) => simulator.break_external(client),
@@ -40,7 +41,7 @@ impl Simulator {
 
     pub(super) fn pause_clients(&mut self, context: FaultContext) -> Option<String> {
         let clients = self.pick_clients(context);
-        self.apply_to_clients(&clients, "pauses", |simulator, client| {
+        self.apply_to_clients(context, &clients, "pauses", |simulator, client| {
             if simulator.clients[client].external.is_some() {
                 // The simulator cannot pause an external process, so it cuts the client off. The
                 // servers cannot tell the difference.
@@ -64,13 +65,15 @@ impl Simulator {
             Some(target) => Some(*self.resolve(context, target).first()?),
         };
         let to = to.map(|server| self.servers[server].id);
-        let moved = self.apply_to_clients(&clients, "moves", |simulator, client| {
+        let moved = self.apply_to_clients(context, &clients, "moves", |simulator, client| {
             if simulator.clients[client].external.is_some() {
                 return simulator.break_external(client);
             }
             simulator.client_input(client, None, Input::Move { to });
         });
-        moved.map(|moved| match to {
+        let moved = moved?;
+        self.add_targets(context, to.map(Lane::Server));
+        Some(match to {
             Some(id) => format!("{moved} to {id}"),
             None => format!("{moved} to the next server"),
         })
@@ -94,7 +97,7 @@ impl Simulator {
             self.disrupt_client(context.injection, *client, disruption);
         }
         let mut targets =
-            Vec::from_iter((!clients.is_empty()).then(|| self.client_names(&clients)));
+            Vec::from_iter((!clients.is_empty()).then(|| self.target_clients(context, &clients)));
         match &mut self.external {
             Some(external) if targets_all => {
                 external
@@ -215,16 +218,22 @@ impl Simulator {
         self.has_leader_if_observable().then_some(())?;
         let mut clients = self.pick_clients(context);
         clients.retain(|client| self.clients[*client].session_id() != SessionId::NONE);
-        self.apply_to_clients(&clients, "expires the session of", |simulator, client| {
-            simulator.begin_early_expiry_window();
-            simulator.expire_session_now(simulator.clients[client].session_id());
-        })
+        self.apply_to_clients(
+            context,
+            &clients,
+            "expires the session of",
+            |simulator, client| {
+                simulator.begin_early_expiry_window();
+                simulator.expire_session_now(simulator.clients[client].session_id());
+            },
+        )
     }
 
     /// Opens a second connection for the session of each target client.
     pub(super) fn duplicate_clients(&mut self, context: FaultContext) -> Option<String> {
         let clients = self.pick_clients(context);
         self.apply_to_clients(
+            context,
             &clients,
             "duplicates the connection of",
             |simulator, client| {

@@ -23,10 +23,15 @@ impl Simulator {
         if !servers.is_empty() {
             self.begin_early_expiry_window();
         }
-        let set = self.apply_to_servers(&servers, "sets the clock of", |simulator, server| {
-            simulator.servers[server].clock.jump(simulator.now, by_us);
-            simulator.adjust_timers(server);
-        })?;
+        let set = self.apply_to_servers(
+            context,
+            &servers,
+            "sets the clock of",
+            |simulator, server| {
+                simulator.servers[server].clock.jump(simulator.now, by_us);
+                simulator.adjust_timers(server);
+            },
+        )?;
         Some(format!("{set} ahead by {}", rounded_duration(by_us)))
     }
 
@@ -39,8 +44,11 @@ impl Simulator {
         ppm: i32,
     ) -> Option<String> {
         let servers = self.resolve(context, target);
-        let drifts =
-            self.apply_to_servers(&servers, "runs the clock of", |simulator, server| {
+        let drifts = self.apply_to_servers(
+            context,
+            &servers,
+            "runs the clock of",
+            |simulator, server| {
                 let injection = context.injection as u32;
                 simulator.servers[server]
                     .clock
@@ -48,7 +56,8 @@ impl Simulator {
                 simulator.order_host(server, HostOrder::Drift { injection, ppm });
                 simulator.adjust_timers(server);
                 simulator.undo_later(context, Undo::ClearDrift(server));
-            })?;
+            },
+        )?;
         let direction = if ppm < 0 { "slow" } else { "fast" };
         let share = match ppm.unsigned_abs() {
             few @ 0..1_000 => format!("{few} ppm"),

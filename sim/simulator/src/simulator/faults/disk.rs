@@ -9,6 +9,7 @@ use crate::environment::host_event::HostOrder;
 use crate::faults::damage_budget::{Damage, Decision};
 use crate::plan::{Action, Target, Unsynced};
 use zabsim_types::ServerId;
+use zabsim_types::recording::Lane;
 
 impl Simulator {
     /// Adds latency from the range `extra_us` to each fsync of the target servers.
@@ -19,18 +20,23 @@ impl Simulator {
         extra_us: (u64, u64),
     ) -> Option<String> {
         let servers = self.resolve(context, target);
-        self.apply_to_servers(&servers, "slows the disk of", |simulator, server| {
-            let injection = context.injection as u32;
-            simulator.servers[server].disk.slow(injection, extra_us);
-            simulator.order_host(
-                server,
-                HostOrder::SlowDisk {
-                    injection,
-                    extra_us,
-                },
-            );
-            simulator.undo_later(context, Undo::RestoreDiskSpeed(server));
-        })
+        self.apply_to_servers(
+            context,
+            &servers,
+            "slows the disk of",
+            |simulator, server| {
+                let injection = context.injection as u32;
+                simulator.servers[server].disk.slow(injection, extra_us);
+                simulator.order_host(
+                    server,
+                    HostOrder::SlowDisk {
+                        injection,
+                        extra_us,
+                    },
+                );
+                simulator.undo_later(context, Undo::RestoreDiskSpeed(server));
+            },
+        )
     }
 
     /// Makes the next fsync of each running target fail. `fault` selects whether later disk
@@ -46,7 +52,7 @@ impl Simulator {
             DiskFault::Persistent => "fails the next fsync of",
             DiskFault::Once => "fails a single fsync of",
         };
-        self.apply_to_servers(&servers, description, |simulator, server| {
+        self.apply_to_servers(context, &servers, description, |simulator, server| {
             simulator.servers[server].disk.fail_next_sync(fault);
             simulator.order_host(server, HostOrder::FailNextSync);
         })
@@ -55,18 +61,23 @@ impl Simulator {
     /// Makes the disks of the target servers full, so that writes fail.
     pub(super) fn fill_disk(&mut self, context: FaultContext, target: &Target) -> Option<String> {
         let servers = self.resolve(context, target);
-        self.apply_to_servers(&servers, "fills the disk of", |simulator, server| {
-            simulator.servers[server]
-                .disk
-                .fill(context.injection as u32);
-            simulator.order_host(
-                server,
-                HostOrder::FillDisk {
-                    injection: context.injection as u32,
-                },
-            );
-            simulator.undo_later(context, Undo::RestoreDiskSpace(server));
-        })
+        self.apply_to_servers(
+            context,
+            &servers,
+            "fills the disk of",
+            |simulator, server| {
+                simulator.servers[server]
+                    .disk
+                    .fill(context.injection as u32);
+                simulator.order_host(
+                    server,
+                    HostOrder::FillDisk {
+                        injection: context.injection as u32,
+                    },
+                );
+                simulator.undo_later(context, Undo::RestoreDiskSpace(server));
+            },
+        )
     }
 
     /// Requests `damage` for each target server, and combines the outcomes.
@@ -113,7 +124,11 @@ impl Simulator {
             },
             Decision::Inject => {
                 self.notify_checks_of_damage(server, damage);
-                self.apply_damage(fault, server, damage)
+                let mut outcome = self.apply_damage(fault, server, damage);
+                if !outcome.applied.is_empty() {
+                    outcome.targets.push(Lane::Server(id));
+                }
+                outcome
             }
         }
     }

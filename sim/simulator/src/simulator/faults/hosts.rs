@@ -94,7 +94,7 @@ impl Simulator {
             .iter()
             .map(|program| self.servers.len() + program)
             .collect();
-        let names = self.host_names(&hosts);
+        let names = self.target_hosts(context, &hosts);
         Some(match action {
             Action::Crash {
                 unsynced: Unsynced::Kept,

@@ -27,6 +27,7 @@ use crate::plan::{Action, Fault};
 use crate::record::trace::{Actor, Entry, FaultStage};
 pub(super) use clients::Disruption;
 use network::Flap;
+use zabsim_types::recording::Lane;
 use zabsim_types::run::{FaultRecord, RefusalRecord, TimelineEntry, Topic};
 use zabsim_types::timeline::TimelineEvent;
 
@@ -41,6 +42,8 @@ pub(crate) struct Injection {
     flap: Option<Flap>,
     /// The clients whose paths this injection affects.
     disrupted: Vec<usize>,
+    /// The processes that the handlers have targeted so far. They then move to the outcome.
+    targets: Vec<Lane>,
     is_undone: bool,
     /// A description of what the fault did, for the timeline entry of its end.
     action: String,
@@ -99,6 +102,8 @@ struct FaultOutcome {
     deferred: Vec<String>,
     /// The reasons why effects were refused.
     refused: Vec<String>,
+    /// The processes that the applied effects target, possibly with duplicates.
+    targets: Vec<Lane>,
 }
 
 impl FaultOutcome {
@@ -113,6 +118,7 @@ impl FaultOutcome {
         self.applied.extend(more.applied);
         self.deferred.extend(more.deferred);
         self.refused.extend(more.refused);
+        self.targets.extend(more.targets);
         self
     }
 
@@ -175,6 +181,7 @@ impl Simulator {
             undo: Vec::new(),
             flap: None,
             disrupted: Vec::new(),
+            targets: Vec::new(),
             is_undone: false,
             action: String::new(),
         });
@@ -184,10 +191,13 @@ impl Simulator {
             ends,
         };
         let insert_at = self.records.timeline.len();
-        let Some(outcome) = self.apply_action(context, &action) else {
+        let Some(mut outcome) = self.apply_action(context, &action) else {
             self.injections.pop();
             return None;
         };
+        outcome
+            .targets
+            .extend(std::mem::take(&mut self.injections[injection].targets));
         if !matches!(action, Action::Mark | Action::Heal) {
             let Injection { undo, flap, .. } = &self.injections[injection];
             let lasts = !undo.is_empty() || flap.is_some();
@@ -250,7 +260,7 @@ impl Simulator {
             self.applied_faults.insert(fault);
             if !is_mark {
                 if let Some(recorder) = &mut self.recorder {
-                    recorder.fault_injected(self.now, &label, kind, &what);
+                    recorder.fault_injected(self.now, &label, kind, &what, outcome.targets.clone());
                 }
                 self.records.faults.push(FaultRecord {
                     at_ms: self.now.as_ms(),

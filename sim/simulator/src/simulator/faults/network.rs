@@ -66,7 +66,7 @@ impl Simulator {
         self.block_all(context, &paths);
         let description: Vec<String> = sets
             .iter()
-            .map(|set| self.host_names(&set.iter().copied().collect::<Vec<_>>()))
+            .map(|set| self.target_hosts(context, &set.iter().copied().collect::<Vec<_>>()))
             .collect();
         (!paths.is_empty()).then(|| format!("cuts {}", description.join(" | ")))
     }
@@ -81,7 +81,11 @@ impl Simulator {
         let (from, to) = self.resolve_ends(context, from, to);
         let paths = paths_between(&from, &to);
         self.block_all(context, &paths);
-        let description = format!("cuts {} → {}", self.host_names(&from), self.host_names(&to));
+        let description = format!(
+            "cuts {} → {}",
+            self.target_hosts(context, &from),
+            self.target_hosts(context, &to)
+        );
         (!paths.is_empty()).then_some(description)
     }
 
@@ -164,7 +168,10 @@ impl Simulator {
         }
         let verb = if half_open { "half-opens" } else { "resets" };
         let links = if broken == 1 { "link" } else { "links" };
-        let (from, to) = (self.host_names(&from), self.host_names(&to));
+        let (from, to) = (
+            self.target_hosts(context, &from),
+            self.target_hosts(context, &to),
+        );
         (broken > 0).then(|| format!("{verb} {broken} {links} {from} – {to}"))
     }
 

@@ -28,7 +28,7 @@ impl Simulator {
                 self.backend.power_off(self, server, unsynced);
             }
         }
-        self.apply_to_servers(&servers, "crashes", |simulator, server| {
+        self.apply_to_servers(context, &servers, "crashes", |simulator, server| {
             simulator.crash_one(context, server, after_effects, unsynced);
         })
     }
@@ -40,11 +40,16 @@ impl Simulator {
         target: &Target,
     ) -> Option<String> {
         let servers = self.resolve_up(context, target);
-        self.apply_to_servers(&servers, "changes the address of", |simulator, server| {
-            simulator.crash_one(context, server, 0, Unsynced::Kept);
-            simulator.move_host(server);
-            simulator.order_all(HostOrder::ServerMoved(simulator.servers[server].id));
-        })
+        self.apply_to_servers(
+            context,
+            &servers,
+            "changes the address of",
+            |simulator, server| {
+                simulator.crash_one(context, server, 0, Unsynced::Kept);
+                simulator.move_host(server);
+                simulator.order_all(HostOrder::ServerMoved(simulator.servers[server].id));
+            },
+        )
     }
 
     /// Crashes a server, either now or after it has performed `after_effects` more effects.
@@ -82,14 +87,14 @@ impl Simulator {
     pub(super) fn restart(&mut self, context: FaultContext, target: &Target) -> Option<String> {
         let mut servers = self.resolve(context, target);
         servers.retain(|&server| !self.servers[server].is_up());
-        self.apply_to_servers(&servers, "starts", |simulator, server| {
+        self.apply_to_servers(context, &servers, "starts", |simulator, server| {
             simulator.start_server_at(server, 0);
         })
     }
 
     pub(super) fn pause(&mut self, context: FaultContext, target: &Target) -> Option<String> {
         let servers = self.resolve_up(context, target);
-        self.apply_to_servers(&servers, "pauses", |simulator, server| {
+        self.apply_to_servers(context, &servers, "pauses", |simulator, server| {
             simulator.pause_server(server);
             simulator.undo_later(context, Undo::ResumeServer(server));
         })
@@ -132,7 +137,7 @@ impl Simulator {
             streams::APPLY => "slows the apply stage of",
             _ => "slows the snapshot stage of",
         };
-        self.apply_to_servers(&servers, what, |simulator, server| {
+        self.apply_to_servers(context, &servers, what, |simulator, server| {
             let delays = &mut simulator.servers[server].stages[slot].delays;
             delays.push((context.injection as u32, extra_us));
             simulator.undo_later(context, Undo::ClearStageDelays(server));

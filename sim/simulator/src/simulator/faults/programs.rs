@@ -51,7 +51,7 @@ impl Simulator {
         let mut names = Vec::new();
         for index in found {
             if self.inject_into_program(context, index, fault) {
-                names.push(self.external_mut().programs[index].name().to_string());
+                names.push(self.target_hosts(context, &[self.servers.len() + index]));
             }
         }
         let all = (self.external.as_ref()).map_or(0, |external| external.programs.len());

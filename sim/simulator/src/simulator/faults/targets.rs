@@ -1,4 +1,5 @@
-//! Resolves fault targets to server and client indexes, and formats them for descriptions.
+//! Resolves fault targets to server and client indexes, records them for reports, and formats them
+//! for descriptions.
 
 use super::super::{Simulator, ensemble_view};
 use super::FaultContext;
@@ -6,8 +7,9 @@ use crate::environment::network::Node;
 use crate::plan::Target;
 use std::collections::BTreeSet;
 use zabsim_collections::CompactSort;
-use zabsim_types::ServerId;
+use zabsim_types::recording::Lane;
 use zabsim_types::text::rounded_duration;
+use zabsim_types::{ProgramId, ServerId};
 
 impl Simulator {
     /// Resolves `target` to server indexes.
@@ -62,19 +64,40 @@ impl Simulator {
         both.extend(paths_between(&to, &from));
         both.compact_sort();
         both.dedup();
-        let description = format!("{} – {}", self.host_names(&from), self.host_names(&to));
+        let description = format!(
+            "{} – {}",
+            self.target_hosts(context, &from),
+            self.target_hosts(context, &to)
+        );
         (!both.is_empty()).then_some((both, description))
     }
 
-    /// Joins the names of the servers and programs with these host indexes.
-    pub(super) fn host_names(&self, hosts: &[usize]) -> String {
-        let names: Vec<String> = hosts
-            .iter()
-            .map(|&host| match host.checked_sub(self.servers.len()) {
-                None => self.servers[host].id.to_string(),
-                Some(program) => self.programs()[program].name().to_string(),
-            })
-            .collect();
+    /// Records processes as targets of the injection.
+    pub(super) fn add_targets(
+        &mut self,
+        context: FaultContext,
+        lanes: impl IntoIterator<Item = Lane>,
+    ) {
+        self.injections[context.injection].targets.extend(lanes);
+    }
+
+    /// Records the servers and programs with these host indexes as targets, and joins their names.
+    pub(super) fn target_hosts(&mut self, context: FaultContext, hosts: &[usize]) -> String {
+        let mut names = Vec::new();
+        for &host in hosts {
+            let (lane, name) = match host.checked_sub(self.servers.len()) {
+                None => {
+                    let id = self.servers[host].id;
+                    (Lane::Server(id), id.to_string())
+                }
+                Some(index) => (
+                    Lane::Program(ProgramId(index as u32 + 1)),
+                    self.programs()[index].name().to_string(),
+                ),
+            };
+            self.add_targets(context, Some(lane));
+            names.push(name);
+        }
         names.join(" ")
     }
 
@@ -82,6 +105,7 @@ impl Simulator {
     /// no servers.
     pub(super) fn apply_to_servers(
         &mut self,
+        context: FaultContext,
         servers: &[usize],
         what: &str,
         mut act: impl FnMut(&mut Simulator, usize),
@@ -89,13 +113,14 @@ impl Simulator {
         for &server in servers {
             act(self, server);
         }
-        (!servers.is_empty()).then(|| format!("{what} {}", self.host_names(servers)))
+        (!servers.is_empty()).then(|| format!("{what} {}", self.target_hosts(context, servers)))
     }
 
     /// Calls `act` for each client. Returns `what` followed by their names, or `None` if there are
     /// no clients.
     pub(super) fn apply_to_clients(
         &mut self,
+        context: FaultContext,
         clients: &[usize],
         what: &str,
         mut act: impl FnMut(&mut Simulator, usize),
@@ -103,10 +128,14 @@ impl Simulator {
         for &client in clients {
             act(self, client);
         }
-        (!clients.is_empty()).then(|| format!("{what} {}", self.client_names(clients)))
+        (!clients.is_empty()).then(|| format!("{what} {}", self.target_clients(context, clients)))
     }
 
-    pub(super) fn client_names(&self, clients: &[usize]) -> String {
+    /// Records the clients with these indexes as targets, and joins their names.
+    pub(super) fn target_clients(&mut self, context: FaultContext, clients: &[usize]) -> String {
+        for &client in clients {
+            self.add_targets(context, Some(Lane::Client(self.clients[client].id)));
+        }
         let names = clients.iter().map(|&client| self.clients[client].name());
         join_names(names.collect(), self.clients.len(), "clients")
     }

@@ -14,7 +14,6 @@ use crate::simulator::clients::put_in_order;
 use crate::simulator::{Finding, Simulator};
 use zab::PeerState;
 use zabsim_programs::Control;
-use zabsim_types::cause::Cause;
 use zabsim_types::recording::ServerState;
 use zabsim_types::run::{CheckReport, Topic};
 use zabsim_types::timeline::TimelineEvent;
@@ -190,7 +189,7 @@ impl ServerBackend for HostBackend {
         let (report, lost) = simulator.observed_durability();
         checks.retain(|check| check.examined > 0);
         checks.push(report);
-        Some((lost?, Cause::new("leader-lacks-committed")))
+        lost
     }
 }
 

@@ -6,7 +6,7 @@ use crate::environment::server_process::NO_ROLE;
 use crate::faults::{CONFIGURATION_ACTIVE, CONFIGURATION_PENDING, EventKind};
 use crate::hosts::zookeeper::{Candidate, LogFiles, configuration_of};
 use crate::record::trace::{Actor, Entry};
-use crate::simulator::Simulator;
+use crate::simulator::{Finding, Simulator};
 use std::io;
 use zab::{Epoch, Note, PeerId, PeerState, Phase, Role};
 use zabsim_model::CommittedTxn;
@@ -95,13 +95,18 @@ impl Simulator {
         let history = candidate.history;
         let committed = observer.log.last();
         if history < committed && observer.lost.is_none() {
-            observer.lost = Some(Violation {
+            let found = diagnosis!(
+                "leader-lacks-committed",
+                "{id} leads epoch {epoch} with a history up to {history}, although {committed} \
+                 was committed"
+            )
+            .about_missing_write(id, history, committed);
+            let violation = Violation {
                 check: DURABILITY_CHECK.to_string(),
                 at_ms: self.now.as_ms(),
-                message: format!(
-                    "{id} leads epoch {epoch} with a history up to {history}, although {committed} was committed"
-                ),
-            });
+                message: found.message,
+            };
+            observer.lost = Some((violation, found.cause));
         }
         // The leader may have proposals that no packet has shown, so read them from its log files.
         if let Some(host) = hosts.machines[server].as_mut()
@@ -139,14 +144,14 @@ impl Simulator {
     }
 
     /// Returns the result of the durability check, and its violation if there is one.
-    pub(super) fn observed_durability(&self) -> (CheckReport, Option<Violation>) {
+    pub(super) fn observed_durability(&self) -> (CheckReport, Option<Finding>) {
         let lost = self.observer().lost.clone();
         let report = CheckReport {
             name: DURABILITY_CHECK.to_string(),
             ok: lost.is_none(),
             examined: u64::from(self.records.elections),
             detail: match &lost {
-                Some(lost) => lost.message.clone(),
+                Some((lost, _)) => lost.message.clone(),
                 None => "each new leader had all committed transactions".to_string(),
             },
         };
