@@ -262,8 +262,7 @@ class HostDiagram extends TimeCanvas {
       // End just inside the edge of the peer's lane that faces the connection's bar.
       return lane && (lane.top > top ? lane.top + 3 : lane.top + lane.height - 3);
     };
-    const kinds = [["sessions", "accent", toServer], ["links", "violet", toHost]];
-    for (const [kind, colour, endOf] of kinds) {
+    for (const [kind, endOf] of [["sessions", toServer], ["links", toHost]]) {
       const rows = this.lanes.flatMap(({ shown }) => shown).filter((row) => row.kind === kind);
       const connectors = rows.flatMap(({ periods, top }) => periods
         .filter(({ since }) => since >= view.from && since <= view.to)
@@ -271,7 +270,7 @@ class HostDiagram extends TimeCanvas {
         .filter(({ end }) => end !== undefined));
       if (connectors.length > CONNECTORS_MAX) continue;
       for (const { x, top, end } of connectors) {
-        this.tint(colour, 0.4, x, Math.min(top, end), 1, Math.abs(end - top));
+        this.tint("accent", 0.4, x, Math.min(top, end), 1, Math.abs(end - top));
         pen.beginPath();
         pen.arc(x + 0.5, end, 2.5, 0, 2 * Math.PI);
         pen.fill();
@@ -342,14 +341,14 @@ class HostDiagram extends TimeCanvas {
   drawLinks({ name }, { periods, top: y }) {
     const crosses = [];
     this.eachVisible(periods, (link, x, width, room) => {
-      const { since, until, count, end } = link, texts = Hosts.describeLink(link);
+      const { since, until, count, end } = link, [state, ...labels] = Hosts.describeLink(link);
       const isRefused = end === "refused";
       if (isRefused) this.tint("bad", 1, x, y + BAR - 2, Math.max(3, width), 2);
-      else this.bar("violet", 0.16, x, y, width);
-      this.barLabel(texts, x, y, Math.min(width - 4, room), isRefused ? "soft" : "ink");
+      else this.bar("accent", 0.2, x, y, width);
+      this.barLabel(labels, x, y, Math.min(width - 4, room), isRefused ? "soft" : "ink");
       if (["reset", "timed-out"].includes(end)) crosses.push(this.x(until));
       const times = count > 1 && `${count} ${isRefused ? "attempts" : "connections"}`;
-      const parts = [`${name} is ${texts[0]}`, during(since, until), times, LINK_ENDS[end]];
+      const parts = [`${name} is ${state}`, during(since, until), times, LINK_ENDS[end]];
       this.mark(x, y, width, BAR, parts.filter(Boolean).join(", "));
     });
     for (const x of crosses) this.cross(x, y + BAR / 2);
@@ -432,7 +431,7 @@ function hostLegend({ run, list, focus, lines }) {
     focus.overlap && [{ look: "overlap" }, "overlap"],
     sessions.length && [{ look: "session" }, "connected session"],
     sessions.length && [{ look: "disconnected" }, "disconnected session"],
-    has("links") && [{ look: "link" }, "connection to a host"],
+    has("links") && [{ look: "sign link", sign: "→" }, "connection to a host"],
     ends.has("refused") && [{ look: "link-refused" }, "refused connection"],
     hasCrosses && [{ look: "sign", sign: "×" }, "expiry, broken connection or program failure"],
     run.faults.length && [{ look: "host-fault" }, "fault"],

@@ -87,9 +87,9 @@ class Hosts {
     }[state];
   }
 
-  /** Describes a period of connections to another host, first in full and then in shorter forms. */
+  /** Describes a period of connections to another host, first in full and then as labels. */
   static describeLink({ peer, port, end }) {
-    return end === "refused" ? [`refused by ${peer}:${port}`, "refused"]
+    return end === "refused" ? [`refused by ${peer}:${port}`, `${peer} refuses`, "refused"]
       : [`connected to ${peer}:${port}`, `→ ${peer}:${port}`, `→ ${peer}`];
   }
 
