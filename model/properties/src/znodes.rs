@@ -185,12 +185,15 @@ pub(crate) fn check_exists(
             when = "after every program has exited".to_string();
         }
         (!node.exists_with(children)).then(|| {
-            (
-                at,
-                describe_missing(&node, children, &when)
-                    .about_path(path)
-                    .with("path", template),
-            )
+            let mut found = describe_missing(&node, children, &when).about_path(path);
+            // A path that all copies share concerns none of them in particular.
+            let mut copies = run.copies_of(program).zip(1..);
+            let owner = copies
+                .find(|((_, copy), number)| expand_path(template, &copy.name, *number) == *path);
+            if let Some(((_, copy), _)) = owner.filter(|_| required_until.len() > 1) {
+                found = found.about_host(&copy.name);
+            }
+            (at, found.with("path", template))
         })
     });
     Evaluation::new(required_until.len(), format!("nodes at {template}")).failing(failure)

@@ -4,14 +4,14 @@
 use super::calls::{Call, Outcome};
 use super::facts::{Facts, Rank};
 use super::host_events::{add_fault, add_session_end};
-use super::run::Run;
+use super::run::{Run, program_lane};
 use super::subjects::Subject;
 use zabsim_model::TxnKind;
 use zabsim_types::cause::without_copy_number;
 use zabsim_types::recording::Znode;
 use zabsim_types::{Op, OpKind, Time, Zxid, parent_of};
 
-/// The maximum number of znodes of a violation whose creation and deletion are listed.
+/// The maximum number of znodes that are listed for a violation, and for each of its claims.
 const CITED_MAX: usize = 2;
 
 /// The maximum number of clients whose last request is listed.
@@ -26,6 +26,7 @@ pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
         }
     }
     for subject in subjects {
+        add_nodes_of_claim(run, subject, facts);
         add_unacknowledged_write(run, subject, facts);
         add_foreign_deletion(run, subject, facts);
     }
@@ -76,6 +77,30 @@ fn add_creation(run: &Run<'_>, node: &Znode, facts: &mut Facts) {
         let (name, path) = (run.name(call.client), &node.path);
         let text = format!("{name} creates the ephemeral {path} in session {session}");
         facts.event(Rank::Key, call.since, text);
+    }
+}
+
+/// Adds the creation of the newest ephemeral znodes that the subject had when its claim began. A
+/// claim usually rests on one of them.
+fn add_nodes_of_claim(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
+    let Some(claim) = subject.claim else {
+        return;
+    };
+    let existed = |node: &&Znode| {
+        let creation = created(node).and_then(|zxid| run.write(zxid));
+        let deleted_at = || match run.write(node.deleted?) {
+            Some(call) => Some(call.since),
+            None => run.expiry(node.owner?),
+        };
+        node.owner.is_some()
+            && creation.is_some_and(|call| {
+                call.since <= claim.since && run.lane(call.client) == program_lane(subject.host)
+            })
+            && deleted_at().is_none_or(|at| at >= claim.since)
+    };
+    let nodes = run.recording.znodes.iter().rev();
+    for node in nodes.filter(existed).take(CITED_MAX) {
+        add_creation(run, node, facts);
     }
 }
 

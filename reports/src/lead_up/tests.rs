@@ -173,6 +173,7 @@ impl Run {
 #[test]
 fn a_split_brain_lists_the_fault_the_expiry_and_the_deleted_znode() {
     let mut run = Run::new();
+    run.acquire(900);
     run.claim(1_000, "app-1");
     run.fault(2_000, 50_000, program_lane(0), "cuts off the leader");
     run.fault(
@@ -197,6 +198,7 @@ fn a_split_brain_lists_the_fault_the_expiry_and_the_deleted_znode() {
     assert_eq!(
         run.fail(8_011, cause),
         [
+            "0.900s  app-1 creates the ephemeral /lock in session 0x1",
             "1.000s  app-1 claims \"office\"",
             "2.000s  fault: cuts off the leader, still active at the violation",
             "3.000s  fault: delays c1, still active at the violation",
