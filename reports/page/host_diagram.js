@@ -285,7 +285,8 @@ class HostDiagram extends TimeCanvas {
         this.bar("doubt", 0.22, x, y, width);
         // The description may extend past the bar, up to the row's next fault or a vertical line.
         // Beyond that line, it would seem to describe a later time.
-        const end = Math.min(x + room, ...this.lines.filter((line) => line > x + width + 12));
+        const laterLines = this.lines.filter((line) => line > x + Math.max(width, 12));
+        const end = Math.min(x + room, ...laterLines);
         const left = Math.max(x, this.left) + 6, middle = y + BAR / 2 + 0.5;
         if (room > 20) this.text(fault.what, left, middle, end - left - 4, this.colours.ink);
         const says = `${fault.label}: ${fault.what}, ${during(fault.since, fault.until)}`;
