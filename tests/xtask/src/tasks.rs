@@ -123,6 +123,11 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
                 "Find bugs that other projects have since fixed",
             ),
             task(
+                "checkpoints",
+                "tests/xtask/scripts/checkpoints",
+                "Compare runs from checkpoints with cold runs",
+            ),
+            task(
                 "reproduce",
                 "examples/reproduce",
                 "Compare trace hashes across users and machine settings",
@@ -262,6 +267,11 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
                 "bench-servers",
                 "tests/servers/cost",
                 "Measure the CPU time of runs with real servers",
+            ),
+            task(
+                "bench-checkpoints",
+                "scenarios/benches/checkpoints",
+                "Compare campaigns with and without checkpoints",
             ),
             task(
                 "bench-serve",
