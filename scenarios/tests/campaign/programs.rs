@@ -1,5 +1,6 @@
 //! Tests campaigns of scenarios with unmodified programs.
 
+mod checkpoints;
 mod fingerprints;
 mod properties;
 

@@ -53,4 +53,8 @@ pub struct Options {
     /// Whether to report text as soon as the program writes it. If false, zabsim buffers the text
     /// of each stream until a line is complete.
     pub unbuffered_text: bool,
+    /// An absolute path that the program sees. The step ends with
+    /// [`Event::Paused`](crate::Event::Paused) just before the program first uses that path or one
+    /// below it. A checkpoint at that moment does not depend on the files there.
+    pub pause_before: Option<PathBuf>,
 }

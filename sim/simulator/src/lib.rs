@@ -83,6 +83,8 @@ pub use run::properties::{PropertyCheck, check_properties};
 pub use run::{RunOptions, RunOutcome, Runtime, Trace, run};
 pub use simulator::{LAST_READS, put_in_order};
 
+#[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+pub use zabsim_programs::on_one_cpu;
 pub use zabsim_server::{ConnId, Monitor, NodeState, Rules};
 
 /// Checks that real servers can be started on this platform.
@@ -97,6 +99,12 @@ pub fn find_servers(_: &plan::RealServerSettings) -> Result<(), String> {
 /// Does nothing, because runs have directories only on x86-64 Linux with glibc.
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu")))]
 pub fn remove_run_directories(_including_own: bool) {}
+
+/// Only calls `run`, because real processes require x86-64 Linux with glibc.
+#[cfg(not(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu")))]
+pub fn on_one_cpu<T>(run: impl FnOnce() -> T) -> T {
+    run()
+}
 
 // Former names, kept for compatibility.
 #[doc(hidden)]

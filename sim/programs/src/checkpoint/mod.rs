@@ -114,13 +114,14 @@ impl Checkpoint {
         for (index, process) in self.processes.iter().enumerate() {
             let group = branch.as_ref().map_or(0, Program::group);
             Channel::new(&process.control)?.send_file(group as u64, &shim_socket)?;
-            let native_id = Pid::from_raw(link.receive_status()?);
-            if let (Some(group), Some(lifeline)) = (native_id, lifeline.take()) {
+            let forked = Pid::from_raw(link.receive_status()?).ok_or(io::ErrorKind::InvalidData)?;
+            if let Some(lifeline) = lifeline.take() {
                 branch = Some(
                     self.frozen
-                        .continued_by(group, socket.try_clone()?, lifeline),
+                        .continued_by(forked, socket.try_clone()?, lifeline),
                 );
             }
+            crate::affinity::share_with(forked);
             link.send_file(0, &heap)?;
             link.send(&Restore::Stash {})?;
             link.send_file(0, &stash.0)?;

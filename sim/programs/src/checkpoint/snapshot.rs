@@ -7,7 +7,7 @@ use super::contents::Contents;
 use super::unsupported;
 use crate::directories::empty_directory;
 use rustix::fs::{AtFlags, CWD, FileType, Mode, Timespec, Timestamps, mknodat, utimensat};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, Metadata};
 use std::io;
 use std::os::unix::fs::{MetadataExt, symlink};
@@ -34,7 +34,7 @@ struct Entry {
     kind: Kind,
 }
 
-#[derive(Debug)]
+#[derive(Debug, PartialEq)]
 enum Kind {
     Directory,
     File(Contents),
@@ -46,7 +46,7 @@ enum Kind {
     Node,
 }
 
-/// The files that [`Snapshot::restore`] has created.
+/// The files that take the place of a snapshot's originals in a branch.
 #[derive(Debug)]
 pub struct Copies {
     pub(super) root: PathBuf,
@@ -71,6 +71,12 @@ impl Snapshot {
     /// # Errors
     /// Fails with [`io::ErrorKind::Unsupported`] if the files hold more than 512 MiB of data.
     pub fn take(root: &Path) -> io::Result<Self> {
+        Self::take_part(root, |_| true)
+    }
+
+    /// Like [`Snapshot::take`], but skips each file or directory for which `is_included` is false.
+    /// Such a snapshot is meant for [`Snapshot::copies_in`], because restoring it removes the rest.
+    pub fn take_part(root: &Path, is_included: impl Fn(&Path) -> bool) -> io::Result<Self> {
         let mut snapshot = Self {
             root: root.canonicalize()?,
             entries: Vec::new(),
@@ -78,8 +84,10 @@ impl Snapshot {
         };
         let (mut pending, mut stored_bytes) = (vec![snapshot.root.clone()], 0);
         while let Some(directory) = pending.pop() {
-            for entry in fs::read_dir(directory)? {
-                let entry = snapshot.add(entry?.path())?;
+            let paths = fs::read_dir(directory)?.map(|entry| Ok(entry?.path()));
+            let paths = paths.collect::<io::Result<BTreeSet<_>>>()?;
+            for path in paths.into_iter().filter(|path| is_included(path)) {
+                let entry = snapshot.add(path)?;
                 match &entry.kind {
                     Kind::Directory => pending.push(entry.path.clone()),
                     Kind::File(contents) => stored_bytes += contents.stored_bytes(),
@@ -138,6 +146,22 @@ impl Snapshot {
             root: self.root.clone(),
             moves: moves.map(Entry::finish).collect::<io::Result<_>>()?,
         })
+    }
+
+    /// Treats the files in the later snapshot `current` as the copies of this one's, so that nothing
+    /// needs to be restored. Returns `None` if any name, contents or permissions differ.
+    pub fn copies_in(&self, current: &Snapshot) -> Option<Copies> {
+        let pair = |(old, new): (&Entry, &Entry)| {
+            let has_same_mode = old.metadata.mode() == new.metadata.mode();
+            let is_copy = old.path == new.path && old.kind == new.kind && has_same_mode;
+            is_copy.then(|| (key(&old.metadata), key(&new.metadata)))
+        };
+        let moves = self.entries.iter().zip(&current.entries).map(pair);
+        let copies = Copies {
+            root: self.root.clone(),
+            moves: moves.collect::<Option<_>>()?,
+        };
+        (self.entries.len() == current.entries.len()).then_some(copies)
     }
 
     /// Whether `path` is below the snapshot's directory.

@@ -6,6 +6,7 @@
 use super::directory::RunDirectory;
 use super::disk::Disk;
 use super::guest::FrozenGuest;
+use super::restart_image::ImageSlot;
 use super::tape::{Recording, Tape};
 use super::{Host, Hosts};
 use std::sync::Arc;
@@ -26,6 +27,7 @@ struct FrozenHost {
     tape: Recording,
     guest: FrozenGuest,
     disk: Disk,
+    image_slot: ImageSlot,
 }
 
 /// What a run does about a checkpoint before its last branch point.
@@ -105,6 +107,7 @@ impl Hosts {
         }
         for (host, frozen) in self.machines_mut().zip(&checkpoint.hosts) {
             host.disk = frozen.disk.clone();
+            host.guest.image_slot = Some(frozen.image_slot.clone());
             host.renumber_inodes(&inodes);
         }
         Ok(())
@@ -123,9 +126,10 @@ impl Host {
             ));
         }
         Ok(FrozenHost {
-            tape: (self.guest.tape.take_recording()).ok_or("its command did not start")?,
+            tape: (self.guest.tape.take_recording()).ok_or("its steps were not recorded")?,
             guest: self.guest.freeze(files).map_err(|it| it.to_string())?,
             disk: self.disk.clone(),
+            image_slot: ImageSlot::default(),
         })
     }
 }

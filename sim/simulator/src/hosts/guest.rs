@@ -1,6 +1,7 @@
 //! The real processes of a host. Every exchange with them passes through the host's [`Tape`], so no
 //! process exists while the tape is playing.
 
+use super::restart_image::{ImageSlot, start_paused};
 use super::tape::Tape;
 use std::io;
 use std::mem::take;
@@ -17,6 +18,17 @@ pub(super) struct StepReport {
     pub(super) actions: Vec<Action>,
 }
 
+impl StepReport {
+    /// Makes everything happen at `time_ns`.
+    fn move_to(&mut self, time_ns: u64) {
+        let outputs = self.step.outputs.iter_mut().map(|(time, _)| time);
+        let events = self.events.iter_mut().map(|(time, _)| time);
+        let actions = self.actions.iter_mut().map(|action| &mut action.time);
+        let times = outputs.chain(events).chain(actions);
+        (times.chain([&mut self.step.now])).for_each(|time| *time = time_ns);
+    }
+}
+
 /// The times of a step on the host's monotonic clock, and that clock's offset from the wall clock.
 /// All are in nanoseconds.
 #[derive(Clone, Copy, Hash)]
@@ -30,11 +42,15 @@ pub(super) struct StepTimes {
 #[derive(Default)]
 pub(crate) struct Guest {
     pub(crate) tape: Tape,
+    /// Where to keep a restart image, or `None` unless the run has continued from a checkpoint.
+    pub(super) image_slot: Option<ImageSlot>,
     /// The running processes. `None` if there are none, or while the tape is playing.
     program: Option<Program>,
     /// The settings of a command that has been started but has not run a step. A checkpoint starts
     /// such a command again instead of freezing it.
     unstarted: Option<Box<(Launch, Options)>>,
+    /// What a process that started paused has done so far, until its first step reports it.
+    before_pause: Option<StepReport>,
     /// The control messages for the next step.
     controls: Vec<Control>,
     /// Whether a step has begun, and its report has not been received.
@@ -51,25 +67,39 @@ pub(super) enum FrozenGuest {
 }
 
 impl Guest {
-    pub(super) fn start(&mut self, launch: Launch, options: &Options) -> Result<(), Error> {
+    /// Starts the command. If `options` has a path to pause before, the command starts as
+    /// `restart_image.rs` describes.
+    pub(super) fn start(&mut self, mut launch: Launch, options: &Options) -> Result<(), Error> {
         self.kill();
-        let mut started = Ok(None);
-        // The tape cannot hold an error. A start that failed therefore differs in playback.
-        let has_started = self.tape.exchange(format!("{launch:?} {options:?}"), || {
-            started = Program::start_with(&launch, options).map(Some);
-            started.is_ok()
-        });
-        self.program = started?;
-        if has_started != Some(true) {
-            self.tape = Tape::Diverged;
+        if options.pause_before.is_some() {
+            let (seed, switches) = (take(&mut launch.seed), take(&mut launch.switches));
+            self.control(Control::Reseed { seed, switches });
         }
-        self.unstarted = Some(Box::new((launch, options.clone())));
+        let mut error = None;
+        let started = self.tape.exchange(format!("{launch:?} {options:?}"), || {
+            let started = match options.pause_before {
+                Some(_) => start_paused(&launch, options, self.image_slot.as_ref())
+                    .map(|(program, report)| (program, Some(report))),
+                None => Program::start_with(&launch, options).map(|program| (program, None)),
+            };
+            let (program, report) = started.map_err(|failure| error = Some(failure))?;
+            self.program = Some(program);
+            Ok(report)
+        });
+        match (started, error) {
+            (_, Some(error)) => return Err(error),
+            (Some(Ok(None)), _) => self.unstarted = Some(Box::new((launch, options.clone()))),
+            (Some(Ok(report)), _) => self.before_pause = report,
+            // The tape cannot hold the error, so a start that failed cannot be played back.
+            (Some(Err(())) | None, _) => self.tape = Tape::Diverged,
+        }
         Ok(())
     }
 
     pub(super) fn kill(&mut self) {
         *self = Guest {
             tape: take(&mut self.tape),
+            image_slot: self.image_slot.take(),
             ..Guest::default()
         };
     }
@@ -81,6 +111,13 @@ impl Guest {
 
     /// Begins a step, and returns without waiting for it.
     pub(super) fn resume(&mut self, times: StepTimes, inputs: &[Input]) {
+        if let Some(report) = &mut self.before_pause {
+            report.move_to(times.from_ns);
+        }
+        if let Some(ended) = self.before_pause.take_if(|it| it.step.end.is_some()) {
+            self.early_report = Some(Ok(ended));
+            return;
+        }
         let controls = take(&mut self.controls);
         (self.is_stepping, self.unstarted) = (true, None);
         self.tape.exchange((times, &controls, inputs), || {
@@ -102,7 +139,7 @@ impl Guest {
 
     fn receive(&mut self) -> Result<StepReport, String> {
         self.is_stepping = false;
-        let report = self.tape.exchange("wait", || {
+        let report = self.tape.exchange("wait", || -> Result<_, String> {
             let program = self.program.as_mut().ok_or(Error::Over.to_string())?;
             Ok(StepReport {
                 step: program.wait().map_err(|error| error.to_string())?,
@@ -110,7 +147,13 @@ impl Guest {
                 actions: program.take_actions(),
             })
         });
-        report.unwrap_or_else(|| Err("the run differs from its checkpoint".to_string()))
+        let mut report = report.ok_or("the run differs from its checkpoint")??;
+        if let Some(earlier) = self.before_pause.take() {
+            report.step.outputs.splice(..0, earlier.step.outputs);
+            report.events.splice(..0, earlier.events);
+            report.actions.splice(..0, earlier.actions);
+        }
+        Ok(report)
     }
 
     /// Lets the current step finish, if there is one, and keeps its report for [`Guest::wait`].

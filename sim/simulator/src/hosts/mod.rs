@@ -15,6 +15,7 @@ mod host;
 pub(crate) mod launch;
 pub(crate) mod network;
 pub(crate) mod programs;
+mod restart_image;
 pub(crate) mod shared_files;
 mod tape;
 pub(crate) mod zookeeper;

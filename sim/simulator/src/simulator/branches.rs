@@ -140,6 +140,7 @@ impl Simulator {
     pub(super) fn end_warm_up(&mut self) {
         self.branches.warm_up_us = None;
         self.log_text(Topic::Phase, "", "the warm-up ends".to_string());
+        self.use_restart_images();
         self.branch();
         self.begin_faults();
         if self.branches.has_programs {

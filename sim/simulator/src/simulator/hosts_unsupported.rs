@@ -77,6 +77,7 @@ impl Simulator {
     pub(super) fn restore_host_paths(&mut self, _: u32) {}
     pub(super) fn heal_hosts(&mut self) {}
     pub(super) fn start_warm_up_clients(&mut self, _: zabsim_types::Time) {}
+    pub(super) fn use_restart_images(&mut self) {}
     pub(super) fn apply_checkpoint(&mut self) {}
     pub(super) fn reseed_hosts(&mut self, _: u64) {}
 }

@@ -46,10 +46,13 @@ pub struct Setup {
     /// The files whose writes are also reported as text, like writes to stdout. The paths are as
     /// the program sees them. The file at index `i` has the stream number `3 + i`.
     pub tapped_files: Vec<String>,
+    /// The path, as the program sees it, whose first use causes [`Event::Paused`]. Paths below it
+    /// count too.
+    pub pause_before: Option<String>,
 }
 encode_struct!(Setup {
     command environment seed switches processors processes threads memory_bytes file_bytes busy
-    address host names disk user mounts report_reads tapped_files
+    address host names disk user mounts report_reads tapped_files pause_before
 });
 
 /// Maps a directory of the machine into the program's file system. Paths have no trailing slash.

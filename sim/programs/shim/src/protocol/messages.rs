@@ -389,6 +389,9 @@ pub enum Event {
         /// The datagram's destination.
         to: SocketAddrV4,
     },
+    /// The step ends here, because the program is about to access the path before which it must
+    /// pause. Reported at most once.
+    Paused {},
 }
 encode_enum!(Event {
     0 Datagram { from to bytes }
@@ -407,4 +410,5 @@ encode_enum!(Event {
     11 LimitReached { limit }
     7 LocalListen { port }
     12 PortUnreachable { from to }
+    13 Paused {}
 });

@@ -176,6 +176,22 @@ fn command_of(
     }
 }
 
+/// The JVM option for a short life, in which compiling most code would cost more than it saves.
+const COMPILE_LATE: &str = "-XX:CompileThresholdScaling=20";
+/// The JVM option for a warm-up, whose compiled code many runs share.
+const COMPILE_EARLY: &str = "-XX:CompileThresholdScaling=1";
+
+/// Selects when the JVM compiles code, in a command that `java_command` has built.
+pub(crate) fn tune_compiler(command: &mut [String], is_warming_up: bool) {
+    let (old, new) = match is_warming_up {
+        true => (COMPILE_LATE, COMPILE_EARLY),
+        false => (COMPILE_EARLY, COMPILE_LATE),
+    };
+    if let Some(option) = command.iter_mut().find(|word| *word == old) {
+        *option = new.to_string();
+    }
+}
+
 /// Returns the command that starts an Apache ZooKeeper server with the plan's settings.
 fn java_command(plan: &Plan, class_path: &str) -> Vec<String> {
     let argv = [
@@ -186,7 +202,7 @@ fn java_command(plan: &Plan, class_path: &str) -> Vec<String> {
         // Compile only very hot code, and synchronously: a background compiler would be scheduled
         // only after the work is done.
         "-Xbatch",
-        "-XX:CompileThresholdScaling=20",
+        COMPILE_LATE,
         // Do not relocate archived classes, on JVMs that have this option.
         "-XX:+IgnoreUnrecognizedVMOptions",
         "-XX:+UnlockDiagnosticVMOptions",

@@ -20,7 +20,7 @@ mod warm_up;
 
 pub(crate) use class_archive::RunOnce;
 pub(crate) use client_port::EnsembleConnection;
-pub(crate) use configuration::{server_hosts, wipe_data};
+pub(crate) use configuration::{server_hosts, tune_compiler, wipe_data};
 pub(crate) use final_reads::final_reads;
 pub(crate) use log_files::LogFiles;
 pub(crate) use members::{QUORUM_PORT, add_own_entry, configuration_of};

@@ -1,10 +1,12 @@
 //! The hosts' part in a warm-up and at a branch point: requests for real servers, checkpoints, and
 //! new seeds.
 
+use crate::hosts::Host;
+use crate::hosts::launch::HOST_DIRECTORY;
 use crate::hosts::programs::preemptions_per_mille;
-use crate::hosts::zookeeper::warm_up_requests;
+use crate::hosts::zookeeper::{tune_compiler, warm_up_requests};
 use crate::plan::random::Stream;
-use crate::plan::streams;
+use crate::plan::{ServerProgram, streams};
 use crate::simulator::{CheckpointUse, Simulator};
 use std::mem::take;
 use zabsim_types::{ServerId, Time};
@@ -18,6 +20,34 @@ impl Simulator {
         for id in (1..=self.plan.ensemble.voters).map(ServerId) {
             let client = self.new_client_of(vec![id]);
             self.start_program(client, warm_up_requests(id, end));
+        }
+    }
+
+    /// Returns the hosts of Apache ZooKeeper servers. It is empty for other real servers, whose
+    /// options and data directory zabsim does not know.
+    fn apache_servers(&mut self) -> impl Iterator<Item = &mut Host> {
+        let program = self.plan.ensemble.foreign.as_ref().map(|it| &it.program);
+        let count = match program {
+            Some(ServerProgram::ZooKeeper(_)) => self.servers.len(),
+            _ => 0,
+        };
+        let machines = self.hosts.iter_mut().flat_map(|hosts| &mut hosts.machines);
+        machines.take(count).flatten()
+    }
+
+    /// Makes the servers' JVMs compile early, if clients will warm them up. Call it before they
+    /// start.
+    pub(super) fn prepare_servers_for_warm_up(&mut self) {
+        if self.clients_start() > Time::ZERO {
+            (self.apache_servers()).for_each(|it| tune_compiler(&mut it.launch.command, true));
+        }
+    }
+
+    /// Makes the servers restart as `hosts/restart_image.rs` describes.
+    pub(in crate::simulator) fn use_restart_images(&mut self) {
+        for server in self.apache_servers() {
+            tune_compiler(&mut server.launch.command, false);
+            server.options.pause_before = Some(format!("{HOST_DIRECTORY}/data/version-2").into());
         }
     }
 

@@ -54,6 +54,7 @@ impl Simulator {
                 self.hosts = Some(Box::new(hosts));
                 self.backend = &HostBackend;
                 self.checks_invariants = false;
+                self.prepare_servers_for_warm_up();
             }
             Err(failure) => self.halt_at_limitation("the servers", &format!("they {failure}")),
         }

@@ -239,7 +239,16 @@ impl Task {
         match (name.is_empty() && flags & AT_EMPTY_PATH != 0, directory) {
             (true, AT_FDCWD) => self.resolve(directory, b"."),
             (true, _) => self.descriptor_path(directory),
-            (false, _) => self.resolve(directory, &name),
+            (false, _) => (self.resolve(directory, &name)).inspect(|path| self.pause_before(path)),
+        }
+    }
+
+    /// Ends the step if this is the first use of the path before which the program must pause.
+    fn pause_before(mut self, path: &Path) {
+        let is_reached = |it: &mut String| strip_directory(&path.visible, it.as_bytes()).is_some();
+        if self.setup.pause_before.take_if(is_reached).is_some() {
+            self.queue_event(Event::Paused {});
+            self.end_step(self.now);
         }
     }
 

@@ -1,0 +1,39 @@
+//! Keeps the simulator and its programs on one CPU.
+//!
+//! They hand control to each other thousands of times per virtual second. A handover between two
+//! CPUs needs an interrupt and refills the caches, which costs more than the work in between.
+//! Programs do not see this setting, because the shim emulates their affinity.
+
+use rustix::process::Pid;
+use rustix::thread::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity};
+
+/// Calls `run`, with the calling thread and everything that it starts confined to its current CPU.
+///
+/// This saves CPU time, but programs can no longer run in parallel. Linux chooses the CPU, so
+/// callers in several processes spread over the idle ones. If the machine forbids the setting, `run`
+/// is called anyway.
+pub fn on_one_cpu<T>(run: impl FnOnce() -> T) -> T {
+    /// Restores the thread's previous CPUs when dropped, even if `run` panics.
+    struct Restore(CpuSet);
+    impl Drop for Restore {
+        fn drop(&mut self) {
+            let _ = sched_setaffinity(None, &self.0);
+        }
+    }
+    let (allowed, cpu) = (sched_getaffinity(None), sched_getcpu());
+    let _restore = allowed
+        .ok()
+        .filter(|_| cpu < CpuSet::MAX_CPU)
+        .map(|allowed| {
+            let mut current = CpuSet::new();
+            current.set(cpu);
+            let _ = sched_setaffinity(None, &current);
+            Restore(allowed)
+        });
+    run()
+}
+
+/// Gives a forked process the calling thread's CPUs, in place of those of its checkpoint.
+pub fn share_with(process: Pid) {
+    let _ = sched_getaffinity(None).and_then(|own| sched_setaffinity(Some(process), &own));
+}

@@ -1,0 +1,126 @@
+//! Skips the part of a restart that is the same every time.
+//!
+//! A server that restarts after a warm-up first runs alone, from time 0 and with a fixed seed, until
+//! it is about to access its data. To the simulator, it then does all of that at the moment of the
+//! restart. The process only sees its clock jump, as after a pause.
+//!
+//! The paused process is a function of its settings and of its files other than the data. A
+//! *restart image* is a checkpoint of it, which is valid while those stay the same.
+
+use super::guest::StepReport;
+use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError};
+use zabsim_programs::{Checkpoint, Error, Event, Launch, Options, Output, Program, Snapshot, Step};
+
+/// The longest that a process runs alone, in nanoseconds of virtual time.
+const ALONE_NS_MAX: u64 = 1_000_000_000;
+
+/// Holds a host's latest restart image. The branches of a checkpoint share it.
+#[derive(Clone, Default)]
+pub(super) struct ImageSlot(Arc<Mutex<Option<RestartImage>>>);
+
+struct RestartImage {
+    /// The command and its settings, in their `Debug` format.
+    settings: String,
+    files: Snapshot,
+    process: Checkpoint,
+    report: StepReport,
+}
+
+/// Starts a process and runs it until it pauses before `options.pause_before`. Also returns what it
+/// has done. `slot` is `None` if the run has no checkpoint to keep an image with.
+pub(super) fn start_paused(
+    launch: &Launch,
+    options: &Options,
+    slot: Option<&ImageSlot>,
+) -> Result<(Program, StepReport), Error> {
+    let Some(ImageSlot(slot)) = slot else {
+        return run_alone(launch, options);
+    };
+    let mut slot = slot.lock().unwrap_or_else(PoisonError::into_inner);
+    let settings = format!("{launch:?} {options:?}");
+    let Ok(files) = files_except_data(launch, options) else {
+        return run_alone(launch, options);
+    };
+    let image = slot.as_ref().filter(|image| image.settings == settings);
+    if let Some(started) = image.and_then(|image| image.branch(&files)) {
+        return Ok(started);
+    }
+    let (program, report) = run_alone(launch, options)?;
+    if !is_paused(&report) || report.step.outputs.iter().any(|(_, it)| changes_files(it)) {
+        return Ok((program, report));
+    }
+    *slot = program
+        .into_checkpoint(&files)
+        .ok()
+        .map(|process| RestartImage {
+            settings,
+            files,
+            process,
+            report,
+        });
+    match slot.as_ref().and_then(|image| image.branch(&image.files)) {
+        Some(started) => Ok(started),
+        None => run_alone(launch, options),
+    }
+}
+
+impl RestartImage {
+    /// Returns `None` if the `current` files differ from the image's, or if the fork fails.
+    fn branch(&self, current: &Snapshot) -> Option<(Program, StepReport)> {
+        let mut copies = self.files.copies_in(current)?;
+        Some((self.process.branch(&mut copies).ok()?, self.report.clone()))
+    }
+}
+
+/// Copies the host's files except its data, and its empty temporary directories.
+fn files_except_data(launch: &Launch, options: &Options) -> std::io::Result<Snapshot> {
+    let (directory, scratch) = (&launch.folder, options.scratch_directory.as_deref());
+    let visible = options.visible_directory.as_ref().unwrap_or(directory);
+    let data = options.pause_before.as_ref();
+    let data = data.and_then(|path| Some(directory.join(path.strip_prefix(visible).ok()?)));
+    let is_included = |path: &Path| {
+        let is_data = data.as_ref().is_some_and(|data| path.starts_with(data));
+        let is_temporary_directory = Some(path) == scratch || path.parent() == scratch;
+        (path.starts_with(directory) && !is_data) || is_temporary_directory
+    };
+    Snapshot::take_part(directory.parent().unwrap_or(directory), is_included)
+}
+
+/// Runs a new process without input until it pauses, ends or runs out of time.
+fn run_alone(launch: &Launch, options: &Options) -> Result<(Program, StepReport), Error> {
+    let mut program = Program::start_with(launch, options)?;
+    let mut report = StepReport {
+        step: Step {
+            outputs: Vec::new(),
+            now: 0,
+            wake: Some(0),
+            end: None,
+        },
+        events: Vec::new(),
+        actions: Vec::new(),
+    };
+    while let Some(now) = report.step.wake.filter(|now| *now < ALONE_NS_MAX)
+        && !is_paused(&report)
+    {
+        let mut step = program.step(now, ALONE_NS_MAX, &[])?;
+        step.outputs.splice(..0, report.step.outputs.drain(..));
+        report.step = step;
+        report.events.extend(program.take_events());
+        report.actions.extend(program.take_actions());
+    }
+    Ok((program, report))
+}
+
+fn is_paused(report: &StepReport) -> bool {
+    let mut events = report.events.iter();
+    events.any(|(_, event)| matches!(event, Event::Paused {}))
+}
+
+fn changes_files(output: &Output) -> bool {
+    use Output::{Made, Moved, Removed, Synced, Wrote};
+    matches!(
+        output,
+        Wrote { .. } | Made { .. } | Moved { .. } | Removed { .. } | Synced { .. }
+    )
+}
