@@ -132,6 +132,11 @@ impl Watchdog {
         }
         let (process, thread) = (self.read(PROCESS)?, self.read(THREAD)?);
         let file = |name| fs::read_to_string(format!("/proc/{process}/task/{thread}/{name}")).ok();
+        // A debugger slows the thread down, and would intercept the traps that probe it.
+        if !file("status")?.contains("\nTracerPid:\t0\n") {
+            self.stall = None;
+            return None;
+        }
         let used = Duration::from_nanos(file("schedstat")?.split(' ').next()?.parse().ok()?);
         let position = [calls, thread];
         let Some(stall) = self

@@ -7,6 +7,7 @@ mod calls;
 mod checkpoints;
 mod clients;
 mod controls;
+mod debug;
 mod determinism;
 mod disk;
 mod harness;

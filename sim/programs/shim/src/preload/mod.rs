@@ -5,6 +5,7 @@
 //!
 //! - `entry`: process startup, and the traps through which a program enters the shim.
 //! - `checkpoint`: freezes the program between two steps, and restores forks of it.
+//! - `inspection`: a debugger's requests between two steps.
 //! - `calls`: the dispatch table, and one module for each family of system calls.
 //! - `kernel`: the state that all processes share, the scheduler and the link to the simulator.
 //!   That state includes the pipes, timers and other objects that `calls` defines, so these two
@@ -25,6 +26,7 @@
 mod calls;
 mod checkpoint;
 mod entry;
+mod inspection;
 mod kernel;
 pub mod sys;
 

@@ -8,6 +8,7 @@
 mod checkpoint;
 mod codec;
 mod frames;
+pub mod inspection;
 mod messages;
 
 pub use checkpoint::{Freezing, FrozenProcess, InodeKey, LockCall, Restore};

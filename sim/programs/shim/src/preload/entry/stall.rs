@@ -170,9 +170,16 @@ impl Task {
         ));
         self.flush_report();
         self.scheduler.frozen = true;
-        let stack = match self.process().image.load_bias {
+        let stack = self.native_stack(&context.registers);
+        self.finish(Output::Stack { stack })
+    }
+
+    /// Returns the stack of the calling thread, which left the program's code with `registers`. The
+    /// scheduler must be frozen.
+    pub fn native_stack(mut self, registers: &Registers) -> String {
+        match self.process().image.load_bias {
             Some(bias) => self
-                .walk_frame_pointers(&context.registers, bias)
+                .walk_frame_pointers(registers, bias)
                 .unwrap_or_default(),
             None => {
                 let stack = std::backtrace::Backtrace::force_capture().to_string();
@@ -180,8 +187,7 @@ impl Task {
                 let lines = stack.lines().skip_while(|line| line.ends_with("<unknown>"));
                 lines.collect::<Vec<_>>().join("\n")
             }
-        };
-        self.finish(Output::Stack { stack })
+        }
     }
 
     /// Returns a stack trace by following frame pointers. The regular unwinder cannot handle an

@@ -6,6 +6,7 @@
 //! and alternate stacks are emulated and never reach Linux.
 
 use crate::preload::calls::signal::{SignalInfo, bit};
+use crate::preload::inspection::errand;
 use crate::preload::prelude::*;
 use crate::preload::sys::arch::{self, CLONE_CHILD_TRAP, CLONE_PARENT_TRAP};
 use crate::preload::sys::context::{Action, Context};
@@ -19,13 +20,14 @@ type Handler = extern "C" fn(i32, &SignalInfo, &mut Context);
 pub fn install(task: Task) -> SysResult {
     let stack = task.allocate_shim_stack()?;
     native!(sigaltstack, &raw const stack)?;
-    let handlers: [(&[i32], Handler); 5] = [
+    let handlers: [(&[i32], Handler); 6] = [
         (&[SIGSYS], on_syscall),
         (&[SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGTRAP], on_fault),
         // The watchdog uses signals that are ignored by default, and so harmless during `execve`.
         (&[SIGURG], on_stall),
         (&[SIGWINCH], on_lost_process),
         (&[SIGXFSZ], on_file_too_large),
+        (&[errand::SIGNAL], errand::on_errand),
     ];
     for (signals, handler) in handlers {
         let action = Action {

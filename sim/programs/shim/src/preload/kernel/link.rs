@@ -219,6 +219,7 @@ impl Task {
                 Request::Freeze {} => self.freeze(),
             }
         };
+        let step: Resume = self.receive_step();
         self.now = self.now.max(step.now);
         self.epoch = step.epoch;
         let link = &mut self.link;
@@ -249,6 +250,7 @@ impl Task {
             Control::WriteDelay { min_ns, max_ns } => self.fs.disk.write_delay = (min_ns, max_ns),
             Control::Address { address } => self.change_address(address),
             Control::Reseed { seed, switches } => self.reseed(seed, switches),
+            Control::Inspect { .. } => {}
         }
     }
 

@@ -18,6 +18,12 @@ const SCRUBBED_STACK_BYTES: usize = 128 << 10;
 // The gate is the only page from which system calls reach Linux. A new thread starts without
 // interception, so it first installs its shim stack (r9 points to a `stack_t`) and enables
 // dispatch. Then parent and child both trap, which gives the shim their complete contexts.
+//
+// The call frame information lets debuggers unwind from the shim into the program. At
+// `zabsim_sigreturn`, rsp points to a `ucontext_t`, whose registers start at offset 40. The first
+// escape loads the frame address from the saved rsp (DW_CFA_def_cfa_expression), and the others
+// locate each register by its DWARF number (DW_CFA_expression). The `nop` is covered too, because
+// unwinders look up the byte before a return address.
 global_asm!(
     r#"
     .macro zabsim_label name
@@ -28,11 +34,23 @@ global_asm!(
     .pushsection .text.zabsim_gate, "ax", @progbits
     .balign 4096
 zabsim_label zabsim_gate
+    .cfi_startproc
     syscall
     ret
+    .cfi_endproc
+    .cfi_startproc simple
+    .cfi_signal_frame
+    .cfi_escape 0x0f, 4, 0x77, 0xa0, 0x01, 0x06
+    .set zabsim_offset, 40
+    .irp number, 8, 9, 10, 11, 12, 13, 14, 15, 5, 4, 6, 3, 1, 0, 2, 7, 16
+    .cfi_escape 0x10, \number, 3, 0x77, (zabsim_offset & 0x7f) | 0x80, zabsim_offset >> 7
+    .set zabsim_offset, zabsim_offset + 8
+    .endr
+    nop
 zabsim_label zabsim_sigreturn
     mov rax, {sigreturn}
     syscall
+    .cfi_endproc
 zabsim_label zabsim_clone
     syscall
     test rax, rax

@@ -134,7 +134,8 @@ impl Drop for PipeEnd {
     }
 }
 
-fn new_pipe(inode: u64, node: Option<InodeKey>) -> Rc<RefCell<Pipe>> {
+/// Creates an empty pipe. `node` is the file system entry of a named pipe.
+pub fn new_pipe(inode: u64, node: Option<InodeKey>) -> Rc<RefCell<Pipe>> {
     Rc::new(RefCell::new(Pipe {
         capacity: DEFAULT_CAPACITY,
         inode,

@@ -9,6 +9,7 @@ use crate::preload::sys::context::Action;
 use crate::preload::sys::elf::Executable;
 use crate::preload::sys::{arch, fs};
 use crate::protocol::LINKER;
+use crate::protocol::inspection::JAVA_OPTION_VARIABLE;
 
 /// Disables restartable sequences, with which Linux would write the real CPU number into the
 /// program's memory.
@@ -190,6 +191,14 @@ impl Task {
         }
         let (executable, native_path) = self.find_executable(path, name.clone(), &mut arguments)?;
         let canonical = fs::read_link(AT_FDCWD, &fs::descriptor_path(executable.file.0))?;
+        let java_option = variable(&environment, format!("{JAVA_OPTION_VARIABLE}=").as_bytes());
+        // The launcher may execute itself again, with the option already in place.
+        if file_name(&canonical) == b"java"
+            && !java_option.is_empty()
+            && arguments.iter().all(|argument| argument != java_option)
+        {
+            arguments.insert(1, java_option.to_vec());
+        }
         let mut exec = PendingExec {
             image: Image {
                 executable: self.visible_path(&canonical),

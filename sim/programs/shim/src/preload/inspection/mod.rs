@@ -1,0 +1,101 @@
+//! Serves a debugger's requests between two steps. See [`crate::protocol::inspection`].
+//!
+//! The thread that waits for the next step handles most requests itself. A request that needs the
+//! memory or descriptors of a particular process becomes an *errand* for one of its threads.
+
+mod channels;
+pub mod errand;
+mod python;
+mod spawn;
+
+use crate::preload::calls::signal::SignalInfo;
+use crate::preload::kernel::link;
+use crate::preload::prelude::*;
+use crate::protocol::inspection::{ProcessInfo, Reply, Request};
+use crate::protocol::{Control, Resume};
+
+impl Task {
+    /// Waits for the next step, and serves the debugger's requests that arrive before it.
+    pub fn receive_step(self) -> Resume {
+        loop {
+            let step: Resume = link::receive();
+            let [Control::Inspect { request }] = &step.controls[..] else {
+                return step;
+            };
+            let failed = |Errno(errno)| Reply::Failed { errno };
+            link::send(&self.serve(request).unwrap_or_else(failed));
+        }
+    }
+
+    fn serve(mut self, request: &Request) -> SysResult<Reply> {
+        match *request {
+            Request::Processes => {
+                let processes = self.describe_processes();
+                return Ok(Reply::Processes { processes });
+            }
+            // The first process has no signal handlers yet, so it cannot run an errand.
+            _ if !self.link.started => return Err(ESRCH),
+            Request::Backtraces { pid } => return Ok(self.backtraces(pid)),
+            Request::Spawn { .. } => return self.send_errand_to_process(INIT, request),
+            Request::AllowTracing { pid }
+            | Request::RunPython { pid, .. }
+            | Request::Connect { pid, .. } => return self.send_errand_to_process(pid, request),
+            Request::Read { channel } => return self.read_channel(channel),
+            Request::Demand { channel } => return self.channel_demand(channel),
+            Request::Write { channel, ref bytes } => self.write_channel(channel, bytes)?,
+            Request::Close { channel } => self.release(channel),
+            Request::Isolate { pid } => {
+                for (other, process) in &mut self.processes {
+                    process.stopped = *other != pid;
+                }
+            }
+            Request::Quit { pid } => {
+                for fd in [1, 2] {
+                    let console = self.create_file(Kind::Console(2), O_WRONLY);
+                    let process = self.processes.get_mut(&pid).ok_or(ESRCH)?;
+                    // Keep the replaced file open, so that its reader sees no end of file.
+                    process.descriptors.insert(fd, console);
+                }
+                self.send_signal(pid, None, SignalInfo::new(SIGQUIT, SI_USER));
+            }
+        }
+        Ok(Reply::Done)
+    }
+
+    /// Lists the live processes. There are none before the first step.
+    fn describe_processes(self) -> Vec<ProcessInfo> {
+        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+        let mut processes = Vec::new();
+        for pid in self.select_processes(|_, process| self.link.started && !process.zombie) {
+            let process = &self.processes[&pid];
+            let arguments = text(&process.image.arguments);
+            processes.push(ProcessInfo {
+                pid,
+                native_id: process.native_id,
+                executable: text(&self.native_path(&process.image.executable)),
+                command_line: arguments.trim_end_matches('\0').replace('\0', " "),
+                load_bias: process.image.load_bias.map(|bias| bias as u64),
+            });
+        }
+        processes
+    }
+
+    /// Returns the name and native stack of each thread of process `pid`.
+    fn backtraces(self, pid: Pid) -> Reply {
+        let mut text = Vec::new();
+        let threads: Vec<Pid> = self.threads_of(pid).map(|(tid, _)| tid).collect();
+        for tid in threads {
+            let name = String::from_utf8_lossy(&self.threads[&tid].name);
+            text.extend(format!("Thread {tid} \"{name}\":\n").bytes());
+            match self.send_errand(tid, &Request::Backtraces { pid }) {
+                Ok(Reply::Data { bytes, .. }) => text.extend(bytes),
+                _ => text.extend(b"  (the stack cannot be read)"),
+            }
+            text.extend(b"\n\n");
+        }
+        Reply::Data {
+            bytes: text,
+            is_last: true,
+        }
+    }
+}

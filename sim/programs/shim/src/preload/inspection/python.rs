@@ -1,0 +1,70 @@
+//! Runs a debugger's Python code in a CPython process, through CPython's C API.
+//!
+//! The code gets a new thread, which acquires the GIL like any other. The program's own threads are
+//! not interrupted, and nothing has to be loaded when the process starts.
+#![allow(unsafe_code, reason = "calls into glibc and CPython")]
+
+use crate::preload::prelude::*;
+use std::ffi::{CStr, CString, c_char};
+
+unsafe extern "C" {
+    fn dlsym(library: usize, name: *const c_char) -> usize;
+    fn pthread_create(
+        thread: *mut usize,
+        attributes: usize,
+        start: extern "C" fn(usize) -> usize,
+        argument: usize,
+    ) -> i32;
+}
+
+/// Calls the function `name` of the running process, or returns `None` if it has none.
+///
+/// # Safety
+/// The function must accept `argument`, and at most one further argument that may be null.
+unsafe fn call(name: &CStr, argument: usize) -> Option<i32> {
+    type Function = unsafe extern "C" fn(usize, usize) -> i32;
+    // SAFETY: library 0 is `RTLD_DEFAULT`, and a null result becomes `None`.
+    let function: Option<Function> = unsafe { std::mem::transmute(dlsym(0, name.as_ptr())) };
+    // SAFETY: the caller's duty.
+    function.map(|function| unsafe { function(argument, 0) })
+}
+
+/// The new thread's function. `code` is the address of a C string.
+extern "C" fn run(code: usize) -> usize {
+    // SAFETY: the arguments match CPython's declarations.
+    unsafe {
+        if let Some(state) = call(c"PyGILState_Ensure", 0) {
+            call(c"PyRun_SimpleStringFlags", code);
+            call(c"PyGILState_Release", state as usize);
+        }
+    }
+    0
+}
+
+impl Task {
+    /// Creates a thread that runs `code` in the next step. Returns the channels of the code's
+    /// `INPUT` and `OUTPUT`. Must run as an errand.
+    pub(super) fn run_python(self, code: &str) -> SysResult<Vec<FileId>> {
+        // SAFETY: the function takes no arguments, and may be called without the GIL.
+        if unsafe { call(c"Py_IsInitialized", 0) }.unwrap_or(0) == 0 {
+            return Err(ENOEXEC);
+        }
+        let pipes = [O_RDONLY, O_WRONLY].map(|mode| self.pipe_channel(mode));
+        let input = self.install_emulated(pipes[0].1, O_CLOEXEC)?;
+        let output = self.install_emulated(pipes[1].1, O_CLOEXEC)?;
+        // Give the code its own global variables, apart from those of `__main__`. Hexadecimal needs
+        // no quoting.
+        let digits: String = code.bytes().map(|byte| format!("{byte:02x}")).collect();
+        let statement = format!(
+            "exec(compile(bytes.fromhex('{digits}'), '<zabsim>', 'exec'), \
+             {{'INPUT': {input}, 'OUTPUT': {output}, '__name__': 'zabsim'}})"
+        );
+        let statement = CString::new(statement).or(Err(EINVAL))?.into_raw();
+        let mut thread = 0;
+        // SAFETY: the statement is never freed.
+        match unsafe { pthread_create(&raw mut thread, 0, run, statement as usize) } {
+            0 => Ok(pipes.map(|(channel, _)| channel).to_vec()),
+            error => Err(Errno(error)),
+        }
+    }
+}

@@ -1,0 +1,108 @@
+//! Dumps the stacks of all threads of a program, in each process's own language.
+//!
+//! The shim unwinds native stacks. The JVM and Go print theirs on `SIGQUIT`, and CPython runs a
+//! script. A runtime must run to do so, but it gets no input and almost no virtual time, and the
+//! other processes are stopped meanwhile.
+
+use super::{Inspector, Language, Process};
+use crate::program::Program;
+use std::fmt::Write;
+use std::io;
+use zabsim_shim::protocol::Output;
+use zabsim_shim::protocol::inspection::Request;
+
+/// The length of one step while a runtime prints its stacks, in nanoseconds.
+const STEP_NS: u64 = 1_000_000;
+/// The number of steps after which zabsim stops waiting for a runtime's stacks.
+const STEPS_MAX: usize = 200;
+/// The number of characters of a command line that the heading of a process shows.
+const COMMAND_LINE_MAX: usize = 200;
+
+/// Returns a heading and the stacks for each process, and kills the program.
+///
+/// # Errors
+/// Fails if the program has already ended.
+pub fn stacks(program: &mut Program) -> io::Result<String> {
+    let mut inspector = Inspector(program);
+    let mut sections = Vec::new();
+    // Go exits after printing, and the exit of the first process ends all others. So go backward.
+    for process in inspector.processes()?.iter().rev() {
+        let stacks = match runtime_stacks(&mut inspector, process) {
+            Ok(stacks) if !stacks.trim().is_empty() => Ok(stacks),
+            _ => native_stacks(&mut inspector, process),
+        };
+        let stacks = stacks.unwrap_or_else(|error| format!("(cannot read the stacks: {error})"));
+        let mut command: String = process.command_line.replace('\n', " ");
+        if let Some((end, _)) = command.char_indices().nth(COMMAND_LINE_MAX) {
+            command.replace_range(end.., "…");
+        }
+        sections.push(format!(
+            "--- process {}: {command}\n{}\n",
+            process.pid,
+            stacks.trim()
+        ));
+    }
+    program.kill();
+    sections.reverse();
+    Ok(sections.join("\n"))
+}
+
+/// Returns the stacks that the process's runtime prints. The text is empty if there is no such
+/// runtime, or if it does not respond.
+fn runtime_stacks(inspector: &mut Inspector<'_>, process: &Process) -> io::Result<String> {
+    let pid = process.pid;
+    let channel = match process.language {
+        Language::Native => return Ok(String::new()),
+        Language::Python => Some(inspector.run_python(pid, include_str!("stacks.py"))?[1]),
+        Language::Java | Language::Go => inspector.request(Request::Quit { pid }).map(|_| None)?,
+    };
+    inspector.request(Request::Isolate { pid })?;
+    let (mut text, mut until) = (Vec::new(), 0);
+    for _ in 0..STEPS_MAX {
+        // The program's clock never goes backward, so the first step stays at its current time.
+        let step = inspector.0.step(until, until.saturating_add(1), &[]);
+        let step = step.map_err(io::Error::other)?;
+        let is_idle = step.wake.is_none_or(|wake| wake > step.now + STEP_NS);
+        until = step.now + STEP_NS;
+        let is_complete = match channel {
+            Some(channel) => {
+                let (bytes, is_last) = inspector.read(channel)?;
+                text.extend(bytes);
+                is_last
+            }
+            None => {
+                let length = text.len();
+                for (_, output) in step.outputs {
+                    if let Output::Text { stream: 2, bytes } = output {
+                        text.extend(bytes);
+                    }
+                }
+                length > 0 && (is_idle || text.len() == length)
+            }
+        };
+        if is_complete || step.end.is_some() {
+            break;
+        }
+    }
+    Ok(String::from_utf8_lossy(&text).into_owned())
+}
+
+/// Returns the native stacks of a process, with the frames of each thread numbered from 0.
+fn native_stacks(inspector: &mut Inspector<'_>, process: &Process) -> io::Result<String> {
+    let (bytes, _) = inspector.data(Request::Backtraces { pid: process.pid })?;
+    let (mut text, mut next) = (String::new(), 0);
+    // The shim has dropped its own frames, but they still count in its numbering.
+    for line in String::from_utf8_lossy(&bytes).lines() {
+        match line.trim_start().split_once(": ") {
+            Some((number, name)) if number.parse::<u32>().is_ok() => {
+                let _ = writeln!(text, "{next:4}: {name}");
+                next += 1;
+            }
+            _ => {
+                let _ = writeln!(text, "{line}");
+                next *= u32::from(!line.is_empty());
+            }
+        }
+    }
+    Ok(text)
+}
