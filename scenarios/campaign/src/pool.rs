@@ -162,7 +162,8 @@ pub(super) fn save_all(
     let mut results = Vec::new();
     for (item, dir) in runs {
         let time_left = until.map(|until| until.saturating_duration_since(clock::now()));
-        let limit = time_left.unwrap_or(Duration::MAX).min(config.watchdog);
+        // Saving may execute the run twice, the second time to collect its stacks.
+        let limit = (time_left.unwrap_or(Duration::MAX)).min(config.watchdog.saturating_mul(2));
         if limit.is_zero() {
             results.push(Some(
                 "the shutdown time limit passed\nhint: save it with --resume".to_string(),

@@ -60,6 +60,11 @@ pub(super) fn explain(arguments: &Arguments, output: &mut Output<'_>) -> Result<
             "Shrink     zabsim shrink {run}    minimal scenario with the same failure\n"
         ));
     }
+    if saved.has_hosts() {
+        output.print(&format!(
+            "Debug      zabsim debug {run}     stacks, commands and debuggers at any time\n"
+        ));
+    }
     output.print(&format!("Reproduce  {}\n", typed(&report.reproduce)));
     Ok(0)
 }

@@ -10,7 +10,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ),
     (
         "Debug a failure",
-        &["explain", "report", "shrink", "replay", "diff"],
+        &["explain", "report", "shrink", "replay", "debug", "diff"],
     ),
     (
         "Test external clients and live ensembles",

@@ -55,7 +55,13 @@ impl<'a> Output<'a> {
     }
 
     fn write(&mut self, text: &str) -> bool {
-        let done = self.out.write_all(text.as_bytes());
+        self.write_bytes(text.as_bytes())
+    }
+
+    /// Writes bytes without sanitizing them, which is safe only if stdout is not a terminal.
+    /// Returns false if the write failed.
+    pub(super) fn write_bytes(&mut self, bytes: &[u8]) -> bool {
+        let done = self.out.write_all(bytes);
         match done.and_then(|()| self.out.flush()) {
             Ok(()) => true,
             Err(error) => {

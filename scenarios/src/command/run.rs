@@ -132,12 +132,18 @@ fn run_one(
     if let Some(note) = super::saved_run::excerpt::trace_note(&captured) {
         output.note(&note);
     }
-    let mut kept_files: Option<host_files::Summary> = None;
+    let (mut kept_files, mut stacks): (Option<host_files::Summary>, _) = (None, None);
     if let Some(dir) = &arguments.out {
         let saved = finished.save(dir);
         saved.map_err(|error| error.to_string())?;
         match host_files::save(dir, &finished.report, captured.host_directories) {
-            Ok(kept) => kept_files = kept,
+            Ok(kept) => {
+                kept_files = kept;
+                let saved = host_files::save_stacks(dir, &finished, || run(seed));
+                stacks = saved
+                    .inspect_err(|reason| output.warning(reason))
+                    .unwrap_or(None);
+            }
             Err(reason) => output.warning(&reason),
         }
         if let Some(warning) = kept_files.as_ref().and_then(|kept| kept.warning.as_ref()) {
@@ -165,6 +171,9 @@ fn run_one(
         }
         if let Some(kept) = kept_files {
             output.print(&format!("Host files {kept}\n"));
+        }
+        if let Some(file) = stacks {
+            output.print(&format!("Stacks     {}\n", file.display()));
         }
         output.print(&match &arguments.out {
             Some(dir) => saved_in(dir),

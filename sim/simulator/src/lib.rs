@@ -13,6 +13,7 @@
 //! | `run.rs`, `run` | one run from plan to verdict (start reading here) |
 //! | `simulator` | the event loop and its handlers for servers, clients, faults and phases |
 //! | `hosts` | the machines, network and disks of unmodified programs and real servers |
+//! | `debugging.rs` | the interface through which `zabsim debug` stops a run |
 //! | `divergence` | what hosts read and did, to explain a replay that diverges |
 //! | `record` | the trace and its hash, the recording, the committed log and the timeline |
 //! | `faults` | fault kinds, triggers, targets, random generation and the damage budget |
@@ -28,6 +29,8 @@
     )
 )]
 
+#[doc(hidden)]
+pub mod debugging;
 mod directed;
 #[doc(hidden)]
 pub mod divergence;

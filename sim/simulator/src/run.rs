@@ -194,6 +194,7 @@ fn simulate_with(
         let checkpoint_use = checkpoints.begin(&plan, &branching);
         branches.use_cache(checkpoints, checkpoint_use);
     }
+    let debugger = crate::debugging::Debugger::take_pending();
     let starting_tree = StartingTree::current();
     if let Some(start) = &starting_tree {
         let ensemble = &mut plan.ensemble;
@@ -218,6 +219,7 @@ fn simulate_with(
         simulator.add_real_servers(|plan, program| {
             run(plan, 1, vec![program], RunOptions::default());
         });
+        simulator.debugger = debugger;
         simulator.trace.capture = capture.clone();
         simulator.recorder = options.draw.then(|| Box::new(Recorder::new(capture)));
         let ending = catch_panic(&mut simulator, driver);

@@ -47,6 +47,8 @@ def test_the_guide_finds_reproduces_and_fixes_a_flawed_lock() -> None:
     explain = printed("explain with", output)
     assert "one-holder" in subprocess.run(explain, capture_output=True, text=True).stdout
     assert printed("replay with", output) == ["zabsim", "replay", explain[-1]]
+    assert printed("debug with", output) == ["zabsim", "debug", explain[-1]]
+    assert "test_lock.py" in Path(explain[-1], "hosts/_stacks.txt").read_text()
     report = Path(explain[-1], "run.json")
     first = json.loads(report.read_text())
     report.unlink()

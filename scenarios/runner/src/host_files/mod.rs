@@ -9,8 +9,11 @@
 mod index;
 mod listing;
 mod selection;
+mod stacks;
 #[cfg(test)]
 mod tests;
+
+pub use stacks::{default_stop, dump_stacks, save_stacks};
 
 use index::{Index, KeptFile, OmittedFile};
 use listing::Listing;

@@ -145,10 +145,15 @@ public final class ZabsimCluster implements AutoCloseable {
 
     /** Returns the commands that examine a saved run, one per line. */
     static String commands(Path saved) {
-        String path = saved.toString();
-        String word = path.matches("[\\w./-]+") ? path : "'" + path.replace("'", "'\\''") + "'";
+        String word = shellWord(saved);
         return "explain with: zabsim explain " + word + "\nHTML report: zabsim report " + word
             + "\nreplay with: zabsim replay " + word;
+    }
+
+    /** Quotes a path for a POSIX shell if necessary. */
+    static String shellWord(Path saved) {
+        String path = saved.toString();
+        return path.matches("[\\w./-]+") ? path : "'" + path.replace("'", "'\\''") + "'";
     }
 
     /** Ends a test whose verdict nobody wants. */

@@ -129,7 +129,8 @@ def _search(
                 return (
                     f"seed {run.seed}: {describe(report, saved)}\n\n"
                     f"reproduce with: ZABSIM_SEED={run.seed} pytest {test}\n"
-                    f"{commands(location)}{hosts}"
+                    f"{commands(location)}\n"
+                    f"debug with: zabsim debug {shlex.quote(location)}{hosts}"
                 )
         finally:
             runs.close()

@@ -7,7 +7,7 @@
 mod process;
 mod stacks;
 
-pub use process::{Language, Process};
+pub use process::{Language, Process, SHIM_FILE_NAME};
 pub use stacks::stacks;
 pub use zabsim_shim::protocol::inspection::JAVA_OPTION_VARIABLE;
 
@@ -15,9 +15,6 @@ use crate::program::Program;
 use std::io;
 use std::net::Ipv4Addr;
 use zabsim_shim::protocol::inspection::{Reply, Request};
-
-/// The name under which a process has loaded the shim is `/proc/self/fd/` followed by this one.
-pub const SHIM_FILE_NAME: &str = "4092";
 
 /// Returns the contents of the shim's shared library, or nothing on an unsupported platform.
 pub fn shim() -> &'static [u8] {

@@ -1,9 +1,12 @@
 //! Describes a live process, and detects its language from its executable and mapped libraries.
 
 use std::fs::{self, File};
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use zabsim_shim::protocol::inspection::ProcessInfo;
+
+/// The descriptor from which each process loads the shim, and so the shim's file name.
+pub const SHIM_FILE_NAME: &str = "4092";
 
 /// The runtime of a process, which determines how to read its stacks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,17 +37,25 @@ pub struct Process {
     pub load_bias: Option<u64>,
     /// The runtime.
     pub language: Language,
-    /// The start address and path of each mapping of a file, lowest address first.
-    pub mappings: Vec<(u64, PathBuf)>,
+    /// The address at which the shim is loaded, or `None` if it cannot be determined.
+    pub shim_address: Option<u64>,
+    /// The paths of the mapped files.
+    mapped_files: Vec<PathBuf>,
 }
 
 impl Process {
     pub(super) fn of(info: ProcessInfo) -> Process {
-        let maps = fs::read_to_string(format!("/proc/{}/maps", info.native_id));
-        let mapping = |line: &str| {
-            let start = u64::from_str_radix(line.split('-').next()?, 16).ok()?;
-            Some((start, PathBuf::from(&line[line.find('/')?..])))
-        };
+        let directory = PathBuf::from(format!("/proc/{}", info.native_id));
+        // A line has an address range, permissions, an offset, a device, an inode and a path.
+        let maps = fs::read_to_string(directory.join("maps")).unwrap_or_default();
+        let path = |line: &str| Some(PathBuf::from(&line[line.find('/')?..]));
+        let shim = fs::metadata(directory.join("fd").join(SHIM_FILE_NAME));
+        let shim_address = shim.ok().and_then(|shim| {
+            let inode = shim.ino().to_string();
+            let mut lines = maps.lines().filter(|line| line.contains("/memfd:"));
+            let line = lines.find(|line| line.split(' ').nth(4) == Some(&inode))?;
+            u64::from_str_radix(line.split('-').next()?, 16).ok()
+        });
         let mut process = Process {
             pid: info.pid,
             native_id: info.native_id,
@@ -52,11 +63,8 @@ impl Process {
             command_line: info.command_line,
             load_bias: info.load_bias,
             language: Language::Native,
-            mappings: maps
-                .unwrap_or_default()
-                .lines()
-                .filter_map(mapping)
-                .collect(),
+            shim_address,
+            mapped_files: maps.lines().filter_map(path).collect(),
         };
         if process.library("libjvm.so").is_some() {
             process.language = Language::Java;
@@ -72,10 +80,9 @@ impl Process {
         process
     }
 
-    /// Returns the lowest address and the path of a mapped file whose name starts with `prefix`.
-    pub fn library(&self, prefix: &str) -> Option<(u64, &Path)> {
-        let mut mappings = self.mappings.iter().map(|(start, path)| (*start, &**path));
-        mappings.find(|(_, path)| {
+    /// Returns the path of a mapped file whose name starts with `prefix`.
+    pub fn library(&self, prefix: &str) -> Option<&Path> {
+        self.mapped_files.iter().map(PathBuf::as_path).find(|path| {
             let name = path.file_name().unwrap_or_default();
             name.as_encoded_bytes().starts_with(prefix.as_bytes())
         })

@@ -14,7 +14,7 @@ use zabsim_shim::protocol::inspection::Request;
 /// The length of one step while a runtime prints its stacks, in nanoseconds.
 const STEP_NS: u64 = 1_000_000;
 /// The number of steps after which zabsim stops waiting for a runtime's stacks.
-const STEPS_MAX: usize = 200;
+const STEPS_MAX: usize = 100;
 /// The number of characters of a command line that the heading of a process shows.
 const COMMAND_LINE_MAX: usize = 200;
 
@@ -57,6 +57,8 @@ fn runtime_stacks(inspector: &mut Inspector<'_>, process: &Process) -> io::Resul
         Language::Java | Language::Go => inspector.request(Request::Quit { pid }).map(|_| None)?,
     };
     inspector.request(Request::Isolate { pid })?;
+    // The JVM prints its stacks to stdout, and Go to stderr.
+    let dump_stream = 1 + u32::from(process.language == Language::Go);
     let (mut text, mut until) = (Vec::new(), 0);
     for _ in 0..STEPS_MAX {
         // The program's clock never goes backward, so the first step stays at its current time.
@@ -71,13 +73,14 @@ fn runtime_stacks(inspector: &mut Inspector<'_>, process: &Process) -> io::Resul
                 is_last
             }
             None => {
-                let length = text.len();
                 for (_, output) in step.outputs {
-                    if let Output::Text { stream: 2, bytes } = output {
+                    if let Output::Text { stream, bytes } = output
+                        && stream == dump_stream
+                    {
                         text.extend(bytes);
                     }
                 }
-                length > 0 && (is_idle || text.len() == length)
+                is_idle && !text.is_empty()
             }
         };
         if is_complete || step.end.is_some() {

@@ -9,6 +9,8 @@
 //! To *collect* a step is to wait for its result. Starting and collecting are separate operations,
 //! so that several hosts can run their steps in parallel.
 
+mod debugging;
+
 use super::activity::record_step;
 use super::disk::{Disk, Loss, renumber};
 use super::exit::{Limitations, program_end};

@@ -38,7 +38,7 @@ pub(crate) struct External {
     /// The outputs that the driver has not taken yet.
     outputs: Vec<ExternalOutput>,
     /// The recorded inputs with their virtual times.
-    inputs: Vec<(Time, ExternalInput)>,
+    pub(super) inputs: Vec<(Time, ExternalInput)>,
     /// Estimated size of the external clients' data in a saved run, in bytes.
     recorded_bytes: u64,
     /// The time at which the driver stopped supplying inputs.
@@ -247,6 +247,9 @@ impl Simulator {
     /// Handles the events due at or before `until`, stopping early if the run halts or hits a size
     /// limit.
     pub(crate) fn run_with_external(&mut self, until: Time) {
+        if self.debugger.is_some() && self.run_to_stops(until) {
+            return;
+        }
         while self.handle_next(until) {
             if self.halted() || self.is_record_full() || self.is_history_full() {
                 return;

@@ -54,6 +54,9 @@ impl Simulator {
     pub(crate) fn has_live_programs(&self) -> bool {
         false
     }
+    pub(super) fn run_to_stops(&mut self, _: zabsim_types::Time) -> bool {
+        false
+    }
     pub(super) fn host_due(&mut self, _: usize) -> bool {
         false
     }

@@ -211,6 +211,8 @@ pub(crate) struct Simulator {
     /// The simulated machines of programs and real servers, or `None` if the run has no real
     /// processes.
     hosts: Option<Box<hosts::Hosts>>,
+    /// The debugger that stops the run, or `None` if there is none.
+    pub(crate) debugger: Option<Box<crate::debugging::Debugger>>,
     /// Whether programs may have been woken since they last ran.
     has_runnable_tasks: bool,
     /// The tree that the servers start from, or `None` for an empty database.
@@ -302,6 +304,7 @@ impl Simulator {
             raw_connections: BTreeMap::new(),
             session_closers: Lookup::new(),
             hosts: None,
+            debugger: None,
             has_runnable_tasks: false,
             starting_tree: None,
             plan,
@@ -415,6 +418,9 @@ impl Simulator {
     /// Handles the events due at or before `until`, stopping early if the run halts or its history
     /// is full.
     pub(crate) fn run_until(&mut self, until: Time) {
+        if self.debugger.is_some() && self.run_to_stops(until) {
+            return;
+        }
         while self.handle_next(until) {
             if self.halted() || self.is_history_full() {
                 return;

@@ -23,7 +23,7 @@ pub enum Request {
     AllowTracing { pid: i32 },
     /// Stops all processes except `pid`, and resumes `pid`.
     Isolate { pid: i32 },
-    /// Redirects a process's stdout and stderr to the host's stderr, and sends it `SIGQUIT`.
+    /// Redirects a process's stdout and stderr to those of the host, and sends it `SIGQUIT`.
     Quit { pid: i32 },
     /// Starts a command with the first process's environment. Returns one channel for each of the
     /// descriptors 0 to 3, of which the command reads only the first.

@@ -310,6 +310,11 @@ impl Trace {
         self.events
     }
 
+    /// Returns a hash of the events so far. It differs from the hash that `finish` would return.
+    pub(crate) fn hash_so_far(&self) -> u64 {
+        xxh3_64(&self.buffer)
+    }
+
     /// Returns the trace hash, and the lines if they were kept.
     pub(crate) fn finish(mut self) -> (u64, Option<Vec<TraceLine>>) {
         self.events.encode(&mut self.buffer);

@@ -17,6 +17,7 @@ mod backend;
 mod branches;
 mod client_port;
 mod peer_connections;
+mod debugging;
 mod programs;
 mod properties;
 mod quorum;
@@ -296,6 +297,7 @@ impl Simulator {
         hosts.network.start(now, host);
         let (address, names) = (hosts.network.address(host), hosts.dns(host));
         let capture = self.trace.capture.clone();
+        self.set_debugger_variable(host);
         let machine = self.host(host);
         (machine.launch.address, machine.launch.names) = (address, names);
         let started = machine.start(now.plus(delay_us), capture);

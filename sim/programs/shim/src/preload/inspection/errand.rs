@@ -99,7 +99,7 @@ impl Task {
         errand.result.into_inner()
     }
 
-    /// Performs an errand on the calling thread. `context` is the state that the signal interrupted.
+    /// Performs an errand on the calling thread. `context` is the interrupted state.
     fn perform(mut self, request: &Request, context: &Context) -> SysResult<Reply> {
         let channels = match request {
             Request::Backtraces { .. } => {

@@ -51,7 +51,7 @@ impl Task {
             }
             Request::Quit { pid } => {
                 for fd in [1, 2] {
-                    let console = self.create_file(Kind::Console(2), O_WRONLY);
+                    let console = self.create_file(Kind::Console(fd as u32), O_WRONLY);
                     let process = self.processes.get_mut(&pid).ok_or(ESRCH)?;
                     // Keep the replaced file open, so that its reader sees no end of file.
                     process.descriptors.insert(fd, console);

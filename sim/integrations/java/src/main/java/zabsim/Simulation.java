@@ -55,7 +55,8 @@ final class Simulation {
         }
         throw new AssertionError("seed " + seed + " failed\n" + report
             + "\n\nsaved run: " + directory + "\nreproduce with: " + command(seed)
-            + "\n" + ZabsimCluster.commands(directory), load(exception));
+            + "\n" + ZabsimCluster.commands(directory)
+            + "\ndebug with: zabsim debug " + ZabsimCluster.shellWord(directory), load(exception));
     }
 
     private static Process start(ProcessBuilder builder) throws IOException {

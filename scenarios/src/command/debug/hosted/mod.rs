@@ -1,0 +1,228 @@
+//! Debugs a saved run that has *hosts*, the simulated machines of programs and real servers.
+//!
+//! The run is executed twice. The first execution, the *survey*, verifies that the whole run
+//! reproduces, and notes the trace hash at the stop. The second must reach the stop with the same
+//! hash. It then passes control to a *tool*, and is discarded afterward.
+
+mod command;
+mod console;
+mod gdb;
+mod java_agent;
+mod java_bridge;
+mod pdb;
+mod survey;
+mod target;
+mod tool;
+
+use super::Arguments;
+use crate::command::Output;
+use crate::command::saved_run::{Rerun, SavedRun};
+use console::Console;
+use std::sync::{Arc, Mutex, PoisonError};
+use survey::Stop;
+use target::Target;
+use tool::{Next, Tool};
+use zabsim_runner::host_files::dump_stacks;
+use zabsim_runner::run::{commands, shell_word};
+use zabsim_simulator::debugging::{Debugger, HostState, HostVariable, StoppedRun};
+use zabsim_types::Time;
+use zabsim_types::run::Verdict;
+
+pub(super) fn debug(
+    saved: &SavedRun,
+    arguments: &Arguments,
+    output: &mut Output<'_>,
+) -> Result<u8, String> {
+    commands::resolve(&saved.pinned_scenario()).map_err(|error| error.to_string())?;
+    let is_java = arguments.jdb || arguments.jdwp.is_some();
+    let is_for_one_host =
+        is_java || arguments.gdb || arguments.pdb || !arguments.command.is_empty();
+    let host = target::select_host(&saved.scenario, arguments.host.as_deref(), is_for_one_host)?;
+    let target = host.clone().map(|host| Target::new(host, arguments.pid));
+    let (console, messages) = Console::new(output.is_binary);
+    let tool = select_tool(arguments, target.clone(), console.clone())?;
+
+    let stop = match survey::survey(saved, arguments.at.map(Time), host.as_deref())? {
+        Ok(stop) => stop,
+        Err(reason) => return Ok(report_divergence(arguments, &reason, output)),
+    };
+    let variable = match &target {
+        Some(target) if is_java => Some(java_agent::variable(target, &stop.processes)),
+        _ => None,
+    };
+    let session = Arc::new(Mutex::new(Session {
+        tool,
+        console,
+        stop,
+        host,
+        has_agent: variable.is_some(),
+        state: State::Approaching,
+    }));
+    let rerun = std::thread::scope(|scope| {
+        let execution = scope.spawn(|| execute(saved, &session, variable));
+        console::forward(&messages, output, || execution.is_finished());
+        execution.join()
+    });
+    let rerun = rerun.unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+
+    let mut session = session.lock().unwrap_or_else(PoisonError::into_inner);
+    match std::mem::replace(&mut session.state, State::Diverged) {
+        State::Ended(result) => result,
+        State::Approaching | State::Diverged => {
+            let reason = format!("two executions differed before {}", session.stop.at);
+            Ok(report_divergence(arguments, &reason, output))
+        }
+        State::Attached => {
+            output.note(&describe_end(&rerun));
+            session.tool.finish()
+        }
+    }
+}
+
+/// Creates the tool that the arguments select. `target` is `None` only for the stacks of all hosts.
+fn select_tool(
+    arguments: &Arguments,
+    target: Option<Target>,
+    console: Console,
+) -> Result<Box<dyn Tool>, String> {
+    let words = arguments.command.clone();
+    Ok(match target {
+        Some(target) if arguments.gdb => Box::new(gdb::Gdb::new(target, words, &console)?),
+        Some(target) if arguments.jdb || arguments.jdwp.is_some() => {
+            let (port, jdb) = (arguments.jdwp.unwrap_or(0), arguments.jdb.then_some(words));
+            Box::new(java_bridge::Bridge::new(target, port, jdb, console)?)
+        }
+        Some(target) if arguments.pdb => Box::new(pdb::Pdb::new(target, console)),
+        Some(target) if !words.is_empty() => {
+            Box::new(command::Command::new(target, words, console))
+        }
+        target => Box::new(Stacks { target, console }),
+    })
+}
+
+/// The tool that prints the stacks of one host, or of all hosts if `target` is `None`.
+struct Stacks {
+    target: Option<Target>,
+    console: Console,
+}
+
+impl Tool for Stacks {
+    fn attach(&mut self, run: &mut dyn StoppedRun) -> Result<Next, String> {
+        if let Some(target) = &mut self.target {
+            target.processes(run)?;
+        }
+        let only = self.target.as_ref().map(|target| target.host.as_str());
+        self.console.print(dump_stacks(run, only));
+        Ok(Next::Exit(0))
+    }
+}
+
+/// The state of the second execution, which the run's thread shares with the command's.
+struct Session {
+    tool: Box<dyn Tool>,
+    console: Console,
+    stop: Stop,
+    /// The selected host, or `None` for all hosts.
+    host: Option<String>,
+    /// Whether the JVMs of the host load a debugging agent, which may change the run.
+    has_agent: bool,
+    state: State,
+}
+
+enum State {
+    /// The run has not reached the first stop.
+    Approaching,
+    /// The run reached the first stop with the wrong trace hash.
+    Diverged,
+    /// The run continues under the tool.
+    Attached,
+    /// The tool has finished, with an exit code or an error.
+    Ended(Result<u8, String>),
+}
+
+impl Session {
+    /// Handles a stop, and returns the time of the next one or `None` to abandon the run.
+    fn on_stop(&mut self, run: &mut dyn StoppedRun) -> Option<Time> {
+        let next = match self.state {
+            State::Approaching if !self.confirm(run) => {
+                self.state = State::Diverged;
+                return None;
+            }
+            State::Approaching => self.tool.attach(run),
+            _ => self.tool.resume(run),
+        };
+        let (state, stop_at) = match next {
+            Ok(Next::StopAt(at)) => (State::Attached, Some(at.max(run.now().plus(1)))),
+            Ok(Next::Exit(code)) => (State::Ended(Ok(code)), None),
+            Err(error) => (State::Ended(Err(error)), None),
+        };
+        self.state = state;
+        stop_at
+    }
+
+    /// Reports whether the run so far matches the survey. Returns `false` if it differs without a
+    /// known reason.
+    fn confirm(&self, run: &dyn StoppedRun) -> bool {
+        let (at, is_same) = (self.stop.at, run.trace_hash() == self.stop.trace_hash);
+        if is_same {
+            let text =
+                format!("note: stopped at {at}; the run so far is identical to the saved one");
+            self.console.remark(text);
+        } else if self.has_agent {
+            self.console.remark(format!(
+                "warning: stopped at {at}, but the run differs from the saved one, because the JVM \
+                 had to load its debugging agent at startup\n\
+                 hint: the failure may not occur; --stacks shows the saved run exactly"
+            ));
+        }
+        if let Some(host) = &self.host
+            && run.hosts().contains(&(host.clone(), HostState::Paused))
+        {
+            self.console.remark(format!(
+                "note: {host} is paused, so it runs commands and debuggers only after the pause"
+            ));
+        }
+        is_same || self.has_agent
+    }
+}
+
+/// Executes the run under the session's tool.
+fn execute(
+    saved: &SavedRun,
+    session: &Arc<Mutex<Session>>,
+    variable: Option<HostVariable>,
+) -> Rerun {
+    let stop_at = session
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner)
+        .stop
+        .at;
+    let session = Arc::clone(session);
+    let on_stop = move |run: &mut dyn StoppedRun| {
+        let mut session = session.lock().unwrap_or_else(PoisonError::into_inner);
+        session.on_stop(run)
+    };
+    let mut debugger = Debugger::new(stop_at, Box::new(on_stop));
+    debugger.variable = variable;
+    debugger.during(|| saved.rerun(saved.with_programs()))
+}
+
+/// Describes how a run ended that continued under a debugger.
+fn describe_end(rerun: &Rerun) -> String {
+    let (report, comparison) = match rerun {
+        Rerun::Reproduced { finished, .. } => (&finished.report, "exactly as the saved run did"),
+        Rerun::Diverged { finished, .. } => (&finished.report, "but differs from the saved run"),
+    };
+    let (end, verdict) = (Time::from_ms(report.virtual_ms), report.verdict.word());
+    format!("the run ended at {end} with the verdict {verdict}, {comparison}")
+}
+
+/// Prints the error for a run that does not reproduce, and returns the exit code.
+fn report_divergence(arguments: &Arguments, reason: &str, output: &mut Output<'_>) -> u8 {
+    output.error(&format!(
+        "cannot debug {}: {reason}\nhint: `zabsim replay {}` shows what differs",
+        arguments.run.display(),
+        shell_word(&arguments.run)
+    ));
+    Verdict::Diverged.exit_code()
+}

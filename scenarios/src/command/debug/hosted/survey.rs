@@ -1,0 +1,80 @@
+//! The first execution of `zabsim debug`. It verifies that the saved run reproduces, and observes
+//! the run at the stop without changing it.
+
+use crate::command::saved_run::{Rerun, SavedRun};
+use std::sync::mpsc;
+use zabsim_runner::host_files::default_stop;
+use zabsim_simulator::debugging::programs::{Inspector, Process};
+use zabsim_simulator::debugging::{Debugger, HostState, StoppedRun};
+use zabsim_types::Time;
+
+/// How far the default stop may move back, in microseconds. It exceeds the longest time by which a
+/// host can run ahead of virtual time.
+const LOOKBACK_US: u64 = 250_000;
+
+/// The point at which the second execution stops.
+pub(super) struct Stop {
+    pub(super) at: Time,
+    /// The hash of the events up to that time.
+    pub(super) trace_hash: u64,
+    /// The processes of the selected host. Empty if listing them could have changed the run.
+    pub(super) processes: Vec<Process>,
+}
+
+/// Executes the whole run, and describes the stop `at` a time, or else the default stop. The inner
+/// error describes how the run differs from the saved one.
+///
+/// A program that fails has run ahead of virtual time, and is already gone shortly before its exit.
+/// The default stop is therefore the last time at which `host`, or every host, was not exiting.
+pub(super) fn survey(
+    saved: &SavedRun,
+    at: Option<Time>,
+    host: Option<&str>,
+) -> Result<Result<Stop, String>, String> {
+    let last = at.unwrap_or_else(|| default_stop(&saved.report));
+    let first = at.unwrap_or(Time(last.0.saturating_sub(LOOKBACK_US)));
+    let (sender, stops) = mpsc::channel();
+    let (host, mut stop_at) = (host.map(String::from), first);
+    let on_stop = move |run: &mut dyn StoppedRun| {
+        if stop_at <= last {
+            let mut hosts = run.hosts();
+            hosts.retain(|(name, _)| host.as_ref().is_none_or(|host| host == name));
+            let is_in = |wanted| hosts.iter().any(|(_, state)| *state == wanted);
+            if stop_at == first || !is_in(HostState::Exiting) {
+                let running = host.as_ref().filter(|_| is_in(HostState::Running));
+                let is_listed = stop_at == first || stop_at == last;
+                let _ = sender.send(observe(run, stop_at, running.filter(|_| is_listed)));
+            }
+        }
+        stop_at = match run.next_event_at() {
+            _ if stop_at >= last => Time(u64::MAX),
+            next => next.map_or(last, |next| next.clamp(stop_at.plus(1), last)),
+        };
+        Some(stop_at)
+    };
+    let debugger = Debugger::new(first, Box::new(on_stop));
+    if let Rerun::Diverged { reason, .. } = debugger.during(|| saved.rerun(saved.with_programs())) {
+        return Ok(Err(reason));
+    }
+    // Only some stops list the processes, so keep the most recent list.
+    let latest = stops.try_iter().reduce(|earlier, mut stop| {
+        if stop.processes.is_empty() {
+            stop.processes = earlier.processes;
+        }
+        stop
+    });
+    let hint = "hint: choose an earlier time with --at";
+    (latest.map(Ok)).ok_or_else(|| format!("the run ends before it passes {last}\n{hint}"))
+}
+
+/// Describes the current stop, with the processes of `host` if one is given.
+fn observe(run: &mut dyn StoppedRun, at: Time, host: Option<&String>) -> Stop {
+    let trace_hash = run.trace_hash();
+    let program = host.and_then(|host| run.program(host));
+    let processes = program.and_then(|program| Inspector(program).processes().ok());
+    Stop {
+        at,
+        trace_hash,
+        processes: processes.unwrap_or_default(),
+    }
+}

@@ -1,0 +1,176 @@
+//! Selects the host and the process that a tool examines, and gives the tool access to them.
+
+use super::tool::failed;
+use zabsim_format::format::Scenario;
+use zabsim_simulator::ProgramSpec;
+use zabsim_simulator::debugging::programs::{Inspector, Process};
+use zabsim_simulator::debugging::{HostState, StoppedRun};
+use zabsim_types::Time;
+
+/// The virtual time that [`Target::wait_for`] waits at most, in microseconds.
+const WAIT_US_MAX: u64 = 600_000_000;
+
+/// Returns the host that the user `named`, or else the only host. Without either, fails if a host
+/// `is_required`, and otherwise returns `None`.
+pub(super) fn select_host(
+    scenario: &Scenario,
+    named: Option<&str>,
+    is_required: bool,
+) -> Result<Option<String>, String> {
+    let ensemble = &scenario.plan.ensemble;
+    let servers = (1..=ensemble.servers()).filter(|_| ensemble.foreign.is_some());
+    let mut hosts: Vec<String> = servers.map(|id| format!("s{id}")).collect();
+    hosts.extend(scenario.programs.iter().flat_map(ProgramSpec::names));
+    let hint = format!("hint: pass --host with one of {}", hosts.join(", "));
+    match (named, &hosts[..]) {
+        (Some(name), _) if hosts.iter().any(|host| host == name) => Ok(Some(name.to_string())),
+        (Some(name), _) => Err(format!(
+            "no program or real server is named \"{name}\"\n{hint}"
+        )),
+        (None, _) if !is_required => Ok(None),
+        (None, [only]) => Ok(Some(only.clone())),
+        (None, _) => Err(format!("the run has several hosts\n{hint}")),
+    }
+}
+
+/// The host that a tool examines.
+#[derive(Clone)]
+pub(super) struct Target {
+    pub(super) host: String,
+    /// The value of `--pid`.
+    pid: Option<i32>,
+    /// The native process group at the first access, which distinguishes the processes from those
+    /// after a restart. `None` before the first access.
+    group: Option<i32>,
+}
+
+impl Target {
+    pub(super) fn new(host: String, pid: Option<i32>) -> Target {
+        let group = None;
+        Target { host, pid, group }
+    }
+
+    /// Returns access to the processes, or `None` once they have ended.
+    pub(super) fn try_inspect<'a>(&mut self, run: &'a mut dyn StoppedRun) -> Option<Inspector<'a>> {
+        let program = run.program(&self.host)?;
+        (*self.group.get_or_insert(program.group()) == program.group())
+            .then_some(Inspector(program))
+    }
+
+    /// Returns access to the processes, or an error once they have ended.
+    pub(super) fn inspect<'a>(
+        &mut self,
+        run: &'a mut dyn StoppedRun,
+    ) -> Result<Inspector<'a>, String> {
+        let (host, now) = (self.host.clone(), run.now());
+        self.try_inspect(run).ok_or_else(|| {
+            format!(
+                "the program of {host} ended at about {now}, before the debugger had finished\n\
+                 hint: choose an earlier time with --at"
+            )
+        })
+    }
+
+    /// Lists the processes. Fails if there are none.
+    pub(super) fn processes(&mut self, run: &mut dyn StoppedRun) -> Result<Vec<Process>, String> {
+        let listed = self
+            .try_inspect(run)
+            .map(|mut inspector| inspector.processes());
+        let processes = listed.transpose().map_err(failed("list the processes"))?;
+        if let Some(processes) = processes.filter(|processes| !processes.is_empty()) {
+            return Ok(processes);
+        }
+        let (host, now) = (&self.host, run.now());
+        Err(
+            match run.hosts().contains(&(host.clone(), HostState::Exiting)) {
+                true => format!(
+                    "the program of {host} is already exiting at {now}\n\
+                 hint: choose a slightly earlier time with --at"
+                ),
+                false => format!(
+                    "{host} is not running at {now}\n\
+                 hint: choose another time with --at; `zabsim report` shows when each host runs"
+                ),
+            },
+        )
+    }
+
+    /// Returns the process that `--pid` selects from `processes`, or else the first one that
+    /// `is_suitable`.
+    pub(super) fn select<'a>(
+        &self,
+        processes: &'a [Process],
+        is_suitable: impl Fn(&Process) -> bool,
+    ) -> Option<&'a Process> {
+        let is_selected = |process: &&Process| self.pid.is_none_or(|pid| pid == process.pid);
+        (processes.iter().filter(is_selected)).find(|process| is_suitable(process))
+    }
+
+    /// Like [`Target::select`], for the host's current processes. `kind` describes a suitable
+    /// process in the error, as in "Java process".
+    pub(super) fn process(
+        &mut self,
+        run: &mut dyn StoppedRun,
+        kind: &str,
+        is_suitable: impl Fn(&Process) -> bool,
+    ) -> Result<Process, String> {
+        let processes = self.processes(run)?;
+        self.select(&processes, is_suitable)
+            .cloned()
+            .ok_or_else(|| {
+                let describe = |process: &Process| {
+                    let name = process.executable.file_name().unwrap_or_default();
+                    format!("{} ({})", process.pid, name.display())
+                };
+                format!(
+                    "{} has no {kind}{} at {}\nhint: its processes are {}",
+                    self.host,
+                    self.pid
+                        .map_or(String::new(), |pid| format!(" with ID {pid}")),
+                    run.now(),
+                    processes
+                        .iter()
+                        .map(describe)
+                        .collect::<Vec<_>>()
+                        .join(", ")
+                )
+            })
+    }
+
+    /// Whether `--pid` was given.
+    pub(super) fn has_pid(&self) -> bool {
+        self.pid.is_some()
+    }
+
+    /// Lets the host react to the debugger's input, without advancing virtual time.
+    pub(super) fn step(&self, run: &mut dyn StoppedRun) {
+        run.wake(&self.host);
+        run.advance(run.now());
+    }
+
+    /// Advances virtual time, one instant after another, until `attempt` returns a value. `what`
+    /// names the awaited event in the error.
+    pub(super) fn wait_for<T>(
+        &mut self,
+        run: &mut dyn StoppedRun,
+        what: &str,
+        mut attempt: impl FnMut(&mut Target, &mut dyn StoppedRun) -> Result<Option<T>, String>,
+    ) -> Result<T, String> {
+        let deadline = run.now().plus(WAIT_US_MAX);
+        self.step(run);
+        loop {
+            if let Some(value) = attempt(self, run)? {
+                return Ok(value);
+            }
+            let Some(next) = run.next_event_at().filter(|next| *next <= deadline) else {
+                return Err(format!(
+                    "gave up waiting for {what} after {} of virtual time\n\
+                     hint: check with --stacks whether {} is paused or blocked at this time",
+                    Time(WAIT_US_MAX),
+                    self.host
+                ));
+            };
+            run.advance(next);
+        }
+    }
+}

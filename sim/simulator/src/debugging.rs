@@ -1,0 +1,121 @@
+//! Stops a run at chosen virtual times, and gives a debugger access to its hosts. This module is
+//! not part of the supported API.
+//!
+//! A stop happens between two events and adds no event, so it does not change the run. Only the
+//! methods of [`StoppedRun`] that take `&mut self` can.
+
+use crate::environment::external::ExternalInput;
+use std::cell::RefCell;
+use zabsim_types::Time;
+
+#[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+pub use zabsim_programs::{Program, debug as programs};
+
+thread_local! {
+    /// The debugger for the next run that this thread starts, if any.
+    static PENDING: RefCell<Option<Debugger>> = const { RefCell::new(None) };
+}
+
+/// Handles a stop. Returns the later time of the next stop, or `None` to abandon the run, whose
+/// verdict is then meaningless.
+pub type OnStop = Box<dyn FnMut(&mut dyn StoppedRun) -> Option<Time> + Send>;
+
+/// The instructions for debugging one run.
+pub struct Debugger {
+    /// The run stops once it has handled all events at or before this time.
+    pub(crate) stop_at: Time,
+    pub(crate) on_stop: OnStop,
+    /// Whether the run is approaching or handling the stop, so that it must not start another.
+    pub(crate) is_stopping: bool,
+    /// An additional environment variable for the processes of one host, if any.
+    pub variable: Option<HostVariable>,
+}
+
+/// An environment variable of one host.
+#[derive(Clone, Debug)]
+pub struct HostVariable {
+    /// The hostname.
+    pub host: String,
+    /// The variable's name.
+    pub name: String,
+    /// The variable's value.
+    pub value: String,
+}
+
+impl Debugger {
+    /// Creates a debugger whose first stop follows all events at or before `stop_at`. Each stop
+    /// calls `on_stop` on the run's own thread.
+    pub fn new(stop_at: Time, on_stop: OnStop) -> Debugger {
+        Debugger {
+            stop_at,
+            on_stop,
+            is_stopping: false,
+            variable: None,
+        }
+    }
+
+    /// Calls `run`, and attaches this debugger to the first run that it starts on this thread.
+    pub fn during<T>(self, run: impl FnOnce() -> T) -> T {
+        /// Discards an unused debugger when dropped, even if `run` panics.
+        struct Discard;
+        impl Drop for Discard {
+            fn drop(&mut self) {
+                PENDING.take();
+            }
+        }
+        PENDING.set(Some(self));
+        let _discard = Discard;
+        run()
+    }
+
+    /// Takes the debugger for a run that this thread is starting.
+    pub(crate) fn take_pending() -> Option<Box<Debugger>> {
+        PENDING.take().map(Box::new)
+    }
+}
+
+/// The state of a host's processes at a stop.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum HostState {
+    /// The processes wait for their next step.
+    Running,
+    /// The processes are executing a step ahead of virtual time, as they do during startup.
+    Stepping,
+    /// A fault has paused the processes.
+    Paused,
+    /// The processes have run ahead of virtual time and ended. The simulator has yet to reach the
+    /// time of their exit.
+    Exiting,
+    /// The host has no processes.
+    Down,
+}
+
+/// A run whose virtual time is frozen.
+pub trait StoppedRun {
+    /// Returns the virtual time.
+    fn now(&self) -> Time;
+
+    /// Returns the time of the next event, or `None` if none is scheduled.
+    fn next_event_at(&self) -> Option<Time>;
+
+    /// Returns a hash of all events so far.
+    fn trace_hash(&self) -> u64;
+
+    /// Returns the inputs that the programs have supplied so far.
+    fn inputs(&self) -> &[(Time, ExternalInput)];
+
+    /// Returns the name and state of each real server and each copy of a program.
+    fn hosts(&self) -> Vec<(String, HostState)>;
+
+    /// Returns the processes of the host `name`, or `None` if it has none. Waits for a step that is
+    /// in progress, which can change the run unless the host is [`HostState::Running`].
+    #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+    fn program(&mut self, name: &str) -> Option<&mut Program>;
+
+    /// Schedules a step of the host `name` at the current time.
+    fn wake(&mut self, name: &str);
+
+    /// Handles the events at or before `until`. Unlike a later stop, this does not begin the run's
+    /// next phase: the faults do not heal, and the run does not end.
+    fn advance(&mut self, until: Time);
+}
