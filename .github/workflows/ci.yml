@@ -27,7 +27,7 @@ jobs:
     runs-on: ubuntu-latest
     container: { image: "rust:bookworm", options: --security-opt seccomp=unconfined }
     steps:
-      - run: apt-get update && apt-get install --yes python3-pip python3-venv && git config --global safe.directory '*'
+      - run: apt-get update && apt-get install --yes gdb python3-pip python3-venv && git config --global safe.directory '*'
       - uses: actions/checkout@v4
       - uses: dtolnay/rust-toolchain@stable
       - uses: Swatinem/rust-cache@v2
