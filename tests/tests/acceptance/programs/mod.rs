@@ -9,6 +9,7 @@ mod client;
 mod cluster;
 mod commands;
 mod data_loss;
+mod debug;
 mod divergence;
 mod explanations;
 mod hints;

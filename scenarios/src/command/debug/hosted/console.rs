@@ -2,7 +2,7 @@
 //! stderr, so a tool sends its output there.
 
 use crate::command::Output;
-use std::io::{self, BufRead, IsTerminal};
+use std::io::{self, BufRead, IsTerminal, Write};
 use std::sync::mpsc::{self, Receiver, Sender};
 use std::time::Duration;
 
@@ -91,8 +91,13 @@ pub(super) fn forward(
             Message::Text(text) => _ = output.print(&text),
             Message::Remark(line) => output.progress(&line),
             Message::Stdout(bytes) if is_redirected => _ = output.write_bytes(&bytes),
-            Message::Stdout(bytes) => _ = output.print(&String::from_utf8_lossy(&bytes)),
-            Message::Stderr(bytes) => _ = io::Write::write_all(&mut output.log(), &bytes),
+            Message::Stdout(bytes) => _ = output.print(&text_of(&bytes)),
+            Message::Stderr(bytes) => _ = write!(output.log(), "{}", text_of(&bytes)),
         }
     }
+}
+
+/// Decodes a process's output. Replaces tabs, which sanitized output would show as a symbol.
+fn text_of(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).replace('\t', "    ")
 }
