@@ -16,6 +16,7 @@ use zabsim_runner::shrink::{self, BUDGET, Kept, Request, sizes};
 use zabsim_support::atomic_file::replace;
 use zabsim_support::clock;
 use zabsim_types::campaign::Summary;
+use zabsim_types::run::Verdict;
 use zabsim_types::visible::shown;
 
 /// The time limit for saving failed runs after a stop request.
@@ -94,6 +95,8 @@ impl Campaign {
             let file = ended.dir.join(&dir).join(MINIMAL);
             let index = (failures.iter()).position(|failure| failure.saved.as_ref() == Some(&dir));
             if let Some(index) = index
+                // One execution cannot show that two differ.
+                && failures[index].verdict != Verdict::Diverged.word()
                 && !shrink::is_final(&file)
             {
                 pending.push((index, scenario, seed, file));
@@ -183,7 +186,8 @@ fn shrink_into(
                 shrunk.runs,
                 sizes(&shrunk.scenario)
             );
-            error.or_else(|| kept.put(&shrunk).err())
+            let verified = || shrunk.verify_without_checkpoint(request.hands);
+            error.or_else(|| verified().and_then(|()| kept.put(&shrunk)).err())
         }
         Err(_) if request.hands.is_over() => None,
         Err(reason) => Some(format!("{label}: {reason}")),

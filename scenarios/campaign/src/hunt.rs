@@ -111,6 +111,7 @@ impl Hunt {
         };
         let observe = |line: &RunLine| locked().record_run(self, line);
         let config = WorkerConfig {
+            has_checkpoints: true,
             scenarios: vec![self.subject.clone()],
             corpus: None,
             jobs: self.jobs,

@@ -159,6 +159,22 @@ pub const MINIMAL: &str = "minimal.toml";
 /// Runs a campaign until it is complete or a signal stops it, and writes its summary. Progress
 /// messages go to `log`.
 pub fn run(options: &CampaignOptions, log: &mut dyn Write) -> Result<Ended, String> {
+    run_with(options, true, log)
+}
+
+/// Like [`run`], but every run starts its real processes, even if its scenario has a warm-up.
+pub fn run_without_checkpoints(
+    options: &CampaignOptions,
+    log: &mut dyn Write,
+) -> Result<Ended, String> {
+    run_with(options, false, log)
+}
+
+fn run_with(
+    options: &CampaignOptions,
+    has_checkpoints: bool,
+    log: &mut dyn Write,
+) -> Result<Ended, String> {
     let dir = match &options.out {
         // A CI job passes the same options on its first attempt and on a retry. With a shard and
         // scenarios, `--resume` may therefore start a new campaign. Otherwise the campaign must
@@ -194,6 +210,7 @@ pub fn run(options: &CampaignOptions, log: &mut dyn Write) -> Result<Ended, Stri
         watchdog: options.watchdog,
         memory_mib: options.memory_mib,
         test_failures: options.plants.clone(),
+        has_checkpoints,
     };
     let finished_remark = campaign.already_finished_remark(options);
     if options.resume && finished_remark.is_none() {

@@ -17,6 +17,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
+use zabsim_format::format::Scenario;
 use zabsim_runner::run::warnings::Warning;
 use zabsim_support::clock;
 
@@ -101,6 +102,13 @@ fn supervise(
     report: impl Fn(RunLine, Vec<Warning>) -> bool,
 ) -> Result<(), String> {
     let mut worker: Option<Worker> = None;
+    // A run with branching is executed again if it cannot use its checkpoint, or if it fails.
+    let has_branching = |it: Scenario| it.has_processes() && !it.plan.branching().is_empty();
+    let may_be_repeated = config
+        .scenarios
+        .iter()
+        .map(|it| it.scenario().is_ok_and(has_branching));
+    let may_be_repeated: Vec<bool> = may_be_repeated.collect();
     while let Some(job) = next() {
         let mut active = match worker.take() {
             Some(worker) => worker,
@@ -114,8 +122,10 @@ fn supervise(
             scenario: job.item.scenario,
             seed: job.item.seed,
             recheck: job.recheck,
+            may_use_checkpoint: config.has_checkpoints,
         };
-        let limit = config.watchdog * if job.recheck { 2 } else { 1 };
+        let is_repeated = job.recheck || may_be_repeated[job.item.scenario];
+        let limit = config.watchdog * if is_repeated { 2 } else { 1 };
         let (line, warnings) = match active.call(&request, limit, Some(stop)) {
             Outcome::Response(Response::Run(line, warnings)) => {
                 worker = Some(active);

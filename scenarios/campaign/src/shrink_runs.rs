@@ -30,7 +30,6 @@ pub struct ShrinkRuns<'a> {
     config: WorkerConfig,
     stop: &'a Stop,
     deadline: Option<Instant>,
-    has_checkpoints: bool,
     /// One slot per parallel run. A slot is `None` until its worker starts, and after the worker
     /// fails.
     workers: Vec<Mutex<Option<Slot>>>,
@@ -62,7 +61,6 @@ impl<'a> ShrinkRuns<'a> {
             config,
             stop,
             deadline,
-            has_checkpoints: true,
             spawn_error: OnceLock::new(),
         }
     }
@@ -77,6 +75,7 @@ impl<'a> ShrinkRuns<'a> {
             watchdog: PROCESS_WATCHDOG,
             memory_mib,
             test_failures: Vec::new(),
+            has_checkpoints: true,
         };
         ShrinkRuns::new(&config, stop, None)
     }
@@ -90,7 +89,7 @@ impl<'a> ShrinkRuns<'a> {
 
     /// Makes every run start its processes, instead of continuing from a checkpoint.
     pub fn without_checkpoints(mut self) -> ShrinkRuns<'a> {
-        self.has_checkpoints = false;
+        self.config.has_checkpoints = false;
         self
     }
 
@@ -99,23 +98,14 @@ impl<'a> ShrinkRuns<'a> {
         self.spawn_error.get().map(String::as_str)
     }
 
-    fn lock_slot(&self, worker: usize) -> MutexGuard<'_, Option<Slot>> {
-        let slot = &self.workers[worker % self.workers.len()];
-        slot.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl Runner for ShrinkRuns<'_> {
-    fn count(&self) -> usize {
-        self.workers.len()
-    }
-
-    fn attempt(
+    /// Implements [`Runner::attempt`].
+    fn execute(
         &self,
         worker: usize,
         candidate: &Scenario,
         seed: u64,
         target: Option<&Fingerprint>,
+        may_use_checkpoint: bool,
     ) -> Attempt {
         let mut slot = self.lock_slot(worker);
         let mut active = match slot.take() {
@@ -140,7 +130,7 @@ impl Runner for ShrinkRuns<'_> {
         let request = Request::Try {
             seed,
             wanted: target.cloned(),
-            may_use_checkpoint: self.has_checkpoints,
+            may_use_checkpoint,
         };
         let time_left = self.deadline.map_or(Duration::MAX, |deadline| {
             deadline.saturating_duration_since(clock::now())
@@ -170,8 +160,38 @@ impl Runner for ShrinkRuns<'_> {
         }
     }
 
+    fn lock_slot(&self, worker: usize) -> MutexGuard<'_, Option<Slot>> {
+        let slot = &self.workers[worker % self.workers.len()];
+        slot.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Runner for ShrinkRuns<'_> {
+    fn count(&self) -> usize {
+        self.workers.len()
+    }
+
+    fn attempt(
+        &self,
+        worker: usize,
+        candidate: &Scenario,
+        seed: u64,
+        target: Option<&Fingerprint>,
+    ) -> Attempt {
+        self.execute(worker, candidate, seed, target, self.config.has_checkpoints)
+    }
+
+    fn attempt_without_checkpoint(
+        &self,
+        candidate: &Scenario,
+        seed: u64,
+        target: &Fingerprint,
+    ) -> Attempt {
+        self.execute(0, candidate, seed, Some(target), false)
+    }
+
     fn has_checkpoints(&self) -> bool {
-        self.has_checkpoints
+        self.config.has_checkpoints
     }
 
     fn is_over(&self) -> bool {

@@ -56,6 +56,8 @@ pub(super) struct WorkerConfig {
     pub(super) memory_mib: u64,
     /// Worker failures that zabsim's own tests inject.
     pub(super) test_failures: Vec<TestFailure>,
+    /// Whether runs with real processes may continue from checkpoints.
+    pub(super) has_checkpoints: bool,
 }
 
 /// The failure of a run that hung or aborted its worker. Such a run has no report.

@@ -65,6 +65,12 @@ pub fn read(name: Option<&OsStr>, overrides: Overrides) -> Result<Setup, String>
              hint: use `zabsim run`, or connect your clients to the real servers directly"
         ));
     }
+    if original.plan.branching().warm_up.is_some() {
+        return Err(format!(
+            "{file}: `zabsim serve` has no warm-up\n\
+             hint: remove [warm_up]"
+        ));
+    }
     if let Some(program) = original.programs.first() {
         return Err(format!(
             "{file}: the program `{}` needs virtual time, but `zabsim serve` follows the wall \

@@ -15,6 +15,7 @@ use zabsim_campaign::{
 use zabsim_format::library::{self, GENERATOR};
 use zabsim_reports::render_campaign;
 use zabsim_runner::run::shell_word;
+use zabsim_simulator::plan::{SEEDS_PER_COLD_RUN, SEEDS_PER_WARM_UP};
 use zabsim_simulator::{parse_seed, parse_seeds};
 use zabsim_types::campaign::{Failure, Summary};
 use zabsim_types::run::Verdict;
@@ -108,7 +109,11 @@ pub(super) struct Arguments {
 pub(super) fn campaign(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
     let options = parse_options(arguments, output)?;
     let known = Known::read(&arguments.after)?;
-    let mut outcome = campaign::run(&options, &mut output.log())?;
+    let run = match arguments.cold {
+        true => campaign::run_without_checkpoints,
+        false => campaign::run,
+    };
+    let mut outcome = run(&options, &mut output.log())?;
     if let Some(known) = &known {
         known.mark(&mut outcome.summary, Some(&outcome.dir))?;
     }
@@ -270,6 +275,11 @@ fn load_scenarios(
         select_servers(&mut scenario, arguments.zookeeper.as_deref())?;
         if scenario.benefits_from_warm_up() && !arguments.cold {
             scenario.add_warm_up(None);
+            output.note(&format!(
+                "{name}: {SEEDS_PER_WARM_UP} seeds at a time share one startup, and one in \
+                 {SEEDS_PER_COLD_RUN} has its own\n\
+                 hint: pass --cold to vary the startup in every run"
+            ));
         }
         for remark in remarks(&scenario) {
             output.note(&format!("{name}: {remark}"));

@@ -60,7 +60,7 @@ pub(super) fn explain(arguments: &Arguments, output: &mut Output<'_>) -> Result<
             "Shrink     zabsim shrink {run}    minimal scenario with the same failure\n"
         ));
     }
-    if saved.has_hosts() {
+    if saved.scenario.has_processes() {
         output.print(&format!(
             "Debug      zabsim debug {run}     stacks, commands and debuggers at any time\n"
         ));

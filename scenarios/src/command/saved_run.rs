@@ -85,11 +85,6 @@ impl SavedRun {
         self.inputs.is_some() && self.scenario.programs.is_empty()
     }
 
-    /// Whether the run had programs or real servers.
-    pub(super) fn has_hosts(&self) -> bool {
-        !self.scenario.programs.is_empty() || self.scenario.plan.ensemble.foreign.is_some()
-    }
-
     /// Loads the run at `path`, which is a `run.json` file or its directory.
     pub(super) fn read(path: &Path) -> Result<SavedRun, String> {
         let file = match path.is_dir() {

@@ -43,11 +43,22 @@ pub(super) fn remarks(scenario: &Scenario) -> impl Iterator<Item = String> {
         even_voters_warning,
         client_crash_duration_warning,
         ignored_settings_warning,
+        late_branch_warning,
     ]
     .map(|remark| remark(scenario));
     let loaded = scenario.load_tree().ok().flatten();
     let tree_warnings = loaded.map_or(Vec::new(), |loaded| loaded.warnings.clone());
     all.into_iter().flatten().chain(tree_warnings)
+}
+
+/// Warns that the seed changes neither faults nor workloads, because it applies only after them.
+fn late_branch_warning(scenario: &Scenario) -> Option<String> {
+    let last = scenario.plan.branching().points.pop()?;
+    (last.at_us >= scenario.plan.safety_us).then(|| {
+        "the last [[branch]] is not before the end of `duration`, so seeds differ only in the \
+         recovery, if at all"
+            .to_string()
+    })
 }
 
 /// Warns about settings that have no effect on real servers.

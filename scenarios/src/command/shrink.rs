@@ -28,7 +28,7 @@ pub(super) struct Arguments {
     /// version or a class path
     #[arg(long, value_name = "PATH")]
     zookeeper: Option<String>,
-    /// Add a warm-up if RUN is a scenario, as a campaign does
+    /// Add a warm-up if RUN is a scenario, to shrink a campaign's run that had one
     #[arg(long)]
     warm_up: bool,
     /// Try at most this number of runs
@@ -135,6 +135,7 @@ fn shrink_with(
     if let Some(reason) = error {
         return Err(reason);
     }
+    shrunk.verify_without_checkpoint(runner)?;
     let is_saved = kept.put(&shrunk)?;
     output.print(&format_summary(&shrunk, file, is_saved));
     Ok(0)

@@ -27,12 +27,15 @@ impl Scenario {
         warm_up.map_or(0, |warm_up| warm_up.length_us(false))
     }
 
-    /// Whether a warm-up would save time without changing what the scenario tests.
+    /// Whether a warm-up would save time, and the scenario stays valid with one.
     ///
     /// That is so if faults already wait for the programs. It is also so for real servers without
     /// programs, unless a script or an expectation may depend on a fresh ensemble.
     pub fn benefits_from_warm_up(&self) -> bool {
-        if self.whole || !self.plan.branching().is_empty() {
+        let ensemble = &self.plan.ensemble;
+        // A standalone server cannot be saved in a checkpoint.
+        let is_standalone = ensemble.foreign.is_some() && ensemble.servers() == 1;
+        if self.whole || is_standalone || !self.plan.branching().is_empty() {
             return false;
         }
         if !self.programs.is_empty() {
@@ -40,8 +43,7 @@ impl Scenario {
         }
         let has_script =
             !(self.plan.faults.is_empty() && self.plan.ops.is_empty() && self.holds.is_empty());
-        let has_real_quorum = self.has_processes() && self.plan.ensemble.servers() > 1;
-        has_real_quorum && !has_script && self.expect == Expect::default()
+        self.has_processes() && !has_script && self.expect == Expect::default()
     }
 
     /// Adds a warm-up with the default length and `seed`, unless the scenario has one. `None` derives

@@ -74,8 +74,7 @@ pub fn save_stacks(
     finished: &Finished,
     run_again: impl FnOnce() -> Finished,
 ) -> Result<Option<PathBuf>, String> {
-    let scenario = &finished.drawn;
-    let has_hosts = !scenario.programs.is_empty() || scenario.plan.ensemble.foreign.is_some();
+    let has_hosts = finished.drawn.has_processes();
     let violation = finished.report.violation.as_ref();
     if !has_hosts || violation.is_none_or(|violation| violation.check == LIMITATION) {
         return Ok(None);

@@ -25,7 +25,11 @@ impl Warning {
     pub fn of_refused_checkpoint(reason: &str) -> Warning {
         Warning {
             hint: None,
-            message: format!("every run repeats the startup, which cannot be saved: {reason}"),
+            message: format!(
+                "cannot take a checkpoint: {reason}\n\
+                 hint: each run now starts its processes again; pass --cold to a campaign, so that \
+                 it also varies their startup"
+            ),
         }
     }
 

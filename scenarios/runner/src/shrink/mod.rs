@@ -131,6 +131,20 @@ pub struct Shrunk {
 }
 
 impl Shrunk {
+    /// Verifies that the scenario also fails without a checkpoint, as `zabsim run` executes it.
+    pub fn verify_without_checkpoint(&self, runner: &dyn Runner) -> Result<(), String> {
+        let is_cold = !runner.has_checkpoints() || self.scenario.plan.branching().is_empty();
+        if is_cold || !self.scenario.has_processes() || runner.is_over() {
+            return Ok(());
+        }
+        match runner.attempt_without_checkpoint(&self.scenario, self.seed, &self.fingerprint) {
+            Attempt::Shows(_) | Attempt::NoRun => Ok(()),
+            Attempt::Otherwise(_) => Err("the shrunk scenario fails only from a checkpoint\n\
+                 hint: shrink it again with --cold --force, and report this bug in zabsim"
+                .to_string()),
+        }
+    }
+
     /// Verifies that the scenario violates `check`, which the original run violated.
     ///
     /// [`shrink`] reduces whichever failure its first run shows. That failure can differ from the

@@ -30,6 +30,16 @@ pub trait Runner: Sync {
         false
     }
 
+    /// Like [`Runner::attempt`], but the run starts its processes even if there is a checkpoint.
+    fn attempt_without_checkpoint(
+        &self,
+        candidate: &Scenario,
+        seed: u64,
+        target: &Fingerprint,
+    ) -> Attempt {
+        self.attempt(0, candidate, seed, Some(target))
+    }
+
     /// Whether the search must stop, for example after a signal or a deadline.
     fn is_over(&self) -> bool {
         false

@@ -76,7 +76,7 @@ fn time_us(text: &str) -> Result<u64, String> {
 pub(super) fn debug(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
     let saved = SavedRun::read(&arguments.run)?;
     saved.require_scenario()?;
-    if !saved.has_hosts() {
+    if !saved.scenario.has_processes() {
         let run = shell_word(&arguments.run);
         return Err(format!(
             "{} has no processes to debug, because it ran no program and no real server\n\

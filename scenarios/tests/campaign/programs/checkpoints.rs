@@ -89,10 +89,16 @@ fn a_checkpoint_of_a_different_beginning_is_not_used() {
     let checkpoints = Checkpoints::new(2);
     let original = scenario(&[STORE, BRANCH]);
     let other_command = scenario(&[&STORE.replace("echo first", "echo other"), BRANCH]);
+    let with_file = |text: &str| {
+        let files = format!("files = {{ log = \"{text}\" }}\ncopies");
+        scenario(&[&STORE.replace("copies", &files), BRANCH])
+    };
     let other_fault = scenario(&[&STORE.replace("1500ms", "1400ms"), BRANCH]);
     let other_end = scenario(&[&STORE.replace("2500ms", "2600ms"), BRANCH]);
     for (scenario, hits) in [
         (&other_command, 0),
+        (&with_file("one"), 0),
+        (&with_file("two"), 0),
         (&original, 0),
         (&other_fault, 0),
         (&other_end, 1),
@@ -156,6 +162,69 @@ fn a_warm_up_delays_the_clients_and_their_script() {
     assert!(finished.history[0].time.as_ms() >= 20_000);
     assert_eq!(finished.report.faults[0].at_ms, 22_000);
     assert!(finished.report.virtual_ms >= 23_000);
+}
+
+#[test]
+fn a_warm_up_ends_even_if_every_program_is_a_check() {
+    let check =
+        "name = 'check'\nduration = '1s'\n[[program]]\nname = 'c'\nkind = 'check'\nrun = ['true']";
+    run(&scenario(&[check, WARM_UP]), 1);
+}
+
+/// A branch differs from a cold run in one documented way: a private mapping that the process has
+/// changed no longer follows its file. This program fails only then.
+#[test]
+fn a_failure_that_needs_its_checkpoint_is_reported_as_a_divergence() {
+    let program = r#"
+        name = "mapping"
+        duration = "2s"
+        [[program]]
+        name = "mapper"
+        ready = { line = "ready" }
+        run = ["python3", "-c", """
+import mmap, os, time
+file = os.open('file', os.O_CREAT | os.O_RDWR)
+os.write(file, bytes(8192))
+view = mmap.mmap(file, 8192, access=mmap.ACCESS_COPY)
+view[0] = 1
+print('ready')
+time.sleep(1)
+os.pwrite(file, b'x', 4096)
+assert view[4096] == ord('x')
+"""]
+    "#;
+    let test_dir = TestDir::new();
+    fs::write(test_dir.path("mapping.toml"), program).expect("the file is writable");
+    test_dir.assert_exit(4, "campaign mapping.toml --seeds 3..3 --out warm");
+    let failures = test_dir.summary("warm").failures;
+    assert!(failures[0].message.contains("--cold"), "{failures:?}");
+    test_dir.assert_exit(0, "campaign mapping.toml --seeds 3..3 --cold");
+}
+
+#[test]
+fn shrinking_from_a_checkpoint_gives_a_scenario_that_fails_without_one() {
+    let test_dir = TestDir::new();
+    // The program fails if it starts for the third time.
+    let text = STORE.replace(
+        "touch log;",
+        "touch log; echo >>starts; sync; [ $(wc -l <starts) != 3 ] || exit 9;",
+    );
+    let text = text
+        .replace("restart = ", "restart_on = \"success\"\nrestart = ")
+        .replace("1500ms", "100ms");
+    fs::write(test_dir.path("store.toml"), text).expect("the file is writable");
+    let failed = test_dir.run("run store.toml --seed 1").status.code();
+    assert_ne!(failed, Some(0));
+    test_dir.assert_exit(
+        0,
+        "shrink store.toml --seed 1 --budget 30 --jobs 1 --out small.toml",
+    );
+    let small = fs::read_to_string(test_dir.path("small.toml")).expect("the file exists");
+    assert!(
+        small.contains("[[branch]]"),
+        "the budget ends before it is removed: {small}"
+    );
+    assert_eq!(test_dir.run("run small.toml").status.code(), failed);
 }
 
 /// Returns a test directory with `store.toml`, and the command that runs `zabsim` there with its own
@@ -227,7 +296,7 @@ fn a_program_that_writes_to_the_real_machine_runs_without_a_checkpoint() {
     let output = test_dir.assert_exit(0, "campaign store.toml --seeds 1..2 --recheck 100%");
     let warnings = String::from_utf8_lossy(&output.stderr);
     assert!(
-        warnings.contains("cannot be saved: store-1: it wrote to"),
+        warnings.contains("cannot take a checkpoint: on store-1, a process wrote to"),
         "{warnings}"
     );
 }

@@ -14,7 +14,7 @@ const PAGE: usize = 4096;
 const CHUNK: u64 = 1 << 20;
 
 /// A copy of a file in memory.
-#[derive(Default, PartialEq, Eq)]
+#[derive(Default, PartialEq, Eq, Hash)]
 pub struct Contents {
     length: u64,
     /// The parts that are not zero, each with its offset.

@@ -18,7 +18,7 @@ pub struct Descriptor {
     pub locks: Vec<Restore>,
 }
 
-/// A `MAP_SHARED` mapping.
+/// A range of mapped addresses.
 pub struct Mapping {
     pub range: Range<u64>,
     /// The `PROT_` flags.
@@ -27,6 +27,9 @@ pub struct Mapping {
     pub offset: u64,
     pub inode: u64,
     pub path: PathBuf,
+    pub is_shared: bool,
+    /// Whether a private mapping has pages that the process has changed.
+    pub has_own_pages: bool,
 }
 
 fn invalid(file: &str) -> io::Error {
@@ -73,17 +76,22 @@ fn parse_lock(fd: i32, line: &str) -> Option<Restore> {
     })
 }
 
-/// Lists the shared mappings in the process of the native thread `id`, except the shim's heap.
-pub fn shared_mappings(id: i32) -> io::Result<Vec<Mapping>> {
-    let file = format!("/proc/{id}/maps");
-    let mut mappings = Vec::new();
+/// Lists the mappings of files and shared memory in the process of the native thread `id`, except
+/// the shim's heap.
+pub fn mappings(id: i32) -> io::Result<Vec<Mapping>> {
+    let file = format!("/proc/{id}/smaps");
+    let mut mappings: Vec<Mapping> = Vec::new();
     for line in fs::read(&file)?.split(|byte| *byte == b'\n') {
         let fields: Vec<&[u8]> = line.splitn(6, |byte| *byte == b' ').collect();
-        if fields.get(1).is_some_and(|access| access.ends_with(b"s")) {
-            mappings.push(parse_mapping(&fields).ok_or_else(|| invalid(&file))?);
+        match (fields[0], mappings.last_mut()) {
+            (b"Anonymous:" | b"Swap:", Some(last)) => {
+                last.has_own_pages |= !line.ends_with(b" 0 kB")
+            }
+            (first, _) if first.is_empty() || first.ends_with(b":") => {}
+            _ => mappings.push(parse_mapping(&fields).ok_or_else(|| invalid(&file))?),
         }
     }
-    mappings.retain(|mapping| mapping.range.start != HEAP_ADDRESS as u64);
+    mappings.retain(|it| it.path.is_absolute() && it.range.start != HEAP_ADDRESS as u64);
     Ok(mappings)
 }
 
@@ -102,6 +110,8 @@ fn parse_mapping(fields: &[&[u8]]) -> Option<Mapping> {
         protection: bits.map(|bit| 1 << bit).sum(),
         offset: hex(text(offset)?)?,
         inode: text(inode)?.parse().ok()?,
+        is_shared: access.ends_with(b"s"),
+        has_own_pages: false,
         path: OsStr::from_bytes(path.trim_ascii_start()).into(),
     })
 }
@@ -123,6 +133,7 @@ impl Mapping {
             length: self.range.end - self.range.start,
             protection: self.protection,
             offset: self.offset,
+            is_shared: self.is_shared,
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Records the open files, locks and shared mappings of frozen processes, which `/proc` lists, and
+//! Records the open files, locks and mappings of frozen processes, which `/proc` lists, and
 //! recreates them for a branch.
 
 use super::channel::Channel;
@@ -13,7 +13,7 @@ use std::io;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use zabsim_shim::protocol::{FrozenProcess, InodeKey, Restore};
+use zabsim_shim::protocol::{FrozenProcess, InodeKey, LockCall, Restore};
 
 /// Identifies a file without a name: whether it is on the snapshot's file system rather than in
 /// memory, and its inode number. The device number is no help, because `stat` and `/proc/PID/maps`
@@ -26,6 +26,8 @@ enum Source {
     /// A restored file, or a link in `/proc` to a file that all branches only read.
     Path(PathBuf),
     Nameless(NamelessId),
+    /// The restored open file description with this ID.
+    Description(u64),
 }
 
 /// A removed file, a `memfd` or anonymous shared memory.
@@ -46,6 +48,8 @@ struct Description {
     source: Source,
     flags: OFlags,
     position: u64,
+    /// Whether it holds a lock that `flock` has taken.
+    is_flocked: bool,
 }
 
 /// What the processes of a program share.
@@ -64,7 +68,7 @@ pub struct ProcessResources {
     directory: Source,
     /// The instruction that restores each descriptor, with the ID of its description.
     descriptors: Vec<(Restore, u64)>,
-    /// The instruction that restores each shared mapping, with the mapped file.
+    /// The instruction that restores each mapping, with the mapped file.
     mappings: Vec<(Restore, Source)>,
     locks: Vec<Restore>,
 }
@@ -124,6 +128,7 @@ impl Resources {
                 source,
                 flags: info.flags,
                 position: info.position,
+                is_flocked: info.locks.iter().any(is_flock),
             });
             let close_on_exec = info.flags.contains(OFlags::CLOEXEC);
             let restore = Restore::Descriptor { fd, close_on_exec };
@@ -139,11 +144,15 @@ impl Resources {
         files: &Snapshot,
     ) -> io::Result<Vec<(Restore, Source)>> {
         let mut mappings = Vec::new();
-        for mapping in procfs::shared_mappings(id)? {
+        for mapping in procfs::mappings(id)? {
             let is_covered = files.covers(&mapping.path);
             let source = match files.path_of(mapping.inode).filter(|_| is_covered) {
-                Some(path) => Source::Path(path.to_owned()),
-                None if mapping.is_deleted() => {
+                // A private mapping shows later writes to its file, until the process changes it.
+                Some(path) if mapping.is_shared || !mapping.has_own_pages => {
+                    self.mapped_source(path)?
+                }
+                _ if !mapping.is_shared => continue,
+                _ if mapping.is_deleted() => {
                     let nameless_id = (is_covered, mapping.inode);
                     let file = self.nameless.entry(nameless_id).or_default();
                     let covered = (mapping.offset, mapping.range.end - mapping.range.start);
@@ -155,12 +164,32 @@ impl Resources {
                     }
                     Source::Nameless(nameless_id)
                 }
-                None if mapping.is_writable() => return Err(outside(&mapping.path)),
-                None => continue,
+                _ if mapping.is_writable() => return Err(outside(&mapping.path)),
+                _ => continue,
             };
             mappings.push((mapping.instruction(), source));
         }
         Ok(mappings)
+    }
+
+    /// Returns how a branch maps the snapshot's file at `path`. A mapping keeps its open file
+    /// description alive, and so keeps an `flock` on it after the last descriptor is closed.
+    fn mapped_source(&self, path: &Path) -> io::Result<Source> {
+        let is_of_file = |it: &Description| matches!(&it.source, Source::Path(own) if own == path);
+        let mut descriptions = self.descriptions.iter().filter(|(_, it)| is_of_file(it));
+        if let Some((id, description)) = descriptions.find(|(_, it)| it.is_flocked) {
+            return Ok(match description.flags.contains(OFlags::WRONLY) {
+                true => Source::Path(path.to_owned()),
+                false => Source::Description(*id),
+            });
+        }
+        match File::open(path)?.try_lock() {
+            Err(fs::TryLockError::WouldBlock) => Err(unsupported(format!(
+                "a process maps {}, which is locked through a closed descriptor or by another host",
+                path.display()
+            ))),
+            _ => Ok(Source::Path(path.to_owned())),
+        }
     }
 
     /// Returns where a branch finds its own copy of the file behind a `link` in `/proc`. Returns
@@ -252,6 +281,7 @@ impl BranchFiles<'_> {
         let path = match source {
             Source::Path(path) => path,
             Source::Nameless(id) => &link_to(&self.nameless[id]),
+            Source::Description(id) => return self.descriptions[id].try_clone(),
         };
         // A link in `/proc` must be followed, and already leads to the file itself.
         let flags = match path.starts_with("/proc") {
@@ -299,6 +329,16 @@ impl BranchFiles<'_> {
     }
 }
 
+fn is_flock(lock: &Restore) -> bool {
+    matches!(
+        lock,
+        Restore::Lock {
+            call: LockCall::Flock {},
+            ..
+        }
+    )
+}
+
 /// Returns the path through which this process can open `file` again.
 fn link_to(file: &File) -> PathBuf {
     format!("/proc/self/fd/{}", file.as_raw_fd()).into()
@@ -308,6 +348,6 @@ fn link_to(file: &File) -> PathBuf {
 fn outside(path: &Path) -> io::Error {
     let path = path.display();
     unsupported(format!(
-        "it writes to or locks {path}, which is outside its own directories"
+        "a process writes to or locks {path}, outside the host's directories"
     ))
 }

@@ -1,14 +1,19 @@
 //! Copies a directory tree to memory, and restores it for each branch of a checkpoint.
 //!
-//! A snapshot keeps contents, file types, hard links, permissions and timestamps. The timestamps
-//! matter because the shim stores virtual metadata in them. Restored files have new inode numbers.
+//! A snapshot keeps contents, file types, hard links, permissions, extended attributes and
+//! timestamps. The timestamps matter because the shim stores virtual metadata in them. Restored
+//! files have new inode numbers.
 
 use super::contents::Contents;
 use super::unsupported;
 use crate::directories::empty_directory;
-use rustix::fs::{AtFlags, CWD, FileType, Mode, Timespec, Timestamps, mknodat, utimensat};
+use rustix::fs::{
+    AtFlags, CWD, FileType, Mode, Timespec, Timestamps, XattrFlags, lgetxattr, llistxattr,
+    lsetxattr, mknodat, utimensat,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, Metadata};
+use std::hash::{Hash, Hasher};
 use std::io;
 use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::{Path, PathBuf};
@@ -32,9 +37,11 @@ struct Entry {
     path: PathBuf,
     metadata: Metadata,
     kind: Kind,
+    /// The extended attributes that programs can set, as names and values.
+    attributes: Vec<(Vec<u8>, Vec<u8>)>,
 }
 
-#[derive(Debug, PartialEq)]
+#[derive(Debug, PartialEq, Hash)]
 enum Kind {
     Directory,
     File(Contents),
@@ -112,6 +119,7 @@ impl Snapshot {
             _ => Kind::Node,
         };
         self.entries.push(Entry {
+            attributes: user_attributes(&path)?,
             path,
             metadata,
             kind,
@@ -126,6 +134,7 @@ impl Snapshot {
             path,
             metadata,
             kind,
+            ..
         } in &self.entries
         {
             match kind {
@@ -175,10 +184,38 @@ impl Snapshot {
     }
 }
 
+/// Hashes the names, permissions and contents, which are the same for two copies of a tree.
+impl Hash for Snapshot {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        for entry in &self.entries {
+            (&entry.path, entry.metadata.mode(), &entry.kind).hash(state);
+        }
+    }
+}
+
+/// Reads the extended attributes in the `user` namespace. A file system without them has none.
+fn user_attributes(path: &Path) -> io::Result<Vec<(Vec<u8>, Vec<u8>)>> {
+    let mut names = vec![0; llistxattr(path, &mut [0u8; 0]).unwrap_or(0)];
+    if !names.is_empty() {
+        llistxattr(path, &mut names[..])?;
+    }
+    let read = |name: &[u8]| {
+        let mut value = vec![0; lgetxattr(path, name, &mut [0u8; 0])?];
+        lgetxattr(path, name, &mut value[..])?;
+        Ok((name.to_vec(), value))
+    };
+    let names = names.split(|byte| *byte == 0);
+    let names = names.filter(|name| name.starts_with(b"user."));
+    names.map(read).collect()
+}
+
 impl Entry {
-    /// Gives the copy the original's permissions and timestamps. Returns the keys of both.
+    /// Gives the copy the original's metadata. Returns the keys of both.
     fn finish(&self) -> io::Result<(InodeKey, InodeKey)> {
         let Self { path, metadata, .. } = self;
+        for (name, value) in &self.attributes {
+            lsetxattr(path, &name[..], value, XattrFlags::empty())?;
+        }
         let copy = path.symlink_metadata()?;
         if !metadata.is_symlink() && copy.mode() != metadata.mode() {
             fs::set_permissions(path, metadata.permissions())?;

@@ -17,6 +17,7 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <sys/wait.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 static __thread long own;
@@ -62,6 +63,11 @@ int main(void) {
         mmap(0, 4096, 3, MAP_SHARED | MAP_ANONYMOUS, -1, 0), mmap(0, 4096, 3, MAP_SHARED, mapped, 0),
         mmap(0, 4096, 3, MAP_SHARED, memory, 0), shmat(segment, 0, 0),
     };
+    int viewed = open("viewed", O_CREAT | O_RDWR, 0600), held = open("held", O_CREAT | O_RDWR, 0600);
+    static char zeros[3 * 4096];
+    write(viewed, zeros, sizeof zeros), setxattr("viewed", "user.name", "value", 5, 0);
+    char *view = mmap(0, 4096, PROT_READ, MAP_PRIVATE, viewed, 0);
+    flock(held, LOCK_EX), mmap(0, 4096, PROT_READ, MAP_SHARED, held, 0);
     char *secret = mmap(0, 8192, 3, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     madvise(secret, 4096, MADV_WIPEONFORK), madvise(secret + 4096, 4096, MADV_DONTFORK);
     secret[0] = secret[4096] = 7;
@@ -86,7 +92,10 @@ int main(void) {
     pread(memory, &byte, 1, 0);
     printf("shared %d %d %d %d %d %d\n", *shared[0], *shared[1], *shared[2], *shared[3], byte,
            *(char *)shmat(segment, 0, 0));
-    printf("locked %d %d\n", is_locked("mapped", 0), is_locked("flocked", 1));
+    close(held);
+    printf("locked %d %d %d\n", is_locked("mapped", 0), is_locked("flocked", 1), is_locked("held", 1));
+    printf("hole %ld, attribute %ld, ", lseek(viewed, 0, SEEK_HOLE), getxattr("viewed", "user.name", 0, 0));
+    pwrite(viewed, "new", 3, 0), printf("view %s\n", view);
     printf("removed %ld, fifo %ld, watched %d\n", lseek(removed, 0, SEEK_END),
            read(open("fifo", O_RDONLY), text, sizeof text), read(watches, text, sizeof text) > 0);
     sprintf(path, "/proc/self/fd/%d", unnamed);

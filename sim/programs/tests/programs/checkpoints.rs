@@ -71,7 +71,9 @@ fn a_branch_has_its_own_threads_files_locks_and_shared_memory() {
     for line in [
         "child 3, offset 9",
         "shared 5 5 5 5 5 5",
-        "locked 1 1",
+        "locked 1 1 1",
+        "hole 12288",
+        "view new",
         "removed 5, fifo 5, watched 1",
         "linked 0, connected 0",
         "wiped 1",
@@ -158,8 +160,5 @@ fn a_program_that_writes_outside_the_snapshot_is_refused() {
     let files = Snapshot::take(root.path()).unwrap();
     let error = program.into_checkpoint(&files).unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unsupported);
-    assert!(
-        error.to_string().contains("/log, which is outside"),
-        "{error}"
-    );
+    assert!(error.to_string().contains("/log, outside"), "{error}");
 }

@@ -13,8 +13,9 @@ use std::path::PathBuf;
 use zabsim_programs::{Action, Event};
 use zabsim_types::Time;
 
-/// Records the `events` and `actions` of a step in `capture`, and returns the events that the simulator must
-/// act on, with their times. `time` converts the program's clock, in nanoseconds, to virtual time.
+/// Records the `events` and `actions` of a step in `capture`, and returns the events that the
+/// simulator must act on, with their times. `time` converts the program's clock, in nanoseconds, to
+/// virtual time.
 pub(super) fn record_step(
     capture: &Capture,
     host: &str,

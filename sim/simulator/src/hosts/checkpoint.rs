@@ -65,6 +65,7 @@ impl Hosts {
         let earlier = self.machines[..first].iter().flatten().count();
         for (index, host) in self.machines_mut().enumerate().skip(earlier) {
             host.guest.tape = checkpoint_use.tape(index);
+            host.note_files();
         }
     }
 
@@ -78,7 +79,7 @@ impl Hosts {
         let files = Snapshot::take(self.directory.path()).map_err(|error| error.to_string())?;
         let hosts = self.machines_mut().map(|host| {
             let frozen = host.freeze(&files);
-            frozen.map_err(|reason| format!("{}: {reason}", host.launch.host))
+            frozen.map_err(|reason| format!("on {}, {reason}", host.launch.host))
         });
         Ok(HostsCheckpoint {
             hosts: hosts.collect::<Result<_, _>>()?,
@@ -99,7 +100,7 @@ impl Hosts {
         let mut copies = checkpoint.files.restore().map_err(|it| it.to_string())?;
         for (host, frozen) in self.machines_mut().zip(&checkpoint.hosts) {
             let thawed = host.guest.thaw(&frozen.guest, &mut copies);
-            thawed.map_err(|error| format!("{}: {error}", host.launch.host))?;
+            thawed.map_err(|error| format!("{} cannot be restored ({error})", host.launch.host))?;
         }
         let mut inodes = Lookup::new();
         for (original, copy) in copies.inodes() {
@@ -115,6 +116,15 @@ impl Hosts {
 }
 
 impl Host {
+    /// Adds the contents of the host's directory to its tape. Call it after the simulator has filled
+    /// that directory, so that a run with other configuration files cannot use the checkpoint.
+    pub(crate) fn note_files(&mut self) {
+        if !matches!(self.guest.tape, Tape::Off) {
+            let files = Snapshot::take(&self.launch.folder).ok();
+            self.guest.tape.exchange(files, || ());
+        }
+    }
+
     fn freeze(&mut self, files: &Snapshot) -> Result<FrozenHost, String> {
         if let Some(report) = self.guest.early_report() {
             (report.events.iter()).for_each(|(_, event)| self.outside_files.observe(event));
@@ -122,7 +132,7 @@ impl Host {
         // A branch would find that file as the previous branch left it.
         if let Some(path) = self.outside_files.first_written() {
             return Err(format!(
-                "it wrote to {path}, which is outside its own directories"
+                "a process wrote to {path}, outside the host's directories"
             ));
         }
         Ok(FrozenHost {

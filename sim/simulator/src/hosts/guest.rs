@@ -104,6 +104,11 @@ impl Guest {
         };
     }
 
+    /// Returns the running processes, or `None` if there are none.
+    pub(super) fn program(&mut self) -> Option<&mut Program> {
+        self.program.as_mut()
+    }
+
     /// Queues a control message for the next step.
     pub(super) fn control(&mut self, control: Control) {
         self.controls.push(control);

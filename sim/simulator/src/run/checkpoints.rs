@@ -39,6 +39,8 @@ struct Cache {
     tried: usize,
     /// Whether the current execution must be discarded.
     is_void: bool,
+    /// Whether the current execution has continued from a checkpoint.
+    was_used: bool,
     /// The number of runs that have continued from an existing checkpoint.
     hits: u64,
 }
@@ -78,6 +80,11 @@ impl Checkpoints {
         self.lock().hits
     }
 
+    /// Whether the latest run has continued from a checkpoint, which may have been its own.
+    pub fn was_used(&self) -> bool {
+        self.lock().was_used
+    }
+
     /// Returns why a checkpoint could not be taken, if that has happened since the last call. Runs
     /// are then correct but slower.
     pub fn take_refusal(&self) -> Option<String> {
@@ -96,7 +103,7 @@ impl Checkpoints {
     /// Decides how an execution of `plan` with `branching` uses the cache.
     pub(crate) fn begin(&self, plan: &Plan, branching: &Branching) -> CheckpointUse {
         let cache = &mut *self.lock();
-        cache.key = (plan.name.clone(), branching.clone());
+        (cache.key, cache.was_used) = ((plan.name.clone(), branching.clone()), false);
         if branching.is_empty() || cache.refused.contains(&cache.key) {
             return CheckpointUse::None;
         }
@@ -108,6 +115,8 @@ impl Checkpoints {
                 return CheckpointUse::Restore(Arc::clone(checkpoint));
             }
         }
+        // Make room now, so that the run's processes do not add to a full cache.
+        cache.entries.truncate(cache.capacity - 1);
         CheckpointUse::Take
     }
 
@@ -115,7 +124,7 @@ impl Checkpoints {
     pub(crate) fn record_hit(&self) {
         let cache = &mut *self.lock();
         cache.entries.make_contiguous()[..cache.tried].rotate_right(1);
-        cache.is_void = false;
+        (cache.is_void, cache.was_used) = (false, true);
         cache.hits += 1;
     }
 
@@ -123,11 +132,9 @@ impl Checkpoints {
     /// again without one.
     pub(crate) fn store(&self, taken: Result<HostsCheckpoint, String>) {
         let cache = &mut *self.lock();
+        cache.was_used = taken.is_ok();
         match taken {
-            Ok(checkpoint) => {
-                (cache.entries).push_front((cache.key.clone(), Arc::new(checkpoint)));
-                cache.entries.truncate(cache.capacity);
-            }
+            Ok(taken) => (cache.entries).push_front((cache.key.clone(), Arc::new(taken))),
             Err(reason) => {
                 cache.refused.push(cache.key.clone());
                 (cache.refusal, cache.is_void) = (Some(reason), true);

@@ -8,7 +8,7 @@ use crate::environment::external::{
 use crate::environment::host_event::HostEvent;
 use crate::environment::program::Program;
 use crate::plan::programs::{ProgramSpec, RequiredHolder, validate_programs};
-use crate::plan::{Expectation, Plan};
+use crate::plan::{Expectation, Plan, ProgramKind};
 use crate::run::live::Live;
 use crate::run::{RunOptions, RunOutcome, simulate_live};
 use crate::simulator::Simulator;
@@ -70,6 +70,8 @@ fn run_phases(live: &mut Live<'_>, programs: Vec<ProgramSpec>, recovery_us: u64)
     let examines_tree = live.ensemble().servers() > 0
         && !live.ensemble().is_opaque()
         && expectations(&programs).any(|expectation| expectation.path().is_some());
+    let is_check = |program: &ProgramSpec| program.host().kind == Some(ProgramKind::Check);
+    let has_only_checks = programs.iter().all(is_check);
     if let Err(reason) = live.simulator.add_programs(programs) {
         let failed = HostEvent::Limitation(format!("it {reason}")).into();
         live.input(live.now(), ExternalInput::Program(ProgramId(1), failed));
@@ -82,6 +84,11 @@ fn run_phases(live: &mut Live<'_>, programs: Vec<ProgramSpec>, recovery_us: u64)
         });
     }
     live.simulator.start_unblocked_programs();
+    // A warm-up waits for the programs, but checks start only at the end.
+    if has_only_checks && live.simulator.faults_begin().is_none() {
+        let ready = HostEvent::AllReady.into();
+        live.input(live.now(), ExternalInput::Program(ProgramId(1), ready));
+    }
     // This wait needs no deadline, because each program has a start timeout.
     advance_while(live, Time(u64::MAX), |live| {
         live.simulator.faults_begin().is_none() && live.simulator.has_live_programs()

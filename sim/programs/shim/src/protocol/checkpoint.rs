@@ -87,7 +87,7 @@ pub enum Restore {
     },
     /// The directory in the next handover becomes the working directory.
     Directory {},
-    /// The file in the next handover replaces a shared mapping.
+    /// The file in the next handover replaces a mapped file.
     Mapping {
         /// The address.
         start: u64,
@@ -97,6 +97,8 @@ pub enum Restore {
         protection: u32,
         /// The position in the file.
         offset: u64,
+        /// Whether it is `MAP_SHARED`, instead of `MAP_PRIVATE`.
+        is_shared: bool,
     },
     /// Takes a file lock. Locks come last, because closing any descriptor of a file releases the
     /// process's locks on it.
@@ -127,7 +129,7 @@ pub enum Restore {
 encode_enum!(Restore {
     0 Descriptor { fd close_on_exec }
     1 Directory {}
-    2 Mapping { start length protection offset }
+    2 Mapping { start length protection offset is_shared }
     3 Lock { fd is_exclusive call }
     4 Stash {}
     5 Segment {}

@@ -2,6 +2,7 @@
 //! program's own clock, which may drift from the simulator's.
 
 use super::codec::{Field, encode_enum, encode_struct};
+use super::inspection;
 use super::messages::{Control, Event, Input, Output};
 use std::net::Ipv4Addr;
 
@@ -92,10 +93,16 @@ pub enum Request {
     },
     /// Become a checkpoint.
     Freeze {},
+    /// Serve a debugger.
+    Inspect {
+        /// What the debugger wants.
+        request: inspection::Request,
+    },
 }
 encode_enum!(Request {
     0 Step { resume }
     1 Freeze {}
+    2 Inspect { request }
 });
 
 /// Starts a step, during which the program runs until it needs the simulator.

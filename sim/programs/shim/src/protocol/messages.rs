@@ -282,9 +282,6 @@ pub enum Control {
         /// The new number of preemptions per 1,000 system calls.
         switches: u32,
     },
-    /// A debugger's request, which replaces the step. It must be the only control.
-    #[doc(hidden)]
-    Inspect { request: super::inspection::Request },
 }
 encode_enum!(Control {
     0 Datagram { from to bytes }
@@ -294,7 +291,6 @@ encode_enum!(Control {
     4 WriteDelay { min_ns max_ns }
     5 Address { address }
     6 Reseed { seed switches }
-    20 Inspect { request }
 });
 
 /// An action of a program that [`Output`] does not cover, or a diagnostic.

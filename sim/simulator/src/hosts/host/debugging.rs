@@ -20,7 +20,7 @@ impl Host {
     /// Waits for the current step, and returns the processes unless they have ended.
     pub(crate) fn idle_program(&mut self) -> Option<&mut Program> {
         self.collect_step();
-        Some(&mut self.processes.as_mut()?.program)
+        self.guest.program()
     }
 
     /// Makes the host runnable, because a debugger has unblocked one of its threads.

@@ -16,8 +16,8 @@
 mod backend;
 mod branches;
 mod client_port;
-mod peer_connections;
 mod debugging;
+mod peer_connections;
 mod programs;
 mod properties;
 mod quorum;

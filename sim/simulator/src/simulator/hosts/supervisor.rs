@@ -155,6 +155,7 @@ impl Simulator {
         if !unit.is_set_up {
             machine.disk.flush();
             let sources = provision(&machine.launch.folder, &unit.options, &placeholders)?;
+            machine.note_files();
             capture.update_activity(|activity| activity.files.extend(sources));
             unit.is_set_up = unit.options.setup.is_empty();
         }

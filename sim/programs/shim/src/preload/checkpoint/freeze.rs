@@ -51,7 +51,7 @@ impl Task {
         let caller = native!(gettid).unwrap_or(0) as i32;
         let mut threads = self.threads.iter();
         if !self.link.started {
-            Some("it has not started")
+            Some("the program has not started")
         } else if self.threads.values().any(|it| it.wait == Wait::Vfork) {
             Some("a process is between vfork and execve")
         } else if threads.any(|(tid, it)| it.native_id == caller && *tid != self.tid) {

@@ -117,8 +117,10 @@ impl Task {
                 length,
                 protection,
                 offset,
+                is_shared,
             } => {
-                let ((_, file), flags) = (receive_file()?, MAP_SHARED | MAP_FIXED);
+                let (_, file) = receive_file()?;
+                let flags = MAP_FIXED | if is_shared { MAP_SHARED } else { MAP_PRIVATE };
                 native!(mmap, start, length, protection, flags, file.0, offset)
             }
             Restore::Lock {

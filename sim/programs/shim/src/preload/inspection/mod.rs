@@ -12,19 +12,12 @@ use crate::preload::calls::signal::SignalInfo;
 use crate::preload::kernel::link;
 use crate::preload::prelude::*;
 use crate::protocol::inspection::{ProcessInfo, Reply, Request};
-use crate::protocol::{Control, Resume};
 
 impl Task {
-    /// Waits for the next step, and serves the debugger's requests that arrive before it.
-    pub fn receive_step(self) -> Resume {
-        loop {
-            let step: Resume = link::receive();
-            let [Control::Inspect { request }] = &step.controls[..] else {
-                return step;
-            };
-            let failed = |Errno(errno)| Reply::Failed { errno };
-            link::send(&self.serve(request).unwrap_or_else(failed));
-        }
+    /// Serves a debugger's request, and sends the reply.
+    pub fn inspect(self, request: &Request) {
+        let failed = |Errno(errno)| Reply::Failed { errno };
+        link::send(&self.serve(request).unwrap_or_else(failed));
     }
 
     fn serve(mut self, request: &Request) -> SysResult<Reply> {

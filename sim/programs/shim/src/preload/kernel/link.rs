@@ -217,9 +217,9 @@ impl Task {
             match receive() {
                 Request::Step { resume } => break resume,
                 Request::Freeze {} => self.freeze(),
+                Request::Inspect { request } => self.inspect(&request),
             }
         };
-        let step: Resume = self.receive_step();
         self.now = self.now.max(step.now);
         self.epoch = step.epoch;
         let link = &mut self.link;
@@ -250,7 +250,6 @@ impl Task {
             Control::WriteDelay { min_ns, max_ns } => self.fs.disk.write_delay = (min_ns, max_ns),
             Control::Address { address } => self.change_address(address),
             Control::Reseed { seed, switches } => self.reseed(seed, switches),
-            Control::Inspect { .. } => {}
         }
     }
 

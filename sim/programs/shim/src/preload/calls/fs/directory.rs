@@ -182,6 +182,18 @@ impl Task {
                 file.listing.position = base.checked_add_signed(offset as isize).ok_or(EINVAL)?;
                 Ok(file.listing.position)
             }
+            // Report no holes, because their places depend on the machine's file system.
+            Kind::Native(file)
+                if file.identity.file_type == S_IFREG
+                    && matches!(whence, SEEK_DATA | SEEK_HOLE) =>
+            {
+                let size = fs::fstat(fd)?.size as usize;
+                match whence {
+                    _ if offset >= size => Err(ENXIO),
+                    SEEK_DATA => native!(lseek, fd, offset, SEEK_SET),
+                    _ => native!(lseek, fd, size, SEEK_SET),
+                }
+            }
             Kind::Native(_) => native!(lseek, fd, offset, whence),
             Kind::Random => Ok(0),
             _ => Err(ESPIPE),
