@@ -32,8 +32,8 @@ pub(super) struct Arguments {
     /// version or a class path
     #[arg(long, value_name = "PATH")]
     zookeeper: Option<String>,
-    /// Add a warm-up, to reproduce a campaign's run or to share a checkpoint between --seeds. Faults
-    /// then no longer occur during startup
+    /// Add a warm-up, to reproduce a campaign's run or to share a checkpoint between --seeds.
+    /// Faults then no longer occur during startup
     #[arg(long)]
     warm_up: bool,
     /// Run this inclusive range of seeds, as in 1..50. Print one line per unexpected result, then a

@@ -10,8 +10,8 @@ use rustix::thread::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity}
 /// Calls `run`, with the calling thread and everything that it starts confined to its current CPU.
 ///
 /// This saves CPU time, but programs can no longer run in parallel. Linux chooses the CPU, so
-/// callers in several processes spread over the idle ones. If the machine forbids the setting, `run`
-/// is called anyway.
+/// callers in several processes spread over the idle ones. If the machine forbids the setting,
+/// `run` is called anyway.
 pub fn on_one_cpu<T>(run: impl FnOnce() -> T) -> T {
     /// Restores the thread's previous CPUs when dropped, even if `run` panics.
     struct Restore(CpuSet);

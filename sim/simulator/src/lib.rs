@@ -77,14 +77,13 @@ pub use record::trace::TraceLine;
 pub use record::unchecked_locks::unchecked_lock;
 pub use record::unclaimed::Unclaimed;
 pub use run::catalog::{checks, marks};
-pub use run::checkpoints::Checkpoints;
 pub use run::commands::{ResolvedCommand, ResolvedCommands};
 pub use run::fault_origin::faults_begin;
 pub use run::live::{Live, run_live, run_recorded};
 pub use run::programs::{NOT_EXERCISED, calm_period, check_required_holders, run_with_programs};
 pub use run::properties::{PropertyCheck, check_properties};
 pub use run::{RunOptions, RunOutcome, Runtime, Trace, run};
-pub use simulator::{LAST_READS, put_in_order};
+pub use simulator::{Checkpoints, LAST_READS, put_in_order};
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 pub use zabsim_programs::on_one_cpu;

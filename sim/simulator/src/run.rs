@@ -12,7 +12,6 @@
 //! thread, so a reused thread would keep the keys of an earlier run.
 
 pub(crate) mod catalog;
-pub(crate) mod checkpoints;
 pub(crate) mod commands;
 pub(crate) mod fault_origin;
 mod history_checks;
@@ -38,8 +37,7 @@ use crate::plan::limits::Capture;
 use crate::plan::{Branching, Ensemble, Plan};
 use crate::record::recording::Recorder;
 use crate::record::trace::TraceLine;
-use crate::simulator::{Branches, Ending, Finding, NOTIFY_TICKS_MAX, Simulator};
-use checkpoints::Checkpoints;
+use crate::simulator::{Branches, Checkpoints, Ending, Finding, NOTIFY_TICKS_MAX, Simulator};
 use report::conclude;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -176,7 +174,8 @@ pub(crate) fn simulate(plan: &Plan, seed: u64, options: RunOptions, driver: Driv
     simulate_with((plan, false), seed, options, driver)
 }
 
-/// Like [`simulate`]. `has_programs` specifies whether `driver` adds or replays unmodified programs.
+/// Like [`simulate`]. `has_programs` specifies whether `driver` adds or replays unmodified
+/// programs.
 fn simulate_with(
     (plan, has_programs): (&Plan, bool),
     seed: u64,

@@ -46,8 +46,8 @@ impl Scenario {
         self.has_processes() && !has_script && self.expect == Expect::default()
     }
 
-    /// Adds a warm-up with the default length and `seed`, unless the scenario has one. `None` derives
-    /// the seed from each run's seed.
+    /// Adds a warm-up with the default length and `seed`, unless the scenario has one. `None`
+    /// derives the seed from each run's seed.
     pub fn add_warm_up(&mut self, seed: Option<u64>) {
         let mut branching = self.plan.branching();
         branching.warm_up.get_or_insert_with(|| {

@@ -30,7 +30,8 @@
 //!   shrunk. Such a run reports no failure time and no history. Its workloads therefore cannot be
 //!   converted to explicit operations, and can only be removed entirely.
 //! - If the runner has checkpoints, real processes first get a warm-up or a branch point. The seeds
-//!   then differ only after it, and so does the claim of 1-minimality. The last candidate removes it.
+//!   then differ only after it, and so does the claim of 1-minimality. The last candidate removes
+//!   it.
 //! - User programs stay because they are under test, but their number of copies is reduced.
 //! - Permission to lose data (`data_loss`) is removed first, because with that permission a few
 //!   wiped disks can imitate any bug. A setting only moves toward its default or decreases. The

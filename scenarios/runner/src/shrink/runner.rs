@@ -67,7 +67,8 @@ pub struct FailingRun {
     /// The violated check, with its time and message.
     pub violation: Violation,
     /// The client history, with times counted like those of explicit operations. Empty if the
-    /// scenario has no workload to convert to operations, or if the run hung or aborted its process.
+    /// scenario has no workload to convert to operations, or if the run hung or aborted its
+    /// process.
     pub history: Vec<HistoryEvent>,
 }
 

@@ -227,8 +227,8 @@ fn shrinking_from_a_checkpoint_gives_a_scenario_that_fails_without_one() {
     assert_eq!(test_dir.run("run small.toml").status.code(), failed);
 }
 
-/// Returns a test directory with `store.toml`, and the command that runs `zabsim` there with its own
-/// temporary directory.
+/// Returns a test directory with `store.toml`, and the command that runs `zabsim` there with its
+/// own temporary directory.
 fn store_campaign(arguments: &str) -> (TestDir, Command) {
     let test_dir = TestDir::new();
     fs::write(test_dir.path("store.toml"), STORE).expect("the file is writable");

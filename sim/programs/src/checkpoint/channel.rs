@@ -1,6 +1,7 @@
 //! Exchanges frames and open files with a shim that is freezing or being restored.
 //!
-//! Reads are exact and unbuffered, because Linux discards a descriptor that an ordinary read passes.
+//! Reads are exact and unbuffered, because Linux discards a descriptor that an ordinary read
+//! passes.
 
 use rustix::net::{
     RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer,

@@ -10,9 +10,9 @@
 //! To branch, drop the previous branch, call [`Snapshot::restore`], and then [`Checkpoint::branch`]
 //! for each program. Programs remember absolute paths, so only one branch can run at a time.
 //!
-//! A branch is a `fork` of each frozen process. It gets its own copy of everything that `fork` would
-//! share: open files, file locks, shared memory and the shim's heap. Files outside the snapshot are
-//! not copied, so a program that has one open for writing cannot be frozen.
+//! A branch is a `fork` of each frozen process. It gets its own copy of everything that `fork`
+//! would share: open files, file locks, shared memory and the shim's heap. Files outside the
+//! snapshot are not copied, so a program that has one open for writing cannot be frozen.
 
 mod channel;
 mod contents;

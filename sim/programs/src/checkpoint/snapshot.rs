@@ -157,8 +157,8 @@ impl Snapshot {
         })
     }
 
-    /// Treats the files in the later snapshot `current` as the copies of this one's, so that nothing
-    /// needs to be restored. Returns `None` if any name, contents or permissions differ.
+    /// Treats the files in the later snapshot `current` as the copies of this one's, so that
+    /// nothing needs to be restored. Returns `None` if any name, contents or permissions differ.
     pub fn copies_in(&self, current: &Snapshot) -> Option<Copies> {
         let pair = |(old, new): (&Entry, &Entry)| {
             let has_same_mode = old.metadata.mode() == new.metadata.mode();

@@ -184,7 +184,8 @@ impl Disk {
         }
     }
 
-    /// Makes the unsynced writes refer to the copies of their files. `copies` maps the inode numbers.
+    /// Makes the unsynced writes refer to the copies of their files. `copies` maps the inode
+    /// numbers.
     pub(super) fn renumber_inodes(&mut self, copies: &Lookup<u64, u64>) {
         for (inode, mut writes) in std::mem::take(&mut self.writes).into_any_order() {
             (writes.iter_mut()).for_each(|(_, write)| renumber(write, copies));

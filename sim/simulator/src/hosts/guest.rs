@@ -2,32 +2,13 @@
 //! process exists while the tape is playing.
 
 use super::restart_image::{ImageSlot, start_paused};
+use super::step_report::StepReport;
 use super::tape::Tape;
 use std::io;
 use std::mem::take;
 use zabsim_programs::{
-    Action, Checkpoint, Control, Copies, Error, Event, Input, Launch, Options, Program, Snapshot,
-    Step,
+    Checkpoint, Control, Copies, Error, Input, Launch, Options, Program, Snapshot,
 };
-
-/// Everything that the processes reported in one step.
-#[derive(Clone)]
-pub(super) struct StepReport {
-    pub(super) step: Step,
-    pub(super) events: Vec<(u64, Event)>,
-    pub(super) actions: Vec<Action>,
-}
-
-impl StepReport {
-    /// Makes everything happen at `time_ns`.
-    fn move_to(&mut self, time_ns: u64) {
-        let outputs = self.step.outputs.iter_mut().map(|(time, _)| time);
-        let events = self.events.iter_mut().map(|(time, _)| time);
-        let actions = self.actions.iter_mut().map(|action| &mut action.time);
-        let times = outputs.chain(events).chain(actions);
-        (times.chain([&mut self.step.now])).for_each(|time| *time = time_ns);
-    }
-}
 
 /// The times of a step on the host's monotonic clock, and that clock's offset from the wall clock.
 /// All are in nanoseconds.

@@ -14,8 +14,9 @@ mod debugging;
 use super::activity::record_step;
 use super::disk::{Disk, Loss, renumber};
 use super::exit::{Limitations, program_end};
-use super::guest::{Guest, StepReport, StepTimes};
+use super::guest::{Guest, StepTimes};
 use super::shared_files::SharedFiles;
+use super::step_report::StepReport;
 use crate::environment::clock::Clock;
 use crate::environment::external::{ProgramEnd, WALL_CLOCK_START_US};
 use crate::environment::host_event::HostOrder;
@@ -194,8 +195,8 @@ impl Host {
         }
     }
 
-    /// Makes all unsynced and buffered changes refer to the copies of their files. `copies` maps the
-    /// inode numbers.
+    /// Makes all unsynced and buffered changes refer to the copies of their files. `copies` maps
+    /// the inode numbers.
     pub(super) fn renumber_inodes(&mut self, copies: &Lookup<u64, u64>) {
         self.disk.renumber_inodes(copies);
         let buffered = self.effects.iter_mut().filter_map(|(_, it)| match it {

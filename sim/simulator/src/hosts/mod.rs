@@ -17,6 +17,7 @@ pub(crate) mod network;
 pub(crate) mod programs;
 mod restart_image;
 pub(crate) mod shared_files;
+mod step_report;
 mod tape;
 pub(crate) mod zookeeper;
 

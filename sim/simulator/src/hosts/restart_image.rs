@@ -1,13 +1,13 @@
 //! Skips the part of a restart that is the same every time.
 //!
-//! A server that restarts after a warm-up first runs alone, from time 0 and with a fixed seed, until
-//! it is about to access its data. To the simulator, it then does all of that at the moment of the
-//! restart. The process only sees its clock jump, as after a pause.
+//! A server that restarts after a warm-up first runs alone, from time 0 and with a fixed seed,
+//! until it is about to access its data. To the simulator, it then does all of that at the moment
+//! of the restart. The process only sees its clock jump, as after a pause.
 //!
 //! The paused process is a function of its settings and of its files other than the data. A
 //! *restart image* is a checkpoint of it, which is valid while those stay the same.
 
-use super::guest::StepReport;
+use super::step_report::StepReport;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use zabsim_programs::{Checkpoint, Error, Event, Launch, Options, Output, Program, Snapshot, Step};

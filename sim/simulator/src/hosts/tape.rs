@@ -1,9 +1,10 @@
 //! Records how a host's real processes and files responded to the simulator, and plays that back.
 //!
-//! The simulator holds futures, so a checkpoint cannot copy it. A run that uses a checkpoint instead
-//! executes the simulator from the start, with the hosts' responses from their tapes. A tape also
-//! holds a digest of each request, and of the files that the simulator placed on the host. A run that differs from the recorded one in anything that reaches
-//! a host is therefore detected, whatever its plan.
+//! The simulator holds futures, so a checkpoint cannot copy it. A run that uses a checkpoint
+//! instead executes the simulator from the start, with the hosts' responses from their tapes. A
+//! tape also holds a digest of each request, and of the files that the simulator placed on the
+//! host. A run that differs from the recorded one in anything that reaches a host is therefore
+//! detected, whatever its plan.
 
 use std::any::Any;
 use std::hash::{Hash, Hasher};
@@ -36,8 +37,8 @@ fn digest(request: impl Hash) -> u64 {
 }
 
 impl Tape {
-    /// Returns the response to `request`, from `execute` or from the recording. Returns `None` if the
-    /// run has diverged from the recording.
+    /// Returns the response to `request`, from `execute` or from the recording. Returns `None` if
+    /// the run has diverged from the recording.
     pub(crate) fn exchange<T: Clone + Send + Sync + 'static>(
         &mut self,
         request: impl Hash,

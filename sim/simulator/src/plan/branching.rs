@@ -1,11 +1,11 @@
 //! Lets runs with different seeds share their beginning.
 //!
 //! A *branch point* is a time at which a run changes its seed. Runs that agree in everything before
-//! a branch point are identical up to it, so they can continue from one checkpoint. A *warm-up* is a
-//! fault-free period before the scenario proper, and ends in a branch point.
+//! a branch point are identical up to it, so they can continue from one checkpoint. A *warm-up* is
+//! a fault-free period before the scenario proper, and ends in a branch point.
 //!
-//! [`Plan`] is in the released API and cannot gain a field. Its branching is therefore stored as the
-//! first line of `Rules::first_configuration`, and is removed before the run starts.
+//! [`Plan`] is in the released API and cannot gain a field. Its branching is therefore stored as
+//! the first line of `Rules::first_configuration`, and is removed before the run starts.
 
 use super::Plan;
 use serde::{Deserialize, Serialize};

@@ -9,8 +9,8 @@
 //! every seed.
 //!
 //! At a branch point, every stream of the run must change. Some are owned by the clients' futures,
-//! where the simulator cannot reach them. Each stream therefore notices the change itself, through a
-//! variable of the run's thread.
+//! where the simulator cannot reach them. Each stream therefore notices the change itself, through
+//! a variable of the run's thread.
 
 use rand::rngs::ChaCha8Rng;
 use rand::{Rng, SeedableRng};

@@ -3,8 +3,7 @@
 //! A branch point is not a queued event, because an additional event would change where the hosts'
 //! steps end. A branch point that keeps the seed therefore leaves the run exactly as it was.
 
-use super::{CheckpointUse, Simulator};
-use crate::Checkpoints;
+use super::{CheckpointUse, Checkpoints, Simulator};
 use crate::environment::event_queue::Event;
 use crate::environment::program::Program;
 use crate::plan::random::reseed_streams;
@@ -85,8 +84,8 @@ impl Simulator {
         }
     }
 
-    /// Returns the time at which the clients start, which is the end of the warm-up in a run without
-    /// programs. It is valid only before that time.
+    /// Returns the time at which the clients start, which is the end of the warm-up in a run
+    /// without programs. It is valid only before that time.
     pub(crate) fn clients_start(&self) -> Time {
         let warm_up_us = self.branches.warm_up_us;
         Time(
@@ -183,7 +182,8 @@ impl Simulator {
         }
     }
 
-    /// Continues with the next seed. At the last branch point, first takes or restores a checkpoint.
+    /// Continues with the next seed. At the last branch point, first takes or restores a
+    /// checkpoint.
     fn branch(&mut self) {
         let seed = match self.branches.points.front() {
             Some(point) => point.parent_seed,

@@ -14,6 +14,7 @@
 mod backend;
 mod branches;
 mod built_in_backend;
+mod checkpoints;
 mod claims;
 mod clients;
 mod ensemble_view;
@@ -41,6 +42,7 @@ pub(crate) mod test_requests;
 
 use crate::plan::streams;
 pub(crate) use branches::Branches;
+pub use checkpoints::Checkpoints;
 pub use clients::put_in_order;
 use ensemble_view::ensemble_view;
 pub(crate) use hosts::{CheckpointUse, HostsCheckpoint};

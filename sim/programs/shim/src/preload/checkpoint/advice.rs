@@ -1,5 +1,5 @@
-//! Lifts the `madvise` settings that exclude memory from a fork, and applies them again in a branch.
-//! TLS libraries use them to detect that a process has forked.
+//! Lifts the `madvise` settings that exclude memory from a fork, and applies them again in a
+//! branch. TLS libraries use them to detect that a process has forked.
 
 use crate::preload::prelude::*;
 use crate::preload::sys::fs;

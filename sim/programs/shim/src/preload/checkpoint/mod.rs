@@ -1,9 +1,9 @@
 //! The program's side of a checkpoint. `protocol/checkpoint.rs` describes the messages.
 //!
-//! `fork` copies only the calling thread. To *freeze* a program, every thread therefore saves itself
-//! on its own stack. One thread of each process stays alive and forks on request, and the others
-//! exit. To *thaw* a fork, that thread replaces everything that is still shared with the checkpoint
-//! and recreates the other threads.
+//! `fork` copies only the calling thread. To *freeze* a program, every thread therefore saves
+//! itself on its own stack. One thread of each process stays alive and forks on request, and the
+//! others exit. To *thaw* a fork, that thread replaces everything that is still shared with the
+//! checkpoint and recreates the other threads.
 //!
 //! A frozen program never changes its heap, so the simulator's copy of the heap matches the stacks
 //! of every fork.

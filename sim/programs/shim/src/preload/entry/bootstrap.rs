@@ -87,8 +87,8 @@ fn reserve_descriptors() -> SysResult {
     arm_lifeline()
 }
 
-/// Makes Linux kill this process group when the simulator closes the lifeline pipe. If the simulator
-/// has already exited, the first message to or from it detects that.
+/// Makes Linux kill this process group when the simulator closes the lifeline pipe. If the
+/// simulator has already exited, the first message to or from it detects that.
 pub fn arm_lifeline() -> SysResult {
     native!(
         fcntl,

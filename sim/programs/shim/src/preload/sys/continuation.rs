@@ -64,8 +64,8 @@ extern "C" fn clone_thread(flags: usize, stack: usize, tls: usize) -> usize {
 impl Continuation {
     /// Saves the calling thread and calls `suspend`, which may return only in a forked process.
     ///
-    /// This function returns once in each forked process: when `suspend` does, or else in the thread
-    /// that [`Continuation::spawn`] creates.
+    /// This function returns once in each forked process: when `suspend` does, or else in the
+    /// thread that [`Continuation::spawn`] creates.
     pub fn save(&mut self, suspend: extern "C" fn()) {
         let (mut shim_stack, mut name) = (Stack::default(), [0u8; 16]);
         let _ = native!(arch_prctl, ARCH_GET_FS, &raw mut self.tls);

@@ -48,7 +48,8 @@ pub fn send(socket: i32, tag: u64, fd: i32, flags: usize) -> SysResult<()> {
 }
 
 /// Receives a tag, and a file as the lowest free descriptor. `flags` are those of `recvmsg`. Fails
-/// with `EBADF` if no file arrives, because the peer has closed the socket or no descriptor is free.
+/// with `EBADF` if no file arrives, because the peer has closed the socket or no descriptor is
+/// free.
 pub fn receive(socket: i32, flags: usize) -> SysResult<(u64, OwnedFd)> {
     match transfer(nr::recvmsg, socket, 0, -1, flags)? {
         (tag, fd @ 0..) => Ok((tag, OwnedFd(fd))),

@@ -1,8 +1,8 @@
 //! A cache of checkpoints, with which runs skip the real processes' part of what they share.
 //!
 //! A checkpoint is taken at a run's last branch point. A later run with the same seeds up to that
-//! point *tries* it: the hosts respond from the checkpoint's tapes, and verify that they receive the
-//! recorded requests. After any difference, the run is abandoned and executed again. The cache
+//! point *tries* it: the hosts respond from the checkpoint's tapes, and verify that they receive
+//! the recorded requests. After any difference, the run is abandoned and executed again. The cache
 //! therefore never changes a result.
 
 use crate::plan::{Branching, Plan};
@@ -46,8 +46,8 @@ struct Cache {
 }
 
 impl Checkpoints {
-    /// Creates a cache of at most `capacity` checkpoints, and at least one. Each takes about as much
-    /// memory as the processes and files of its run.
+    /// Creates a cache of at most `capacity` checkpoints, and at least one. Each takes about as
+    /// much memory as the processes and files of its run.
     pub fn new(capacity: usize) -> Checkpoints {
         Checkpoints(Arc::new(Mutex::new(Cache {
             capacity: capacity.max(1),
