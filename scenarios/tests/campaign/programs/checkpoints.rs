@@ -166,8 +166,7 @@ fn a_warm_up_delays_the_clients_and_their_script() {
 
 #[test]
 fn a_warm_up_ends_even_if_every_program_is_a_check() {
-    let check =
-        "name = 'check'\nduration = '1s'\n[[program]]\nname = 'c'\nkind = 'check'\nrun = ['true']";
+    let check = "name = 'check'\nduration = '1s'\n[[program]]\nname = 'audit'\nkind = 'check'\nrun = ['true']";
     run(&scenario(&[check, WARM_UP]), 1);
 }
 
@@ -217,14 +216,14 @@ fn shrinking_from_a_checkpoint_gives_a_scenario_that_fails_without_one() {
     assert_ne!(failed, Some(0));
     test_dir.assert_exit(
         0,
-        "shrink store.toml --seed 1 --budget 30 --jobs 1 --out small.toml",
+        "shrink store.toml --seed 1 --budget 30 --jobs 1 --out shrunk.toml",
     );
-    let small = fs::read_to_string(test_dir.path("small.toml")).expect("the file exists");
+    let small = fs::read_to_string(test_dir.path("shrunk.toml")).expect("the file exists");
     assert!(
         small.contains("[[branch]]"),
         "the budget ends before it is removed: {small}"
     );
-    assert_eq!(test_dir.run("run small.toml").status.code(), failed);
+    assert_eq!(test_dir.run("run shrunk.toml").status.code(), failed);
 }
 
 /// Returns a test directory with `store.toml`, and the command that runs `zabsim` there with its

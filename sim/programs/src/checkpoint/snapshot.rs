@@ -22,6 +22,9 @@ use zabsim_shim::protocol::InodeKey;
 /// The most memory that a snapshot may take, in MiB.
 const MIB_MAX: usize = 512;
 
+/// Linux's limit on the value of an extended attribute, and on the list of a file's attributes.
+const ATTRIBUTE_BYTES_MAX: usize = 64 << 10;
+
 /// A copy of a directory tree.
 #[derive(Debug)]
 pub struct Snapshot {
@@ -195,16 +198,13 @@ impl Hash for Snapshot {
 
 /// Reads the extended attributes in the `user` namespace. A file system without them has none.
 fn user_attributes(path: &Path) -> io::Result<Vec<(Vec<u8>, Vec<u8>)>> {
-    let mut names = vec![0; llistxattr(path, &mut [0u8; 0]).unwrap_or(0)];
-    if !names.is_empty() {
-        llistxattr(path, &mut names[..])?;
-    }
+    let (mut names, mut value) = ([0; ATTRIBUTE_BYTES_MAX], [0; ATTRIBUTE_BYTES_MAX]);
+    let length = llistxattr(path, &mut names[..]).unwrap_or(0);
     let read = |name: &[u8]| {
-        let mut value = vec![0; lgetxattr(path, name, &mut [0u8; 0])?];
-        lgetxattr(path, name, &mut value[..])?;
-        Ok((name.to_vec(), value))
+        let length = lgetxattr(path, name, &mut value[..])?;
+        Ok((name.to_vec(), value[..length].to_vec()))
     };
-    let names = names.split(|byte| *byte == 0);
+    let names = names[..length].split(|byte| *byte == 0);
     let names = names.filter(|name| name.starts_with(b"user."));
     names.map(read).collect()
 }
