@@ -84,7 +84,7 @@ pub(super) fn timeout_failure(watchdog: Duration) -> WorkerFailure {
 
 /// Returns the path of the running executable. `/proc/self/exe` stays valid even if a rebuild
 /// replaces the file during a campaign.
-fn executable() -> std::io::Result<PathBuf> {
+pub(super) fn executable() -> std::io::Result<PathBuf> {
     let running = Path::new("/proc/self/exe");
     match running.exists() {
         true => Ok(running.to_path_buf()),
@@ -322,7 +322,7 @@ impl Drop for Worker {
         self.requests = None;
         // A worker that was killed or has crashed could not remove its hosts' files.
         if !self.process.wait().is_ok_and(|status| status.success()) {
-            zabsim_simulator::remove_run_directories(false);
+            zabsim_simulator::remove_abandoned_run_directories();
         }
     }
 }

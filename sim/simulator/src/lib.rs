@@ -64,7 +64,10 @@ pub use faults::{
     validate_entries,
 };
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
-pub use hosts::{directory::remove_run_directories, zookeeper::find_servers};
+pub use hosts::{
+    directory::{remove_abandoned_run_directories, remove_own_run_directories},
+    zookeeper::find_servers,
+};
 pub use plan::programs::{
     COPIES_MAX, ClaimSpec, InvalidProgram, InvalidTarget, Lapse, ProgramSpec, RequiredHolder, WHAT,
     validate_host_targets, validate_programs,
@@ -100,7 +103,11 @@ pub fn find_servers(_: &plan::RealServerSettings) -> Result<(), String> {
 
 /// Does nothing, because runs have directories only on x86-64 Linux with glibc.
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu")))]
-pub fn remove_run_directories(_including_own: bool) {}
+pub fn remove_own_run_directories() {}
+
+/// Does nothing, because runs have directories only on x86-64 Linux with glibc.
+#[cfg(not(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu")))]
+pub fn remove_abandoned_run_directories() {}
 
 /// Only calls `run`, because real processes require x86-64 Linux with glibc.
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu")))]

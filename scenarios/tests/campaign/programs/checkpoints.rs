@@ -288,6 +288,21 @@ fn a_killed_campaign_or_worker_leaves_no_frozen_process_or_file() {
 }
 
 #[test]
+fn a_worker_removes_the_files_of_an_abandoned_run_before_it_exits() {
+    let test_dir = TestDir::new();
+    let user = rustix::process::geteuid().as_raw();
+    let abandoned = test_dir.path(&format!("tmp/zabsim-{user}/001/store-1"));
+    let mut directories = fs::DirBuilder::new();
+    std::os::unix::fs::DirBuilderExt::mode(directories.recursive(true), 0o700);
+    directories.create(abandoned).expect("a new directory");
+    let mut worker = Command::new(PROGRAM);
+    worker.arg("worker").env("TMPDIR", test_dir.path("tmp"));
+    let status = worker.stdin(Stdio::null()).status();
+    assert!(status.expect("the program starts").success());
+    assert!(is_clean(&test_dir));
+}
+
+#[test]
 fn a_program_that_writes_to_the_real_machine_runs_without_a_checkpoint() {
     let test_dir = TestDir::new();
     let text = STORE.replace("touch log;", "touch log {here}/{name};");

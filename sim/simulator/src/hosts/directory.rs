@@ -15,6 +15,10 @@ use zabsim_programs::{empty_directory, remove_directory};
 /// Maximum number of concurrent runs.
 const RUNS_MAX: u32 = 1_000;
 
+/// Number of attempts to remove the directory of an interrupted run. An attempt fails if a program
+/// that has not exited yet adds a file.
+const REMOVAL_ATTEMPTS: u32 = 10;
+
 /// The subdirectory of a run's directory that holds the volumes. It cannot collide with a host's
 /// directory, because no hostname contains an underscore.
 pub(super) const VOLUMES: &str = "_volumes";
@@ -123,25 +127,30 @@ fn home(user: u32) -> PathBuf {
     temporary.join(format!("zabsim-{user}"))
 }
 
-/// Removes the directories that killed processes have left behind.
+/// Removes the directories of this process's runs and checkpoints. Call this only directly before
+/// the process exits or replaces its image, because a thread that later locks or releases a
+/// directory blocks forever.
 ///
-/// With `including_own`, also removes those of this process's runs and checkpoints. Pass that only
-/// directly before exiting without running destructors.
-pub fn remove_run_directories(including_own: bool) {
-    if including_own {
-        let mut owned = OWNED.lock().unwrap_or_else(PoisonError::into_inner);
-        for path in std::mem::take(&mut *owned) {
-            // A running program may add a file while the directory is being removed.
-            let _ = (0..3).any(|_| remove_directory(&path).is_ok());
-        }
+/// A run that is still executing may recreate a part of its directory. Call
+/// [`remove_abandoned_run_directories`] once its threads have ended.
+pub fn remove_own_run_directories() {
+    let owned = OWNED.lock().unwrap_or_else(PoisonError::into_inner);
+    for path in owned.iter() {
+        let _ = (0..REMOVAL_ATTEMPTS).any(|_| remove_directory(path).is_ok());
     }
+    std::mem::forget(owned);
+}
+
+/// Removes the run directories that no process has locked.
+pub fn remove_abandoned_run_directories() {
     let user = rustix::process::geteuid().as_raw();
     let home = home(user);
     for entry in fs::read_dir(&home).into_iter().flatten().flatten() {
         let name = entry.file_name();
         if name.to_str().is_some_and(|it| it.parse::<u32>().is_ok()) {
-            // Dropping the directory removes it.
-            drop(RunDirectory::lock(&home, entry.path(), user));
+            // Dropping the locked directory removes it.
+            let remove = || RunDirectory::lock(&home, entry.path(), user).map(drop);
+            let _ = (0..REMOVAL_ATTEMPTS).any(|_| remove().is_ok());
         }
     }
     let _ = fs::remove_dir(home);
