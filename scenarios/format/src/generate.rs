@@ -9,7 +9,7 @@ use super::format::Scenario;
 use super::{random, situations};
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
-use zabsim_simulator::plan::{BranchPoint, Fault, Trigger};
+use zabsim_simulator::plan::{BranchPoint, Fault};
 
 impl Scenario {
     /// Returns the concrete scenario for `seed`, with its random faults appended to the scripted
@@ -60,14 +60,11 @@ impl Scenario {
 /// Keeps the faults that fire, or start to wait for their event, within `period_us`. Also keeps the
 /// faults that follow those.
 fn retain_starting_in(faults: &mut Vec<Fault>, period_us: RangeInclusive<u64>) {
-    let mut kept = BTreeSet::new();
+    let mut kept = BTreeSet::<String>::new();
     faults.retain(|fault| {
-        let is_kept = match &fault.trigger {
-            Trigger::After { label, .. }
-            | Trigger::On {
-                after: Some(label), ..
-            } => kept.contains(label),
-            Trigger::At(at) | Trigger::On { not_before: at, .. } => period_us.contains(&at.0),
+        let is_kept = match fault.trigger.predecessor() {
+            Some(label) => kept.contains(label),
+            None => (fault.trigger.start_time()).is_some_and(|at| period_us.contains(&at.0)),
         };
         is_kept && kept.insert(fault.label.clone())
     });
@@ -76,11 +73,7 @@ fn retain_starting_in(faults: &mut Vec<Fault>, period_us: RangeInclusive<u64>) {
 /// Appends `suffix` to the fault's label and to the label that it waits for.
 fn relabel(fault: &mut Fault, suffix: &str) {
     fault.label += suffix;
-    if let Trigger::After { label, .. }
-    | Trigger::On {
-        after: Some(label), ..
-    } = &mut fault.trigger
-    {
+    if let Some(label) = fault.trigger.predecessor_mut() {
         *label += suffix;
     }
 }

@@ -138,8 +138,8 @@ fn copy_faults(out: &mut Scenario, from: &[Fault], number: u64, stream: &mut Str
     let mut labels: BTreeMap<String, String> = BTreeMap::new();
     for _ in 0..1 + stream.below(COPIED_FAULTS_MAX) {
         let mut chain = vec![stream.pick(from)];
-        while let Some(before) = dependency(chain[chain.len() - 1]) {
-            let Some(fault) = from.iter().find(|fault| fault.label == *before) else {
+        while let Some(before) = chain[chain.len() - 1].trigger.predecessor() {
+            let Some(fault) = from.iter().find(|fault| fault.label == before) else {
                 return;
             };
             chain.push(fault);
@@ -161,24 +161,11 @@ fn copy_faults(out: &mut Scenario, from: &[Fault], number: u64, stream: &mut Str
                 label,
                 ..fault.clone()
             };
-            match &mut fault.trigger {
-                Trigger::After { label, .. }
-                | Trigger::On {
-                    after: Some(label), ..
-                } => label.clone_from(&labels[label.as_str()]),
-                _ => {}
+            if let Some(label) = fault.trigger.predecessor_mut() {
+                label.clone_from(&labels[label.as_str()]);
             }
             out.plan.faults.push(fault);
         }
-    }
-}
-
-/// Returns the label of the fault that this fault's trigger waits for, if any.
-fn dependency(fault: &Fault) -> Option<&String> {
-    match &fault.trigger {
-        Trigger::After { label, .. } => Some(label),
-        Trigger::On { after, .. } => after.as_ref(),
-        Trigger::At(_) => None,
     }
 }
 

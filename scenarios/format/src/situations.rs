@@ -9,7 +9,6 @@
 use super::format::Scenario;
 use super::mutation;
 use std::sync::LazyLock;
-use zabsim_simulator::plan::Trigger;
 use zabsim_simulator::{RANDOM_PREFIX, Stream};
 use zabsim_support::streams;
 
@@ -46,11 +45,7 @@ static ALL: LazyLock<Vec<Scenario>> = LazyLock::new(|| {
 static WITH_RANDOM_LABELS: LazyLock<Vec<Scenario>> = LazyLock::new(|| {
     let mut all = ALL.clone();
     for fault in all.iter_mut().flat_map(|one| &mut one.plan.faults) {
-        let before = match &mut fault.trigger {
-            Trigger::After { label, .. } => Some(label),
-            Trigger::On { after, .. } => after.as_mut(),
-            Trigger::At(_) => None,
-        };
+        let before = fault.trigger.predecessor_mut();
         for label in [Some(&mut fault.label), before].into_iter().flatten() {
             label.insert_str(0, RANDOM_PREFIX);
         }

@@ -158,6 +158,35 @@ pub enum Trigger {
     },
 }
 
+impl Trigger {
+    /// Returns the label of the fault that must fire first, or `None` if there is no such fault.
+    pub fn predecessor(&self) -> Option<&str> {
+        match self {
+            Trigger::At(_) => None,
+            Trigger::On { after, .. } => after.as_deref(),
+            Trigger::After { label, .. } => Some(label),
+        }
+    }
+
+    /// Returns the label of [`Self::predecessor`] for editing.
+    pub fn predecessor_mut(&mut self) -> Option<&mut String> {
+        match self {
+            Trigger::At(_) => None,
+            Trigger::On { after, .. } => after.as_mut(),
+            Trigger::After { label, .. } => Some(label),
+        }
+    }
+
+    /// Returns the time at which the trigger fires or starts to count events, disregarding its
+    /// predecessor. Returns `None` for [`Trigger::After`], which has no time of its own.
+    pub fn start_time(&self) -> Option<Time> {
+        match self {
+            Trigger::At(at) | Trigger::On { not_before: at, .. } => Some(*at),
+            Trigger::After { .. } => None,
+        }
+    }
+}
+
 /// A pattern for protocol events. Optional fields restrict the match, and `None` matches anything.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum EventPattern {

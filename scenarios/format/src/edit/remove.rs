@@ -69,8 +69,7 @@ fn inherit_trigger(trigger: &mut Trigger, removed: &Fault) -> bool {
                     *not_before = (*not_before).max(*at);
                     None
                 }
-                Trigger::After { label, .. } => Some(label.clone()),
-                Trigger::On { after, .. } => after.clone(),
+                other => other.predecessor().map(String::from),
             };
             true
         }

@@ -55,7 +55,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use toml::de::DeTable;
 use zab::{Bug, InjectedBugs};
 use zabsim_simulator::plan::settings::{ENVIRONMENT, SETTINGS, Setting};
-use zabsim_simulator::plan::{Ensemble, Fault, Plan, ScriptedOp, Trigger};
+use zabsim_simulator::plan::{Ensemble, Fault, Plan, ScriptedOp};
 use zabsim_simulator::{ProgramSpec, parse_seed};
 use zabsim_support::suggest::did_you_mean;
 pub use zabsim_types::text::duration as duration_text;
@@ -583,10 +583,7 @@ fn read_faults(top: &Table<'_>, expect: &mut Expect) -> Result<Vec<Fault>, Forma
             let reason = format!("two faults have the label \"{}\"", fault.label);
             return Err(label.map_or_else(|| table.error(&reason), |label| label.error(&reason)));
         }
-        if let Trigger::After { label, .. }
-        | Trigger::On {
-            after: Some(label), ..
-        } = &fault.trigger
+        if let Some(label) = fault.trigger.predecessor()
             && !labels.contains(label)
         {
             return Err(trigger::after(&table)?.error(format!(

@@ -1,7 +1,7 @@
 //! Tests parsing and error messages of the scenario format by example.
 
 use super::*;
-use zabsim_simulator::plan::{Action, EventPattern, Target};
+use zabsim_simulator::plan::{Action, EventPattern, Target, Trigger};
 
 const SMALL: &str = "name = \"small\"\nabout = \"Small.\"\n";
 

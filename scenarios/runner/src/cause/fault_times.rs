@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 use zabsim_simulator::RANDOM_PREFIX;
-use zabsim_simulator::plan::{Plan, Trigger};
+use zabsim_simulator::plan::Plan;
 use zabsim_types::Time;
 use zabsim_types::run::{TimelineEntry, Topic};
 use zabsim_types::timeline::TimelineEvent;
@@ -31,12 +31,9 @@ pub(super) fn fired_faults(
 ) -> Vec<FiredFault> {
     let mut starts: BTreeMap<&str, Time> = BTreeMap::new();
     for fault in &plan.faults {
-        let start = match &fault.trigger {
-            Trigger::After { label, .. }
-            | Trigger::On {
-                after: Some(label), ..
-            } => starts.get(label.as_str()).copied(),
-            Trigger::At(at) | Trigger::On { not_before: at, .. } => Some(origin.plus(at.0)),
+        let start = match fault.trigger.predecessor() {
+            Some(label) => starts.get(label).copied(),
+            None => fault.trigger.start_time().map(|at| origin.plus(at.0)),
         };
         if let Some(start) = start
             && has_random_faults

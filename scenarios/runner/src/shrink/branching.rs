@@ -1,7 +1,7 @@
 //! Builds candidates whose runs share a beginning, so that they can continue from one checkpoint.
 
 use zabsim_format::format::Scenario;
-use zabsim_simulator::plan::{BranchPoint, Branching, Trigger};
+use zabsim_simulator::plan::{BranchPoint, Branching};
 
 /// Returns the scenario with a warm-up that has `seed`, if it has real servers and no programs. The
 /// failure may not survive this change, because the faults then meet an ensemble that is running.
@@ -15,14 +15,11 @@ pub(super) fn with_warm_up(scenario: &Scenario, seed: u64) -> Option<Scenario> {
 /// same. Returns `None` if nothing precedes that fault.
 pub(super) fn with_branch_point(scenario: &Scenario, seed: u64) -> Option<Scenario> {
     let mut out = without_branching_yet(scenario)?;
-    let starts = out.plan.faults.iter().filter_map(|it| match it.trigger {
-        Trigger::At(at) | Trigger::On { not_before: at, .. } => Some(at.0),
-        Trigger::After { .. } => None,
-    });
+    let starts = (out.plan.faults.iter()).filter_map(|it| it.trigger.start_time());
     let at_us = match out.waits_for_programs() {
         // Time 0 follows the programs' startup, and no shortened fault can move before it.
         true => 0,
-        false => starts.min()?.checked_sub(1)?,
+        false => starts.min()?.0.checked_sub(1)?,
     };
     let mut branching = Branching::default();
     branching.points.push(BranchPoint::new(at_us, seed));

@@ -129,7 +129,8 @@ impl Nemesis {
             origin: Some(Time::ZERO),
         };
         for index in 0..nemesis.faults.len() {
-            match validate::waits_for(&nemesis.faults[index].fault).map(String::from) {
+            let trigger = &nemesis.faults[index].fault.trigger;
+            match trigger.predecessor().map(String::from) {
                 Some(label) => nemesis
                     .dependents
                     .entry(label)
@@ -170,7 +171,7 @@ impl Nemesis {
             if let Trigger::At(at) | Trigger::On { not_before: at, .. } = &mut fault.trigger {
                 *at = at.plus(now.0);
             }
-            if validate::waits_for(fault).is_none() {
+            if fault.trigger.predecessor().is_none() {
                 self.arm(index);
             }
         }

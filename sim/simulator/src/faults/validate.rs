@@ -186,15 +186,6 @@ fn index_labels(faults: &[Fault]) -> Result<Lookup<&str, usize>, (usize, String)
     Ok(labels)
 }
 
-/// Returns the label of the fault on which `fault`'s trigger depends, if any.
-pub(super) fn waits_for(fault: &Fault) -> Option<&str> {
-    match &fault.trigger {
-        Trigger::After { label, .. } => Some(label),
-        Trigger::On { after, .. } => after.as_deref(),
-        Trigger::At(_) => None,
-    }
-}
-
 /// Rejects triggers that wait for each other. Fails with the index of a fault in the cycle.
 fn check_no_cycles(faults: &[Fault], labels: &Lookup<&str, usize>) -> Result<(), (usize, String)> {
     // Each walk follows the chain of triggers from one fault, `start`. This records which walk
@@ -211,7 +202,10 @@ fn check_no_cycles(faults: &[Fault], labels: &Lookup<&str, usize>) -> Result<(),
                 }
                 Some(_) => break,
             }
-            next = waits_for(&faults[index]).map(|label| labels[label]);
+            next = faults[index]
+                .trigger
+                .predecessor()
+                .map(|label| labels[label]);
         }
     }
     Ok(())
