@@ -76,6 +76,14 @@ impl WarmUp {
         let default_us = if has_programs { 0 } else { WARM_UP_US };
         self.duration_us.unwrap_or(default_us)
     }
+
+    /// Returns the time until the warm-up ends, in microseconds. It counts from when all programs
+    /// are ready, or from the start of a run without programs.
+    pub(crate) fn delay_us(&self, has_programs: bool) -> u64 {
+        // With programs, even an empty warm-up takes time. The programs' remaining events at its
+        // start would otherwise precede its end in the original run, but follow it in a replay.
+        self.length_us(has_programs).max(u64::from(has_programs))
+    }
 }
 
 impl Branching {

@@ -1,5 +1,5 @@
 //! Determines when the faults of a finished run began. The times of faults and branch points count
-//! from then. `simulator/branches.rs` applies the same rules while a run is in progress.
+//! from then. A run in progress learns this time from its events, in `simulator/branches.rs`.
 
 use crate::environment::external::ExternalInput;
 use crate::environment::host_event::HostEvent;
@@ -25,12 +25,10 @@ pub fn faults_begin(plan: &Plan, seed: u64, inputs: &[(Time, ExternalInput)]) ->
             _ => {}
         }
     }
-    match plan.branching().for_seed(seed).warm_up {
-        Some(warm_up) if has_programs => Some(ready?.plus(warm_up.length_us(true).max(1))),
-        Some(warm_up) => Some(Time(warm_up.length_us(false))),
-        None if waits => ready,
-        None => Some(Time::ZERO),
-    }
+    let warm_up = plan.branching().for_seed(seed).warm_up;
+    waits |= has_programs && warm_up.is_some();
+    let start = if waits { ready? } else { Time::ZERO };
+    Some(start.plus(warm_up.map_or(0, |it| it.delay_us(has_programs))))
 }
 
 #[cfg(test)]

@@ -46,7 +46,7 @@ impl Branches {
         Branches {
             seed: (warm_up.and_then(|it| it.seed).or(first_parent)).unwrap_or(run_seed),
             run_seed,
-            warm_up_us: warm_up.map(|it| it.length_us(has_programs)),
+            warm_up_us: warm_up.map(|it| it.delay_us(has_programs)),
             has_programs,
             waiting: Vec::new(),
             points: branching.points.iter().copied().collect(),
@@ -116,11 +116,7 @@ impl Simulator {
     /// Handles the moment at which all programs have been ready.
     pub(super) fn on_programs_ready(&mut self) {
         match self.branches.warm_up_us {
-            // Even an empty warm-up ends later. The programs' remaining events at the current time
-            // would otherwise precede its end in the original run, but follow it in a replay.
-            Some(warm_up_us) => {
-                (self.queue).push(self.now.plus(warm_up_us.max(1)), Event::EndWarmUp)
-            }
+            Some(warm_up_us) => self.queue.push(self.now.plus(warm_up_us), Event::EndWarmUp),
             None => self.begin_faults(),
         }
     }
