@@ -128,27 +128,35 @@ pub fn run(plan: &Plan, seed: u64, programs: Vec<Program>, options: RunOptions) 
     )
 }
 
+/// The external clients of a run.
+pub(crate) struct ExternalClients {
+    pub(crate) settings: ExternalSettings,
+    /// Whether the clients belong to unmodified programs, which the run executes or replays.
+    pub(crate) has_programs: bool,
+}
+
 /// Like [`run`], but `drive` supplies external clients and determines the length of the safety
-/// phase. `has_programs` specifies whether those clients belong to unmodified programs.
+/// phase.
 pub(crate) fn simulate_live(
     plan: &Plan,
     seed: u64,
     programs: Vec<Program>,
     options: RunOptions,
-    (settings, has_programs): (ExternalSettings, bool),
+    external: ExternalClients,
     drive: impl FnOnce(&mut Simulator) + Send + 'static,
 ) -> RunOutcome {
     assert_clients_for(plan, &programs);
     let mut plan = plan.clone();
-    if let Some(configuration) = &settings.first_configuration {
+    if let Some(configuration) = &external.settings.first_configuration {
         plan.set_first_configuration(Some(configuration));
     }
     simulate_with(
-        (&plan, has_programs),
+        &plan,
         seed,
         options,
+        external.has_programs,
         Box::new(move |simulator| {
-            simulator.allow_external(settings);
+            simulator.allow_external(external.settings);
             simulator.start(programs);
             drive(simulator);
             simulator.close_all_external();
@@ -171,15 +179,16 @@ type Driver = Box<dyn FnOnce(&mut Simulator) -> Ending + Send>;
 
 /// Creates a simulation on its own thread, drives it with `driver`, and runs the final checks.
 pub(crate) fn simulate(plan: &Plan, seed: u64, options: RunOptions, driver: Driver) -> RunOutcome {
-    simulate_with((plan, false), seed, options, driver)
+    simulate_with(plan, seed, options, false, driver)
 }
 
 /// Like [`simulate`]. `has_programs` specifies whether `driver` adds or replays unmodified
 /// programs.
 fn simulate_with(
-    (plan, has_programs): (&Plan, bool),
+    plan: &Plan,
     seed: u64,
     options: RunOptions,
+    has_programs: bool,
     driver: Driver,
 ) -> RunOutcome {
     if let Err(problem) = crate::validate(plan) {

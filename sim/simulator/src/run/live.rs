@@ -13,7 +13,7 @@ use crate::environment::program::Program;
 use crate::faults::validate_command;
 use crate::plan::{Action, Plan};
 use crate::run::history_checks::check_segment;
-use crate::run::{RunOptions, RunOutcome, simulate_live};
+use crate::run::{ExternalClients, RunOptions, RunOutcome, simulate_live};
 use crate::simulator::Simulator;
 use std::time::Duration;
 use zabsim_model::checks::{Pieces, Report as CheckReport};
@@ -245,7 +245,11 @@ pub fn run_live(
     drive: impl FnOnce(&mut Live<'_>) + Send + 'static,
 ) -> RunOutcome {
     let drive = move |simulator: &mut Simulator| drive(&mut Live::new(simulator));
-    simulate_live(plan, seed, programs, options, (settings, false), drive)
+    let external = ExternalClients {
+        settings,
+        has_programs: false,
+    };
+    simulate_live(plan, seed, programs, options, external, drive)
 }
 
 /// Reproduces a run with external clients from its recorded inputs.
@@ -260,9 +264,11 @@ pub fn run_recorded(
     recorded: RecordedInputs,
 ) -> RunOutcome {
     let is_of_program = |(_, input): &(Time, _)| matches!(input, ExternalInput::Program(..));
-    let has_programs = recorded.inputs.iter().any(is_of_program);
-    let settings = (recorded.settings.clone(), has_programs);
-    simulate_live(plan, seed, programs, options, settings, move |simulator| {
+    let external = ExternalClients {
+        settings: recorded.settings.clone(),
+        has_programs: recorded.inputs.iter().any(is_of_program),
+    };
+    simulate_live(plan, seed, programs, options, external, move |simulator| {
         let (mut live, mut discarded) = (Live::new(simulator), Vec::new());
         // Free the inputs as they are consumed. The run records them again, so keeping them would
         // double the memory use.

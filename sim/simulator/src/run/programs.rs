@@ -10,7 +10,7 @@ use crate::environment::program::Program;
 use crate::plan::programs::{ProgramSpec, RequiredHolder, validate_programs};
 use crate::plan::{Expectation, Plan, ProgramKind};
 use crate::run::live::Live;
-use crate::run::{RunOptions, RunOutcome, simulate_live};
+use crate::run::{ExternalClients, RunOptions, RunOutcome, simulate_live};
 use crate::simulator::Simulator;
 use zabsim_model::holders;
 use zabsim_types::diagnosis;
@@ -60,7 +60,11 @@ pub fn run_with_programs(
     let drive = move |simulator: &mut Simulator| {
         run_phases(&mut Live::new(simulator), programs, recovery_us)
     };
-    simulate_live(plan, seed, clients, options, (settings, true), drive)
+    let external = ExternalClients {
+        settings,
+        has_programs: true,
+    };
+    simulate_live(plan, seed, clients, options, external, drive)
 }
 
 /// Drives the programs through startup, faults, recovery and the final checks. An event that
