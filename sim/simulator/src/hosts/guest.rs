@@ -3,7 +3,7 @@
 
 use super::restart_image::{ImageSlot, start_paused};
 use super::step_report::StepReport;
-use super::tape::Tape;
+use super::tape::{HashedAsText, Tape};
 use std::io;
 use std::mem::take;
 use zabsim_programs::{
@@ -57,7 +57,7 @@ impl Guest {
             self.control(Control::Reseed { seed, switches });
         }
         let mut error = None;
-        let started = self.tape.exchange(format!("{launch:?} {options:?}"), || {
+        let started = self.tape.exchange(HashedAsText((&launch, options)), || {
             let started = match options.pause_before {
                 Some(_) => start_paused(&launch, options, self.image_slot.as_ref())
                     .map(|(program, report)| (program, Some(report))),

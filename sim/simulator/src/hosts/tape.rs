@@ -7,6 +7,7 @@
 //! detected, whatever its plan.
 
 use std::any::Any;
+use std::fmt::Debug;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use xxhash_rust::xxh3::Xxh3;
@@ -28,6 +29,15 @@ pub(crate) enum Tape {
     Playing(Recording, usize),
     /// A request differed from the recorded one, so the run must be abandoned.
     Diverged,
+}
+
+/// A request that is hashed by its `Debug` text. A tape that is off never formats it.
+pub(super) struct HashedAsText<T>(pub(super) T);
+
+impl<T: Debug> Hash for HashedAsText<T> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        format!("{:?}", self.0).hash(state);
+    }
 }
 
 fn digest(request: impl Hash) -> u64 {
