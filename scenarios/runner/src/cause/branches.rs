@@ -45,6 +45,8 @@ pub(super) struct Branches<'a> {
     seed: u64,
     fingerprint: &'a Fingerprint,
     runner: &'a dyn Runner,
+    /// The seeds that the run uses before its own branch points.
+    parent_seeds: Vec<u64>,
     /// The seed of the latest branch, or 0 before the first.
     last_seed: u64,
     /// For each moment, the seed of its first branch with the original failure and `true`. Without
@@ -60,11 +62,13 @@ impl<'a> Branches<'a> {
         fingerprint: &'a Fingerprint,
         runner: &'a dyn Runner,
     ) -> Branches<'a> {
+        let points = scenario.plan.branching().points;
         Branches {
             scenario,
             seed,
             fingerprint,
             runner,
+            parent_seeds: points.iter().map(|point| point.parent_seed).collect(),
             last_seed: 0,
             examples: BTreeMap::new(),
         }
@@ -116,11 +120,10 @@ impl<'a> Branches<'a> {
 
     /// Returns a new seed. It is none of the run's own, which would repeat a part of the run.
     fn next_seed(&mut self) -> u64 {
-        let points = self.scenario.plan.branching().points;
         loop {
             self.last_seed += 1;
             let seed = self.last_seed;
-            if seed != self.seed && points.iter().all(|point| point.parent_seed != seed) {
+            if seed != self.seed && !self.parent_seeds.contains(&seed) {
                 return seed;
             }
         }
