@@ -16,7 +16,6 @@
 
 mod channel;
 mod contents;
-mod procfs;
 mod resources;
 mod snapshot;
 

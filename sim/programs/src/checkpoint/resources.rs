@@ -4,7 +4,8 @@
 use super::channel::Channel;
 use super::contents::Contents;
 use super::snapshot::{Copies, Snapshot, key, timestamps};
-use super::{procfs, unsupported};
+use super::unsupported;
+use crate::procfs;
 use rustix::fs::{Mode, OFlags, SealFlags, SeekFrom};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;

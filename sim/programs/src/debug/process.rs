@@ -1,5 +1,6 @@
 //! Describes a live process, and detects its language from its executable and mapped libraries.
 
+use crate::procfs::{Mapping, parse_mapping};
 use std::fs::{self, File};
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
@@ -46,15 +47,14 @@ pub struct Process {
 impl Process {
     pub(super) fn of(info: ProcessInfo) -> Process {
         let directory = PathBuf::from(format!("/proc/{}", info.native_id));
-        // A line has an address range, permissions, an offset, a device, an inode and a path.
-        let maps = fs::read_to_string(directory.join("maps")).unwrap_or_default();
-        let path = |line: &str| Some(PathBuf::from(&line[line.find('/')?..]));
+        let maps = fs::read(directory.join("maps")).unwrap_or_default();
+        let lines = maps.split(|byte| *byte == b'\n');
+        let mappings = lines.filter_map(parse_mapping);
+        let files: Vec<Mapping> = mappings.filter(|it| it.path.is_absolute()).collect();
         let shim = fs::metadata(directory.join("fd").join(SHIM_FILE_NAME));
         let shim_address = shim.ok().and_then(|shim| {
-            let inode = shim.ino().to_string();
-            let mut lines = maps.lines().filter(|line| line.contains("/memfd:"));
-            let line = lines.find(|line| line.split(' ').nth(4) == Some(&inode))?;
-            u64::from_str_radix(line.split('-').next()?, 16).ok()
+            let is_shim = |it: &&Mapping| it.is_memfd() && it.inode == shim.ino();
+            Some(files.iter().find(is_shim)?.range.start)
         });
         let mut process = Process {
             pid: info.pid,
@@ -64,7 +64,7 @@ impl Process {
             load_bias: info.load_bias,
             language: Language::Native,
             shim_address,
-            mapped_files: maps.lines().filter_map(path).collect(),
+            mapped_files: files.into_iter().map(|it| it.path).collect(),
         };
         if process.library("libjvm.so").is_some() {
             process.language = Language::Java;

@@ -82,22 +82,25 @@ pub fn mappings(id: i32) -> io::Result<Vec<Mapping>> {
     let file = format!("/proc/{id}/smaps");
     let mut mappings: Vec<Mapping> = Vec::new();
     for line in fs::read(&file)?.split(|byte| *byte == b'\n') {
-        let fields: Vec<&[u8]> = line.splitn(6, |byte| *byte == b' ').collect();
-        match (fields[0], mappings.last_mut()) {
+        let first = line.split(|byte| *byte == b' ').next().unwrap_or_default();
+        match (first, mappings.last_mut()) {
             (b"Anonymous:" | b"Swap:", Some(last)) => {
                 last.has_own_pages |= !line.ends_with(b" 0 kB")
             }
-            (first, _) if first.is_empty() || first.ends_with(b":") => {}
-            _ => mappings.push(parse_mapping(&fields).ok_or_else(|| invalid(&file))?),
+            _ if first.is_empty() || first.ends_with(b":") => {}
+            _ => mappings.push(parse_mapping(line).ok_or_else(|| invalid(&file))?),
         }
     }
     mappings.retain(|it| it.path.is_absolute() && it.range.start != HEAP_ADDRESS as u64);
     Ok(mappings)
 }
 
-/// Parses the fields of a line such as `7f00-7f10 rw-s 00000000 00:01 34 /dev/zero (deleted)`.
-fn parse_mapping(fields: &[&[u8]]) -> Option<Mapping> {
-    let [range, access, offset, _device, inode, path] = *fields else {
+/// Parses a line of `/proc/PID/maps`, such as
+/// `7f00-7f10 rw-s 00000000 00:01 34 /dev/zero (deleted)`. Only `smaps` shows changed pages, so
+/// `has_own_pages` is false.
+pub fn parse_mapping(line: &[u8]) -> Option<Mapping> {
+    let fields: Vec<&[u8]> = line.splitn(6, |byte| *byte == b' ').collect();
+    let [range, access, offset, _device, inode, path] = fields[..] else {
         return None;
     };
     let text = |bytes| str::from_utf8(bytes).ok();
@@ -119,6 +122,11 @@ fn parse_mapping(fields: &[&[u8]]) -> Option<Mapping> {
 impl Mapping {
     pub fn is_writable(&self) -> bool {
         self.protection & PROT_WRITE != 0
+    }
+
+    /// Whether `memfd_create` created the mapped file.
+    pub fn is_memfd(&self) -> bool {
+        self.path.as_os_str().as_bytes().starts_with(b"/memfd:")
     }
 
     /// Whether the name under which the file was mapped is gone, or never existed.
