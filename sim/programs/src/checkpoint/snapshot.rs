@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, Metadata};
 use std::hash::{Hash, Hasher};
 use std::io;
+use std::mem::MaybeUninit;
 use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::{Path, PathBuf};
 use zabsim_shim::protocol::InodeKey;
@@ -198,13 +199,16 @@ impl Hash for Snapshot {
 
 /// Reads the extended attributes in the `user` namespace. A file system without them has none.
 fn user_attributes(path: &Path) -> io::Result<Vec<(Vec<u8>, Vec<u8>)>> {
-    let (mut names, mut value) = ([0; ATTRIBUTE_BYTES_MAX], [0; ATTRIBUTE_BYTES_MAX]);
-    let length = llistxattr(path, &mut names[..]).unwrap_or(0);
-    let read = |name: &[u8]| {
-        let length = lgetxattr(path, name, &mut value[..])?;
-        Ok((name.to_vec(), value[..length].to_vec()))
+    let mut names = [MaybeUninit::<u8>::uninit(); ATTRIBUTE_BYTES_MAX];
+    let mut value = [MaybeUninit::<u8>::uninit(); ATTRIBUTE_BYTES_MAX];
+    let Ok((names, _)) = llistxattr(path, &mut names[..]) else {
+        return Ok(Vec::new());
     };
-    let names = names[..length].split(|byte| *byte == 0);
+    let read = |name: &[u8]| {
+        let (bytes, _) = lgetxattr(path, name, &mut value[..])?;
+        Ok((name.to_vec(), bytes.to_vec()))
+    };
+    let names = names.split(|byte| *byte == 0);
     let names = names.filter(|name| name.starts_with(b"user."));
     names.map(read).collect()
 }
