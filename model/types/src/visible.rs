@@ -6,6 +6,11 @@ pub fn visible(text: &str) -> String {
     text.chars().map(visible_char).collect()
 }
 
+/// Replaces each tab with four spaces, so that [`visible`] does not show it as a symbol.
+pub fn expand_tabs(text: &str) -> String {
+    text.replace('\t', "    ")
+}
+
 /// Like [`visible`], and also neutralizes CI log commands.
 ///
 /// GitHub's runner executes lines that start with `::`, and `##[…]` anywhere in a line. Azure

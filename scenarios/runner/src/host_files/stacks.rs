@@ -13,7 +13,7 @@ use zabsim_simulator::debugging::{Debugger, HostState, StoppedRun};
 use zabsim_support::atomic_file::replace;
 use zabsim_types::Time;
 use zabsim_types::run::{LIMITATION, RunReport};
-use zabsim_types::visible::shown;
+use zabsim_types::visible::{expand_tabs, shown};
 
 /// The file name in [`DIRECTORY`]. No hostname contains an underscore, so it cannot collide.
 const FILE: &str = "_stacks.txt";
@@ -46,8 +46,8 @@ pub fn dump_stacks(run: &mut dyn StoppedRun, only: Option<&str>) -> String {
         let (now, stacks) = (run.now(), stacks.unwrap_or_default());
         sections.push(format!("=== {name} at {now}{remark}\n{stacks}"));
     }
-    // Java and Go indent with tabs, which sanitized output would show as a symbol.
-    sections.join("\n").replace('\t', "    ")
+    // Java and Go indent their stacks with tabs.
+    expand_tabs(&sections.join("\n"))
 }
 
 /// Returns the stacks of one host, or `None` if it has no processes.

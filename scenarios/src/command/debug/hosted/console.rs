@@ -5,6 +5,7 @@ use crate::command::Output;
 use std::io::{self, BufRead, IsTerminal, Write};
 use std::sync::mpsc::{self, Receiver, Sender};
 use std::time::Duration;
+use zabsim_types::visible::expand_tabs;
 
 /// Output of a tool.
 pub(super) enum Message {
@@ -97,7 +98,7 @@ pub(super) fn forward(
     }
 }
 
-/// Decodes a process's output. Replaces tabs, which sanitized output would show as a symbol.
+/// Decodes a process's output for a terminal.
 fn text_of(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(bytes).replace('\t', "    ")
+    expand_tabs(&String::from_utf8_lossy(bytes))
 }
