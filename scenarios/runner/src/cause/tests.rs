@@ -7,19 +7,7 @@ use crate::shrink::Threads;
 use zabsim_types::run::Topic;
 
 /// A scenario whose bug loses the last log record at a restart. It needs a crash of a server.
-const RESTART: &str = r#"
-    name = "restart"
-    servers = 3
-    clients = 1
-    duration = "6s"
-    bugs = ["replay-stops-early"]
-    [[op]]
-    client = 1
-    at = "1s"
-    do = { create = "/a" }
-    [random]
-    profile = "standard"
-"#;
+const RESTART: &str = include_str!("../../../../tests/data/restart.toml");
 
 /// A seed whose random faults include a crash. Few seeds have one.
 const SEED: u64 = 7;

@@ -4,19 +4,7 @@ use crate::command::{Output, run_with};
 use std::ffi::OsString;
 
 /// With seed 7, a random fault crashes s3, which the injected bug needs. Seed 1 passes.
-const SCENARIO: &str = r#"
-    name = "restart"
-    servers = 3
-    clients = 1
-    duration = "6s"
-    bugs = ["replay-stops-early"]
-    [[op]]
-    client = 1
-    at = "1s"
-    do = { create = "/a" }
-    [random]
-    profile = "standard"
-"#;
+const SCENARIO: &str = include_str!("../../../../../tests/data/restart.toml");
 
 #[test]
 fn the_output_names_the_decisive_fault_and_a_branch_that_fails() {
