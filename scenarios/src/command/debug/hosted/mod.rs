@@ -19,7 +19,7 @@ use crate::command::Output;
 use crate::command::saved_run::{Rerun, SavedRun};
 use console::Console;
 use std::sync::{Arc, Mutex, PoisonError};
-use survey::Stop;
+use survey::{Stop, Survey};
 use target::Target;
 use tool::{Next, Tool};
 use zabsim_runner::host_files::dump_stacks;
@@ -43,8 +43,8 @@ pub(super) fn debug(
     let tool = select_tool(arguments, target.clone(), console.clone())?;
 
     let stop = match survey::survey(saved, arguments.at.map(Time), host.as_deref())? {
-        Ok(stop) => stop,
-        Err(reason) => return Ok(report_divergence(arguments, &reason, output)),
+        Survey::Reproduced(stop) => stop,
+        Survey::Diverged(reason) => return Ok(report_divergence(arguments, &reason, output)),
     };
     let variable = match &target {
         Some(target) if is_java => Some(java_agent::variable(target, &stop.processes)),

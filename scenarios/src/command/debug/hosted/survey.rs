@@ -21,8 +21,16 @@ pub(super) struct Stop {
     pub(super) processes: Vec<Process>,
 }
 
-/// Executes the whole run, and describes the stop `at` a time, or else the default stop. The inner
-/// error describes how the run differs from the saved one.
+/// The result of the first execution.
+pub(super) enum Survey {
+    /// The run reproduces and reaches this stop.
+    Reproduced(Stop),
+    /// The run differs from the saved one, as this text describes.
+    Diverged(String),
+}
+
+/// Executes the whole run, and describes the stop at the time `at`. `None` selects the default
+/// stop. Fails if the run ends before the stop.
 ///
 /// A program that fails has run ahead of virtual time, and is already gone shortly before its exit.
 /// The default stop is therefore the last time at which `host`, or every host, was not exiting.
@@ -30,7 +38,7 @@ pub(super) fn survey(
     saved: &SavedRun,
     at: Option<Time>,
     host: Option<&str>,
-) -> Result<Result<Stop, String>, String> {
+) -> Result<Survey, String> {
     let last = at.unwrap_or_else(|| default_stop(&saved.report));
     let first = at.unwrap_or(Time(last.0.saturating_sub(LOOKBACK_US)));
     let (sender, stops) = mpsc::channel();
@@ -54,7 +62,7 @@ pub(super) fn survey(
     };
     let debugger = Debugger::new(first, Box::new(on_stop));
     if let Rerun::Diverged { reason, .. } = debugger.during(|| saved.rerun(saved.with_programs())) {
-        return Ok(Err(reason));
+        return Ok(Survey::Diverged(reason));
     }
     // Only some stops list the processes, so keep the most recent list.
     let latest = stops.try_iter().reduce(|earlier, mut stop| {
@@ -64,7 +72,8 @@ pub(super) fn survey(
         stop
     });
     let hint = "hint: choose an earlier time with --at";
-    (latest.map(Ok)).ok_or_else(|| format!("the run ends before it passes {last}\n{hint}"))
+    (latest.map(Survey::Reproduced))
+        .ok_or_else(|| format!("the run ends before it passes {last}\n{hint}"))
 }
 
 /// Describes the current stop, with the processes of `host` if one is given.
