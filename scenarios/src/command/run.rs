@@ -33,7 +33,7 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "PATH")]
     zookeeper: Option<String>,
     /// Add a warm-up, to reproduce a campaign's run or to share a checkpoint between --seeds.
-    /// Faults then no longer occur during startup
+    /// Faults then occur only after startup
     #[arg(long)]
     warm_up: bool,
     /// Run this inclusive range of seeds, as in 1..50. Print one line per unexpected result, then a

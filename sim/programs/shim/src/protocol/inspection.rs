@@ -1,7 +1,8 @@
 //! The messages with which a debugger examines a program between two steps.
 //!
-//! A [`Request`] travels as the only control of a `Resume`. The shim sends one [`Reply`] and then
-//! waits for the next `Resume`, so no thread is scheduled and virtual time does not advance.
+//! The simulator sends a [`Request`] inside a [`Request::Inspect`](super::Request::Inspect). The
+//! shim sends one [`Reply`] and then waits for the next request, so no thread is scheduled and
+//! virtual time does not advance.
 //!
 //! A *channel* is the ID of an emulated pipe end or socket that the debugger owns.
 
