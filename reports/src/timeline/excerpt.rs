@@ -5,13 +5,13 @@ use crate::visible;
 use zabsim_types::run::{RunReport, TimelineEntry};
 use zabsim_types::text::short;
 
-/// The number of lines above which the least important topics are only counted.
+/// The preferred maximum number of lines. A longer excerpt omits its least important topics.
 const LINES_MAX: usize = 12;
 
 /// The maximum length of a line, in characters.
 const CHARS_MAX: usize = 200;
 
-/// Renders `entries`, which are a part of the timeline of `report`, as indented and escaped lines.
+/// Renders `entries` as indented and escaped lines. They must come from the timeline of `report`.
 /// If there are many entries, the last line counts the least important ones.
 pub fn timeline_excerpt(report: &RunReport, entries: &[TimelineEntry]) -> Vec<String> {
     let mut items = rank_entries(entries);

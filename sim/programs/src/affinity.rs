@@ -1,7 +1,7 @@
 //! Keeps the simulator and its programs on one CPU.
 //!
-//! They hand control to each other thousands of times per virtual second. A handover between two
-//! CPUs needs an interrupt and refills the caches, which costs more than the work in between.
+//! They hand control to each other thousands of times per virtual second. A switch between two CPUs
+//! needs an interrupt and refills the caches. That costs more than the work between two switches.
 //! Programs do not see this setting, because the shim emulates their affinity.
 
 use rustix::process::Pid;

@@ -129,12 +129,12 @@ impl Mapping {
         self.path.as_os_str().as_bytes().starts_with(b"/memfd:")
     }
 
-    /// Whether the name under which the file was mapped is gone, or never existed.
+    /// Whether the mapped file has been deleted or never had a name.
     pub fn is_deleted(&self) -> bool {
         self.path.as_os_str().as_bytes().ends_with(b" (deleted)")
     }
 
-    /// Returns the instruction that maps another file in its place.
+    /// Returns the instruction that replaces this mapping with the same range of another file.
     pub fn instruction(&self) -> Restore {
         Restore::Mapping {
             start: self.range.start,

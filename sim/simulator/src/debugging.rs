@@ -2,7 +2,7 @@
 //! not part of the supported API.
 //!
 //! A stop happens between two events and adds no event, so it does not change the run. Only the
-//! methods of [`StoppedRun`] that take `&mut self` can.
+//! methods of [`StoppedRun`] that take `&mut self` can change it.
 
 use crate::environment::external::ExternalInput;
 use std::cell::RefCell;
@@ -16,8 +16,8 @@ thread_local! {
     static PENDING: RefCell<Option<Debugger>> = const { RefCell::new(None) };
 }
 
-/// Handles a stop. Returns the later time of the next stop, or `None` to abandon the run, whose
-/// verdict is then meaningless.
+/// Handles a stop. Returns the time of the next stop, which must be later. `None` abandons the run
+/// and makes its verdict meaningless.
 pub type OnStop = Box<dyn FnMut(&mut dyn StoppedRun) -> Option<Time> + Send>;
 
 /// The instructions for debugging one run.
@@ -25,7 +25,7 @@ pub struct Debugger {
     /// The run stops once it has handled all events at or before this time.
     pub(crate) stop_at: Time,
     pub(crate) on_stop: OnStop,
-    /// Whether the run is approaching or handling the stop, so that it must not start another.
+    /// Whether the run is approaching or handling a stop. It must not start another stop meanwhile.
     pub(crate) is_stopping: bool,
     /// An additional environment variable for the processes of one host, if any.
     pub variable: Option<HostVariable>,

@@ -1,4 +1,4 @@
-//! Reads and writes `[warm_up]` and `[[branch]]`, with which runs share their beginning.
+//! Reads and writes `[warm_up]` and `[[branch]]`. These tables let runs share their beginning.
 
 use super::reader::{FormatError, Table};
 use super::{Expect, Scenario, duration_text, optional_list, read_seed};
@@ -29,8 +29,8 @@ impl Scenario {
 
     /// Whether a warm-up would save time, and the scenario stays valid with one.
     ///
-    /// That is so if faults already wait for the programs. It is also so for real servers without
-    /// programs, unless a script or an expectation may depend on a fresh ensemble.
+    /// A scenario with programs benefits if its faults already wait for them. A scenario with only
+    /// real servers benefits unless a script or an expectation may depend on a fresh ensemble.
     pub fn benefits_from_warm_up(&self) -> bool {
         let ensemble = &self.plan.ensemble;
         // A standalone server cannot be saved in a checkpoint.
@@ -59,7 +59,7 @@ impl Scenario {
     }
 }
 
-/// Reads both keys, if present, into the plan of `scenario`.
+/// Reads `[warm_up]` and `[[branch]]`, if present, into the plan of `scenario`.
 pub(super) fn read(top: &Table<'_>, scenario: &mut Scenario) -> Result<(), FormatError> {
     let mut branching = Branching::default();
     if let Some(value) = top.get("warm_up") {
@@ -93,6 +93,7 @@ pub(super) fn read(top: &Table<'_>, scenario: &mut Scenario) -> Result<(), Forma
     Ok(())
 }
 
+/// Returns the `[warm_up]` and `[[branch]]` tables as TOML.
 pub(super) fn write(branching: &Branching) -> String {
     let mut out = String::new();
     if let Some(warm_up) = branching.warm_up {

@@ -45,12 +45,12 @@ pub(super) struct Branches<'a> {
     seed: u64,
     fingerprint: &'a Fingerprint,
     runner: &'a dyn Runner,
-    /// The seeds that the run uses before its own branch points.
+    /// The parent seeds of the run's own branch points.
     parent_seeds: Vec<u64>,
     /// The seed of the latest branch, or 0 before the first.
     last_seed: u64,
-    /// For each moment, the seed of its first branch with the original failure and `true`. Without
-    /// such a branch, the seed of its first branch and `false`.
+    /// One branch for each moment, as its seed and whether it has the original failure. It is the
+    /// moment's first branch with that failure, or else its first branch.
     examples: BTreeMap<u64, (u64, bool)>,
 }
 
@@ -77,7 +77,10 @@ impl<'a> Branches<'a> {
     /// Runs `runs` new branches at each of `times_ms`, and returns each moment's outcomes. Returns
     /// `None` if a branch was interrupted or could not be executed.
     pub(super) fn sample(&mut self, times_ms: &[u64], runs: u64) -> Option<Vec<Counts>> {
-        let scenarios: Vec<Scenario> = times_ms.iter().map(|at_ms| self.at(*at_ms)).collect();
+        let scenarios: Vec<Scenario> = times_ms
+            .iter()
+            .map(|at_ms| self.scenario_at(*at_ms))
+            .collect();
         // Keep the branches of a moment together, so that each worker reuses its checkpoint.
         let mut jobs: Vec<(usize, u64)> = Vec::new();
         for moment in 0..times_ms.len() {
@@ -105,7 +108,7 @@ impl<'a> Branches<'a> {
             Some(at_ms) => self.examples.get_key_value(&at_ms),
             None => earliest_failure().or(self.examples.last_key_value()),
         }?;
-        let mut scenario = self.at(at_ms);
+        let mut scenario = self.scenario_at(at_ms);
         scenario.seed = Some(seed);
         Some(Example {
             scenario,
@@ -114,11 +117,13 @@ impl<'a> Branches<'a> {
         })
     }
 
-    fn at(&self, at_ms: u64) -> Scenario {
+    /// Returns the scenario that branches `at_ms` milliseconds after the faults began.
+    fn scenario_at(&self, at_ms: u64) -> Scenario {
         branched(self.scenario, self.seed, at_ms * 1_000)
     }
 
-    /// Returns a new seed. It is none of the run's own, which would repeat a part of the run.
+    /// Returns a new seed. Skips the seeds that the run itself uses, because they would reproduce a
+    /// part of the run.
     fn next_seed(&mut self) -> u64 {
         loop {
             self.last_seed += 1;

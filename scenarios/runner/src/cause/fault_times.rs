@@ -14,8 +14,8 @@ use zabsim_types::timeline::TimelineEvent;
 /// A fault that fired in a run.
 #[derive(Clone, Debug)]
 pub(super) struct FiredFault {
-    /// The time from which every branch has the fault in its plan. `None` for a scripted fault,
-    /// which all branches have.
+    /// The earliest branch point whose branches have the fault in their plan. `None` for a scripted
+    /// fault, because all branches have it.
     pub(super) scheduled: Option<Time>,
     /// The fault's entry in the timeline.
     pub(super) entry: TimelineEntry,

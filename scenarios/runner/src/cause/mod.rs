@@ -5,9 +5,8 @@
 //! at that moment. If the share rises between two moments, something between them made the failure
 //! more likely.
 //!
-//! The result depends only on the run and the budget, not on the runner's parallelism. A rise
-//! counts as confirmed only if branches that did not select it pass Fisher's exact test at the 1%
-//! level.
+//! The result depends only on the run and the budget, not on the runner's parallelism. A rise is
+//! confirmed only if a separate set of branches passes Fisher's exact test at the 1% level.
 
 mod branches;
 mod fault_times;
@@ -67,7 +66,7 @@ pub struct Request<'a> {
 pub struct Analysis {
     /// The run's violation.
     pub violation: Violation,
-    /// The outcomes of the branches, and what they show.
+    /// The outcomes of the branches, and the conclusions from them.
     pub curve: Curve,
     /// A branch at the end of the largest confirmed rise. Without such a rise, it is the earliest
     /// branch with the failure, or else one at the last moment.
@@ -85,7 +84,7 @@ impl Analysis {
         self.origin.plus(at_ms * 1_000)
     }
 
-    /// Whether `time` is in the part of the run that only the branches at the end of `rise` share.
+    /// Whether the virtual `time` is after the start of `rise`, and not after its end.
     pub fn is_within(&self, rise: &Rise, time: Time) -> bool {
         self.time(rise.from.at_ms) < time && time <= self.time(rise.to.at_ms)
     }

@@ -1,4 +1,5 @@
-//! Decides at which moments to branch, and what the outcomes show. The search has three stages:
+//! Selects the moments at which to branch, and interprets the outcomes. The search has three
+//! stages:
 //!
 //! 1. It samples a grid of moments.
 //! 2. It fits a step function to all outcomes, and bisects the largest steps. It splits at the
@@ -26,17 +27,19 @@ const TESTS_PERCENT: u64 = 30;
 /// The maximum number of steps that are refined and tested.
 const STEPS_MAX: usize = 3;
 
-/// An interval without faults is not bisected below the searched period divided by this number.
+/// Limits bisection. An interval without faults is split only while it is longer than the searched
+/// period divided by this number.
 const RESOLUTION: u64 = 500;
 
-/// The number of branches at each end with which a test confirms a step of height 1 reliably. The
-/// number for a lower step grows with the inverse square of its height.
+/// The number of branches that a test needs at each end of a step of height 1. A lower step needs
+/// this number divided by the square of its height.
 const TEST_RUNS: f64 = 10.0;
 
-/// The number of branches at each end that a test may use even if none remain for lower steps.
+/// The number of branches that a test may use at each end, even if that leaves no budget for the
+/// lower steps.
 const TEST_RUNS_ASSURED: u64 = 8;
 
-/// With fewer branches at each end, no outcome of a test is significant.
+/// The minimum number of branches at each end of a test. With fewer, no outcome is significant.
 const TEST_RUNS_MIN: u64 = 5;
 
 /// The part of a run to search. All times are in milliseconds since the faults began.
@@ -70,7 +73,7 @@ impl Rise {
     }
 }
 
-/// What the outcomes show as a whole.
+/// The overall conclusion from the outcomes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Trend {
     /// At least one [`Rise`] is confirmed.

@@ -4,7 +4,7 @@
 use std::iter::Sum;
 use std::ops::Add;
 
-/// The log-likelihood that an additional step must gain to be part of the fit.
+/// The fit includes an additional step only if it raises the log-likelihood by this amount.
 const STEP_PENALTY: f64 = 3.0;
 
 /// A position of a step is plausible if its log-likelihood is within this margin of the best one.
@@ -56,8 +56,9 @@ impl Counts {
         self.p_value(other) <= SIGNIFICANCE
     }
 
-    /// The one-sided p-value of Fisher's exact test: the probability that at least this number of
-    /// all failures falls into these branches if `other` has the same probability of failure.
+    /// The one-sided p-value of Fisher's exact test: the probability that these branches get at
+    /// least their observed part of all failures. The null hypothesis is that `other` has the same
+    /// probability of failure.
     fn p_value(self, other: Counts) -> f64 {
         let failed = self.failed + other.failed;
         let all = ln_choose(self.runs + other.runs, failed);

@@ -1,8 +1,8 @@
-//! Keeps the stacks of all threads of a failed run's hosts, from just before the violation.
+//! Saves the thread stacks of a failed run's hosts, as they were just before the violation.
 //!
 //! Most checks find a violation only after the run has ended, and dumping stacks disturbs a
-//! process. The stacks therefore come from a second execution, which is abandoned at that time. The
-//! saved run is not affected, and a passing run is not executed again.
+//! process. The stacks therefore come from a second execution that stops just before the violation.
+//! The saved run is not affected, and a passing run is not executed again.
 
 use super::index::{Index, KeptFile};
 use super::{DIRECTORY, create_private_directory};
@@ -28,8 +28,8 @@ pub fn default_stop(report: &RunReport) -> Time {
     Time::from_ms(at_ms.min(report.virtual_ms).saturating_sub(1))
 }
 
-/// Returns the stacks of the host `only`, or of all hosts. This kills their processes, so the
-/// caller must abandon the run.
+/// Returns the stacks of the host named `only`, or of all hosts for `None`. This kills their
+/// processes, so the caller must abandon the run.
 pub fn dump_stacks(run: &mut dyn StoppedRun, only: Option<&str>) -> String {
     let mut sections = Vec::new();
     for (name, state) in run.hosts() {

@@ -4,9 +4,10 @@ use zabsim_format::format::Scenario;
 use zabsim_simulator::plan::{BranchPoint, Branching};
 
 /// Returns the scenario with a warm-up that has `seed`, if it has real servers and no programs. The
-/// failure may not survive this change, because the faults then meet an ensemble that is running.
+/// failure may not survive this change, because the faults then start after the ensemble is
+/// running.
 pub(super) fn with_warm_up(scenario: &Scenario, seed: u64) -> Option<Scenario> {
-    let mut out = without_branching_yet(scenario).filter(|it| it.programs.is_empty())?;
+    let mut out = copy_if_branchable(scenario).filter(|it| it.programs.is_empty())?;
     out.add_warm_up(Some(seed));
     Some(out)
 }
@@ -14,7 +15,7 @@ pub(super) fn with_warm_up(scenario: &Scenario, seed: u64) -> Option<Scenario> {
 /// Returns the scenario with a branch point before its first fault. The run with `seed` stays the
 /// same. Returns `None` if nothing precedes that fault.
 pub(super) fn with_branch_point(scenario: &Scenario, seed: u64) -> Option<Scenario> {
-    let mut out = without_branching_yet(scenario)?;
+    let mut out = copy_if_branchable(scenario)?;
     let starts = (out.plan.faults.iter()).filter_map(|it| it.trigger.start_time());
     let at_us = match out.waits_for_programs() {
         // Time 0 follows the programs' startup, and no shortened fault can move before it.
@@ -35,6 +36,6 @@ pub(super) fn without_branching(scenario: &Scenario) -> Scenario {
 }
 
 /// Returns a copy of the scenario if it has real processes, and no branching yet.
-fn without_branching_yet(scenario: &Scenario) -> Option<Scenario> {
+fn copy_if_branchable(scenario: &Scenario) -> Option<Scenario> {
     (scenario.has_processes() && scenario.plan.branching().is_empty()).then(|| scenario.clone())
 }

@@ -6,8 +6,8 @@ use zabsim_runner::run::{Finished, InputSource, RunSettings, run_as, run_scenari
 use zabsim_simulator::Checkpoints;
 use zabsim_types::run::Verdict;
 
-/// Two copies of a program that keeps unsynced data in an open file, and prints random bytes and
-/// what survived its restarts.
+/// Two copies of a program that keeps unsynced data in an open file, and prints random bytes and a
+/// checksum of the data that survived a restart.
 const STORE: &str = r#"
 name = "store"
 duration = "3s"
@@ -166,7 +166,8 @@ fn a_warm_up_delays_the_clients_and_their_script() {
 
 #[test]
 fn a_warm_up_ends_even_if_every_program_is_a_check() {
-    let check = "name = 'check'\nduration = '1s'\n[[program]]\nname = 'audit'\nkind = 'check'\nrun = ['true']";
+    let check = "name = 'check'\nduration = '1s'\n\
+                 [[program]]\nname = 'audit'\nkind = 'check'\nrun = ['true']";
     run(&scenario(&[check, WARM_UP]), 1);
 }
 
@@ -244,7 +245,8 @@ fn store_campaign(arguments: &str) -> (TestDir, Command) {
     (test_dir, command)
 }
 
-/// Whether no run directory is left, and no process that works in the test's directory.
+/// Whether all run directories are gone, and no process has its working directory in the test's
+/// directory.
 fn is_clean(test_dir: &TestDir) -> bool {
     let processes = fs::read_dir("/proc").expect("/proc is readable").flatten();
     let mut directories = processes.filter_map(|it| fs::read_link(it.path().join("cwd")).ok());

@@ -1,7 +1,7 @@
 //! Exchanges frames and open files with a shim that is freezing or being restored.
 //!
-//! Reads are exact and unbuffered, because Linux discards a descriptor that an ordinary read
-//! passes.
+//! Reads are exact and unbuffered, because Linux discards a descriptor if an ordinary read consumes
+//! the bytes that carry it.
 
 use rustix::net::{
     RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer,
@@ -14,7 +14,7 @@ use std::os::unix::net::UnixStream;
 use std::time::Duration;
 use zabsim_shim::protocol::{Field, frame};
 
-/// The longest wait for the shim. A process that the machine kills does not close the socket,
+/// The timeout for each read and write. If the machine kills one process, the socket stays open,
 /// because the program's other processes share it.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -22,16 +22,19 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 pub struct Channel<'a>(&'a UnixStream);
 
 impl<'a> Channel<'a> {
+    /// Wraps `socket`, and sets its timeouts.
     pub fn new(socket: &'a UnixStream) -> io::Result<Self> {
         socket.set_read_timeout(Some(TIMEOUT))?;
         socket.set_write_timeout(Some(TIMEOUT))?;
         Ok(Self(socket))
     }
 
+    /// Sends `message` as one frame.
     pub fn send(&self, message: &impl Field) -> io::Result<()> {
         { self.0 }.write_all(&frame(message))
     }
 
+    /// Receives and decodes one frame.
     pub fn receive<T: Field>(&self) -> io::Result<T> {
         let (mut socket, mut length) = (self.0, [0; 4]);
         socket.read_exact(&mut length)?;
@@ -48,7 +51,7 @@ impl<'a> Channel<'a> {
         }
     }
 
-    /// Hands over a duplicate of `file`, with a number that tells the receiver what it is for.
+    /// Hands over a duplicate of `file`, with a `tag` that identifies it to the receiver.
     pub fn send_file(&self, tag: u64, file: &impl AsFd) -> io::Result<()> {
         let (tag, files) = (tag.to_le_bytes(), [file.as_fd()]);
         let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];

@@ -34,12 +34,12 @@ use zabsim_shim::protocol::{Freezing, Request, Restore, watch};
 /// A frozen program. Its processes are killed when it is dropped or the caller exits.
 #[derive(Debug)]
 pub struct Checkpoint {
-    /// The original program, which owns the frozen processes.
+    /// The original program. It owns the frozen processes.
     frozen: Program,
     /// The contents of the shim's heap.
     heap: Contents,
     resources: Resources,
-    /// The processes, the first one first.
+    /// The processes, starting with the program's first process.
     processes: Vec<FrozenProcess>,
 }
 
@@ -97,8 +97,8 @@ impl Program {
 
 impl Checkpoint {
     /// Starts a program that continues exactly as the frozen one would have. `copies` is the result
-    /// of restoring the snapshot that the checkpoint was taken with. The copies of the program's
-    /// open files that have no name are added to it.
+    /// of restoring the snapshot that the checkpoint was taken with. This method adds the copies of
+    /// the program's deleted open files to it.
     pub fn branch(&self, copies: &mut Copies) -> io::Result<Program> {
         let heap = self.heap.to_memory_file()?;
         let files = self.resources.reopen(copies)?;

@@ -1,5 +1,5 @@
-//! Records the open files, locks and mappings of frozen processes, which `/proc` lists, and
-//! recreates them for a branch.
+//! Reads the open files, locks and mappings of frozen processes from `/proc`, and recreates them
+//! for a branch.
 
 use super::channel::Channel;
 use super::contents::Contents;
@@ -17,15 +17,16 @@ use std::path::{Path, PathBuf};
 use zabsim_shim::protocol::{FrozenProcess, InodeKey, LockCall, Restore};
 
 /// Identifies a file without a name: whether it is on the snapshot's file system rather than in
-/// memory, and its inode number. The device number is no help, because `stat` and `/proc/PID/maps`
+/// memory, and its inode number. The device number is unusable, because `stat` and `/proc/PID/maps`
 /// disagree about it on overlay file systems.
 type NamelessId = (bool, u64);
 
-/// Where a branch finds its version of a file.
+/// The location of a branch's version of a file.
 #[derive(Clone, Debug)]
 enum Source {
     /// A restored file, or a link in `/proc` to a file that all branches only read.
     Path(PathBuf),
+    /// The branch's copy of a file without a name.
     Nameless(NamelessId),
     /// The restored open file description with this ID.
     Description(u64),
@@ -37,7 +38,8 @@ struct Nameless {
     contents: Contents,
     /// The mapped parts that have been copied to `contents`, as (offset, length).
     copied: Vec<(u64, u64)>,
-    /// The original's metadata, or `None` if it is only mapped, so that no call can observe it.
+    /// The original's metadata. `None` if the file is only mapped, because no system call can then
+    /// read its metadata.
     metadata: Option<Metadata>,
     /// The seals of a `memfd`.
     seals: Option<SealFlags>,
@@ -53,7 +55,7 @@ struct Description {
     is_flocked: bool,
 }
 
-/// What the processes of a program share.
+/// The resources that the processes of a program share.
 #[derive(Debug, Default)]
 pub struct Resources {
     /// The open file descriptions, by the shim's ID.
@@ -63,7 +65,7 @@ pub struct Resources {
     segments: Vec<(u64, Source)>,
 }
 
-/// What one process uses.
+/// The resources of one process.
 #[derive(Debug)]
 pub struct ProcessResources {
     directory: Source,
@@ -82,7 +84,7 @@ impl Resources {
         Ok(())
     }
 
-    /// Records what the frozen `processes` use, and returns each one's part.
+    /// Records the shared resources of the frozen `processes`, and returns each process's own.
     pub fn inspect(
         &mut self,
         processes: &[FrozenProcess],
@@ -297,7 +299,8 @@ impl BranchFiles<'_> {
         })
     }
 
-    /// Restores what the shim keeps for the whole program. Call it for one process.
+    /// Restores the System V segments and the files' identities. All processes share them, so call
+    /// it for only one process.
     pub fn restore_shared(&self, link: &Channel<'_>) -> io::Result<()> {
         for (ticket, source) in self.segments {
             link.send(&Restore::Segment {})?;

@@ -20,7 +20,7 @@ use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::{Path, PathBuf};
 use zabsim_shim::protocol::InodeKey;
 
-/// The most memory that a snapshot may take, in MiB.
+/// The maximum size of the data in a snapshot, in MiB.
 const MIB_MAX: usize = 512;
 
 /// Linux's limit on the value of an extended attribute, and on the list of a file's attributes.
@@ -72,6 +72,7 @@ impl Copies {
     }
 }
 
+/// Returns the device and inode numbers of a file.
 pub(super) fn key(metadata: &Metadata) -> InodeKey {
     (metadata.dev(), metadata.ino())
 }
@@ -214,7 +215,7 @@ fn user_attributes(path: &Path) -> io::Result<Vec<(Vec<u8>, Vec<u8>)>> {
 }
 
 impl Entry {
-    /// Gives the copy the original's metadata. Returns the keys of both.
+    /// Gives the copy the original's metadata. Returns the device and inode numbers of both.
     fn finish(&self) -> io::Result<(InodeKey, InodeKey)> {
         let Self { path, metadata, .. } = self;
         for (name, value) in &self.attributes {
@@ -229,6 +230,7 @@ impl Entry {
     }
 }
 
+/// Returns the access and modification times of a file.
 pub(super) fn timestamps(metadata: &Metadata) -> Timestamps {
     let time = |tv_sec, tv_nsec| Timespec { tv_sec, tv_nsec };
     Timestamps {

@@ -6,7 +6,8 @@ use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use zabsim_shim::protocol::inspection::ProcessInfo;
 
-/// The descriptor from which each process loads the shim, and so the shim's file name.
+/// The shim's file name as a debugger sees it. It is the number of the descriptor from which each
+/// process loads the shim.
 pub const SHIM_FILE_NAME: &str = "4092";
 
 /// The runtime of a process, which determines how to read its stacks.

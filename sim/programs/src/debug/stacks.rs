@@ -1,8 +1,8 @@
 //! Dumps the stacks of all threads of a program, in each process's own language.
 //!
 //! The shim unwinds native stacks. The JVM and Go print theirs on `SIGQUIT`, and CPython runs a
-//! script. A runtime must run to do so, but it gets no input and almost no virtual time, and the
-//! other processes are stopped meanwhile.
+//! script. These runtimes must execute to print their stacks. Meanwhile they get no input and
+//! almost no virtual time, and the other processes are stopped.
 
 use super::{Inspector, Language, Process};
 use crate::program::Program;
@@ -25,7 +25,8 @@ const COMMAND_LINE_MAX: usize = 200;
 pub fn stacks(program: &mut Program) -> io::Result<String> {
     let mut inspector = Inspector(program);
     let mut sections = Vec::new();
-    // Go exits after printing, and the exit of the first process ends all others. So go backward.
+    // Visit the first process last. A Go process exits after printing, and the exit of the first
+    // process ends all others.
     for process in inspector.processes()?.iter().rev() {
         let stacks = match runtime_stacks(&mut inspector, process) {
             Ok(stacks) if !stacks.trim().is_empty() => Ok(stacks),

@@ -1,7 +1,8 @@
 //! A checkpoint of all hosts of a run: their tapes, frozen processes, files and unsynced changes.
 //!
-//! The run that takes a checkpoint continues from a branch too. Frozen processes therefore never
-//! see a later change, and the first run of a checkpoint takes the same path as all others.
+//! The run that takes a checkpoint also continues from a branch of it. Frozen processes therefore
+//! never see a later change, and that run executes the same code as the runs that reuse the
+//! checkpoint.
 
 use super::directory::RunDirectory;
 use super::disk::Disk;
@@ -30,9 +31,10 @@ struct FrozenHost {
     image_slot: ImageSlot,
 }
 
-/// What a run does about a checkpoint before its last branch point.
+/// Whether a run takes or restores a checkpoint at its last branch point.
 #[derive(Clone, Default)]
 pub(crate) enum CheckpointUse {
+    /// The run uses no checkpoint.
     #[default]
     None,
     /// The hosts record their tapes.
@@ -60,12 +62,12 @@ impl Hosts {
         self.machines.iter_mut().flatten()
     }
 
-    /// Gives their tapes to the hosts that have just been added, starting with the ID `first`.
-    pub(crate) fn insert_tapes(&mut self, first: usize, checkpoint_use: &CheckpointUse) {
+    /// Assigns a tape to each newly added host. `first` is the ID of the first new host.
+    pub(crate) fn assign_tapes(&mut self, first: usize, checkpoint_use: &CheckpointUse) {
         let earlier = self.machines[..first].iter().flatten().count();
         for (index, host) in self.machines_mut().enumerate().skip(earlier) {
             host.guest.tape = checkpoint_use.tape(index);
-            host.note_files();
+            host.add_files_to_tape();
         }
     }
 
@@ -119,7 +121,7 @@ impl Host {
     /// Adds the contents of the host's directory to its tape. Call it after the simulator has
     /// filled that directory, so that a run with other configuration files cannot use the
     /// checkpoint.
-    pub(crate) fn note_files(&mut self) {
+    pub(crate) fn add_files_to_tape(&mut self) {
         if !matches!(self.guest.tape, Tape::Off) {
             let files = Snapshot::take(&self.launch.folder).ok();
             self.guest.tape.exchange(files, || ());

@@ -23,20 +23,22 @@ pub(super) struct StepTimes {
 #[derive(Default)]
 pub(crate) struct Guest {
     pub(crate) tape: Tape,
-    /// Where to keep a restart image, or `None` unless the run has continued from a checkpoint.
+    /// The slot for a restart image, or `None` unless the run has continued from a checkpoint.
     pub(super) image_slot: Option<ImageSlot>,
     /// The running processes. `None` if there are none, or while the tape is playing.
     program: Option<Program>,
     /// The settings of a command that has been started but has not run a step. A checkpoint starts
     /// such a command again instead of freezing it.
     unstarted: Option<Box<(Launch, Options)>>,
-    /// What a process that started paused has done so far, until its first step reports it.
+    /// The report of a process that started paused, up to that pause. It becomes part of the report
+    /// of the first step.
     before_pause: Option<StepReport>,
     /// The control messages for the next step.
     controls: Vec<Control>,
     /// Whether a step has begun, and its report has not been received.
     is_stepping: bool,
-    /// The report that was received for a checkpoint, until [`Guest::wait`] returns it.
+    /// A step's report that arrived before the call to [`Guest::wait`], for example because a
+    /// checkpoint had to finish the step.
     early_report: Option<Result<StepReport, String>>,
 }
 
@@ -77,6 +79,7 @@ impl Guest {
         Ok(())
     }
 
+    /// Kills the processes. Keeps the tape and the restart image.
     pub(super) fn kill(&mut self) {
         *self = Guest {
             tape: take(&mut self.tape),

@@ -1,18 +1,19 @@
 //! Skips the part of a restart that is the same every time.
 //!
 //! A server that restarts after a warm-up first runs alone, from time 0 and with a fixed seed,
-//! until it is about to access its data. To the simulator, it then does all of that at the moment
-//! of the restart. The process only sees its clock jump, as after a pause.
+//! until it is about to access its data. The simulator treats all of that work as happening at the
+//! moment of the restart. The process only sees its clock jump, as after a pause.
 //!
 //! The paused process is a function of its settings and of its files other than the data. A
-//! *restart image* is a checkpoint of it, which is valid while those stay the same.
+//! *restart image* is a checkpoint of that process. It is valid while the settings and files stay
+//! the same.
 
 use super::step_report::StepReport;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use zabsim_programs::{Checkpoint, Error, Event, Launch, Options, Output, Program, Snapshot, Step};
 
-/// The longest that a process runs alone, in nanoseconds of virtual time.
+/// The maximum time for which a process runs alone, in nanoseconds of virtual time.
 const ALONE_NS_MAX: u64 = 1_000_000_000;
 
 /// Holds a host's latest restart image. The branches of a checkpoint share it.
@@ -27,8 +28,8 @@ struct RestartImage {
     report: StepReport,
 }
 
-/// Starts a process and runs it until it pauses before `options.pause_before`. Also returns what it
-/// has done. `slot` is `None` if the run has no checkpoint to keep an image with.
+/// Starts a process and runs it until it pauses before `options.pause_before`. Also returns its
+/// report up to that pause. `slot` is `None` if the run has no checkpoint to keep an image with.
 pub(super) fn start_paused(
     launch: &Launch,
     options: &Options,
@@ -73,7 +74,8 @@ impl RestartImage {
     }
 }
 
-/// Copies the host's files except its data, and its empty temporary directories.
+/// Takes a snapshot of the host's files other than its data. The snapshot includes the temporary
+/// directories, but not their contents.
 fn files_except_data(launch: &Launch, options: &Options) -> std::io::Result<Snapshot> {
     let (directory, scratch) = (&launch.folder, options.scratch_directory.as_deref());
     let visible = options.visible_directory.as_ref().unwrap_or(directory);

@@ -11,7 +11,7 @@ pub(super) struct StepReport {
 }
 
 impl StepReport {
-    /// Makes everything happen at `time_ns`.
+    /// Sets all timestamps in the report to `time_ns`.
     pub(super) fn move_to(&mut self, time_ns: u64) {
         let outputs = self.step.outputs.iter_mut().map(|(time, _)| time);
         let events = self.events.iter_mut().map(|(time, _)| time);

@@ -18,6 +18,7 @@ type Exchange = (u64, Box<dyn Any + Send + Sync>);
 /// A finished recording.
 pub(crate) type Recording = Arc<[Exchange]>;
 
+/// The mode and contents of a host's tape.
 #[derive(Default)]
 pub(crate) enum Tape {
     /// Requests are executed.

@@ -20,8 +20,8 @@ pub const SEEDS_PER_WARM_UP: u64 = 256;
 /// also occur during startup. It is prime, so those seeds are spread over all shards.
 pub const SEEDS_PER_COLD_RUN: u64 = 31;
 
-/// The remainder of the seeds that have no warm-up. It is low, so that a short campaign has such a
-/// run, but is not the default seed.
+/// A seed has no warm-up if dividing it by [`SEEDS_PER_COLD_RUN`] leaves this remainder. The value
+/// is low so that a short campaign has a cold run, but it is not the default seed.
 const COLD_REMAINDER: u64 = 2;
 
 /// The default length of a warm-up in a run without programs, in microseconds.
@@ -39,8 +39,8 @@ pub struct Branching {
 
 /// A fault-free period in which the system starts. The times of faults count from its end.
 ///
-/// Without programs, so do the times of operations, and the clients start at its end. Until then,
-/// additional clients send requests to real servers.
+/// In a run without programs, the clients start at its end, and the times of operations also count
+/// from then. During the warm-up, additional clients send requests to real servers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct WarmUp {
@@ -59,7 +59,8 @@ pub struct BranchPoint {
     /// The time in microseconds, counted like the time of a fault. Events at exactly this time
     /// precede the change.
     pub at_us: u64,
-    /// The seed up to this point. The next branch point's seed follows it, or else the run's own.
+    /// The seed before this point. After it, the run uses the next branch point's parent seed, or
+    /// its own seed if this is the last point.
     pub parent_seed: u64,
 }
 
@@ -92,7 +93,7 @@ impl Branching {
         self.warm_up.is_none() && self.points.is_empty()
     }
 
-    /// Decides the warm-up of the run with `seed`, if its seed is not set.
+    /// Decides the warm-up of the run with `seed`, unless the warm-up's seed is already set.
     ///
     /// [`SEEDS_PER_WARM_UP`] consecutive seeds get the same warm-up, except that one in
     /// [`SEEDS_PER_COLD_RUN`] gets none. A run with branch points gets the warm-up of its first

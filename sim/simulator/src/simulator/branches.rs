@@ -56,8 +56,8 @@ impl Branches {
         }
     }
 
-    /// Returns the seed with which the run starts. It determines what a run samples only once, such
-    /// as clock offsets.
+    /// Returns the seed with which the run starts. It determines the values that a run samples only
+    /// once, such as clock offsets.
     pub(crate) fn first_seed(&self) -> u64 {
         self.seed
     }
@@ -113,7 +113,7 @@ impl Simulator {
         self.schedule_branch_point();
     }
 
-    /// Handles the moment at which all programs have been ready.
+    /// Starts the warm-up's timer or the faults, now that every program has become ready.
     pub(super) fn on_programs_ready(&mut self) {
         match self.branches.warm_up_us {
             Some(warm_up_us) => self.queue.push(self.now.plus(warm_up_us), Event::EndWarmUp),

@@ -1,4 +1,5 @@
-//! A cache of checkpoints, with which runs skip the real processes' part of what they share.
+//! A cache of checkpoints. If runs share a beginning, only the first one executes real processes
+//! for that part.
 //!
 //! A checkpoint is taken at a run's last branch point. A later run with the same seeds up to that
 //! point *tries* it: the hosts respond from the checkpoint's tapes, and verify that they receive
@@ -38,7 +39,7 @@ struct Cache {
     /// The number of entries that the current run has already tried or skipped.
     tried: usize,
     /// Whether the current execution must be discarded.
-    is_void: bool,
+    must_discard: bool,
     /// Whether the current execution has continued from a checkpoint.
     was_used: bool,
     /// The number of runs that have continued from an existing checkpoint.
@@ -55,7 +56,7 @@ impl Checkpoints {
         })))
     }
 
-    /// Calls `run`, which must execute one simulation, and lets that use the cache. Calls it again
+    /// Calls `run` with this cache enabled. `run` must execute one simulation, and is called again
     /// if the simulation turns out not to match the checkpoint that it tried.
     pub fn during<T>(&self, mut run: impl FnMut() -> T) -> T {
         /// Restores the thread's previous cache when dropped, even if `run` panics.
@@ -69,7 +70,7 @@ impl Checkpoints {
         self.lock().tried = 0;
         loop {
             let result = run();
-            if !std::mem::take(&mut self.lock().is_void) {
+            if !std::mem::take(&mut self.lock().must_discard) {
                 return result;
             }
         }
@@ -111,7 +112,7 @@ impl Checkpoints {
             cache.tried += 1;
             if *key == cache.key {
                 // The execution counts only if it reaches the checkpoint.
-                cache.is_void = true;
+                cache.must_discard = true;
                 return CheckpointUse::Restore(Arc::clone(checkpoint));
             }
         }
@@ -124,7 +125,7 @@ impl Checkpoints {
     pub(crate) fn record_hit(&self) {
         let cache = &mut *self.lock();
         cache.entries.make_contiguous()[..cache.tried].rotate_right(1);
-        (cache.is_void, cache.was_used) = (false, true);
+        (cache.must_discard, cache.was_used) = (false, true);
         cache.hits += 1;
     }
 
@@ -137,7 +138,7 @@ impl Checkpoints {
             Ok(taken) => (cache.entries).push_front((cache.key.clone(), Arc::new(taken))),
             Err(reason) => {
                 cache.refused.push(cache.key.clone());
-                (cache.refusal, cache.is_void) = (Some(reason), true);
+                (cache.refusal, cache.must_discard) = (Some(reason), true);
             }
         }
     }

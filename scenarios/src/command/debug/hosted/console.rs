@@ -1,5 +1,5 @@
-//! The terminal, as a tool on the run's thread uses it. The command's own thread owns stdout and
-//! stderr, so a tool sends its output there.
+//! Gives tools access to the terminal. A tool runs on the simulation's thread, so it sends its
+//! output to the command's thread, the owner of stdout and stderr.
 
 use crate::command::Output;
 use std::io::{self, BufRead, IsTerminal, Write};
@@ -51,10 +51,12 @@ impl Console {
         }
     }
 
+    /// Prints `text` to stdout.
     pub(super) fn print(&self, text: String) {
         self.send(Message::Text(text));
     }
 
+    /// Prints `line` to stderr.
     pub(super) fn remark(&self, line: String) {
         self.send(Message::Remark(line));
     }

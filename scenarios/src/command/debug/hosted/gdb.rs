@@ -13,7 +13,7 @@ use zabsim_runner::run::shell_word;
 use zabsim_simulator::debugging::StoppedRun;
 use zabsim_simulator::debugging::programs::{Process, SHIM_FILE_NAME, shim};
 
-/// The virtual time between two checks whether gdb has exited, in microseconds.
+/// The interval at which zabsim checks whether gdb has exited, in microseconds of virtual time.
 const CHECK_INTERVAL_US: u64 = 10_000;
 
 /// The executables that usually only start the program of interest.
@@ -26,7 +26,7 @@ pub(super) struct Gdb {
     arguments: Vec<OsString>,
     /// Whether zabsim may install a signal handler.
     handles_signals: bool,
-    /// Holds a copy of the shim for gdb, and the file that shows that gdb has attached.
+    /// Holds a copy of the shim for gdb, and the marker file that gdb creates once it has attached.
     directory: tempfile::TempDir,
     /// The gdb process, or `None` before the first stop.
     child: Option<Child>,

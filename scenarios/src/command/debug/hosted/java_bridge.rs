@@ -2,8 +2,8 @@
 //! a host.
 //!
 //! The bridge suspends the JVM and reports a `VM_START` event, so the debugger behaves as for a JVM
-//! that was started with `suspend=y`. It then follows the suspensions in the packets, and freezes
-//! virtual time while the JVM is suspended and owes no reply.
+//! that was started with `suspend=y`. It then tracks the suspend and resume packets, and freezes
+//! virtual time while the JVM is suspended and no reply is pending.
 
 use super::console::Console;
 use super::java_agent;
@@ -22,7 +22,7 @@ use zabsim_simulator::debugging::programs::Channel;
 const HANDSHAKE: &[u8; 14] = b"JDWP-Handshake";
 /// The size of a packet's header: its length, ID and flags, and a command or an error code.
 const HEADER_BYTES: usize = 11;
-/// The size beyond which a debugger's packet counts as garbage.
+/// The maximum size of a valid packet.
 const PACKET_BYTES_MAX: usize = 64 << 20;
 
 // The commands that matter to the bridge, each as a command set and a number.
@@ -33,7 +33,7 @@ const SUSPEND_THREAD: [u8; 2] = [11, 2];
 const RESUME_THREAD: [u8; 2] = [11, 3];
 const EVENTS: [u8; 2] = [64, 100];
 
-// The suspend policies, of which one is the first byte of an `EVENTS` command.
+// The suspend policies. The first byte of an `EVENTS` command is its policy.
 const POLICY_THREAD: u8 = 1;
 const POLICY_ALL: u8 = 2;
 
@@ -129,7 +129,7 @@ pub(super) struct Bridge {
     jdb_arguments: Option<Vec<OsString>>,
     /// The jdb process, if it has started.
     jdb: Option<Child>,
-    /// `None` before the first stop.
+    /// The connections, or `None` before the first stop.
     connections: Option<Connections>,
 }
 
@@ -157,8 +157,8 @@ impl Bridge {
         })
     }
 
-    /// Shakes hands with the agent and suspends the JVM. Returns the `VM_START` event for the JVM's
-    /// oldest thread.
+    /// Performs the handshake with the agent and suspends the JVM. Returns the `VM_START` event for
+    /// the JVM's oldest thread.
     fn suspend(&mut self, run: &mut dyn StoppedRun, jvm: Channel) -> Result<Packet, String> {
         /// The kind of the event `VM_START`.
         const VM_START: u8 = 90;

@@ -1,7 +1,7 @@
 //! Debugs a saved run that has *hosts*, the simulated machines of programs and real servers.
 //!
 //! The run is executed twice. The first execution, the *survey*, verifies that the whole run
-//! reproduces, and notes the trace hash at the stop. The second must reach the stop with the same
+//! reproduces, and records the trace hash at the stop. The second must reach the stop with the same
 //! hash. It then passes control to a *tool*, and is discarded afterward.
 
 mod command;
@@ -28,6 +28,7 @@ use zabsim_simulator::debugging::{Debugger, HostState, HostVariable, StoppedRun}
 use zabsim_types::Time;
 use zabsim_types::run::Verdict;
 
+/// Examines `saved` with the tool that `arguments` select, and returns the exit code.
 pub(super) fn debug(
     saved: &SavedRun,
     arguments: &Arguments,
@@ -117,18 +118,19 @@ impl Tool for Stacks {
     }
 }
 
-/// The state of the second execution, which the run's thread shares with the command's.
+/// The state of the second execution. The run's thread and the command's thread share it.
 struct Session {
     tool: Box<dyn Tool>,
     console: Console,
     stop: Stop,
     /// The selected host, or `None` for all hosts.
     host: Option<String>,
-    /// Whether the JVMs of the host load a debugging agent, which may change the run.
+    /// Whether the JVMs of the host load a debugging agent. The agent may change the run.
     has_agent: bool,
     state: State,
 }
 
+/// The progress of the second execution.
 enum State {
     /// The run has not reached the first stop.
     Approaching,
@@ -207,7 +209,7 @@ fn execute(
     debugger.during(|| saved.rerun(saved.with_programs()))
 }
 
-/// Describes how a run ended that continued under a debugger.
+/// Describes the end of a run that continued under a debugger.
 fn describe_end(rerun: &Rerun) -> String {
     let (report, comparison) = match rerun {
         Rerun::Reproduced { finished, .. } => (&finished.report, "exactly as the saved run did"),

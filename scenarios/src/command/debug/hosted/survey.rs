@@ -32,8 +32,9 @@ pub(super) enum Survey {
 /// Executes the whole run, and describes the stop at the time `at`. `None` selects the default
 /// stop. Fails if the run ends before the stop.
 ///
-/// A program that fails has run ahead of virtual time, and is already gone shortly before its exit.
-/// The default stop is therefore the last time at which `host`, or every host, was not exiting.
+/// Programs run ahead of virtual time, so a failing program's processes end before virtual time
+/// reaches its exit. The default stop is therefore the last time at which `host`, or every host,
+/// was not exiting.
 pub(super) fn survey(
     saved: &SavedRun,
     at: Option<Time>,

@@ -7,11 +7,11 @@ use zabsim_simulator::debugging::programs::{Inspector, Process};
 use zabsim_simulator::debugging::{HostState, StoppedRun};
 use zabsim_types::Time;
 
-/// The virtual time that [`Target::wait_for`] waits at most, in microseconds.
+/// The timeout of [`Target::wait_for`], in microseconds of virtual time.
 const WAIT_US_MAX: u64 = 600_000_000;
 
-/// Returns the host that the user `named`, or else the only host. Without either, fails if a host
-/// `is_required`, and otherwise returns `None`.
+/// Validates and returns the host that the user `named`. Without a name, returns `None` unless a
+/// host `is_required`. A required host defaults to the run's only host.
 pub(super) fn select_host(
     scenario: &Scenario,
     named: Option<&str>,
@@ -39,8 +39,8 @@ pub(super) struct Target {
     pub(super) host: String,
     /// The value of `--pid`.
     pid: Option<i32>,
-    /// The native process group at the first access, which distinguishes the processes from those
-    /// after a restart. `None` before the first access.
+    /// The native process group at the first access. A different group means that the host has
+    /// restarted. `None` before the first access.
     group: Option<i32>,
 }
 
@@ -148,8 +148,8 @@ impl Target {
         run.advance(run.now());
     }
 
-    /// Advances virtual time, one instant after another, until `attempt` returns a value. `what`
-    /// names the awaited event in the error.
+    /// Advances virtual time from event to event, until `attempt` returns a value. `what` names the
+    /// awaited event in the error.
     pub(super) fn wait_for<T>(
         &mut self,
         run: &mut dyn StoppedRun,

@@ -5,7 +5,7 @@ use std::process::{Child, Command, Stdio};
 use zabsim_simulator::debugging::StoppedRun;
 use zabsim_types::Time;
 
-/// What happens after a tool has handled a stop.
+/// The action that follows a stop, as the tool decides.
 pub(super) enum Next {
     /// The run continues, and stops again at this time.
     StopAt(Time),
@@ -14,7 +14,7 @@ pub(super) enum Next {
 }
 
 impl Next {
-    /// Continues the run for one instant of virtual time.
+    /// Continues the run until the time of its next event.
     pub(super) fn after_next_event(run: &dyn StoppedRun) -> Next {
         Next::StopAt(run.next_event_at().unwrap_or(Time(u64::MAX)))
     }
@@ -36,7 +36,7 @@ pub(super) trait Tool: Send {
     }
 }
 
-/// Checks that the debugger `name` can be started. `package` is what the user must install.
+/// Checks that the debugger `name` can be started. `package` names the software that provides it.
 pub(super) fn require(name: &str, version_flag: &str, package: &str) -> Result<(), String> {
     let mut command = Command::new(name);
     command.arg(version_flag).stdin(Stdio::null());

@@ -32,7 +32,7 @@ pub enum Freezing {
     },
     /// The program is being frozen.
     Started {
-        /// The live processes, the first one first.
+        /// The live processes, starting with the program's first process.
         processes: Vec<FrozenProcess>,
         /// The number of System V segments.
         segments: u32,
@@ -48,7 +48,7 @@ encode_enum!(Freezing {
 pub struct FrozenProcess {
     /// The ID that the program sees.
     pub pid: i32,
-    /// The native ID of the thread that stays alive, through which `/proc` shows the process.
+    /// The native ID of the thread that stays alive. Use it to find the process in `/proc`.
     pub native_thread: i32,
     /// The descriptors of native files, each with the ID of its open file description.
     pub descriptors: Vec<(i32, u64)>,
@@ -75,7 +75,8 @@ encode_enum!(LockCall {
     1 Range { is_of_description start length }
 });
 
-/// Replaces something that a forked process would otherwise share with its checkpoint.
+/// An instruction that replaces a resource that a forked process would otherwise share with its
+/// checkpoint.
 #[derive(Clone, Debug)]
 pub enum Restore {
     /// The file in the next handover replaces a descriptor.

@@ -83,7 +83,7 @@ pub struct DiskSetup {
 }
 encode_struct!(DiskSetup { kept sync });
 
-/// What the simulator sends to a program that is between two steps.
+/// A message from the simulator to a program that is between two steps.
 #[derive(Clone, Debug)]
 pub enum Request {
     /// Run a step.
@@ -95,7 +95,7 @@ pub enum Request {
     Freeze {},
     /// Serve a debugger.
     Inspect {
-        /// What the debugger wants.
+        /// The debugger's request.
         request: inspection::Request,
     },
 }
@@ -125,7 +125,7 @@ pub struct Resume {
 }
 encode_struct!(Resume { now until round_trip epoch controls inputs });
 
-/// What a program has done since its last report.
+/// The activity of a program since its last report.
 #[derive(Clone, Debug, Default)]
 pub struct Report {
     /// Whether this report ends the step.

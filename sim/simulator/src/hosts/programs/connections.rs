@@ -4,8 +4,8 @@
 //! open, and a connection that opens shortly after an orderly close continues it. A client with one
 //! connection for each request therefore has few periods. Refused attempts form their own periods.
 //!
-//! Each period produces an update when it begins and another when it is complete, so that a run
-//! which halts early still has its open periods. Nothing here affects the run.
+//! Each period produces an update when it begins and another when it is complete, so a run that
+//! halts early still has its open periods. Nothing here affects the run.
 
 use crate::environment::host_event::PeerPeriod;
 use crate::hosts::network::{Flow, HostId};
@@ -14,7 +14,7 @@ use zabsim_collections::Lookup;
 use zabsim_types::Time;
 use zabsim_types::timeline::ConnectionEnd;
 
-/// A period is complete after this long without a connection, in microseconds.
+/// The time without a connection after which a period is complete, in microseconds.
 const GAP_US: u64 = 1_000_000;
 
 /// The maximum number of periods of one host. Later ones are not recorded.

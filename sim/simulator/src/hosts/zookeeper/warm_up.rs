@@ -8,7 +8,7 @@ use zabsim_types::{CreateMode, ServerId, SyncMode, Time};
 
 /// The pause between two rounds of requests.
 const PAUSE: Duration = Duration::from_millis(400);
-/// How long before the end of the warm-up the last round may start, in microseconds.
+/// The minimum time from the start of a round to the end of the warm-up, in microseconds.
 const MARGIN_US: u64 = 1_000_000;
 
 /// Returns the program of the client that is restricted to `server`. It closes its session before
@@ -41,7 +41,7 @@ async fn round(client: &Client, path: &str) -> Result<(), ClientError> {
     client.sync(path, SyncMode::Leader).await?;
     let (acl, _) = client.get_acl(path).await?;
     client.set_acl(path, acl, -1).await?;
-    // This fails because the node has a child, which exercises the handling of errors.
+    // Exercise the error path. The deletion fails because the node has a child.
     let _ = client.delete(path, -1).await;
     let parts = Multi::new().set_data(path, b"", -1).delete(&*child, -1);
     client.multi(parts).await?;

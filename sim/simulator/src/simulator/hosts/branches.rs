@@ -51,8 +51,8 @@ impl Simulator {
         }
     }
 
-    /// Takes or restores the run's checkpoint, if it uses one. A failure halts this execution,
-    /// which the cache then repeats.
+    /// Takes or restores the run's checkpoint, if it uses one. A failure halts this execution, and
+    /// the cache then executes the run again.
     pub(in crate::simulator) fn apply_checkpoint(&mut self) {
         let (Some(hosts), Some(cache)) = (&mut self.hosts, &self.branches.checkpoints) else {
             return;

@@ -57,7 +57,7 @@ impl Simulator {
             let machine = machine.map_err(|error| format!("cannot be started: {error}"))?;
             hosts.add(name, program_address(ProgramId(number + 1)), Some(machine));
         }
-        hosts.insert_tapes(self.servers.len(), &self.branches.checkpoint_use);
+        hosts.assign_tapes(self.servers.len(), &self.branches.checkpoint_use);
         hosts.programs = programs;
         Ok(())
     }

@@ -46,7 +46,7 @@ impl Simulator {
                 .servers
                 .resize_with(machines.len(), ObservedServer::default);
             hosts.machines = machines.into_iter().map(Some).collect();
-            hosts.insert_tapes(0, checkpoint_use);
+            hosts.assign_tapes(0, checkpoint_use);
             Ok(hosts)
         });
         match prepared {

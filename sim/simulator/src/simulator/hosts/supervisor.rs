@@ -155,7 +155,7 @@ impl Simulator {
         if !unit.is_set_up {
             machine.disk.flush();
             let sources = provision(&machine.launch.folder, &unit.options, &placeholders)?;
-            machine.note_files();
+            machine.add_files_to_tape();
             capture.update_activity(|activity| activity.files.extend(sources));
             unit.is_set_up = unit.options.setup.is_empty();
         }

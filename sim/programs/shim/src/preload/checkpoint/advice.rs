@@ -1,5 +1,5 @@
 //! Lifts the `madvise` settings that exclude memory from a fork, and applies them again in a
-//! branch. TLS libraries use them to detect that a process has forked.
+//! branch. TLS libraries use these settings to detect that a process has forked.
 
 use crate::preload::prelude::*;
 use crate::preload::sys::fs;
@@ -47,6 +47,7 @@ impl Advice {
         Ok(lifted)
     }
 
+    /// Applies the setting to its range again.
     pub fn apply(self) -> SysResult {
         native!(madvise, self.start, self.length, self.advice)
     }

@@ -1,5 +1,5 @@
 //! Freezes a program between two steps. The thread that received the request is the *coordinator*.
-//! It tells each parked thread to save itself, waits for it, and finally saves itself.
+//! It makes each parked thread save itself, one at a time, and saves itself last.
 
 use super::{Advice, report_frozen, thaw};
 use crate::preload::kernel::link;
@@ -79,7 +79,7 @@ impl Task {
         frozen
     }
 
-    /// Saves the calling thread, which the coordinator has selected. Returns in each branch.
+    /// Saves the calling thread after the coordinator has selected it. Returns in each branch.
     #[cold]
     pub fn save_thread(mut self) {
         let tid = self.freezer.current;

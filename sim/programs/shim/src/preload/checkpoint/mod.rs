@@ -34,7 +34,7 @@ fn send_status(socket: i32, status: i32) {
     let _ = native!(sendto, socket, frame.as_ptr(), length, MSG_NOSIGNAL);
 }
 
-/// Tells the simulator that the program has stopped changing its heap.
+/// Reports to the simulator that the program has stopped changing its heap.
 fn report_frozen() {
     send_status(reserved::LINK, 0);
 }

@@ -10,8 +10,8 @@ use crate::preload::sys::{heap, kill_program, rights, stash};
 use crate::protocol::{LockCall, Restore};
 use std::mem::take;
 
-/// Forks for each request on `control`. Returns in each fork, once that is restored. `tid` is the
-/// calling thread.
+/// Forks for each request on `control`. Returns in each forked process after restoring it. `tid` is
+/// the calling thread.
 pub fn serve(control: OwnedFd, tid: Pid) {
     let (group, link) = loop {
         let Ok((group, link)) = rights::receive(control.0, 0) else {
@@ -36,7 +36,7 @@ pub fn serve(control: OwnedFd, tid: Pid) {
     Task.restore_process(tid);
 }
 
-/// Receives the next handover.
+/// Receives the next *handover*: a tag and an open file from the simulator.
 fn receive_file() -> SysResult<(u64, OwnedFd)> {
     rights::receive(reserved::LINK, 0)
 }
@@ -97,8 +97,8 @@ impl Task {
                 self.publish_running();
                 Parking::of(coordinator).unpark();
             }
-            // The thread that froze the program had exited, and was looking for a successor. Only
-            // `schedule` remains of its work.
+            // The thread that froze the program had exited, and still had to schedule the next
+            // thread. Do that in its place.
             None => {
                 self.begin_step();
                 self.schedule(None).unpark();

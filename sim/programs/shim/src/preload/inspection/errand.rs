@@ -1,8 +1,8 @@
 //! Runs a debugger's request on a chosen thread, without ending that thread's wait.
 //!
 //! A thread that is not scheduled waits inside one of the shim's signal handlers. A native signal
-//! nests another handler on top, which runs the request as an *errand*. During an errand, its
-//! thread counts as the running one, so it may allocate and make intercepted system calls. The
+//! nests another handler on top. That handler runs the request as an *errand*. During an errand,
+//! its thread counts as the running one, so it may allocate and make intercepted system calls. The
 //! scheduler is frozen, and an errand must not block.
 #![allow(unsafe_code, reason = "the errand's address passes through a signal")]
 
@@ -21,7 +21,7 @@ pub const SIGNAL: i32 = SIGPROF;
 /// The `si_code` of a signal that carries a value (`SI_QUEUE`).
 const QUEUED: i32 = -1;
 
-/// An errand in progress. It is stored in the heap, which all processes share.
+/// An errand in progress. It is stored in the heap, because all processes share the heap.
 struct Errand {
     request: Request,
     result: Cell<SysResult<Reply>>,
@@ -43,7 +43,8 @@ pub extern "C" fn on_errand(_: i32, info: &SignalInfo, context: &mut Context) {
 }
 
 /// Returns the registers with which the calling thread left the program's code. They are in the
-/// outermost signal frame on its shim `stack`, which starts with the address of the restorer.
+/// outermost signal frame on its shim `stack`. A signal frame starts with the address of the
+/// restorer.
 fn program_context(stack: Stack) -> SysResult<Context> {
     let mut words = (stack.base..stack.base + stack.size).step_by(8).rev();
     let found = words.find_map(|at| {

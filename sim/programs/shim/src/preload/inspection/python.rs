@@ -1,7 +1,7 @@
 //! Runs a debugger's Python code in a CPython process, through CPython's C API.
 //!
-//! The code gets a new thread, which acquires the GIL like any other. The program's own threads are
-//! not interrupted, and nothing has to be loaded when the process starts.
+//! The code runs in a new thread that acquires the GIL like any other. The program's own threads
+//! are not interrupted, and nothing has to be loaded when the process starts.
 #![allow(unsafe_code, reason = "calls into glibc and CPython")]
 
 use crate::preload::prelude::*;
@@ -25,7 +25,7 @@ unsafe fn call(name: &CStr, argument: usize) -> Option<i32> {
     type Function = unsafe extern "C" fn(usize, usize) -> i32;
     // SAFETY: library 0 is `RTLD_DEFAULT`, and a null result becomes `None`.
     let function: Option<Function> = unsafe { std::mem::transmute(dlsym(0, name.as_ptr())) };
-    // SAFETY: the caller's duty.
+    // SAFETY: the caller guarantees that the function accepts these arguments.
     function.map(|function| unsafe { function(argument, 0) })
 }
 

@@ -62,10 +62,11 @@ extern "C" fn clone_thread(flags: usize, stack: usize, tls: usize) -> usize {
 }
 
 impl Continuation {
-    /// Saves the calling thread and calls `suspend`, which may return only in a forked process.
+    /// Saves the calling thread and calls `suspend`. That function may return only in a forked
+    /// process.
     ///
-    /// This function returns once in each forked process: when `suspend` does, or else in the
-    /// thread that [`Continuation::spawn`] creates.
+    /// `save` returns once in each forked process. The thread that forked returns through
+    /// `suspend`. Any other thread returns when [`Continuation::spawn`] recreates it.
     pub fn save(&mut self, suspend: extern "C" fn()) {
         let (mut shim_stack, mut name) = (Stack::default(), [0u8; 16]);
         let _ = native!(arch_prctl, ARCH_GET_FS, &raw mut self.tls);
@@ -73,7 +74,7 @@ impl Continuation {
         let _ = native!(prctl, PR_GET_NAME, name.as_mut_ptr());
         save_registers(&mut self.stack, suspend);
         // A new thread inherits none of the following. Setting the stack fails harmlessly in the
-        // thread that forked, which is still using it.
+        // thread that forked, because that thread is still using it.
         shim_stack.flags = 0;
         let _ = native!(sigaltstack, &raw const shim_stack);
         let _ = native!(prctl, PR_SET_NAME, name.as_ptr());

@@ -28,7 +28,8 @@ impl Aliases {
         self.natives.get(&key).copied().unwrap_or(key)
     }
 
-    /// Gives `key` to the file with the `native` numbers, in exchange for its previous key.
+    /// Gives `key` to the file with the `native` numbers. The previous owner of `key` gets that
+    /// file's previous key.
     fn assign(&mut self, native: InodeKey, key: InodeKey) {
         for (native, key) in [(self.native(key), self.key(native)), (native, key)] {
             self.keys.insert(native, key);
@@ -38,7 +39,8 @@ impl Aliases {
 }
 
 impl FileSystem {
-    /// Makes each copy take over the key of its original. `moves` lists the native numbers of both.
+    /// Makes each copy take over the key of its original. `moves` lists the native device and inode
+    /// numbers of each original and its copy.
     pub fn adopt_copies(&mut self, moves: &[(InodeKey, InodeKey)]) {
         let keys = moves
             .iter()
