@@ -1,6 +1,7 @@
 //! Tests the codec against frames recorded from a real server, and its two ends against each other.
 
 mod invalid_requests;
+mod jute_records;
 mod lifecycle;
 mod recorded;
 mod round_trips;
