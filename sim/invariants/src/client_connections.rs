@@ -1,6 +1,7 @@
 //! Tracks each client connection's session and pending requests from the frames in both directions.
 //! The client-facing checks read this state.
 
+use super::observed_ensemble::ObservedEnsemble;
 use std::collections::{BTreeMap, VecDeque};
 use zabsim_collections::Lookup;
 use zabsim_server::ConnId;
@@ -25,6 +26,10 @@ pub(super) struct Connection {
     pub(super) server: ServerId,
     /// The server's clock when the client asked for a session.
     pub(super) began: zab::Time,
+    /// The last committed transaction when the client asked for a session.
+    pub(super) committed_at_start: zab::Zxid,
+    /// The password in the connect request.
+    pub(super) password: [u8; 16],
     /// The session that the client asked to reattach, or `NONE` for a new one.
     pub(super) requested_session: SessionId,
     /// The session on this connection, or `None` until the server confirms it.
@@ -74,8 +79,8 @@ impl ClientConnections {
     /// request or a closed connection.
     pub(super) fn on_client_frame(
         &mut self,
+        ensemble: &ObservedEnsemble,
         server: ServerId,
-        clock: zab::Time,
         conn: ConnId,
         frame: &ClientFrame,
     ) -> Option<&Connection> {
@@ -94,7 +99,9 @@ impl ClientConnections {
             // responds by closing the connection.
             self.connections.entry(conn).or_insert_with(|| Connection {
                 server,
-                began: clock,
+                began: ensemble.server(server).clock,
+                committed_at_start: ensemble.transactions.last_committed(),
+                password: request.password,
                 requested_session: request.session,
                 session: None,
                 is_read_only: false,

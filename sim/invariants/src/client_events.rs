@@ -57,19 +57,27 @@ impl Checks {
         let timeout = &mut self.session_timeout;
         match *event {
             ClientEvent::Asks(conn, frame) => {
-                let clock = ensemble.server(server).clock;
-                if let Some(connection) =
-                    self.connections.on_client_frame(server, clock, conn, frame)
-                {
-                    timeout.on_frame(ensemble, server, connection, frame);
+                let connection = (self.connections).on_client_frame(ensemble, server, conn, frame);
+                if let Some(connection) = connection {
+                    timeout.on_frame(ensemble, server, (conn, connection), frame);
                 }
+                let session = connection.and_then(|connection| connection.session);
+                self.on_session_frame(server, session, frame);
             }
             ClientEvent::Answers(conn, frame) => {
                 if let Some(connection) = self.connections.get(conn) {
                     answers_in_order::on_server_frame(check_log, server, connection, frame);
                     timeout.on_server_frame(server, connection, frame);
+                    if let ServerFrame::Connected(reply) = frame {
+                        let admission = &mut self.session_admission;
+                        admission.on_connect_reply(ensemble, check_log, connection, reply);
+                        (self.session_expiry).on_timeout(reply.session, reply.timeout_ms);
+                    }
                 }
                 self.connections.on_server_frame(conn, frame);
+                if let Some(connection) = self.connections.get(conn) {
+                    timeout.after_server_frame(ensemble, (conn, connection));
+                }
             }
             ClientEvent::Closes(conn, quiet) => {
                 timeout.on_closing(ensemble, check_log, &self.connections, server, conn);
@@ -98,20 +106,26 @@ impl Checks {
                 calm::on_disruption(check_log, server, calm::Restless::RefusesMembers, quiet);
             }
             ClientEvent::Idles(conn, quiet) => {
+                self.idle_leader.on_idle(ensemble, server);
                 if let Some(connection) = self.connections.get(conn) {
                     nothing_forgotten::on_idle(check_log, server, connection, quiet);
                 }
             }
             ClientEvent::Gone(conn) => drop(self.connections.close(conn)),
             ClientEvent::Told(Message::App(payload)) => {
-                timeout.on_report_received(ensemble, server, payload)
+                let sessions = zabsim_server::live_sessions(payload);
+                timeout.on_report_received(ensemble, server, &sessions);
+                for session in sessions {
+                    self.session_expiry.on_contact(session);
+                }
             }
             ClientEvent::Told(_) => {}
             ClientEvent::Wakes(timer) => {
                 prompt_reads::on_timer(ensemble, check_log, &self.connections, server);
                 match timer {
                     Timer::Sessions => {
-                        timeout.on_session_timer(ensemble, check_log, &self.connections, server)
+                        timeout.on_session_timer(ensemble, check_log, &self.connections, server);
+                        self.check_leader_duties(server);
                     }
                     Timer::ReadOnly => self
                         .readers_served
@@ -123,6 +137,38 @@ impl Checks {
             ClientEvent::GivenUp(client, reason) => {
                 answers_in_order::on_client_abort(check_log, server, client, reason);
             }
+        }
+    }
+
+    /// Passes a client's frame to the checks that follow sessions. `session` is `None` unless the
+    /// frame's connection has completed its handshake.
+    #[inline]
+    fn on_session_frame(
+        &mut self,
+        server: ServerId,
+        session: Option<SessionId>,
+        frame: &ClientFrame,
+    ) {
+        if let ClientFrame::Connect(request) = frame {
+            (self.session_expiry).on_timeout(request.session, request.timeout_ms);
+            self.session_expiry.on_frame(server, request.session);
+        } else if let Some(session) = session {
+            self.session_expiry.on_frame(server, session);
+            if let (ClientFrame::Request { op, .. }, Some(service)) = (frame, &self.service) {
+                self.session_upgrades.on_request(service, session, op);
+            }
+        }
+    }
+
+    /// Runs when the session timer of `server` fires. If the server leads an idle ensemble, checks
+    /// that it has expired the sessions and removed the nodes that were due.
+    fn check_leader_duties(&mut self, server: ServerId) {
+        let Some(tick) = self.idle_leader.on_session_timer(&self.ensemble, server) else {
+            return;
+        };
+        self.session_expiry.on_idle_tick(&mut self.check_log, tick);
+        if let Some(service) = &self.service {
+            self.sweeps.on_idle_tick(&mut self.check_log, service, tick);
         }
     }
 }

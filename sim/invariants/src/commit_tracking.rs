@@ -10,6 +10,7 @@ use super::{
 };
 use std::sync::Arc;
 use zab::Zxid;
+use zabsim_server::SessionStep;
 use zabsim_types::ServerId;
 
 impl Checks {
@@ -34,8 +35,12 @@ impl Checks {
             .on_proposed(ensemble, check_log, leader, txn.zxid);
         self.primary_integrity
             .on_proposed(ensemble, check_log, leader, txn.zxid);
+        let step = zabsim_server::session_step(txn.payload());
+        if let Some((session, SessionStep::Ends)) = step {
+            self.session_admission.on_closing(session);
+        }
         self.session_timeout
-            .on_proposed(ensemble, check_log, leader, txn);
+            .on_proposed(ensemble, check_log, leader, step);
     }
 
     /// Checks a leader that has established `epoch`, and commits its initial history, which ends at
@@ -172,6 +177,12 @@ impl Checks {
             let decoded = self.ephemeral_owners.on_commit(check_log, &txn);
             if let Some(decoded) = decoded {
                 self.listings.on_commit(&decoded.body);
+                self.session_expiry.on_commit(&decoded);
+                self.session_admission.on_commit(check_log, zxid, &decoded);
+                self.sweeps.on_commit(check_log, &decoded, &decoded.body);
+                if let Some(service) = &self.service {
+                    (self.session_upgrades).on_commit(check_log, service, zxid, &decoded);
+                }
                 self.decoded.push((txn, decoded));
             }
         }

@@ -40,6 +40,12 @@ impl Checks {
             connections: _,
             session_timeout: _,
             readers_served: _,
+            service: _,
+            idle_leader: _,
+            session_expiry: _,
+            session_admission: _,
+            session_upgrades: _,
+            sweeps: _,
         } = self;
         ensemble.servers().for_each(|server| server.hash(state));
         ensemble.transactions.hash(state);

@@ -94,6 +94,7 @@ mod exploration;
 mod global_primary_order;
 mod history;
 mod history_consistency;
+mod idle_leader;
 mod initial_history_integrity;
 mod integrity;
 mod known_transactions;
@@ -112,7 +113,12 @@ mod readers_served;
 mod same_zxid_same_bytes;
 mod same_zxid_same_digest;
 mod server_events;
+mod service_facts;
+mod session_admission;
+mod session_expiry;
 mod session_timeout;
+mod session_upgrades;
+mod sweeps;
 mod total_order;
 
 #[cfg(test)]
@@ -127,6 +133,7 @@ use decode::Record;
 pub use disk_only_recovery::Files;
 pub use observed_ensemble::Damage;
 use observed_ensemble::ObservedEnsemble;
+pub use service_facts::ServiceFacts;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use zab::{DiskOp, Message, Phase, Zxid};
@@ -179,6 +186,10 @@ checks! {
     ReadersServed = readers_served,
     Listings = listings,
     NothingForgotten = nothing_forgotten,
+    SessionExpiry = session_expiry,
+    SessionAdmission = session_admission,
+    SessionUpgrades = session_upgrades,
+    Sweeps = sweeps,
 }
 
 /// The initial state and settings of the ensemble.
@@ -260,6 +271,13 @@ pub struct Checks {
     connections: client_connections::ClientConnections,
     session_timeout: session_timeout::SessionTimeout,
     readers_served: readers_served::ReadersServed,
+    /// The service's settings, or `None` if the caller has not specified them.
+    service: Option<ServiceFacts>,
+    idle_leader: idle_leader::IdleLeader,
+    session_expiry: session_expiry::SessionExpiry,
+    session_admission: session_admission::SessionAdmission,
+    session_upgrades: session_upgrades::SessionUpgrades,
+    sweeps: sweeps::Sweeps,
     /// A reused buffer for the records of the current append.
     records: Vec<Record>,
 }
@@ -282,8 +300,21 @@ impl Checks {
             connections: Default::default(),
             session_timeout: session_timeout::SessionTimeout::new(facts.tick_us),
             readers_served: Default::default(),
+            service: None,
+            idle_leader: Default::default(),
+            session_expiry: session_expiry::SessionExpiry::new(facts.tick_us),
+            session_admission: Default::default(),
+            session_upgrades: Default::default(),
+            sweeps: Default::default(),
             records: Vec::new(),
         }
+    }
+
+    /// Makes the checks expect servers with the settings in `service`. Without this call, they do
+    /// not check upgrades of local sessions or require that containers and TTL nodes are removed.
+    pub fn with_service(mut self, service: ServiceFacts) -> Checks {
+        self.service = Some(service);
+        self
     }
 
     /// Makes the checks expect servers that start from `initial`, which contains `paths`. Call this
@@ -295,6 +326,9 @@ impl Checks {
     ) {
         self.listings.add_initial(paths);
         self.ephemeral_owners.add_initial(&initial);
+        self.session_expiry.add_initial(&initial);
+        self.session_admission.add_initial(&initial);
+        self.sweeps.add_initial(&initial);
         self.ensemble.initial_state = Some(initial);
     }
 

@@ -34,7 +34,13 @@ impl Checks {
             Message::NewLeader { .. } => self
                 .leadership
                 .on_sent(ensemble, check_log, from, to, message),
-            Message::App(payload) => self.session_timeout.on_report_sent(from, payload),
+            Message::App(payload) => {
+                let sessions = zabsim_server::live_sessions(payload);
+                self.session_timeout.on_report_sent(from, &sessions);
+                for session in sessions {
+                    self.session_expiry.on_report_sent(check_log, from, session);
+                }
+            }
             Message::AckNewLeader { .. } => {
                 self.leadership
                     .on_sent(ensemble, check_log, from, to, message);
@@ -204,6 +210,7 @@ impl Checks {
                 let (ensemble, check_log) = (&self.ensemble, &mut self.check_log);
                 self.session_timeout
                     .on_expiring(ensemble, check_log, server, *session);
+                self.session_admission.on_closing(*session);
             }
             Note::SessionMoved { session } => self.connections.on_session_moved(server, *session),
             Note::Mark(mark) => {

@@ -14,9 +14,10 @@
 //!   ticks after its timeout. Its expiry has no transaction, so the check watches its connection
 //!   close.
 //!
-//! A server does not count a frame as activity if the connection is throttled, the frame is too
-//! long, or authentication has failed. Sessions that sent such a frame are exempt, as are sessions
-//! that a client or operator closes.
+//! A server does not count a frame as activity if the frame is too long, or authentication has
+//! failed. Sessions that sent such a frame are exempt, as are sessions that a client or operator
+//! closes. The session of a throttled connection is exempt until the server has replied to all of
+//! that connection's frames.
 //!
 //! Source: ZooKeeper's guarantee on sessions; `SessionTrackerImpl.touchSession`, `Learner.ping`
 //! (carries the touched sessions), `LeaderZooKeeperServer` (a new leader grants full timeouts).
@@ -25,8 +26,8 @@ use super::CheckId::SessionTimeout as ID;
 use super::check_log::CheckLog;
 use super::client_connections::{ClientConnections, Connection};
 use super::observed_ensemble::ObservedEnsemble;
-use std::collections::BTreeMap;
-use zab::{PeerState, Phase, Role, Time, Txn};
+use std::collections::{BTreeMap, BTreeSet};
+use zab::{PeerState, Phase, Role, Time};
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_server::{ConnId, SessionStep};
 use zabsim_types::diagnosis;
@@ -60,6 +61,8 @@ enum Scope {
 struct Activity {
     /// The time of the last frame from the client.
     last_frame: Time,
+    /// The time by which the server had read all frames of a throttled connection.
+    last_unthrottled: Time,
     /// The time of the last report from a learner.
     last_report: Time,
     /// The time of the oldest activity not yet reported to the leader, if any.
@@ -76,8 +79,8 @@ struct Term {
     activity: Lookup<SessionId, Activity>,
     /// Sessions whose expiry was already checked and whose closeSession is not yet proposed.
     expiring: Vec<SessionId>,
-    /// The session of the most recent frame.
-    last_session: SessionId,
+    /// The session and the connection of the most recent frame.
+    last_frame_from: (SessionId, ConnId),
     /// The last step in which a local session expired. A connection closed in that step is assumed
     /// to belong to an expired local session.
     local_expiry_step: Option<u64>,
@@ -92,6 +95,9 @@ pub(super) struct SessionTimeout {
     sessions: Lookup<SessionId, NegotiatedTimeouts>,
     /// The sessions for which a leader has proposed a createSession.
     global: LookupSet<SessionId>,
+    /// The throttled connections that may have unread frames, each with its session. A connection
+    /// that closes in that state stays here.
+    throttled: BTreeSet<(SessionId, ConnId)>,
     /// The servers that are in the broadcast phase.
     terms: BTreeMap<ServerId, Term>,
 }
@@ -102,6 +108,7 @@ impl SessionTimeout {
             tick_us,
             sessions: Lookup::new(),
             global: LookupSet::new(),
+            throttled: BTreeSet::new(),
             terms: BTreeMap::new(),
         }
     }
@@ -119,7 +126,7 @@ impl SessionTimeout {
             leader: leader.map(|leader| ServerId(leader.0)),
             activity: Lookup::new(),
             expiring: Vec::new(),
-            last_session: SessionId::NONE,
+            last_frame_from: (SessionId::NONE, ConnId::NONE),
             local_expiry_step: None,
             last_timer: Time::default(),
         });
@@ -135,7 +142,7 @@ impl SessionTimeout {
         &mut self,
         ensemble: &ObservedEnsemble,
         server: ServerId,
-        connection: &Connection,
+        (conn, connection): (ConnId, &Connection),
         frame: &ClientFrame,
     ) {
         let (Some(session), Some(term)) = (connection.session, self.terms.get_mut(&server)) else {
@@ -150,7 +157,7 @@ impl SessionTimeout {
         if term.leader.is_some() {
             activity.unreported_since.get_or_insert(clock);
         }
-        term.last_session = session;
+        term.last_frame_from = (session, conn);
         let op = Op::CloseSession;
         if matches!(frame, ClientFrame::Request { op: requested, .. } if *requested == op) {
             self.exempt(session);
@@ -164,8 +171,8 @@ impl SessionTimeout {
         connection: &Connection,
         frame: &ServerFrame,
     ) {
-        // Use the connection's session, not `last_session`. An auth reply can be queued behind a
-        // write, and a frame of another session may arrive in the meantime.
+        // Use the connection's session, not `last_frame_from`. An auth reply can be queued behind
+        // a write, and a frame of another session may arrive in the meantime.
         if let (ServerFrame::Reply { result, .. }, Some(session)) = (frame, connection.session)
             && matches!(result, Err(ErrorCode::AuthFailed))
         {
@@ -194,31 +201,52 @@ impl SessionTimeout {
         }
     }
 
+    /// Ends the exemption of a throttled connection if the server has replied to all of its frames.
+    #[inline]
+    pub(super) fn after_server_frame(
+        &mut self,
+        ensemble: &ObservedEnsemble,
+        (conn, connection): (ConnId, &Connection),
+    ) {
+        if let Some(session) = connection.session
+            && connection.pending.is_empty()
+            && connection.pings == 0
+            && self.throttled.remove(&(session, conn))
+            && let Some(term) = self.terms.get_mut(&connection.server)
+            && let Some(activity) = term.activity.get_mut(&session)
+        {
+            // The server could neither count nor report the frames before it read them.
+            let clock = ensemble.server(connection.server).clock;
+            activity.last_unthrottled = clock;
+            activity.unreported_since = activity.unreported_since.map(|_| clock);
+        }
+    }
+
     /// Records the activity that a learner reported to `server`.
     pub(super) fn on_report_received(
         &mut self,
         ensemble: &ObservedEnsemble,
         server: ServerId,
-        payload: &[u8],
+        sessions: &[SessionId],
     ) {
         let Some(term) = self.terms.get_mut(&server) else {
             return;
         };
         if term.leader.is_none() {
-            for session in zabsim_server::live_sessions(payload) {
-                term.activity.entry(session).or_default().last_report =
+            for session in sessions {
+                term.activity.entry(*session).or_default().last_report =
                     ensemble.server(server).clock;
             }
         }
     }
 
     /// Records that `server` has reported activity to its leader.
-    pub(super) fn on_report_sent(&mut self, server: ServerId, payload: &[u8]) {
+    pub(super) fn on_report_sent(&mut self, server: ServerId, sessions: &[SessionId]) {
         if let Some(term) = self.terms.get_mut(&server)
             && term.leader.is_some()
         {
-            for session in zabsim_server::live_sessions(payload) {
-                if let Some(activity) = term.activity.get_mut(&session) {
+            for session in sessions {
+                if let Some(activity) = term.activity.get_mut(session) {
                     activity.unreported_since = None;
                 }
             }
@@ -239,8 +267,9 @@ impl SessionTimeout {
         };
         match mark {
             "local-session-expired" => term.local_expiry_step = Some(ensemble.server(server).steps),
-            "reading-stopped" | "frame-too-long" | "client-out-of-turn" => {
-                let session = term.last_session;
+            "reading-stopped" => drop(self.throttled.insert(term.last_frame_from)),
+            "frame-too-long" | "client-out-of-turn" => {
+                let (session, _) = term.last_frame_from;
                 self.exempt(session);
             }
             _ => {}
@@ -280,6 +309,7 @@ impl SessionTimeout {
             return;
         };
         let last_timer = std::mem::replace(&mut term.last_timer, ensemble.server(server).clock);
+        let term = &self.terms[&server];
         // Skip connections with a pending request, which may be upgrading the session from local to
         // global.
         let idle = connections
@@ -290,9 +320,10 @@ impl SessionTimeout {
                 && let Some(timeouts) = self.sessions.get(&session)
                 && let Some(activity) = term.activity.get(&session)
             {
-                let silent_us = last_timer.0.saturating_sub(activity.last_frame.0);
+                let last_read = activity.last_frame.max(activity.last_unthrottled);
+                let silent_us = last_timer.0.saturating_sub(last_read.0);
                 let limit_us = u64::from(timeouts.longest_ms) * 1_000 + 2 * self.tick_us;
-                check_log.require(ID, silent_us <= limit_us || timeouts.is_exempt, || {
+                check_log.require(ID, silent_us <= limit_us || self.is_exempt(session), || {
                     let (silent_ms, timeout_ms) = (silent_us / 1_000, timeouts.longest_ms);
                     diagnosis!(
                         "local-session-outlived-timeout",
@@ -306,7 +337,9 @@ impl SessionTimeout {
 
     /// Whether the session is unknown or exempt from the check.
     pub(super) fn is_exempt(&self, session: SessionId) -> bool {
+        let connections = (session, ConnId(0))..=(session, ConnId::NONE);
         (self.sessions.get(&session)).is_none_or(|timeouts| timeouts.is_exempt)
+            || self.throttled.range(connections).next().is_some()
     }
 
     /// Checks a session that `leader` has just declared expired.
@@ -323,16 +356,17 @@ impl SessionTimeout {
         }
     }
 
-    /// Tracks a proposed createSession, or checks a proposed closeSession.
+    /// Tracks a proposed createSession, or checks a proposed closeSession. `step` is `None` for
+    /// other proposals.
     #[inline]
     pub(super) fn on_proposed(
         &mut self,
         ensemble: &ObservedEnsemble,
         check_log: &mut CheckLog,
         leader: ServerId,
-        txn: &Txn,
+        step: Option<(SessionId, SessionStep)>,
     ) {
-        match zabsim_server::session_step(txn.payload()) {
+        match step {
             None => {}
             Some((session, SessionStep::Begins)) => {
                 self.global.insert(session);
@@ -374,7 +408,7 @@ impl SessionTimeout {
         else {
             return;
         };
-        if timeouts.is_exempt {
+        if self.is_exempt(session) {
             return;
         }
         let activity = term.activity.get(&session).copied().unwrap_or_default();

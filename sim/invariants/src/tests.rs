@@ -4,9 +4,11 @@ mod bytes;
 mod clients;
 mod disks;
 mod durability;
+mod duties;
 mod ephemerals;
 mod epochs;
 mod events;
+mod exemptions;
 mod integrity;
 mod leadership;
 mod listings;
@@ -24,8 +26,8 @@ use zab::{DiskOp, Epoch, FileName, Message, Note, PeerState, Phase, Txn, Zxid};
 use zabsim_server::TxnBody;
 use zabsim_types::SessionId;
 
-/// A correct run with two writes, a crash, a failover and a rejoin. Every check examines something,
-/// and none is violated.
+/// A correct run with two writes, a crash, a failover and a rejoin, and another in which the
+/// servers act on their own. Every check examines something, and none is violated.
 #[test]
 fn a_correct_run_satisfies_every_check() {
     let mut ensemble = TestEnsemble::new();
@@ -66,9 +68,10 @@ fn a_correct_run_satisfies_every_check() {
     ensemble.check_at_end();
     ensemble.checks.at_listing(S3, || listings::listing(&[]));
     ensemble.assert_no_violation();
-    let idle: Vec<_> = (ensemble.checks.reports().into_iter())
-        .filter(|r| r.examined == 0)
-        .map(|r| r.name)
+    let duties = duties::correct_run();
+    duties.assert_no_violation();
+    let idle: Vec<_> = (STEP_CHECKS.iter().map(|(name, _)| name))
+        .filter(|name| ensemble.evaluation_count(name) + duties.evaluation_count(name) == 0)
         .collect();
     assert!(idle.is_empty(), "{idle:?} examined nothing");
 }

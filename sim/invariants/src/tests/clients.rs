@@ -9,15 +9,19 @@ use zabsim_types::{
 pub(super) const CONN: ConnId = ConnId(1);
 pub(super) const SESSION_TIMER: ClientEvent<'static> = ClientEvent::Wakes(Timer::Sessions);
 
-fn observe_client(ensemble: &mut TestEnsemble, server: ServerId, event: ClientEvent<'_>) {
+pub(super) fn observe_client(
+    ensemble: &mut TestEnsemble,
+    server: ServerId,
+    event: ClientEvent<'_>,
+) {
     ensemble.observe(server, Observed::Client(&event));
 }
 
-fn set_clock_ms(ensemble: &mut TestEnsemble, server: ServerId, ms: u64) {
+pub(super) fn set_clock_ms(ensemble: &mut TestEnsemble, server: ServerId, ms: u64) {
     ensemble.checks.steps(server, zab::Time(ms * 1_000));
 }
 
-fn connect_request(session: SessionId) -> ClientFrame {
+pub(super) fn connect_request(session: SessionId) -> ClientFrame {
     ClientFrame::Connect(ConnectRequest {
         last_zxid_seen: zabsim_types::Zxid::ZERO,
         timeout_ms: 1_000,
@@ -27,7 +31,7 @@ fn connect_request(session: SessionId) -> ClientFrame {
     })
 }
 
-fn connect_response(server: ServerId, session: SessionId) -> ServerFrame {
+pub(super) fn connect_response(server: ServerId, session: SessionId) -> ServerFrame {
     ServerFrame::Connected(ConnectReply {
         timeout_ms: 1_000,
         session,
@@ -45,7 +49,7 @@ pub(super) fn attach(ensemble: &mut TestEnsemble, server: ServerId, session: i64
     observe_client(ensemble, server, ClientEvent::Answers(CONN, &connected));
 }
 
-fn send_request(ensemble: &mut TestEnsemble, server: ServerId, xid: i32) {
+pub(super) fn send_request(ensemble: &mut TestEnsemble, server: ServerId, xid: i32) {
     let (xid, op) = (Xid(xid), Op::WhoAmI);
     observe_client(
         ensemble,
@@ -54,7 +58,7 @@ fn send_request(ensemble: &mut TestEnsemble, server: ServerId, xid: i32) {
     );
 }
 
-fn send_reply(ensemble: &mut TestEnsemble, server: ServerId, xid: i32) {
+pub(super) fn send_reply(ensemble: &mut TestEnsemble, server: ServerId, xid: i32) {
     let frame = ServerFrame::Reply {
         xid: Xid(xid),
         zxid: zabsim_types::Zxid::ZERO,
@@ -64,7 +68,7 @@ fn send_reply(ensemble: &mut TestEnsemble, server: ServerId, xid: i32) {
 }
 
 /// Makes `leader` declare session 7 expired.
-fn expire_session(ensemble: &mut TestEnsemble, leader: ServerId) {
+pub(super) fn expire_session(ensemble: &mut TestEnsemble, leader: ServerId) {
     let session = SessionId(7);
     let note = zabsim_server::Note::SessionExpiring { session };
     ensemble.observe(leader, Observed::Service(&note));

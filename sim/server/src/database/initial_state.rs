@@ -59,6 +59,21 @@ impl InitialState {
         self.db.sessions().keys().map(ephemerals)
     }
 
+    /// The open sessions, each with its timeout in milliseconds.
+    pub fn session_timeouts_ms(&self) -> impl Iterator<Item = (SessionId, u32)> {
+        let sessions = self.db.sessions().iter();
+        sessions.map(|(session, timeout_ms)| (*session, *timeout_ms))
+    }
+
+    /// The containers and TTL nodes, each with its path, owner, `Stat` and the number of children
+    /// ever created.
+    pub fn sweep_candidates(&self) -> impl Iterator<Item = (&ZPath, Owner, Stat, i32)> {
+        self.db.tree.sweep_candidates().filter_map(|path| {
+            let node = self.db.tree.node(path)?;
+            Some((path, node.owner, node.stat(), node.creates))
+        })
+    }
+
     /// The number of nodes, including ZooKeeper's own.
     pub(crate) fn len(&self) -> usize {
         self.db.tree.len()

@@ -13,13 +13,18 @@ use crate::plan::{Plan, quorum_config};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use zab::QuorumConfig;
-use zabsim_invariants::{Checks, Facts};
+use zabsim_invariants::{Checks, Facts, ServiceFacts};
 use zabsim_model::InitialTree;
 use zabsim_types::ServerId;
 
 /// Creates the step checks in their initial state.
 pub(super) fn new_checks(plan: &Plan) -> Checks {
     let quorum = quorum_config(plan);
+    let mut service = ServiceFacts::default();
+    service.sweep_interval_ms = plan.ensemble.sweep_interval_ms;
+    service.unused_container_ms = plan.ensemble.rules.unused_container_ms;
+    service.local_sessions = plan.ensemble.local_sessions;
+    service.upgrade_local_sessions = plan.ensemble.upgrade_local_sessions;
     Checks::new(Facts {
         joiners: non_members(&quorum, plan.ensemble.servers() as u8).collect(),
         first_configuration: plan.ensemble.rules.first_configuration.clone(),
@@ -29,6 +34,7 @@ pub(super) fn new_checks(plan: &Plan) -> Checks {
         tick_us: u64::from(plan.ensemble.tick_ms) * 1_000,
         quorum,
     })
+    .with_service(service)
 }
 
 impl Simulator {

@@ -1,0 +1,56 @@
+//! Detects the moments at which a leader's session timer fires while the ensemble is idle.
+//!
+//! At such an *idle tick*, every server has read all frames, and everything that the leader started
+//! at earlier timers is committed. A check can therefore tell work that was never done from work
+//! that is slow, without a time limit for disks, links or stages.
+
+use super::observed_ensemble::ObservedEnsemble;
+use zab::Time;
+use zabsim_types::ServerId;
+
+/// A leader's session timer that fires while the ensemble is idle.
+#[derive(Clone, Copy)]
+pub(super) struct IdleTick {
+    pub(super) leader: ServerId,
+    /// The leader's clock. The leader has not handled this timer yet.
+    pub(super) clock: Time,
+    /// The leader's clock at its previous session timer, or `None` at the first idle tick of its
+    /// epoch. Times that a check noted in an earlier epoch are not comparable with `clock`.
+    pub(super) last_timer: Option<Time>,
+}
+
+/// Follows the leader's session timers.
+#[derive(Clone, Default)]
+pub(super) struct IdleLeader {
+    /// The last server that ran while the ensemble was idle, and the number of that step.
+    idle_step: Option<(ServerId, u64)>,
+    /// The leader and epoch of the last idle tick, and that leader's latest session timer.
+    last_timer: Option<((ServerId, zab::Epoch), Time)>,
+}
+
+impl IdleLeader {
+    /// Records that the ensemble is idle at the start of the current step of `server`.
+    pub(super) fn on_idle(&mut self, ensemble: &ObservedEnsemble, server: ServerId) {
+        self.idle_step = Some((server, ensemble.server(server).steps));
+    }
+
+    /// Records a session timer of `server`, and returns it if it is an idle tick.
+    pub(super) fn on_session_timer(
+        &mut self,
+        ensemble: &ObservedEnsemble,
+        server: ServerId,
+    ) -> Option<IdleTick> {
+        let seen = ensemble.server(server);
+        let term = (server, seen.established.filter(|_| seen.leads())?);
+        let is_idle = self.idle_step == Some((server, seen.steps));
+        let last_timer = self.last_timer.filter(|(other, _)| *other == term);
+        if is_idle || last_timer.is_some() {
+            self.last_timer = Some((term, seen.clock));
+        }
+        is_idle.then_some(IdleTick {
+            leader: server,
+            clock: seen.clock,
+            last_timer: last_timer.map(|(_, clock)| clock),
+        })
+    }
+}
