@@ -22,6 +22,8 @@ mod applications;
 #[cfg(test)]
 pub(crate) mod definitions;
 #[cfg(test)]
+mod exemption_tests;
+#[cfg(test)]
 mod initial_tree_tests;
 mod pieces;
 #[cfg(test)]
@@ -68,6 +70,8 @@ pub struct Options {
     pub leader_may_lag: bool,
     /// Whether a session's reads after a reconnect must reflect its earlier writes that took effect
     /// but got no reply. Real ZooKeeper guarantees only that the session's next write follows them.
+    /// Also requires the built-in servers' other stronger guarantee: a write is checked against the
+    /// latest ACL, even if that ACL is still in flight.
     pub own_writes_first: bool,
     /// The periods in which a claim's holder could not observe events, for example because its
     /// process was paused. Sorted by start time.
@@ -378,7 +382,8 @@ impl<'a> Evidence<'a> {
         let initial_zxid = tree.as_ref().map_or(Zxid::ZERO, Model::initial_zxid);
         let initial_sessions = tree.as_ref().map_or(Vec::new(), Model::initial_sessions);
         let replay = witness.map(|witness| {
-            let tree = tree.unwrap_or_else(|| Replay::tree_with(&options.settings, &[]));
+            let mut tree = tree.unwrap_or_else(|| Replay::tree_with(&options.settings, &[]));
+            tree.acls_may_lag = !options.own_writes_first;
             Replay::new(&history, witness, tree, since)
         });
         Ok(Evidence {

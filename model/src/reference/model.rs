@@ -73,6 +73,8 @@ pub struct Model {
     /// Whether any ACL was replaced or any session's end deleted a node. While this is false,
     /// `former_states` has nothing to find and returns immediately.
     pub(super) has_former_states: bool,
+    /// Whether a leader that lags in applying transactions may use a former ACL, as ZooKeeper does.
+    pub(crate) acls_may_lag: bool,
     /// The entries that undo the current transaction.
     pub(super) undo: Vec<Undo>,
     /// The entries that undo earlier transactions, or `None` if journaling is off.
@@ -188,6 +190,7 @@ impl Model {
             initial_sessions: Vec::new(),
             triggers: Vec::new(),
             has_former_states: false,
+            acls_may_lag: true,
             undo: Vec::new(),
             journal: None,
         }
@@ -539,7 +542,8 @@ impl Model {
         wanted: Perms,
         rights: AccessContext<'_>,
     ) -> Result<(), ErrorCode> {
-        if grants(node.acl_at(rights.as_of), wanted, rights.ids) {
+        let as_of = rights.as_of.filter(|_| self.acls_may_lag);
+        if grants(node.acl_at(as_of), wanted, rights.ids) {
             Ok(())
         } else {
             Err(ErrorCode::NoAuth)

@@ -3,7 +3,8 @@
 //! A client announces each increment in the history before it writes the counter. Every change to
 //! the counter in the committed log must match an announcement by the writing client, and each
 //! announcement may be used only once. A client that reports a completed increment must have
-//! produced the reported value. A client may have several increments in flight.
+//! produced the reported value, with a change that it has not reported before. A client may have
+//! several increments in flight.
 //!
 //! Source: Berenson et al., "A critique of ANSI SQL isolation levels" (SIGMOD'95), phenomenon P4;
 //! Curator's `DistributedAtomicLong`.
@@ -31,6 +32,8 @@ struct Increment {
     amount: i64,
     /// The counter's value after the increment, or `None` if it has not been applied.
     result: Option<i64>,
+    /// Whether the client has reported this increment as completed.
+    is_reported: bool,
 }
 
 /// A counter at the current position in the log.
@@ -59,7 +62,12 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             let client_increments = increments
                 .entry((record.client, record.object))
                 .or_default();
-            client_increments.push(Increment { at, amount, result });
+            client_increments.push(Increment {
+                at,
+                amount,
+                result,
+                is_reported: false,
+            });
             let counter = Counter {
                 object: record.object,
                 value: 0,
@@ -142,12 +150,12 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         let RecipeStep::Added { to } = record.step else {
             continue;
         };
-        let client_increments = increments.get(&(record.client, record.object));
+        let client_increments = increments.get_mut(&(record.client, record.object));
         let has_added = client_increments.is_some_and(|increments| {
             let count = increments.partition_point(|increment| increment.at < record.at);
-            increments[..count]
-                .iter()
-                .any(|increment| increment.result == Some(to))
+            let mut earlier = increments[..count].iter_mut();
+            let increment = earlier.find(|one| !one.is_reported && one.result == Some(to));
+            increment.map(|one| one.is_reported = true).is_some()
         });
         if !has_added {
             finding.fail_with_events(history.time(record.at), &[record.at], || {

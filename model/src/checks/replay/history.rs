@@ -427,6 +427,11 @@ impl<'a> History<'a> {
         )
     }
 
+    /// Whether the call's client attempted an `addAuth` before it invoked the call.
+    pub fn has_authenticated(&self, call: &Call<'_>) -> bool {
+        self.identities_at(call, call.invoked).is_some()
+    }
+
     /// The identities of a call that got no reply. They include the identity of every earlier
     /// `addAuth` of its client, even an unconfirmed one. If the call executed, so did those
     /// `addAuth` calls: servers execute a connection's requests in order, and the client

@@ -49,7 +49,8 @@ pub(crate) fn result_kinds(
 }
 
 /// Applies the leader's removal of a container or TTL node, and checks that the tree allows it. A
-/// TTL's expiry depends on the leader's clock and is not checked.
+/// real leader may remove a TTL node that was just updated, so only the server invariant `sweeps`
+/// checks TTLs.
 pub(crate) fn sweep(model: &mut Model, path: &ZPath, stamp: Stamp) -> Result<(), Mismatch> {
     let life = model.life_of_node(path);
     let creates = model.creates(path).map_or(0, |(_, creates)| creates);

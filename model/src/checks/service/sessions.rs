@@ -20,7 +20,7 @@
 //! upgrade. A *provisional* session is created by a read-only server, stays on that server and has
 //! no transactions.
 //!
-//! The server invariant `session-timeout` checks that sessions do not expire early.
+//! The server invariants `session-timeout` and `session-expiry` check that sessions expire on time.
 //!
 //! Source: ZooKeeper's guarantees on sessions and ephemerals; `SessionTrackerImpl`,
 //! `DataTree.killSession`.

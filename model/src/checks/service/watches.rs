@@ -36,6 +36,8 @@
 //!   change that matches several watches of a session yields one event.
 //! - A client without read permission gets no event, but its one-shot watch is *silently consumed*.
 //!   The client re-registers that watch after reconnecting, and may or may not get an event then.
+//!   An event that needs credentials is due only if a reply on the current connection shows that
+//!   they were in effect before the change.
 //! - checkWatches and removeWatches succeed if and only if a matching watch exists (see `queries`).
 //! - Before ZooKeeper 3.9, events have no zxid. The check matches such an event to the earliest due
 //!   change with the same kind and path.
@@ -53,11 +55,11 @@ use crate::checks::{Check, Evidence, Finding};
 use crate::committed_log::partition_near;
 use crate::reference::{WatchList, grants, watch_of};
 use client::{Client, Due, Key, Kind, Watch, keys_of};
-use zabsim_collections::LookupSet;
+use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::diagnosis;
 use zabsim_types::{
-    AddWatchMode, ErrorCode, HistoryEvent, HistoryKind, NamedWatches, Op, Perms, ProcessId, Reply,
-    SessionChange, SessionId, Time, WatchEvent, WatchKind, Zxid,
+    AddWatchMode, ErrorCode, HistoryEvent, HistoryKind, Id, NamedWatches, Op, Perms, ProcessId,
+    Reply, SessionChange, SessionId, Time, WatchEvent, WatchKind, Zxid,
 };
 
 pub(crate) const CHECK: Check = Check {
@@ -83,6 +85,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         event_count: 0,
         since: evidence.since,
         wrong_reads: LookupSet::new(),
+        credentials: Lookup::new(),
     };
     let wrong_reads = replay.wrong_reads.iter().filter_map(|read| read.call);
     scan.wrong_reads.extend(wrong_reads);
@@ -147,6 +150,9 @@ struct Scan<'r, 'a> {
     since: Time,
     /// The call indexes of the reads whose responses contradict the model.
     wrong_reads: LookupSet<u32>,
+    /// The growing sets of identities of each client's current connection, if it has authenticated.
+    /// Each set is paired with the zxid of the first reply for which it was in effect.
+    credentials: Lookup<ProcessId, Vec<(Zxid, &'r [Id])>>,
 }
 
 impl<'a> Scan<'_, 'a> {
@@ -217,6 +223,7 @@ impl<'a> Scan<'_, 'a> {
     /// `provisional` is whether a read-only server has just created the session.
     fn on_connected(&mut self, client: &mut Client<'a>, session: SessionId, provisional: bool) {
         client.detach();
+        self.credentials.remove(&client.process);
         // Watches belong to their session, except that those of a session created by a read-only
         // server carry over to the next session.
         let keeps_watches = session == client.session || client.provisional;
@@ -297,6 +304,7 @@ impl<'a> Scan<'_, 'a> {
         }
         client.detached = false;
         self.report_late_events(client, call.zxid, true, at);
+        self.record_credentials(client.process, call);
         // `Replay::watch_requests` holds the one-shot watch that each read requests, if any.
         if let Some(requested) = self.replay.watch_requests[index] {
             let key = (Kind::OneShot(requested.list), requested.path_index);
@@ -316,6 +324,19 @@ impl<'a> Scan<'_, 'a> {
                 self.check_watch_query(client, (path, *kind), call);
             }
             self.apply_watch_request(client, call.op(), call.observed(), call.zxid);
+        }
+    }
+
+    /// Records the identities that the client's connection had when it served `call`.
+    fn record_credentials(&mut self, process: ProcessId, call: &Call<'a>) {
+        let history = self.history;
+        if !history.has_authenticated(call) || !call.has_state_zxid() {
+            return;
+        }
+        let (ids, _) = history.identities(call);
+        let known = self.credentials.entry(process).or_default();
+        if known.last().is_none_or(|(_, last)| last.len() < ids.len()) {
+            known.push((call.zxid, ids));
         }
     }
 
@@ -572,7 +593,13 @@ impl<'a> Scan<'_, 'a> {
             {
                 Visibility::Yes
             }
-            Some(_) => Visibility::Maybe,
+            Some(acl) => {
+                let mut known = self.credentials.get(&process).into_iter().flatten();
+                match known.any(|(since, ids)| *since < due.zxid && grants(acl, Perms::READ, ids)) {
+                    true => Visibility::Yes,
+                    false => Visibility::Maybe,
+                }
+            }
         }
     }
 

@@ -21,6 +21,10 @@ pub(in crate::checks) fn ephemeral(path: &str) -> Op {
     create_with_mode(path, CreateMode::Ephemeral)
 }
 
+pub(in crate::checks) fn container(path: &str) -> Op {
+    create_with_mode(path, CreateMode::Container)
+}
+
 pub(in crate::checks) fn sequential(path: &str) -> Op {
     create_with_mode(path, CreateMode::PersistentSequential)
 }
