@@ -199,3 +199,106 @@ fn a_node_must_return_within_its_deadline_and_exist_at_the_end() {
         assert_eq!(failure_code(&result), expected, "{times:?}");
     }
 }
+
+fn check_expectation(run: &Observed<'_>, expectation: &Expectation) -> Evaluation {
+    expectations::check(run, "app", expectation, |text| Regex::new(text).unwrap())
+}
+
+#[test]
+fn a_pause_excuses_an_extra_holder_until_its_grace_period_ends() {
+    let options = ClaimOptions::default();
+    for (paused, released, expected) in [
+        ("a", 15, None),
+        ("a", 16, Some("too-many-holders")),
+        ("c", 15, Some("too-many-holders")),
+    ] {
+        let holder = |who| Holder::new(who, 0, &options, 5);
+        let mut claims = Claims::default();
+        claims.acquire(holder("a"), "lock".into(), None, (Time(0), Time(99)));
+        claims.acquire(holder("b"), "lock".into(), None, (Time(5), Time(99)));
+        claims.release(holder("a"), "lock".into(), Time(released));
+        let (who, from, until) = (Some(paused.into()), Time(1), Time(10));
+        let result = claims.check_holders(&[Unaware { who, from, until }]);
+        assert_eq!(failure_code(&result), expected);
+    }
+}
+
+#[test]
+fn only_a_declaration_or_a_cut_line_excuses_a_false_assertion() {
+    let record = |hit: bool| {
+        let assertion = serde_json::json!({ "antithesis_assert": {
+            "assert_type": "always", "message": "safe",
+            "hit": hit, "must_hit": true, "condition": false,
+        }});
+        assertion.to_string()
+    };
+    let truncated = || record(true)[..30].to_owned();
+    for (text, is_cut, expected) in [
+        (record(false), false, None),
+        (record(true), false, Some("assertion-failed")),
+        (record(true), true, Some("assertion-failed")),
+        (truncated(), true, None),
+        (truncated(), false, Some("unreadable")),
+    ] {
+        let mut run = one_program();
+        let line = run.line(Time::ZERO, 0, text).cut_if(is_cut);
+        run.assertions.push(line);
+        assert_eq!(failure_code(&assertions::check(&run).0), expected);
+    }
+}
+
+#[test]
+fn a_line_must_recur_within_each_fault_free_period() {
+    let expectation = Expectation::Prints {
+        pattern: "tick".into(),
+        each: false,
+        every_us: Some(20),
+    };
+    // The program prints only at time 0.
+    for (fault_free_until, is_healed, expected) in [
+        (69, true, None),
+        (70, true, Some("no-progress")),
+        (70, false, None),
+    ] {
+        let mut run = one_program();
+        run.output.push(run.line(Time::ZERO, 0, "tick".into()));
+        run.fault_free = vec![(Time(50), Time(fault_free_until))];
+        run.healed = run.healed.filter(|_| is_healed);
+        let result = check_expectation(&run, &expectation);
+        assert_eq!(failure_code(&result), expected);
+    }
+}
+
+#[test]
+fn a_forbidden_line_counts_even_if_the_faults_never_end() {
+    let mut run = one_program();
+    run.healed = None;
+    run.output.push(run.line(Time(1), 0, "fatal".into()));
+    let result = check_expectation(&run, &Expectation::NeverPrints("fatal".into()));
+    assert_eq!(failure_code(&result), Some("forbidden-line"));
+}
+
+#[test]
+fn an_item_may_stay_pending_only_within_its_deadline() {
+    let expectation = Expectation::Items {
+        submitted: r"put (?<item>\d)".into(),
+        processed: r"did (?<item>\d)".into(),
+        processed_by: None,
+        exactly_once: false,
+        within_us: 20,
+    };
+    let lost = Some("never-processed");
+    for (submitted_at, has_exited, expected) in
+        [(81, false, None), (80, false, lost), (81, true, lost)]
+    {
+        let mut run = one_program();
+        if has_exited {
+            let copy = &mut run.instances[0];
+            (copy.running_since, copy.exited_at) = (None, Some(run.end));
+        }
+        let line = run.line(Time(submitted_at), 0, "put 1".into());
+        run.output.push(line);
+        let result = check_expectation(&run, &expectation);
+        assert_eq!(failure_code(&result), expected);
+    }
+}
