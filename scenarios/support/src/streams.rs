@@ -21,6 +21,12 @@ pub const SWARM_SITUATION: &str = "swarm situation";
 pub const SWARM_READERS: &str = "swarm readers";
 /// Explicit operations of a `swarm` scenario.
 pub const SWARM_OPERATIONS: &str = "swarm operations";
+/// Recipes and applications that a `swarm` scenario adds to its workloads.
+pub const SWARM_RECIPES: &str = "swarm recipes";
+/// Options of the built-in clients of a `swarm` scenario.
+pub const SWARM_CLIENTS: &str = "swarm clients";
+/// Sessions that a `swarm` scenario expires while they are in use.
+pub const SWARM_EXPIRIES: &str = "swarm expiries";
 /// Choice of a corpus entry, and its mutations. A corpus entry is a saved scenario that reached new
 /// coverage.
 pub const CORPUS: &str = "corpus";
@@ -32,6 +38,8 @@ pub const DRAFTS_OF_SCRIPTS: &str = "drafts of scripts";
 
 /// One workload of a client. The stream index is the workload's index in the scenario.
 pub const WORKLOAD: &str = "workload";
+/// A client's reactions to disconnections, with `varied_clients`.
+pub const VARIATIONS: &str = "variations";
 /// The application `airflow`.
 pub const AIRFLOW: &str = "airflow";
 /// The application `discovery`.

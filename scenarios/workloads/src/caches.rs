@@ -31,7 +31,7 @@ const WAIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Waits for a change, or refreshes after a timeout, and then pauses.
 async fn wait_for_change(actor: &mut Actor, cache: &mut impl Cache) -> Result<(), SessionOver> {
-    let outcome = match select(cache.changed(), actor.client.sleep(WAIT_TIMEOUT)).await {
+    let outcome = match select(cache.changed(), actor.deadline(WAIT_TIMEOUT)).await {
         Either::First(outcome) => outcome,
         Either::Second(()) => cache.refresh().await,
     };

@@ -11,8 +11,8 @@ use zabsim_client::recipes::multi_lock::MultiLock;
 use zabsim_client::recipes::read_write::ReadWriteLock;
 use zabsim_client::recipes::reentrant::{Held, ReentrantLock};
 use zabsim_client::recipes::semaphore::Semaphore;
-use zabsim_client::{ClientError, Either, join, select};
-use zabsim_types::{CreateMode, Zxid};
+use zabsim_client::{Claim, ClientError, Either, SessionState, join, select};
+use zabsim_types::{CreateMode, Zxid, parent_of};
 
 /// The timeout for acquiring a lock, which exercises cancellation. Half of the attempts wait
 /// without a timeout, so that a lost wakeup shows up as a stuck run.
@@ -24,7 +24,18 @@ pub(super) async fn lock(actor: &mut Actor) -> Result<(), SessionOver> {
         let key = actor.random_key();
         let path = actor.numbered_path("/locks/l", key);
         let lock = Lock::new(&actor.client, path);
-        acquire_and_release(actor, lock.acquire(), Some(key)).await?;
+        if !actor.varies(400) {
+            acquire_and_release(actor, lock.acquire(), Some(key)).await?;
+            continue;
+        }
+        let outcome = match actor.stream.per_mille(500) {
+            true => lock.try_acquire().await,
+            false => lock.acquire_within(actor.timeout(WAIT_TIMEOUT)).await,
+        };
+        match actor.unless_session_over(outcome)? {
+            Some(Some(guard)) => acquire_and_release(actor, ready(Ok(guard)), Some(key)).await?,
+            _ => actor.think().await,
+        }
     }
     Ok(())
 }
@@ -51,17 +62,27 @@ pub(super) async fn multi_lock(actor: &mut Actor) -> Result<(), SessionOver> {
         let paths: Vec<_> = (0..count)
             .map(|_| actor.random_path("/multi-locks/l"))
             .collect();
+        let first_path = paths[0].clone();
         let locks = MultiLock::new(&actor.client, paths);
         let outcome = match actor.stream.per_mille(500) {
-            true => select(locks.acquire(), actor.client.sleep(WAIT_TIMEOUT)).await,
+            true => select(locks.acquire(), actor.deadline(WAIT_TIMEOUT)).await,
             false => Either::First(locks.acquire().await),
         };
         if let Either::First(outcome) = outcome
             && let Some(held) = actor.unless_session_over(outcome)?
         {
             let hold_time = Duration::from_micros(actor.stream.range(actor.workload.hold_us));
-            actor.client.sleep(hold_time).await;
-            let outcome = held.release().await;
+            let hold = actor.client.sleep(hold_time);
+            // All locks become uncertain together, so it is enough to watch one of them.
+            if actor.varies(500)
+                && held.is_certain()
+                && let Some(guard) = held.guard(&first_path)
+            {
+                select(guard.lost(), hold).await;
+            } else {
+                hold.await;
+            }
+            let outcome = release(actor, held.release()).await;
             actor.unless_session_over(outcome)?;
         }
         actor.think().await;
@@ -95,6 +116,15 @@ pub(super) async fn reentrant(actor: &mut Actor) -> Result<(), SessionOver> {
     while !actor.stopping.is_set() {
         let path = actor.random_path("/reentrant/l");
         let lock = ReentrantLock::new(&actor.client, path);
+        // Another task of this client may be acquiring the same lock, or may cancel its attempt.
+        if actor.varies(300) {
+            let attempts = join(lock.acquire(), lock.acquire());
+            if let Either::First((outcome, _)) =
+                select(attempts, actor.deadline(WAIT_TIMEOUT)).await
+            {
+                actor.unless_session_over(outcome)?;
+            }
+        }
         let outcome = match actor.stream.per_mille(300) {
             true => lock.demand().await,
             false => lock.acquire().await,
@@ -129,14 +159,14 @@ pub(super) async fn barrier(actor: &mut Actor) -> Result<(), SessionOver> {
     while !actor.stopping.is_set() {
         let path = actor.random_path("/barriers/b");
         let barrier = Barrier::new(&actor.client, path, BARRIER_SIZE);
-        let entered = select(barrier.enter(), actor.client.sleep(WAIT_TIMEOUT)).await;
+        let entered = select(barrier.enter(), actor.deadline(WAIT_TIMEOUT)).await;
         if let Either::First(outcome) = entered
             && let Some(entered) = actor.unless_session_over(outcome)?
         {
             let work = Duration::from_micros(actor.stream.range(actor.workload.hold_us));
             actor.client.sleep(work).await;
             if actor.stream.per_mille(800) {
-                let outcome = entered.leave().await;
+                let outcome = release(actor, entered.leave()).await;
                 actor.unless_session_over(outcome)?;
             }
         }
@@ -185,7 +215,7 @@ async fn use_gates(actor: &mut Actor) -> Result<(), SessionOver> {
             actor.client.sleep(closed).await;
         } else {
             let passed = match actor.stream.per_mille(500) {
-                true => select(gate.pass(), actor.client.sleep(WAIT_TIMEOUT)).await,
+                true => select(gate.pass(), actor.deadline(WAIT_TIMEOUT)).await,
                 false => Either::First(gate.pass().await),
             };
             if let Either::First(outcome) = passed {
@@ -211,23 +241,60 @@ async fn acquire_and_release(
     resource_index: Option<u32>,
 ) -> Result<(), SessionOver> {
     let outcome = match actor.stream.per_mille(500) {
-        true => match select(acquire, actor.client.sleep(WAIT_TIMEOUT)).await {
+        true => match select(acquire, actor.deadline(WAIT_TIMEOUT)).await {
             Either::First(guard) => guard.map(Some),
             Either::Second(()) => Ok(None),
         },
         false => acquire.await.map(Some),
     };
     if let Some(Some(guard)) = actor.unless_session_over(outcome)? {
+        let claim = resource_index.and_then(|_| claim_lock(actor, &guard));
         write_under_lock(actor, resource_index, guard.token(), || guard.is_certain());
         let hold_time = Duration::from_micros(actor.stream.range(actor.workload.hold_us));
         select(guard.lost(), actor.client.sleep(hold_time)).await;
+        if !guard.is_over() {
+            wait_for_reconnection(actor).await;
+        }
         write_under_lock(actor, resource_index, guard.token(), || guard.is_certain());
         let token = guard.token();
-        let outcome = guard.release().await;
+        drop(claim);
+        let outcome = release(actor, guard.release()).await;
         write_late(actor, resource_index, token).await;
         actor.unless_session_over(outcome)?;
     }
     actor.think().await;
+    Ok(())
+}
+
+/// Lets a varied client sometimes claim an exclusive lock, so that `one-holder` checks it too.
+fn claim_lock(actor: &mut Actor, guard: &Guard) -> Option<Claim> {
+    let lock = parent_of(guard.node()).filter(|_| actor.varies(500) && guard.is_certain())?;
+    Some(actor.client.claim_in_session(lock))
+}
+
+/// Lets a varied client sometimes keep a hold through a disconnection, after which the hold is
+/// either certain again or over.
+async fn wait_for_reconnection(actor: &mut Actor) {
+    if actor.varies(500) && !actor.client.state().is_connected() {
+        let is_settled = |state: SessionState| state.is_connected() || state.is_over();
+        select(actor.client.until(is_settled), actor.deadline(WAIT_TIMEOUT)).await;
+    }
+}
+
+/// Awaits a release. A varied client sometimes drops it, unstarted or in flight, and relies on the
+/// recipe to finish it in the background.
+async fn release(
+    actor: &mut Actor,
+    release: impl Future<Output = Result<(), ClientError>>,
+) -> Result<(), ClientError> {
+    if !actor.varies(400) {
+        return release.await;
+    }
+    if actor.stream.per_mille(500)
+        && let Either::First(outcome) = select(release, actor.deadline(WAIT_TIMEOUT)).await
+    {
+        return outcome;
+    }
     Ok(())
 }
 
@@ -270,7 +337,7 @@ pub(super) async fn election(actor: &mut Actor) -> Result<(), SessionOver> {
             format!("candidate {}", actor.client_number),
         );
         let outcome = match actor.stream.per_mille(500) {
-            true => match select(election.campaign(), actor.client.sleep(WAIT_TIMEOUT)).await {
+            true => match select(election.campaign(), actor.deadline(WAIT_TIMEOUT)).await {
                 Either::First(leadership) => leadership.map(Some),
                 Either::Second(()) => Ok(None),
             },
@@ -281,9 +348,18 @@ pub(super) async fn election(actor: &mut Actor) -> Result<(), SessionOver> {
                 leadership.is_certain()
             });
             let hold_time = Duration::from_micros(actor.stream.range(actor.workload.hold_us));
-            select(leadership.lost(), actor.client.sleep(hold_time)).await;
+            if !actor.varies(500) {
+                select(leadership.lost(), actor.client.sleep(hold_time)).await;
+            } else if (leadership.during(actor.client.sleep(hold_time)).await).is_none()
+                && !leadership.is_over()
+            {
+                wait_for_reconnection(actor).await;
+                write_under_lock(actor, Some(key), leadership.term(), || {
+                    leadership.is_certain()
+                });
+            }
             let token = leadership.term();
-            let outcome = leadership.resign().await;
+            let outcome = release(actor, leadership.resign()).await;
             write_late(actor, Some(key), token).await;
             actor.unless_session_over(outcome)?;
         } else {

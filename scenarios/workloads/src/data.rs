@@ -84,7 +84,7 @@ pub(super) async fn config(actor: &mut Actor) -> Result<(), SessionOver> {
         } else {
             let outcome = actor.client.get_data_watch(path).await;
             if let Some((_, watch)) = actor.unless_session_over(outcome)? {
-                select(watch, actor.client.sleep(WAIT_TIMEOUT)).await;
+                select(watch, actor.deadline(WAIT_TIMEOUT)).await;
             }
         }
         actor.think().await;
@@ -103,7 +103,7 @@ pub(super) async fn queue(actor: &mut Actor) -> Result<(), SessionOver> {
             actor.unless_session_over(outcome)?;
         } else {
             // Use a timeout, because every client may be waiting on an empty queue.
-            let taken = select(queue.take(), actor.client.sleep(WAIT_TIMEOUT)).await;
+            let taken = select(queue.take(), actor.deadline(WAIT_TIMEOUT)).await;
             if let Either::First(outcome) = taken {
                 actor.unless_session_over(outcome)?;
             }
@@ -123,7 +123,7 @@ pub(super) async fn locking_queue(actor: &mut Actor) -> Result<(), SessionOver> 
             let outcome = queue.put(value).await;
             actor.unless_session_over(outcome)?;
         } else {
-            let claimed = select(queue.claim(), actor.client.sleep(WAIT_TIMEOUT)).await;
+            let claimed = select(queue.claim(), actor.deadline(WAIT_TIMEOUT)).await;
             if let Either::First(outcome) = claimed
                 && let Some(element) = actor.unless_session_over(outcome)?
             {
@@ -172,7 +172,7 @@ pub(super) async fn priority_queue(actor: &mut Actor) -> Result<(), SessionOver>
             let outcome = queue.put(rank, value).await;
             actor.unless_session_over(outcome)?;
         } else {
-            let taken = select(queue.take(), actor.client.sleep(WAIT_TIMEOUT)).await;
+            let taken = select(queue.take(), actor.deadline(WAIT_TIMEOUT)).await;
             if let Either::First(outcome) = taken {
                 actor.unless_session_over(outcome)?;
             }
@@ -214,7 +214,7 @@ pub(super) async fn commitment(actor: &mut Actor) -> Result<(), SessionOver> {
             let outcome = transaction.vote(voter, yes).await;
             actor.unless_session_over(outcome)?;
         }
-        let outcome = match select(transaction.outcome(), actor.client.sleep(WAIT_TIMEOUT)).await {
+        let outcome = match select(transaction.outcome(), actor.deadline(WAIT_TIMEOUT)).await {
             Either::First(outcome) => outcome,
             Either::Second(()) => transaction.give_up().await,
         };

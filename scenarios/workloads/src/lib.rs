@@ -30,6 +30,7 @@ mod holds;
 mod mixed;
 mod overlapping_requests;
 mod reconfiguration;
+mod varied;
 
 pub use claims::{ClaimKeys, Claimed, Until};
 pub use claims::{ScriptedClaims, Waiting, creates_sequential_node};
@@ -47,7 +48,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use zab::InjectedBugs;
 use zabsim_client::recipes::fenced::FencedResource;
-use zabsim_client::{Client, ClientError, join, join_all};
+use zabsim_client::{Client, ClientError, join, join_all, select};
 use zabsim_simulator::plan::Plan;
 use zabsim_simulator::{Program, ProgramContext, Stopping, Stream};
 use zabsim_support::streams;
@@ -219,8 +220,8 @@ workloads! {
 }
 
 impl WorkloadKind {
-    /// The kinds that the `swarm` scenario samples from. That scenario is generated entirely from
-    /// its seed, so changing this list changes the run of every seed.
+    /// The kinds that the `swarm` scenario samples first; some seeds add other kinds. That scenario
+    /// is generated entirely from its seed, so changing this list changes the run of every seed.
     pub const DRAWN: &[WorkloadKind] = &[
         WorkloadKind::Registers,
         WorkloadKind::Mixed,
@@ -340,7 +341,11 @@ pub fn scripted_programs(
             record: hold_record.clone(),
         });
     let mut scripted_holds: Vec<ScriptedHold> = scripted_holds.collect();
-    let (servers, bugs) = (plan.ensemble.servers(), plan.bugs);
+    let settings = ClientSettings {
+        servers: plan.ensemble.servers(),
+        bugs: plan.bugs,
+        is_varied: plan.client_options().varied,
+    };
     let programs = (1..=plan.clients)
         .map(|client| {
             let client_holds = scripted_holds.extract_if(.., |next| next.hold.client == client);
@@ -366,7 +371,7 @@ pub fn scripted_programs(
                     watch: context.scripted_op(op),
                 });
                 let claiming_ops: Vec<ClaimingOp> = claiming_ops.collect();
-                let sessions = run_client(context, client_workloads, servers, bugs, hold_slots);
+                let sessions = run_client(context, client_workloads, settings, hold_slots);
                 if claim_holds.is_empty() && claiming_ops.is_empty() {
                     return Box::pin(sessions);
                 }
@@ -381,6 +386,16 @@ pub fn scripted_programs(
         })
         .collect();
     (programs, script)
+}
+
+/// The parts of the plan that every client's workloads need.
+#[derive(Clone, Copy)]
+struct ClientSettings {
+    /// The number of servers, including those that are not members.
+    servers: u32,
+    bugs: InjectedBugs,
+    /// Whether the scenario sets `varied_clients`.
+    is_varied: bool,
 }
 
 /// The resources outside ZooKeeper that a workload acts on, shared by all of its clients.
@@ -443,6 +458,8 @@ struct Actor {
     client_number: u32,
     /// The number of servers, including those that are not members.
     servers: u32,
+    /// Whether the scenario sets `varied_clients`.
+    is_varied: bool,
     /// Whether the workload has finished after the stop signal.
     is_done: bool,
 }
@@ -549,16 +566,19 @@ fn boxed_part<'a>(
     })
 }
 
-/// Runs a client's workloads and holds concurrently, opening a new session whenever one ends.
-/// `servers` is the number of servers.
+/// Runs a client's workloads and holds. A varied client also reacts to its disconnections.
 async fn run_client(
     mut context: ProgramContext,
     client_workloads: Vec<(Workload, ExternalResources)>,
-    servers: u32,
-    bugs: InjectedBugs,
-    mut holds: HoldSlots,
+    settings: ClientSettings,
+    holds: HoldSlots,
 ) {
-    let mut actors: Vec<Actor> = client_workloads
+    let ClientSettings {
+        servers,
+        bugs,
+        is_varied,
+    } = settings;
+    let actors: Vec<Actor> = client_workloads
         .into_iter()
         .enumerate()
         .map(|(index, (workload, external))| Actor {
@@ -576,9 +596,21 @@ async fn run_client(
             next_step_at: context.client.now(),
             client_number: context.process.0,
             servers,
+            is_varied,
             is_done: false,
         })
         .collect();
+    if !is_varied || actors.is_empty() {
+        return run_sessions(context, actors, holds).await;
+    }
+    let stream = Stream::new(context.stream.next_u64(), streams::VARIATIONS, 0);
+    let (client, stopping) = (context.client.clone(), context.stopping_flag());
+    let reactions = varied::reconnects::react(client, stream, servers, stopping);
+    select(reactions, run_sessions(context, actors, holds)).await;
+}
+
+/// Runs `actors` and `holds` concurrently, opening a new session whenever one ends.
+async fn run_sessions(context: ProgramContext, mut actors: Vec<Actor>, mut holds: HoldSlots) {
     // Each iteration is one session. After the stop signal, open further sessions only for
     // workloads that must finish their remaining work.
     let has_work_left = |actor: &Actor| actor.workload.kind.drains_after_stop() && !actor.is_done;

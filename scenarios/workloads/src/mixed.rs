@@ -1,9 +1,9 @@
-//! A workload that issues every client operation except reconfiguration, on a few shared nodes.
+//! A workload that issues every client operation on a few shared nodes. It never reconfigures.
 //!
 //! Under `/mixed`, `k…` are plain nodes, `c…` are containers that sometimes have a child, `t…` have
 //! a TTL, `a…` have access control lists, and `seq` holds sequential nodes.
 
-use super::{ANY_VERSION, Actor, SessionOver};
+use super::{ANY_VERSION, Actor, SessionOver, varied};
 use zabsim_client::{Multi, MultiRead, Outcome, join_all};
 use zabsim_types::{
     Acl, AclEntry, AddWatchMode, CreateMode, ErrorCode, Id, Op, OpKind, Perms, SyncMode,
@@ -53,8 +53,10 @@ pub(super) async fn mixed(actor: &mut Actor) -> Result<(), SessionOver> {
             authenticate(actor).await?;
         } else {
             let op = random_allowed_op(actor);
-            let outcome = actor.client.submit(op).await;
-            require_session(&outcome)?;
+            match actor.varies(600) {
+                true => varied::requests::issue(actor, op).await?,
+                false => require_session(&actor.client.submit(op).await)?,
+            }
         }
         // Only clients that create sequential nodes trim them.
         if is_allowed(actor, OpKind::Create) && actor.stream.per_mille(80) {
@@ -83,6 +85,7 @@ async fn send_burst(actor: &mut Actor) -> Result<(), SessionOver> {
 async fn authenticate(actor: &mut Actor) -> Result<(), SessionOver> {
     let scheme = match actor.stream.per_mille(50) {
         true => "bogus",
+        false if actor.varies(200) => "ip",
         false => "digest",
     };
     let user = actor.stream.below(USER_COUNT);
@@ -122,6 +125,9 @@ fn is_allowed(actor: &Actor, kind: OpKind) -> bool {
 }
 
 fn random_op(actor: &mut Actor) -> Op {
+    if actor.varies(150) {
+        return varied::edge_cases::random_op(actor);
+    }
     match actor.stream.below(100) {
         0..66 => plain_op(actor),
         66..74 => container_or_ttl_op(actor),
@@ -142,13 +148,13 @@ fn standalone_check(actor: &mut Actor) -> Op {
 }
 
 /// The path prefix of plain nodes.
-const PLAIN_PREFIX: &str = "/mixed/k";
+pub(super) const PLAIN_PREFIX: &str = "/mixed/k";
 /// The path prefix of nodes with restrictive ACLs.
-const ACL_PREFIX: &str = "/mixed/a";
+pub(super) const ACL_PREFIX: &str = "/mixed/a";
 /// The path prefix of container nodes.
-const CONTAINER_PREFIX: &str = "/mixed/c";
+pub(super) const CONTAINER_PREFIX: &str = "/mixed/c";
 /// The path prefix of TTL nodes.
-const TTL_PREFIX: &str = "/mixed/t";
+pub(super) const TTL_PREFIX: &str = "/mixed/t";
 
 /// Samples an expected version. It is usually [`ANY_VERSION`].
 fn random_version(actor: &mut Actor) -> i32 {
@@ -209,7 +215,8 @@ fn create_op(actor: &mut Actor, path: ZPath, mode: CreateMode) -> Op {
     create_op_with_acl(actor, path, mode, acl)
 }
 
-fn create_op_with_acl(actor: &mut Actor, path: ZPath, mode: CreateMode, acl: Acl) -> Op {
+/// Returns a create with a unique value.
+pub(super) fn create_op_with_acl(actor: &mut Actor, path: ZPath, mode: CreateMode, acl: Acl) -> Op {
     Op::Create {
         path,
         data: Some(actor.unique_value().into_bytes().into()),
@@ -337,6 +344,15 @@ fn unique_acl(actor: &mut Actor) -> Acl {
     ])
 }
 
+/// Every type of watch that a client can check or remove.
+pub(super) const WATCHER_TYPES: [WatcherType; 5] = [
+    WatcherType::Any,
+    WatcherType::Data,
+    WatcherType::Children,
+    WatcherType::Persistent,
+    WatcherType::PersistentRecursive,
+];
+
 /// Samples an operation that adds a persistent watch, or checks or removes watches.
 fn watch_op(actor: &mut Actor) -> Op {
     let path = match actor.stream.below(4) {
@@ -345,13 +361,7 @@ fn watch_op(actor: &mut Actor) -> Op {
         2 => actor.random_path(ACL_PREFIX),
         _ => actor.random_path(PLAIN_PREFIX),
     };
-    let kind = [
-        WatcherType::Any,
-        WatcherType::Data,
-        WatcherType::Children,
-        WatcherType::Persistent,
-        WatcherType::PersistentRecursive,
-    ][actor.stream.below(5) as usize];
+    let kind = WATCHER_TYPES[actor.stream.below(5) as usize];
     match actor.stream.below(6) {
         0 => Op::AddWatch {
             path,

@@ -4,6 +4,7 @@
 //! At least two voters remain, and usually three, because smaller ensembles become unavailable as
 //! soon as one server is down.
 
+use super::varied::edge_cases::invalid_reconfig;
 use super::{Actor, SessionOver};
 use zabsim_client::Reconfig;
 use zabsim_types::Data;
@@ -25,6 +26,9 @@ pub(super) async fn members(actor: &mut Actor) -> Result<(), SessionOver> {
                 true => bulk_reconfig(actor),
                 false => incremental_reconfig(actor, &Membership::parse(&data)),
             };
+            if actor.varies(400) {
+                change = invalid_reconfig(actor);
+            }
             if actor.stream.per_mille(300) {
                 change = change.from_config(stat.mzxid.0 as i64);
             }

@@ -9,6 +9,8 @@
 pub mod action_table;
 mod actions;
 mod branching;
+mod client_options;
+mod extensions;
 #[doc(hidden)]
 pub mod fields;
 mod hints;
@@ -25,6 +27,7 @@ pub(crate) mod streams;
 
 pub use actions::{Action, ProgramFault};
 pub use branching::{BranchPoint, Branching, SEEDS_PER_COLD_RUN, SEEDS_PER_WARM_UP, WarmUp};
+pub use client_options::ClientOptions;
 pub use hints::{Hint, HintLevel};
 pub use host_options::{FileSource, HostOptions, ProgramKind, Readiness, RestartPolicy};
 pub use host_target::HostTarget;

@@ -13,6 +13,7 @@ mod action;
 mod alias_tests;
 mod branching;
 mod claims;
+mod client_options;
 mod command;
 mod expect;
 mod field;
@@ -214,6 +215,8 @@ const GENERATED_KEYS: &[&str] = &[
     "clients",
     "duration",
     "read_only_clients",
+    "wire",
+    "varied_clients",
     "groups",
     "weights",
     "tree",
@@ -265,6 +268,7 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
         plan.session_timeout_ms = plan.session_timeout_ms.max(2 * plan.ensemble.tick_ms);
     }
     read_settings(top, SETTINGS, &mut plan)?;
+    plan.set_client_options(client_options::read(top)?);
     let environment = top.get_with_alias("environment", "climate")?;
     if let Some(value) = environment {
         read_environment(value.table("[environment]")?, &mut plan)?;

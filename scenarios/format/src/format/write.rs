@@ -78,6 +78,7 @@ impl Scenario {
         non_default_settings(SETTINGS, plan)
             .into_iter()
             .for_each(&mut line);
+        super::client_options::write(plan.client_options()).for_each(&mut line);
         if !plan.read_only_clients.is_empty() {
             line(format!("read_only_clients = {:?}", plan.read_only_clients));
         }

@@ -11,7 +11,7 @@ use zabsim_simulator::plan::action_table::Presence;
 use zabsim_simulator::plan::fields::Field;
 use zabsim_simulator::plan::settings::{ENVIRONMENT, SETTINGS};
 use zabsim_simulator::plan::{
-    Action, Ensemble, Environment, HostTarget, Plan, Target, Trigger, Unsynced,
+    Action, ClientOptions, Ensemble, Environment, HostTarget, Plan, Target, Trigger, Unsynced,
 };
 use zabsim_types::{CreateMode, Op, ServerId, SyncMode, Time};
 use zabsim_workloads::Workload;
@@ -81,6 +81,14 @@ fn simplify_settings(all: &mut Simplifications) {
         out.plan.read_only_clients.clear();
     });
     all.add(move |out| out.plan.data_loss_allowed = false);
+    let disablers: [fn(&mut ClientOptions); 2] = [|it| it.wire = false, |it| it.varied = false];
+    for disable in disablers {
+        all.add(move |out| {
+            let mut options = out.plan.client_options();
+            disable(&mut options);
+            out.plan.set_client_options(options);
+        });
+    }
     all.add(move |out| {
         out.plan.climate.clock_offset_us_max = 0;
         out.plan.climate.clock_drift_ppm_max = 0;

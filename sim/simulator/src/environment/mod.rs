@@ -18,5 +18,6 @@ pub(crate) mod server_status;
 pub(crate) mod setup_error;
 pub(crate) mod software;
 pub(crate) mod starting_tree;
+pub(crate) mod wire_connection;
 
 pub use zabsim_invariants::panics;

@@ -3,15 +3,10 @@
 //! A *branch point* is a time at which a run changes its seed. Runs that agree in everything before
 //! a branch point are identical up to it, so they can continue from one checkpoint. A *warm-up* is
 //! a fault-free period before the scenario proper, and ends in a branch point.
-//!
-//! [`Plan`] is in the released API and cannot gain a field. Its branching is therefore stored as
-//! the first line of `Rules::first_configuration`, and is removed before the run starts.
 
 use super::Plan;
+use super::extensions::Extension;
 use serde::{Deserialize, Serialize};
-
-/// Marks the first line of `Rules::first_configuration` as a [`Branching`] in JSON.
-const PREFIX: &str = "branching=";
 
 /// The number of consecutive seeds that share a warm-up, unless the plan sets its seed.
 pub const SEEDS_PER_WARM_UP: u64 = 256;
@@ -113,46 +108,12 @@ impl Branching {
 impl Plan {
     /// Returns the warm-up and the branch points.
     pub fn branching(&self) -> Branching {
-        let (json, _) = self.split_first_configuration();
-        let parsed = json.and_then(|json| serde_json::from_str(json).ok());
-        parsed.unwrap_or_default()
+        self.extension(Extension::Branching)
     }
 
     /// Replaces the warm-up and the branch points.
     pub fn set_branching(&mut self, branching: &Branching) {
-        let configuration = self.first_configuration().map(str::to_owned);
-        self.join_first_configuration(branching, configuration.as_deref());
-    }
-
-    /// Returns `Rules::first_configuration` without the branching.
-    pub fn first_configuration(&self) -> Option<&str> {
-        self.split_first_configuration().1
-    }
-
-    /// Sets `Rules::first_configuration`, and keeps the branching.
-    pub fn set_first_configuration(&mut self, configuration: Option<&str>) {
-        self.join_first_configuration(&self.branching(), configuration);
-    }
-
-    fn split_first_configuration(&self) -> (Option<&str>, Option<&str>) {
-        let stored = self.ensemble.rules.first_configuration.as_deref();
-        let Some(rest) = stored.and_then(|text| text.strip_prefix(PREFIX)) else {
-            return (None, stored);
-        };
-        match rest.split_once('\n') {
-            Some((json, configuration)) => (Some(json), Some(configuration)),
-            None => (Some(rest), None),
-        }
-    }
-
-    fn join_first_configuration(&mut self, branching: &Branching, configuration: Option<&str>) {
-        let json = || serde_json::to_string(branching).expect("numbers can be serialized");
-        let line = (!branching.is_empty()).then(|| format!("{PREFIX}{}", json()));
-        self.ensemble.rules.first_configuration = match (line, configuration) {
-            (Some(line), Some(configuration)) => Some(format!("{line}\n{configuration}").into()),
-            (Some(line), None) => Some(line.into()),
-            (None, configuration) => configuration.map(Into::into),
-        };
+        self.set_extension(Extension::Branching, branching);
     }
 }
 

@@ -8,14 +8,15 @@ use crate::environment::client_process::DeferredEvent;
 use crate::environment::event_queue::Event;
 use crate::environment::executor::Outcome;
 use crate::environment::network::{Arrival, Item, LinkKind, Node, Termination};
+use crate::environment::wire_connection::WireConnection;
 use crate::faults::EventKind;
 use crate::plan::{FIRST_SCRIPTED_CALL, scripted_call};
 use crate::record::trace::{Actor, Entry, ProcessEvent};
 use zabsim_client::{Command, Effect, Input, Outcome as CallOutcome};
 use zabsim_collections::CompactSort;
 use zabsim_types::{
-    CallId, ClientFrame, ErrorCode, HistoryEvent, HistoryKind, Op, OpResult, Reply, ServerId,
-    SessionChange, SessionId, Time,
+    CallId, ClientFrame, ErrorCode, HistoryEvent, HistoryKind, Op, OpResult, Reply, ServerFrame,
+    ServerId, SessionChange, SessionId, Time,
 };
 
 use crate::environment::clock::Clock;
@@ -174,7 +175,11 @@ impl Simulator {
     fn connect_client(&mut self, node: Node, server: ServerId) -> u32 {
         let to = u32::from(server.0) - 1;
         let kind = LinkKind::Client;
-        self.net.connect(&mut self.queue, self.now, kind, node, to)
+        let link = self.net.connect(&mut self.queue, self.now, kind, node, to);
+        if let Some(connections) = &mut self.wire_connections {
+            connections.insert(link, WireConnection::new(server, link as usize));
+        }
+        link
     }
 
     fn close_client_link(&mut self, node: Node, link: Option<u32>) {
@@ -184,10 +189,39 @@ impl Simulator {
     }
 
     fn send_client_frame(&mut self, node: Node, link: Option<u32>, frame: ClientFrame) {
-        if let Some(link) = link {
-            let item = Item::ToServer(Box::new(frame));
-            self.net.send(&mut self.queue, self.now, link, node, item);
+        let Some(link) = link else { return };
+        let passed = match self.wire_connection(link) {
+            Some(connection) => connection.pass_to_server(frame),
+            None => Ok(Some(frame)),
+        };
+        match passed {
+            Ok(Some(frame)) => {
+                let item = Item::ToServer(Box::new(frame));
+                self.net.send(&mut self.queue, self.now, link, node, item);
+            }
+            Ok(None) => {}
+            Err(error) => {
+                let reason = format!("it cannot encode a request: {error}");
+                self.halt_at_limitation("a client with `wire = true`", &reason);
+            }
         }
+    }
+
+    /// Sends a built-in server's frame to the client at the other end of `link`.
+    pub(super) fn send_server_frame(&mut self, node: Node, link: u32, mut frame: Box<ServerFrame>) {
+        if let Some(connection) = self.wire_connection(link) {
+            let Some(decoded) = connection.pass_to_client(*frame) else {
+                return;
+            };
+            *frame = decoded;
+        }
+        let item = Item::ToClient(frame);
+        self.net.send(&mut self.queue, self.now, link, node, item);
+    }
+
+    /// Returns the codec of `link`, or `None` if its frames are not encoded.
+    fn wire_connection(&mut self, link: u32) -> Option<&mut WireConnection> {
+        self.wire_connections.as_mut()?.get_mut(&link)
     }
 
     /// Records a request's outcome in the history and passes it to the program or script.

@@ -58,10 +58,11 @@ use crate::environment::network::{Arrival, Net, Node};
 use crate::environment::program::{Program, ProgramContext, Stopping};
 use crate::environment::scripted_ops::ScriptedOps;
 use crate::environment::server_process::{STAGES, ServerProcess, Software};
+use crate::environment::wire_connection::WireConnection;
 use crate::faults::damage_budget::DamageBudget;
 use crate::faults::{Ends, Nemesis};
 use crate::plan::random::Stream;
-use crate::plan::{Plan, quorum_config};
+use crate::plan::{ClientOptions, Plan, quorum_config};
 use crate::record::committed_log::Log;
 use crate::record::recording::Recorder;
 use crate::record::trace::{Actor, Entry, Trace};
@@ -201,6 +202,9 @@ pub(crate) struct Simulator {
     /// The connections that the simulator opened to close a session on a real server, by link
     /// number. Each has its `Connect` request.
     session_closers: Lookup<u32, ConnectRequest>,
+    /// The codec of each built-in client's connection, by link number. `None` if frames are not
+    /// encoded (see [`ClientOptions::wire`]).
+    wire_connections: Option<Lookup<u32, WireConnection>>,
     /// The state of the async test, or `None` if no test drives the run.
     test_driver: Option<TestDriver>,
     /// Whether events are recorded and checked.
@@ -230,7 +234,9 @@ impl Simulator {
         executor: Box<dyn Executor>,
         keep_trace: bool,
     ) -> Simulator {
-        let plan = plan.with_ops_marked().with_first_configuration();
+        let mut plan = plan.with_ops_marked().with_first_configuration();
+        let encodes_frames = plan.client_options().wire && plan.ensemble.foreign.is_none();
+        plan.set_client_options(ClientOptions::default());
         let ensemble = &plan.ensemble;
         let servers = ensemble.servers();
         let connect_timeout_us =
@@ -305,6 +311,7 @@ impl Simulator {
             external: None,
             raw_connections: BTreeMap::new(),
             session_closers: Lookup::new(),
+            wire_connections: encodes_frames.then(Lookup::new),
             hosts: None,
             debugger: None,
             has_runnable_tasks: false,

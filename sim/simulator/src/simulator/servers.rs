@@ -193,9 +193,7 @@ impl Simulator {
                 self.queue.push(self.now.plus(delay), event);
             }
             Effect::Frame { conn, frame } => {
-                let (link, node) = (conn.0 as u32, server as u32);
-                self.net
-                    .send(&mut self.queue, self.now, link, node, Item::ToClient(frame));
+                self.send_server_frame(server as u32, conn.0 as u32, frame);
             }
             Effect::CloseClient { conn } => {
                 self.net

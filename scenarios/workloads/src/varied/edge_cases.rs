@@ -1,0 +1,192 @@
+//! Unusual and invalid requests, which a varied client mixes into its ordinary ones. They change
+//! nothing outside `/mixed`, so other workloads are unaffected.
+
+use crate::mixed::{ACL_PREFIX, CONTAINER_PREFIX, PLAIN_PREFIX, TTL_PREFIX, create_op_with_acl};
+use crate::{ANY_VERSION, Actor};
+use zabsim_client::Reconfig;
+use zabsim_types::{Acl, AclEntry, CreateMode, FRAME_BYTES_MAX, Id, Op, Perms, ZPath};
+
+/// Paths at which no node can be created or deleted.
+const FORBIDDEN_PATHS: &[&str] = &[
+    "",
+    "/",
+    "mixed",
+    "/mixed/",
+    "/mixed//k0",
+    "/mixed/.",
+    "/mixed/\u{1}",
+    "/mixed/\u{1f600}",
+    "/zookeeper",
+    "/zookeeper/config",
+];
+
+/// Create modes that the ordinary operations omit.
+const RARE_MODES: &[CreateMode] = &[
+    CreateMode::ContainerSequential,
+    CreateMode::PersistentSequentialWithTtl { ttl_ms: 1_500 },
+    CreateMode::Invalid {
+        flags: 7,
+        ttl_ms: None,
+    },
+    CreateMode::Invalid {
+        flags: 0,
+        ttl_ms: Some(1_000),
+    },
+];
+
+/// Schemes and IDs for ACL entries, both valid and invalid. Built-in clients connect from
+/// 127.0.0.1.
+const ACL_IDS: &[(&str, &str)] = &[
+    ("world", "anyone"),
+    ("world", "nobody"),
+    ("ip", "127.0.0.1"),
+    ("ip", "127.0.0.0/8"),
+    ("ip", "10.0.0.0/8"),
+    ("ip", "127.0.0.1/33"),
+    ("ip", "::1/128"),
+    ("digest", "someone:c2VjcmV0"),
+    ("digest", "no-hash"),
+    ("sasl", "someone"),
+    ("x509", "CN=someone"),
+    ("unknown", "someone"),
+];
+
+/// Lines that a server rejects as a joining member, whatever the current configuration is.
+const INVALID_JOINERS: &[&str] = &[
+    "server.1",
+    "one=s1:2888:3888;2181",
+    "server.1=;",
+    "server.1=|;2181",
+    "server.1=s1:2888:3888",
+    "server.1=s1:2888;2181",
+    "server.1=s1:2888:2888;2181",
+    "server.1=s1:2888:port;2181",
+    "server.1=s1:2888:70000;2181",
+    "server.1=s1:2888:3888:witness;2181",
+    "server.1=s1:2888:3888|t1:2888:3888;2181",
+    "server.1=s1:2888:3888;:",
+    "server.1=s1:2888:3888;a:1:2",
+    "server.1=s*:2888:3888;2181",
+    "server.1=[::1:2888:3888;2181",
+    "server.1=[::1]:;2181",
+    "server.1=[::1];2181",
+    "server.200=s200:2888:3888;2181",
+    "server.126=a:1:2;3,server.127=a:1:4;5",
+];
+
+/// Lines that make a whole configuration invalid if they follow those of servers 1 and 2.
+const INVALID_ADDITIONS: &[&str] = &[
+    "#comment,tickTime=2000",
+    "server.3=a\\b:2888:3888",
+    "server.01=[::1]:2888:3888",
+    "version=none",
+    "group.1=1",
+    "group.1=1:2,group.2=2",
+    "group.1=1:2:3",
+    "group.1=1:2:3,weight.3=1",
+    "group.1=1:2,weight.1=-1",
+    "group.1=1:2,weight.1=0,weight.2=0",
+];
+
+/// Samples an unusual or invalid operation for the `mixed` workload.
+pub(crate) fn random_op(actor: &mut Actor) -> Op {
+    match actor.stream.below(12) {
+        0 | 1 => forbidden_path_op(actor),
+        2 => rare_create(actor),
+        3 => {
+            // The parent may be ephemeral. The child is, so that it does not outlive the session.
+            let path = format!("{}/x", actor.random_path(PLAIN_PREFIX));
+            create_op_with_acl(actor, path.into(), CreateMode::Ephemeral, Acl::OPEN)
+        }
+        4 => {
+            let prefixes = [CONTAINER_PREFIX, TTL_PREFIX, PLAIN_PREFIX];
+            let prefix = *actor.stream.pick(&prefixes);
+            let path = actor.random_path(prefix);
+            Op::DeleteContainer { path }
+        }
+        5 => extreme_write(actor),
+        6 | 7 => odd_multi(actor),
+        8 => invalid_reconfig(actor).into(),
+        _ => acl_op(actor),
+    }
+}
+
+fn forbidden_path_op(actor: &mut Actor) -> Op {
+    let (path, version) = (
+        ZPath::from(*actor.stream.pick(FORBIDDEN_PATHS)),
+        ANY_VERSION,
+    );
+    match actor.stream.below(6) {
+        0 | 1 => create_op_with_acl(actor, path, CreateMode::Persistent, Acl::OPEN),
+        2 => Op::Delete { path, version },
+        3 => Op::Exists { path, watch: false },
+        4 => Op::GetAcl { path },
+        _ => Op::GetData { path, watch: false },
+    }
+}
+
+/// Returns a create with a rare mode, in the directory that the workload trims.
+fn rare_create(actor: &mut Actor) -> Op {
+    let (path, mode) = (actor.path("/mixed/seq/r-"), *actor.stream.pick(RARE_MODES));
+    create_op_with_acl(actor, path, mode, Acl::OPEN)
+}
+
+/// Returns a write of null data, or occasionally of so much that the server closes the connection.
+fn extreme_write(actor: &mut Actor) -> Op {
+    let is_too_long = actor.stream.per_mille(50);
+    Op::SetData {
+        path: actor.random_path(PLAIN_PREFIX),
+        data: is_too_long.then(|| vec![b'x'; FRAME_BYTES_MAX].into()),
+        version: ANY_VERSION,
+    }
+}
+
+/// Returns a multi or multiRead of up to three reads and writes, although each allows only one of
+/// the two.
+fn odd_multi(actor: &mut Actor) -> Op {
+    let count = actor.stream.below(4);
+    let part = |_| {
+        let (path, version) = (actor.random_path(PLAIN_PREFIX), ANY_VERSION);
+        match actor.stream.below(5) {
+            0 | 1 => rare_create(actor),
+            2 => Op::Check { path, version },
+            3 => Op::Delete { path, version },
+            _ => Op::GetData { path, watch: false },
+        }
+    };
+    let ops = (0..count).map(part).collect();
+    match actor.stream.per_mille(750) {
+        true => Op::Multi { ops },
+        false => Op::MultiRead { ops },
+    }
+}
+
+/// Creates a node with a random ACL, or replaces or reads a node's ACL.
+fn acl_op(actor: &mut Actor) -> Op {
+    let (path, version) = (actor.random_path(ACL_PREFIX), ANY_VERSION);
+    let count = actor.stream.range((1, 3));
+    let entry = |_| {
+        let (scheme, id) = actor.stream.pick(ACL_IDS);
+        AclEntry {
+            perms: *actor.stream.pick(&[Perms::ALL, Perms::READ]),
+            id: Id::new(scheme, id),
+        }
+    };
+    let acl = Acl::new((0..count).map(entry).collect());
+    match actor.stream.below(3) {
+        0 => create_op_with_acl(actor, path, CreateMode::Persistent, acl),
+        1 => Op::SetAcl { path, acl, version },
+        _ => Op::GetAcl { path },
+    }
+}
+
+/// Samples a reconfiguration that servers must reject, even from the super user.
+pub(crate) fn invalid_reconfig(actor: &mut Actor) -> Reconfig {
+    match actor.stream.per_mille(600) {
+        true => Reconfig::new().join(actor.stream.pick::<&str>(INVALID_JOINERS)),
+        false => Reconfig::new()
+            .member("server.1=s1:2888:3888;2181")
+            .member("server.2=s2:2888:3888;2181")
+            .member(actor.stream.pick::<&str>(INVALID_ADDITIONS)),
+    }
+}
