@@ -48,6 +48,11 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
                 "Record or check the trace hashes of known runs",
             ),
             task(
+                "coverage",
+                "tests/xtask/scripts/coverage",
+                "Measure the code coverage of the default campaign",
+            ),
+            task(
                 "debug-against-release",
                 "tests/xtask/scripts/debug-against-release",
                 "Compare the trace hashes of debug and release builds",
