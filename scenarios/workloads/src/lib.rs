@@ -27,9 +27,11 @@ mod coordination;
 mod data;
 mod flawed_locks;
 mod holds;
+mod invalid_reconfigs;
 mod mixed;
 mod overlapping_requests;
 mod reconfiguration;
+mod reconnects;
 mod varied;
 
 pub use claims::{ClaimKeys, Claimed, Until};
@@ -605,7 +607,7 @@ async fn run_client(
     }
     let stream = Stream::new(context.stream.next_u64(), streams::VARIATIONS, 0);
     let (client, stopping) = (context.client.clone(), context.stopping_flag());
-    let reactions = varied::reconnects::react(client, stream, servers, stopping);
+    let reactions = reconnects::react(client, stream, servers, stopping);
     select(reactions, run_sessions(context, actors, holds)).await;
 }
 

@@ -3,7 +3,10 @@
 //! Under `/mixed`, `k…` are plain nodes, `c…` are containers that sometimes have a child, `t…` have
 //! a TTL, `a…` have access control lists, and `seq` holds sequential nodes.
 
-use super::{ANY_VERSION, Actor, SessionOver, varied};
+mod edge_cases;
+mod method_calls;
+
+use super::{ANY_VERSION, Actor, SessionOver};
 use zabsim_client::{Multi, MultiRead, Outcome, join_all};
 use zabsim_types::{
     Acl, AclEntry, AddWatchMode, CreateMode, ErrorCode, Id, Op, OpKind, Perms, SyncMode,
@@ -54,7 +57,7 @@ pub(super) async fn mixed(actor: &mut Actor) -> Result<(), SessionOver> {
         } else {
             let op = random_allowed_op(actor);
             match actor.varies(600) {
-                true => varied::requests::issue(actor, op).await?,
+                true => method_calls::issue(actor, op).await?,
                 false => require_session(&actor.client.submit(op).await)?,
             }
         }
@@ -126,7 +129,7 @@ fn is_allowed(actor: &Actor, kind: OpKind) -> bool {
 
 fn random_op(actor: &mut Actor) -> Op {
     if actor.varies(150) {
-        return varied::edge_cases::random_op(actor);
+        return edge_cases::random_op(actor);
     }
     match actor.stream.below(100) {
         0..66 => plain_op(actor),
@@ -148,13 +151,13 @@ fn standalone_check(actor: &mut Actor) -> Op {
 }
 
 /// The path prefix of plain nodes.
-pub(super) const PLAIN_PREFIX: &str = "/mixed/k";
+const PLAIN_PREFIX: &str = "/mixed/k";
 /// The path prefix of nodes with restrictive ACLs.
-pub(super) const ACL_PREFIX: &str = "/mixed/a";
+const ACL_PREFIX: &str = "/mixed/a";
 /// The path prefix of container nodes.
-pub(super) const CONTAINER_PREFIX: &str = "/mixed/c";
+const CONTAINER_PREFIX: &str = "/mixed/c";
 /// The path prefix of TTL nodes.
-pub(super) const TTL_PREFIX: &str = "/mixed/t";
+const TTL_PREFIX: &str = "/mixed/t";
 
 /// Samples an expected version. It is usually [`ANY_VERSION`].
 fn random_version(actor: &mut Actor) -> i32 {
@@ -216,7 +219,7 @@ fn create_op(actor: &mut Actor, path: ZPath, mode: CreateMode) -> Op {
 }
 
 /// Returns a create with a unique value.
-pub(super) fn create_op_with_acl(actor: &mut Actor, path: ZPath, mode: CreateMode, acl: Acl) -> Op {
+fn create_op_with_acl(actor: &mut Actor, path: ZPath, mode: CreateMode, acl: Acl) -> Op {
     Op::Create {
         path,
         data: Some(actor.unique_value().into_bytes().into()),
@@ -345,7 +348,7 @@ fn unique_acl(actor: &mut Actor) -> Acl {
 }
 
 /// Every type of watch that a client can check or remove.
-pub(super) const WATCHER_TYPES: [WatcherType; 5] = [
+const WATCHER_TYPES: [WatcherType; 5] = [
     WatcherType::Any,
     WatcherType::Data,
     WatcherType::Children,

@@ -4,7 +4,7 @@
 //! At least two voters remain, and usually three, because smaller ensembles become unavailable as
 //! soon as one server is down.
 
-use super::varied::edge_cases::invalid_reconfig;
+use super::invalid_reconfigs::invalid_reconfig;
 use super::{Actor, SessionOver};
 use zabsim_client::Reconfig;
 use zabsim_types::Data;

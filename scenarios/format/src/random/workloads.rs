@@ -56,8 +56,8 @@ fn configure(
 }
 
 /// Whether a run with `kind` can fail on correct servers. The locks from articles are broken on
-/// purpose. The three applications accumulate work during faults, and arbitrary faults and latencies
-/// can leave more of it than they can finish before the liveness deadline.
+/// purpose. The three applications accumulate work during faults, and arbitrary faults and
+/// latencies can leave more of it than they can finish before the liveness deadline.
 pub(super) fn is_unsurvivable(kind: WorkloadKind) -> bool {
     use WorkloadKind::{Airflow, Article, Beam, Elasticsearch};
     matches!(kind, Article(_) | Airflow | Beam | Elasticsearch)

@@ -1,5 +1,5 @@
-//! A client's reactions to losing its connection. They run concurrently with its workloads, like a
-//! connection state listener in Curator.
+//! A client's reactions to losing its connection, with `varied_clients`. They run concurrently with
+//! its workloads, like a connection state listener in Curator.
 
 use zabsim_client::{Client, ClientError, Notice};
 use zabsim_simulator::{Stopping, Stream};
@@ -7,7 +7,7 @@ use zabsim_types::{ServerId, SessionChange, SyncMode};
 
 /// Reacts to each disconnection until the stop signal. `servers` is the number of servers. The
 /// future never resolves, so the caller drops it when the workloads have finished.
-pub(crate) async fn react(client: Client, mut stream: Stream, servers: u32, stopping: Stopping) {
+pub(super) async fn react(client: Client, mut stream: Stream, servers: u32, stopping: Stopping) {
     let mut notices = client.notices();
     loop {
         let Notice::Changed {

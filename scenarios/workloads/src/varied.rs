@@ -1,13 +1,9 @@
-//! The behaviors that the setting `varied_clients` adds to the workloads.
+//! The random choices that the setting `varied_clients` adds to the workloads.
 //!
 //! The client's API documents several ways to issue a request and to react to a failure. Without
-//! the setting, each workload uses one of them. With it, clients sample among all of them, and every
-//! check must still pass. Nothing here uses a random number while the setting is off, so other runs
-//! keep their trace hashes.
-
-pub(super) mod edge_cases;
-pub(super) mod reconnects;
-pub(super) mod requests;
+//! the setting, each workload uses one of them. With it, clients sample among all of them, and
+//! every check must still pass. Nothing here uses a random number while the setting is off, so
+//! other runs keep their trace hashes.
 
 use super::Actor;
 use std::time::Duration;

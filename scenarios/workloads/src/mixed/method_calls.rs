@@ -1,7 +1,7 @@
 //! Issues a request through the client's method for its operation, instead of `Client::submit`. The
 //! caller then cancels it, retries it, gives up or follows its watch, at random.
 
-use crate::mixed::{WATCHER_TYPES, require_session};
+use super::{WATCHER_TYPES, require_session};
 use crate::{Actor, SessionOver};
 use std::time::Duration;
 use zabsim_client::{Client, ClientError, Either, Multi, MultiRead, select};
@@ -23,7 +23,7 @@ enum Subscription {
 }
 
 /// Issues `op`, and reacts to its result. Fails if the session has ended.
-pub(crate) async fn issue(actor: &mut Actor, op: Op) -> Result<(), SessionOver> {
+pub(super) async fn issue(actor: &mut Actor, op: Op) -> Result<(), SessionOver> {
     let client = actor.client.clone();
     for _ in 0..ATTEMPTS_MAX {
         let timeout = actor.deadline(RESPONSE_TIMEOUT);
