@@ -60,8 +60,8 @@ pub use environment::starting_tree::StartingTree;
 pub use environment::{panics, real_time as wall};
 pub use faults::{
     DISK_OPS, FAULT_KINDS, Invalid, MESSAGES, NOTES, PROFILES, Part, PlanEntry, RANDOM_PREFIX,
-    SERVERS_MAX, generate_faults, generate_host_faults, generate_program_faults, validate,
-    validate_entries,
+    SERVERS_MAX, fault_free_start_us, generate_faults, generate_host_faults,
+    generate_program_faults, validate, validate_entries,
 };
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 pub use hosts::{

@@ -229,6 +229,7 @@ fn simulate_with(
         });
         simulator.debugger = debugger;
         simulator.trace.capture = capture.clone();
+        simulator.landmarks = capture.landmarks_from_us.map(|_| Box::default());
         simulator.recorder = options.draw.then(|| Box::new(Recorder::new(capture)));
         let ending = catch_panic(&mut simulator, driver);
         conclude(simulator, ending, started)

@@ -85,11 +85,26 @@ const SWARM: FaultRates = FaultRates {
     event_fire_scale_percent: 450,
 };
 
+/// The range from which the `any` profile samples the shortest gap between bursts.
+const ANY_GAP_TICKS: (u64, u64) = (2, 12);
+
+/// Returns the time before which no seed of `profile` generates a fault for `plan`, in
+/// microseconds.
+pub fn fault_free_start_us(profile: &str, plan: &Plan) -> u64 {
+    let ticks = match profile {
+        "standard" => STANDARD.gap_ticks.0,
+        "swarm" => SWARM.gap_ticks.0,
+        "any" => ANY_GAP_TICKS.0,
+        _ => return plan.safety_us,
+    };
+    ticks * u64::from(plan.ensemble.tick_ms) * 1_000
+}
+
 /// Samples the rates of the `any` profile. Faults may be rare but simultaneous, frequent and
 /// overlapping, mostly event-triggered, or absent. Each mix finds bugs that the others miss.
 fn sample_rates(seed: u64) -> FaultRates {
     let mut stream = Stream::new(seed, streams::NEMESIS_RATES, 0);
-    let gap = stream.range((2, 12));
+    let gap = stream.range(ANY_GAP_TICKS);
     let burst = stream.range((3, 18));
     FaultRates {
         gap_ticks: (gap, gap * 2),

@@ -24,11 +24,13 @@ mod target;
 mod tests;
 mod validate;
 
-pub use generate::{PROFILES, generate_faults, generate_host_faults, generate_program_faults};
+pub use generate::{
+    PROFILES, fault_free_start_us, generate_faults, generate_host_faults, generate_program_faults,
+};
 pub use kinds::FAULT_KINDS;
 pub(crate) use pattern::{
     CONFIGURATION_ACTIVE, CONFIGURATION_PENDING, Ends, EventKind, ProtocolEvent, disk_event,
-    note_name, note_peer, service_note_name, sync_marks,
+    file_prefix, note_name, note_peer, service_note_name, sync_marks,
 };
 pub use pattern::{DISK_OPS, MESSAGES, NOTES};
 pub(crate) use target::View;

@@ -137,15 +137,21 @@ pub(super) fn names_match(pattern: &EventPattern, event: &EventKind<'_>) -> bool
 /// Whether a file's name starts with `prefix`. This runs for every append, so it formats the full
 /// name only if the prefix extends past the first word.
 fn name_starts_with(file: &FileName, prefix: &str) -> bool {
-    let word = match file {
+    let word = file_prefix(file);
+    word.starts_with(prefix) || (prefix.starts_with(word) && file.to_string().starts_with(prefix))
+}
+
+/// Returns the entry of [`FILE_PREFIXES`] with which the file's name starts.
+#[inline]
+pub(crate) fn file_prefix(file: &FileName) -> &'static str {
+    match file {
         FileName::AcceptedEpoch => "acceptedEpoch",
         FileName::CurrentEpoch => "currentEpoch",
         FileName::Configuration => "configuration",
         FileName::Initialized => "initialized",
         FileName::Log { .. } => "log.",
         FileName::Snapshot { .. } | FileName::SnapshotPart { .. } => "snapshot.",
-    };
-    word.starts_with(prefix) || (prefix.starts_with(word) && file.to_string().starts_with(prefix))
+    }
 }
 
 /// The possible prefixes of a file name, up to and including the first dot.

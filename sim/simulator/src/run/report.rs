@@ -27,6 +27,7 @@ use zabsim_types::timeline::TimelineEvent;
 pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instant) -> RunOutcome {
     let server_logs = simulator.take_server_logs();
     simulator.capture_host_directories();
+    simulator.capture_landmarks();
     let checks_started = real_time::now();
     let options = check_options(&simulator, &ending);
     // Skip the final checks after a panic, because the servers' state is unreliable, and after

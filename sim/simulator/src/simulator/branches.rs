@@ -136,6 +136,9 @@ impl Simulator {
         self.branches.warm_up_us = None;
         self.log_text(Topic::Phase, "", "the warm-up ends".to_string());
         self.use_restart_images();
+        if (self.branches.checkpoints.as_ref()).is_some_and(Checkpoints::is_for_warm_ups) {
+            self.apply_checkpoint();
+        }
         self.branch();
         self.begin_faults();
         if self.branches.has_programs {

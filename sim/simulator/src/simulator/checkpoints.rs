@@ -28,6 +28,8 @@ pub struct Checkpoints(Arc<Mutex<Cache>>);
 #[derive(Default)]
 struct Cache {
     capacity: usize,
+    /// Whether checkpoints are taken at the end of the warm-up instead of the last branch point.
+    is_for_warm_ups: bool,
     /// The checkpoints, the most recently used first.
     entries: VecDeque<(Key, Arc<HostsCheckpoint>)>,
     /// The keys for which taking a checkpoint has failed, so that it is not attempted again.
@@ -54,6 +56,19 @@ impl Checkpoints {
             capacity: capacity.max(1),
             ..Cache::default()
         })))
+    }
+
+    /// Like [`Checkpoints::new`], but each checkpoint is taken at the end of a warm-up. Runs with
+    /// different branch points can then share it.
+    pub fn for_warm_ups(capacity: usize) -> Checkpoints {
+        let cache = Checkpoints::new(capacity);
+        cache.lock().is_for_warm_ups = true;
+        cache
+    }
+
+    /// Whether [`Checkpoints::for_warm_ups`] created the cache.
+    pub(crate) fn is_for_warm_ups(&self) -> bool {
+        self.lock().is_for_warm_ups
     }
 
     /// Calls `run` with this cache enabled. `run` must execute one simulation, and is called again
@@ -104,8 +119,12 @@ impl Checkpoints {
     /// Decides how an execution of `plan` with `branching` uses the cache.
     pub(crate) fn begin(&self, plan: &Plan, branching: &Branching) -> CheckpointUse {
         let cache = &mut *self.lock();
-        (cache.key, cache.was_used) = ((plan.name.clone(), branching.clone()), false);
-        if branching.is_empty() || cache.refused.contains(&cache.key) {
+        let mut shared = branching.clone();
+        if cache.is_for_warm_ups {
+            shared.points.clear();
+        }
+        (cache.key, cache.was_used) = ((plan.name.clone(), shared), false);
+        if cache.key.1.is_empty() || cache.refused.contains(&cache.key) {
             return CheckpointUse::None;
         }
         while let Some((key, checkpoint)) = cache.entries.get(cache.tried) {

@@ -318,6 +318,9 @@ impl Simulator {
     /// Adds an event to the history under `session`, which need not be the client's current
     /// session.
     fn record_history_in(&mut self, client: usize, session: SessionId, kind: HistoryKind) {
+        if self.landmarks.is_some() {
+            self.observe_client_landmark(client, &kind);
+        }
         self.records.history.push(HistoryEvent {
             time: self.now,
             process: self.clients[client].id,

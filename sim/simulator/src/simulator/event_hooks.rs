@@ -18,6 +18,12 @@ use zabsim_types::{ClientFrame, ErrorCode, Op, ServerFrame, ServerId, Time};
 impl Simulator {
     // Fault triggers.
 
+    /// Whether protocol events must be passed to [`Self::fire_triggers`].
+    #[inline]
+    pub(super) fn observes_events(&self) -> bool {
+        self.landmarks.is_some() || self.nemesis.has_event_triggers()
+    }
+
     /// Fires the faults that wait for an input that a server is about to receive.
     pub(super) fn fire_input_triggers(&mut self, server: usize, input: &zab::Input) {
         match input {
@@ -94,6 +100,9 @@ impl Simulator {
         peer: Option<ServerId>,
         kind: EventKind<'_>,
     ) {
+        if self.landmarks.is_some() {
+            self.observe_protocol_landmark(server, peer, kind);
+        }
         if self.nemesis.waits_for(&kind, self.now) {
             self.notify_nemesis(server, peer, kind);
         }

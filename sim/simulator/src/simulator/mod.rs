@@ -28,6 +28,7 @@ mod hosts;
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu")))]
 #[path = "hosts_unsupported.rs"]
 mod hosts;
+mod landmarks;
 mod phases;
 mod programs;
 mod quiescence;
@@ -120,6 +121,8 @@ pub(crate) struct Simulator {
     pub(crate) trace: Trace,
     /// The recorder of the run's diagram, or `None` if no diagram was requested.
     pub(crate) recorder: Option<Box<Recorder>>,
+    /// The feedback for a search, or `None` if none was requested.
+    pub(crate) landmarks: Option<Box<landmarks::Landmarks>>,
     pub(crate) servers: Vec<ServerProcess>,
     pub(crate) clients: Vec<ClientProcess>,
     /// Runs the clients' async programs.
@@ -266,6 +269,7 @@ impl Simulator {
             net,
             trace: Trace::new(keep_trace),
             recorder: None,
+            landmarks: None,
             servers,
             clients: Vec::new(),
             executor,

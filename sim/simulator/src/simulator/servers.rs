@@ -87,7 +87,7 @@ impl Simulator {
         self.record(actor, &Entry::ServerInput(&input));
         self.check_failure(server, &input);
         let stepping_server = self.stepping_server.replace(server);
-        if self.nemesis.has_event_triggers()
+        if self.observes_events()
             && let Input::Zab(input) = &input
         {
             self.fire_input_triggers(server, input);
@@ -157,7 +157,7 @@ impl Simulator {
     fn perform_effect(&mut self, server: usize, effect: Effect) {
         let id = self.servers[server].id;
         self.record(Actor::Server(id.0), &Entry::ServerEffect(&effect));
-        if self.nemesis.has_event_triggers() {
+        if self.observes_events() {
             self.fire_effect_triggers(server, &effect);
         }
         self.check_effect(server, &effect);

@@ -6,6 +6,7 @@
 
 use super::activity::HostActivity;
 use super::host_directories::HostDirectories;
+use super::landmarks::Landmark;
 use std::cell::RefCell;
 use std::sync::{Arc, Mutex, PoisonError};
 use zabsim_types::Time;
@@ -30,6 +31,8 @@ pub struct Capture {
     pub(crate) trace_end: u64,
     pub(crate) keeps_host_activity: bool,
     pub(crate) keeps_host_directories: bool,
+    /// The time from which landmarks are collected, or `None` if they are not.
+    pub(crate) landmarks_from_us: Option<u64>,
     /// The result, which the run fills in and `during` returns.
     captured: Arc<Mutex<Captured>>,
 }
@@ -51,6 +54,9 @@ pub struct Captured {
     /// The files of programs and real servers. `None` unless the run had any such process and
     /// [`Capture::host_directories`] was called.
     pub host_directories: Option<HostDirectories>,
+    /// The states that the run reached while faults could fire, in order of time. It is empty unless
+    /// [`Capture::landmarks`] was called.
+    pub landmarks: Vec<Landmark>,
 }
 
 /// The part of a run for which a recording has steps, messages and disk operations. Roles, server
@@ -73,6 +79,7 @@ impl Default for Capture {
             trace_end: u64::MAX,
             keeps_host_activity: false,
             keeps_host_directories: false,
+            landmarks_from_us: None,
             captured: Arc::default(),
         }
     }
@@ -100,6 +107,13 @@ impl Capture {
     /// Also returns [`Captured::host_directories`], instead of deleting them when the run ends.
     pub fn host_directories(mut self) -> Capture {
         self.keeps_host_directories = true;
+        self
+    }
+
+    /// Also collects [`Captured::landmarks`], starting at `from_us`. That time is counted like the
+    /// time of a fault.
+    pub fn landmarks(mut self, from_us: u64) -> Capture {
+        self.landmarks_from_us = Some(from_us);
         self
     }
 

@@ -6,11 +6,13 @@
 mod activity;
 mod capture;
 mod host_directories;
+mod landmarks;
 mod patterns;
 
 pub use activity::{HOST_ACTIONS_MAX, HostAction, HostActivity};
 pub use capture::{Capture, Captured, StepWindow, TRACE_CHECKPOINT_EVENTS};
 pub use host_directories::HostDirectories;
+pub use landmarks::{LANDMARKS_MAX, Landmark, LandmarkEvent, Process};
 pub(crate) use patterns::compiled;
 pub use patterns::{PATTERN_BYTES_MAX, PatternBudget, PatternError};
 

@@ -258,6 +258,12 @@ impl Simulator {
                 self.unit(host).traffic.record_refusal(to.to_string());
                 self.report(host, ProgramEvent::Misses(to.to_string()));
             }
+            Effect::Output(Output::Synced { name, .. }) => {
+                self.observe_program_disk_landmark(host, "sync", name.as_bytes());
+            }
+            Effect::Output(Output::Moved { to, .. }) => {
+                self.observe_program_disk_landmark(host, "rename", to);
+            }
             Effect::Event(GuestEvent::Unsupported { call }) => {
                 self.warn(
                     host,
@@ -313,6 +319,7 @@ impl Simulator {
     /// resource or signal readiness. Text from a tapped file (see `properties.rs`) is passed to
     /// `record_tapped_text` instead.
     pub(super) fn program_prints(&mut self, host: HostId, stream: u32, bytes: &[u8]) {
+        self.observe_line_landmark(host, bytes);
         let unit = self.unit(host);
         if let Some(tap) = Tap::of(stream, &unit.options) {
             return self.record_tapped_text(host, tap, bytes);

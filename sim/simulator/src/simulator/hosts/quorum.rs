@@ -233,7 +233,7 @@ impl Simulator {
 
     /// Fires the faults that wait for `note`, which a built-in server would emit at this point.
     fn fire_note_triggers(&mut self, server: usize, peer: Option<ServerId>, note: &'static str) {
-        if self.nemesis.has_event_triggers() {
+        if self.observes_events() {
             self.fire_triggers(server, peer, EventKind::Note(note));
         }
     }

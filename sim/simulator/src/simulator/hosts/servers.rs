@@ -195,7 +195,10 @@ impl Simulator {
         let now = self.now;
         let observed = self.observed_server(server);
         match output {
-            Output::Text { bytes, .. } => observed.output.append(now, &bytes),
+            Output::Text { bytes, .. } => {
+                observed.output.append(now, &bytes);
+                self.observe_line_landmark(server, &bytes);
+            }
             Output::Send { connection, .. }
             | Output::End { connection }
             | Output::Close { connection }
@@ -370,7 +373,7 @@ impl Simulator {
             _ => None,
         };
         self.host(server).disk.record(change);
-        let Some((op, name)) = done.filter(|_| self.nemesis.has_event_triggers()) else {
+        let Some((op, name)) = done.filter(|_| self.observes_events()) else {
             return;
         };
         if let Some(file) = file_name(&name) {
