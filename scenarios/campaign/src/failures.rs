@@ -11,6 +11,7 @@ use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use zabsim_format::format::Scenario;
 use zabsim_runner::run::display_seed;
 use zabsim_runner::shrink::{self, BUDGET, Kept, Request, sizes};
 use zabsim_support::atomic_file::replace;
@@ -20,7 +21,7 @@ use zabsim_types::run::Verdict;
 use zabsim_types::visible::shown;
 
 /// The time limit for saving failed runs after a stop request.
-const SHUTDOWN_SAVE_LIMIT: Duration = Duration::from_secs(10);
+pub(super) const SHUTDOWN_SAVE_LIMIT: Duration = Duration::from_secs(10);
 
 impl Campaign {
     /// Saves the smallest run of each failure unless it is already saved. For a run that hung or
@@ -66,7 +67,7 @@ impl Campaign {
             }
         }
         let until = stop.is_set().then(|| clock::now() + SHUTDOWN_SAVE_LIMIT);
-        let errors = pool::save_all(config, &runs, until)?;
+        let errors = pool::save_all(config, &runs, until, "save it with --resume")?;
         for ((_, path), error) in runs.iter().zip(errors) {
             remarks.extend(error.map(|reason| format!("cannot save {}: {reason}", path.display())));
         }
@@ -103,46 +104,20 @@ impl Campaign {
             }
         }
         pending.sort();
-        let files: Vec<PathBuf> = pending.iter().map(|(.., file)| file.clone()).collect();
-        let (total, end) = (pending.len(), clock::now() + time);
-        for (at, (index, named, seed, file)) in pending.into_iter().enumerate() {
-            // Divide the remaining time equally among the remaining failures.
-            let time_left = end.saturating_duration_since(clock::now());
-            if stop.is_set() || time_left.is_zero() {
-                break;
-            }
-            let until = clock::now() + time_left / (total - at) as u32;
-            let shrink_runs = ShrinkRuns::new(config, stop, Some(until));
-            let (_, scenario) = self.scenario(&named)?;
-            let scenario = self.generate(&scenario, seed);
-            let request = Request {
-                scenario: &scenario,
-                named: &named,
+        let mut runs = Vec::new();
+        for (index, named, seed, file) in pending {
+            runs.push(ToShrink {
+                scenario: self.generate(&self.scenario(&named)?.1, seed),
+                check: failures[index].check.clone(),
+                named,
                 seed,
-                budget: BUDGET,
-                hands: &shrink_runs,
-            };
-            let label = format!(
-                "shrinking {} of {total}: {named}, seed {}",
-                at + 1,
-                display_seed(seed)
-            );
-            let check = &ended.summary.failures[index].check;
-            let remark = shrink_into(&file, &request, check, &label, log);
-            ended.remarks.extend(remark);
-            ended
-                .remarks
-                .extend(shrink_runs.broken().map(str::to_string));
+                file,
+            });
         }
-        let unfinished = files.iter().filter(|file| !shrink::is_final(file)).count();
+        (ended.remarks).extend(shrink_all(&runs, config, stop, time, log));
         let mut cut_short = ended.summary.cut_short.take();
         if stop.is_set() {
             cut_short = Some("interrupted while shrinking failures".to_string());
-        } else if unfinished > 0 && !time.is_zero() {
-            ended.remarks.push(format!(
-                "shrinking reached its time limit for {unfinished} of {total} failures\n\
-                 hint: raise --shrink-for, or continue with `zabsim shrink`"
-            ));
         }
         ended.summary = Summary {
             cut_short,
@@ -150,6 +125,62 @@ impl Campaign {
         };
         write_summary(&ended.dir, &ended.summary)
     }
+}
+
+/// A failed run to shrink.
+pub(super) struct ToShrink {
+    /// The concrete scenario.
+    pub(super) scenario: Scenario,
+    /// The scenario's name or path.
+    pub(super) named: String,
+    pub(super) seed: u64,
+    /// The name of the violated check.
+    pub(super) check: String,
+    /// The destination of the shrunk scenario.
+    pub(super) file: PathBuf,
+}
+
+/// Shrinks `runs` in order, within `time` in total. Returns the warnings for the user.
+pub(super) fn shrink_all(
+    runs: &[ToShrink],
+    config: &WorkerConfig,
+    stop: &Stop,
+    time: Duration,
+    log: &mut dyn Write,
+) -> Vec<String> {
+    let (total, end) = (runs.len(), clock::now() + time);
+    let mut remarks = Vec::new();
+    for (at, run) in runs.iter().enumerate() {
+        // Divide the remaining time equally among the remaining failures.
+        let time_left = end.saturating_duration_since(clock::now());
+        if stop.is_set() || time_left.is_zero() {
+            break;
+        }
+        let until = clock::now() + time_left / (total - at) as u32;
+        let shrink_runs = ShrinkRuns::new(config, stop, Some(until));
+        let request = Request {
+            scenario: &run.scenario,
+            named: &run.named,
+            seed: run.seed,
+            budget: BUDGET,
+            hands: &shrink_runs,
+        };
+        let (number, seed) = (at + 1, display_seed(run.seed));
+        let label = format!("shrinking {number} of {total}: {}, seed {seed}", run.named);
+        remarks.extend(shrink_into(&run.file, &request, &run.check, &label, log));
+        remarks.extend(shrink_runs.broken().map(str::to_string));
+    }
+    let unfinished = runs
+        .iter()
+        .filter(|run| !shrink::is_final(&run.file))
+        .count();
+    if unfinished > 0 && !time.is_zero() && !stop.is_set() {
+        remarks.push(format!(
+            "shrinking reached its time limit for {unfinished} of {total} failures\n\
+             hint: raise --shrink-for, or continue with `zabsim shrink`"
+        ));
+    }
+    remarks
 }
 
 /// The interval between progress messages while shrinking.

@@ -107,9 +107,10 @@ impl Hunt {
             Some(Job {
                 item,
                 recheck: false,
+                derived: None,
             })
         };
-        let observe = |line: &RunLine| locked().record_run(self, line);
+        let observe = |line: &RunLine, _| locked().record_run(self, line);
         let config = WorkerConfig {
             has_checkpoints: true,
             scenarios: vec![self.subject.clone()],

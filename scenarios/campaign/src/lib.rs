@@ -18,6 +18,7 @@
 //! | `resume` | rebuild a campaign from its journal |
 //! | `header_index`, `totals`, `merge` | aggregate journal lines |
 //! | `failures`, `shrink_runs` | save and shrink the fastest run of each distinct failure |
+//! | `search` | use the same workers for runs that depend on earlier runs |
 //!
 //! The seed determines whether a run is executed twice (`--recheck`). After a stop request, the
 //! campaign writes its summary first, saves failures for at most ten seconds, and leaves shrinking
@@ -30,11 +31,13 @@ mod header_index;
 mod hunt;
 mod journal;
 pub mod known;
+mod landmark_filter;
 mod merge;
 mod pool;
 mod progress;
 mod resume;
 mod run_metrics;
+pub mod search;
 mod seeds;
 mod shrink_runs;
 mod spec;
@@ -433,10 +436,11 @@ impl Campaign {
             Some(Job {
                 item,
                 recheck: is_rechecked(item, recheck),
+                derived: None,
             })
         };
         let mut synced_ms = 0;
-        let observe = |line: &RunLine| {
+        let observe = |line: &RunLine, _| {
             if options.fail_fast && line.failure.is_some() {
                 fail_fast_stop.set();
             }

@@ -8,7 +8,7 @@ use super::journal::RunLine;
 use super::run_metrics::Measures;
 use super::seeds::Item;
 use super::stop::Stop;
-use super::worker::{Request, Response, failure_of};
+use super::worker::{DerivedRun, Request, Response, failure_of};
 use super::worker_process::{
     Outcome, POLL_INTERVAL, Worker, WorkerConfig, WorkerFailure, timeout_failure,
 };
@@ -19,6 +19,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 use zabsim_format::format::Scenario;
 use zabsim_runner::run::warnings::Warning;
+use zabsim_simulator::plan::limits::Landmark;
 use zabsim_support::clock;
 
 /// The verdict of a run that exceeded its wall-clock limit.
@@ -27,11 +28,13 @@ pub(super) const HUNG: &str = "hung";
 const CRASHED: &str = "crashed";
 
 /// A run to execute.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Job {
     pub(super) item: Item,
     /// Whether to execute the run twice and compare the trace hashes.
     pub(super) recheck: bool,
+    /// The run of a search. `None` selects the item's scenario in the workers' configuration.
+    pub(super) derived: Option<DerivedRun>,
 }
 
 /// A message from a supervisor thread to [`run_all`].
@@ -45,13 +48,13 @@ enum SupervisorEvent {
 /// Executes runs until `next` returns `None` or `stop` is set.
 ///
 /// `consume` receives each result in any order, and `None` as a periodic tick. If it fails, no new
-/// run starts. `observe` receives each result before the same worker takes another job from `next`,
-/// so it can influence that job.
+/// run starts. `observe` receives each result and its landmarks before the same worker takes another
+/// job from `next`, so it can influence that job.
 pub(super) fn run_all(
     config: &WorkerConfig,
     stop: &Stop,
     next: impl FnMut() -> Option<Job> + Send,
-    observe: impl Fn(&RunLine) + Sync,
+    observe: impl Fn(&RunLine, Vec<Landmark>) + Sync,
     mut consume: impl FnMut(Option<(RunLine, Vec<Warning>)>) -> Result<(), String>,
 ) -> Result<(), String> {
     let next = Mutex::new(next);
@@ -61,8 +64,8 @@ pub(super) fn run_all(
         for _ in 0..config.jobs {
             let (next, failed, report, observe) = (&next, &failed, report.clone(), &observe);
             scope.spawn(move || {
-                let report_run = |line: RunLine, warnings| {
-                    observe(&line);
+                let report_run = |line: RunLine, warnings, landmarks| {
+                    observe(&line, landmarks);
                     report
                         .send(SupervisorEvent::Run(Box::new(line), warnings))
                         .is_ok()
@@ -99,7 +102,7 @@ fn supervise(
     config: &WorkerConfig,
     stop: &Stop,
     mut next: impl FnMut() -> Option<Job>,
-    report: impl Fn(RunLine, Vec<Warning>) -> bool,
+    report: impl Fn(RunLine, Vec<Warning>, Vec<Landmark>) -> bool,
 ) -> Result<(), String> {
     let mut worker: Option<Worker> = None;
     // A run with branching is executed again if it cannot use its checkpoint, or if it fails.
@@ -118,18 +121,25 @@ fn supervise(
             },
         };
         let started = clock::now();
-        let request = Request::Run {
-            scenario: job.item.scenario,
-            seed: job.item.seed,
-            recheck: job.recheck,
-            may_use_checkpoint: config.has_checkpoints,
+        let (scenario, seed) = (job.item.scenario, job.item.seed);
+        let is_repeated = match &job.derived {
+            Some(run) => run.may_use_checkpoint,
+            None => job.recheck || may_be_repeated[scenario],
         };
-        let is_repeated = job.recheck || may_be_repeated[job.item.scenario];
+        let request = match job.derived {
+            Some(run) => Request::RunDerived { run, seed },
+            None => Request::Run {
+                scenario,
+                seed,
+                recheck: job.recheck,
+                may_use_checkpoint: config.has_checkpoints,
+            },
+        };
         let limit = config.watchdog * if is_repeated { 2 } else { 1 };
-        let (line, warnings) = match active.call(&request, limit, Some(stop)) {
-            Outcome::Response(Response::Run(line, warnings)) => {
+        let (line, warnings, landmarks) = match active.call(&request, limit, Some(stop)) {
+            Outcome::Response(Response::Run(line, warnings, landmarks)) => {
                 worker = Some(active);
-                (*line, warnings)
+                (*line, warnings, landmarks)
             }
             Outcome::Response(other) => {
                 return Err(format!("unexpected response from a worker: {other:?}"));
@@ -137,15 +147,19 @@ fn supervise(
             Outcome::TimedOut => {
                 active.kill();
                 let line =
-                    line_without_report(job, started, HUNG, timeout_failure(config.watchdog));
-                (line, Vec::new())
+                    line_without_report(job.item, started, HUNG, timeout_failure(config.watchdog));
+                (line, Vec::new(), Vec::new())
             }
             Outcome::Exited => {
                 let exit = active.diagnose_exit();
                 if active.exited_on_shutdown(stop) {
                     return Ok(());
                 }
-                (line_without_report(job, started, CRASHED, exit), Vec::new())
+                (
+                    line_without_report(job.item, started, CRASHED, exit),
+                    Vec::new(),
+                    Vec::new(),
+                )
             }
             // The run is not journaled, so a resumed campaign executes it again.
             Outcome::Stopped => {
@@ -153,7 +167,7 @@ fn supervise(
                 return Ok(());
             }
         };
-        if !report(line, warnings) {
+        if !report(line, warnings, landmarks) {
             return Ok(());
         }
     }
@@ -162,11 +176,12 @@ fn supervise(
 
 /// Executes runs again and saves each to its directory. Uses a worker because the runs may hang or
 /// abort. Returns an optional error for each run. Runs that have not started by the deadline
-/// `until` are skipped, with an error.
+/// `until` are skipped, with an error that ends with `hint`.
 pub(super) fn save_all(
     config: &WorkerConfig,
     runs: &[(Item, PathBuf)],
     until: Option<Instant>,
+    hint: &str,
 ) -> Result<Vec<Option<String>>, String> {
     let mut worker: Option<Worker> = None;
     let mut results = Vec::new();
@@ -175,9 +190,9 @@ pub(super) fn save_all(
         // Saving may execute the run twice, the second time to collect its stacks.
         let limit = (time_left.unwrap_or(Duration::MAX)).min(config.watchdog.saturating_mul(2));
         if limit.is_zero() {
-            results.push(Some(
-                "the shutdown time limit passed\nhint: save it with --resume".to_string(),
-            ));
+            results.push(Some(format!(
+                "the shutdown time limit passed\nhint: {hint}"
+            )));
             continue;
         }
         let mut active = match worker.take() {
@@ -187,7 +202,7 @@ pub(super) fn save_all(
         let request = Request::Save {
             scenario: item.scenario,
             seed: item.seed,
-            dir: dir.to_path_buf(),
+            dir: dir.into(),
         };
         results.push(match active.call(&request, limit, None) {
             Outcome::Response(Response::Saved(error)) => {
@@ -209,14 +224,14 @@ pub(super) fn save_all(
 
 /// Builds the journal line of a run without a report.
 fn line_without_report(
-    job: Job,
+    item: Item,
     started: Instant,
     verdict: &str,
     failure: WorkerFailure,
 ) -> RunLine {
     RunLine {
-        scenario: job.item.scenario,
-        seed: job.item.seed,
+        scenario: item.scenario,
+        seed: item.seed,
         verdict: verdict.to_string(),
         hash: String::new(),
         events: 0,

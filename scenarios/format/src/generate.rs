@@ -38,11 +38,9 @@ impl Scenario {
         let (mut all, mut from_us) = (Vec::new(), 0);
         let (mut previous_seed, mut changes) = (None, 0);
         for part in points.iter().chain([&last]) {
-            let (seed, plan, programs) = (part.parent_seed, &self.plan, &self.programs);
+            let seed = part.parent_seed;
             changes += u32::from(previous_seed.replace(seed).is_some_and(|it| it != seed));
-            let mut faults = zabsim_simulator::generate_faults(seed, profile, plan);
-            let of_hosts = zabsim_simulator::generate_host_faults(seed, profile, plan, programs);
-            faults.extend(of_hosts);
+            let mut faults = self.faults_of_seed(profile, seed);
             if !points.is_empty() {
                 retain_starting_in(&mut faults, from_us..=part.at_us);
             }
@@ -55,11 +53,21 @@ impl Scenario {
         }
         all
     }
+
+    /// Generates the random faults of the servers, clients and programs for a whole run.
+    pub(super) fn faults_of_seed(&self, profile: &str, seed: u64) -> Vec<Fault> {
+        let (plan, programs) = (&self.plan, &self.programs);
+        let mut faults = zabsim_simulator::generate_faults(seed, profile, plan);
+        faults.extend(zabsim_simulator::generate_host_faults(
+            seed, profile, plan, programs,
+        ));
+        faults
+    }
 }
 
 /// Keeps the faults that fire, or start to wait for their event, within `period_us`. Also keeps the
 /// faults that follow those.
-fn retain_starting_in(faults: &mut Vec<Fault>, period_us: RangeInclusive<u64>) {
+pub(super) fn retain_starting_in(faults: &mut Vec<Fault>, period_us: RangeInclusive<u64>) {
     let mut kept = BTreeSet::<String>::new();
     faults.retain(|fault| {
         let is_kept = match fault.trigger.predecessor() {
@@ -71,7 +79,7 @@ fn retain_starting_in(faults: &mut Vec<Fault>, period_us: RangeInclusive<u64>) {
 }
 
 /// Appends `suffix` to the fault's label and to the label that it waits for.
-fn relabel(fault: &mut Fault, suffix: &str) {
+pub(super) fn relabel(fault: &mut Fault, suffix: &str) {
     fault.label += suffix;
     if let Some(label) = fault.trigger.predecessor_mut() {
         *label += suffix;

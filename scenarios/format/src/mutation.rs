@@ -85,14 +85,7 @@ fn mutate_once(out: &mut Scenario, donors: &[&Scenario], number: u64, stream: &m
             mutate_fault(&mut out.plan.faults[fault], tick_us, stream);
         }
         4 | 5 => {
-            let seed = stream.next_u64();
-            let mut generated = zabsim_simulator::generate_faults(seed, "any", &out.plan);
-            generated.extend(zabsim_simulator::generate_host_faults(
-                seed,
-                "any",
-                &out.plan,
-                &out.programs,
-            ));
+            let generated = out.faults_of_seed("any", stream.next_u64());
             copy_faults(out, &generated, number, stream);
         }
         6 => {

@@ -1,13 +1,12 @@
 //! `zabsim campaign`: runs many seeds in worker processes.
 
+use super::Output;
 use super::options::positive_duration;
 use super::scenario_setup::{inject_bugs, remarks, select_servers};
-use super::{MEMORY_MIB, Output, cores};
+use super::worker_options::WorkerArguments;
 use std::ffi::{OsStr, OsString};
 use std::io::Write;
-use std::num::NonZeroUsize;
 use std::path::PathBuf;
-use std::time::Duration;
 use zabsim_campaign::known::Known;
 use zabsim_campaign::{
     self as campaign, CampaignOptions, CampaignScenario, Ended, Seeds, Shard, TestFailure,
@@ -33,9 +32,6 @@ pub(super) struct Arguments {
     /// has no end]
     #[arg(long = "for", value_name = "TIME")]
     duration: Option<String>,
-    /// Start this number of worker processes [default: one per core]
-    #[arg(long, value_name = "N")]
-    jobs: Option<NonZeroUsize>,
     /// Write the results to this directory, creating it if needed [default: the next of
     /// campaigns/001, 002, …]
     #[arg(long, value_name = "DIR")]
@@ -74,24 +70,8 @@ pub(super) struct Arguments {
     /// The second execution uses no checkpoint
     #[arg(long, value_name = "PERCENT")]
     recheck: Option<String>,
-    /// Kill a run after this wall-clock time, excluding time spent waiting for a CPU
-    #[arg(long, value_name = "TIME", default_value = "60s")]
-    watchdog: String,
-    /// Limit each worker's address space to this number of MiB (Linux only)
-    #[arg(
-        long,
-        value_name = "MIB",
-        default_value_t = MEMORY_MIB,
-        value_parser = clap::value_parser!(u64).range(256..)
-    )]
-    memory: u64,
-    /// Spend at most this total time at the end on shrinking the fastest run of each distinct
-    /// failure
-    #[arg(long, value_name = "TIME", default_value = "5m")]
-    shrink_for: String,
-    /// Skip shrinking. You can run `zabsim shrink` later
-    #[arg(long, conflicts_with = "shrink_for")]
-    no_shrink: bool,
+    #[command(flatten)]
+    workers: WorkerArguments,
     /// Mark failures as new unless they occurred in this earlier campaign (repeatable)
     #[arg(long, value_name = "DIR")]
     after: Vec<PathBuf>,
@@ -161,15 +141,19 @@ fn print_summary(
     Ok(())
 }
 
-/// Returns 0 if no run failed, and otherwise the exit code of the most severe failure. From most to
-/// least severe, the failures are a violated check, a crash, a divergence and a stuck run. Any
-/// other failure gives 6 (undecided).
-///
-/// With `allow_known`, only the failures that the summary marks as new count.
+/// Returns the exit code of a campaign. With `allow_known`, only the failures that the summary marks
+/// as new count.
 pub(super) fn exit_code(summary: &Summary, allow_known: bool) -> u8 {
     let new = summary.new_failures.as_ref().filter(|_| allow_known);
     let is_counted = |failure: &&Failure| new.is_none_or(|new| new.contains(&failure.fingerprint));
-    let failures: Vec<&Failure> = summary.failures.iter().filter(is_counted).collect();
+    let failures = summary.failures.iter().filter(is_counted);
+    exit_code_of_failures(&failures.map(|it| &*it.verdict).collect::<Vec<_>>())
+}
+
+/// Returns the exit code of the most severe of the failures with these verdicts, or 0 if there is
+/// none. From most to least severe, the failures are a violated check, a crash, a divergence and a
+/// stuck run. Any other failure gives 6 (undecided).
+pub(super) fn exit_code_of_failures(verdicts: &[&str]) -> u8 {
     let by_severity = [
         ("fail", 1),
         // A run that passed every check is a failure if it missed an expectation.
@@ -178,11 +162,10 @@ pub(super) fn exit_code(summary: &Summary, allow_known: bool) -> u8 {
         ("diverged", 4),
         ("stuck", 3),
     ];
-    let failed = |word: &str| failures.iter().any(|f| f.verdict == word);
-    let code = by_severity.iter().find(|(word, _)| failed(word));
+    let code = by_severity.iter().find(|(word, _)| verdicts.contains(word));
     match code {
         Some((_, code)) => *code,
-        None if failures.is_empty() => 0,
+        None if verdicts.is_empty() => 0,
         None => 6,
     }
 }
@@ -205,12 +188,7 @@ fn parse_options(
         .as_deref()
         .map(parse_percent_as_per_mille)
         .transpose()?;
-    let jobs = arguments.jobs.map_or_else(cores, NonZeroUsize::get);
-    if jobs > JOBS_MAX {
-        return Err(format!(
-            "invalid value {jobs} for --jobs\nhint: use at most {JOBS_MAX}"
-        ));
-    }
+    let jobs = arguments.workers.jobs()?;
     let scenarios = load_scenarios(arguments, output)?;
     if let (Some(_), Some(subjects)) = (&arguments.corpus, &scenarios)
         && !subjects.iter().any(|s| s.scenario().is_ok_and(|s| s.whole))
@@ -231,18 +209,12 @@ fn parse_options(
         out: arguments.out.clone(),
         resume: arguments.resume,
         fail_fast: arguments.fail_fast,
-        watchdog: positive_duration("--watchdog", &arguments.watchdog)?,
-        memory_mib: arguments.memory,
-        shrink_for: match arguments.no_shrink {
-            true => Duration::ZERO,
-            false => positive_duration("--shrink-for", &arguments.shrink_for)?,
-        },
+        watchdog: arguments.workers.watchdog()?,
+        memory_mib: arguments.workers.memory,
+        shrink_for: arguments.workers.shrink_for()?,
         plants: arguments.plant.clone(),
     })
 }
-
-/// Upper limit for `--jobs`. A larger value is probably a typo.
-const JOBS_MAX: usize = 1_024;
 
 /// Loads the scenarios named on the command line. Returns `None` if the campaign is resumed and
 /// should use the scenarios in its journal.
@@ -323,6 +295,7 @@ fn parse_percent_as_per_mille(text: &str) -> Result<u32, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::time::Duration;
 
     #[test]
     fn seed_ranges_may_be_open_ended() {

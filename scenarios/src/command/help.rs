@@ -6,7 +6,7 @@ use clap::Command;
 const GROUPS: [(&str, &[&str]); 5] = [
     (
         "Run scenarios",
-        &["init", "run", "campaign", "merge", "list"],
+        &["init", "run", "campaign", "search", "merge", "list"],
     ),
     (
         "Debug a failure",

@@ -30,6 +30,10 @@ pub const SWARM_EXPIRIES: &str = "swarm expiries";
 /// Choice of a corpus entry, and its mutations. A corpus entry is a saved scenario that reached new
 /// coverage.
 pub const CORPUS: &str = "corpus";
+/// The strategy and the starting state of each run of a search.
+pub const SEARCH_PLANNER: &str = "search planner";
+/// How a run of a search differs from the run that it is derived from.
+pub const SEARCH_DERIVATION: &str = "search derivation";
 /// Which runs of a campaign are executed twice.
 pub const CAMPAIGN_RECHECK: &str = "campaign recheck";
 /// Variants of a scenario that exposes an injected bug. They are generated while searching for a

@@ -7,6 +7,7 @@ mod invalid_input;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 mod programs;
 mod results;
+mod search;
 mod shrinking;
 mod shutdown;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]

@@ -33,6 +33,26 @@ do = { crash = "store" }
 for = "100ms"
 "#;
 
+/// A program that replaces its data in two steps, and has no data if it crashes between them.
+const SWAP: &str = r#"
+name = "swap"
+servers = 0
+duration = "3s"
+
+[[program]]
+name = "swap"
+ready = { line = "^ready$" }
+restart = "200ms"
+expect = [{ never_prints = "^lost$" }]
+run = ["sh", "-c", """
+    if [ -e old ] && [ ! -e data ]; then echo lost; fi
+    touch data new; sync; echo ready; sleep 1; mv data old; sync old; mv new data; sync; exec sleep 900
+"""]
+
+[random]
+profile = "standard"
+"#;
+
 const WARM_UP: &str = "\n[warm_up]\nseed = 7\n";
 /// A branch point between the two crashes of `STORE`.
 const BRANCH: &str = "\n[[branch]]\nat = \"2s\"\nparent_seed = 7\n";
@@ -269,6 +289,24 @@ fn a_campaign_warms_up_by_default_and_its_runs_reproduce_without_checkpoints() {
     assert!(is_journaled("--seed 4 --warm-up"));
     assert!(!is_journaled("--seed 4"));
     assert!(is_journaled("--seed 2"), "seed 2 has no warm-up");
+}
+
+#[test]
+fn a_search_crashes_a_program_between_two_disk_steps() {
+    let test_dir = TestDir::new();
+    fs::write(test_dir.path("swap.toml"), SWAP).expect("the file is writable");
+    let options = "swap.toml --runs 200 --jobs 1 --fail-fast --no-shrink";
+    let summary = crate::search::search(&test_dir, 1, options);
+    let failure = &summary["failures"][0];
+    assert_eq!(failure["verdict"], "fail", "{summary}");
+    assert_ne!(failure["found_by"], "generate");
+    let file = failure["scenario"].as_str().expect("a path");
+    let text = fs::read_to_string(test_dir.path(file)).expect("the file exists");
+    assert!(
+        text.contains("[warm_up]") && text.contains("[[branch]]"),
+        "{text}"
+    );
+    test_dir.assert_exit(1, &format!("run {file}"));
 }
 
 #[test]

@@ -1,0 +1,30 @@
+//! Keeps a worker from reporting common states. Most of a run's landmarks are in every run, and
+//! sending them to the supervisor would take a large part of the run's time.
+
+use zabsim_collections::Lookup;
+use zabsim_simulator::plan::limits::Landmark;
+
+/// The number of runs in which a worker reports the same state.
+const REPORTS_MAX: u8 = 24;
+
+/// The number of states at which the filter forgets all of them, which bounds its memory.
+const STATES_MAX: usize = 1 << 20;
+
+/// The number of reports of each state, by its hash.
+#[derive(Default)]
+pub(super) struct LandmarkFilter(Lookup<u64, u8>);
+
+impl LandmarkFilter {
+    /// Returns those of a run's landmarks whose states have not been reported often.
+    pub(super) fn keep_rare(&mut self, mut landmarks: Vec<Landmark>) -> Vec<Landmark> {
+        if self.0.len() >= STATES_MAX {
+            self.0.clear();
+        }
+        landmarks.retain(|landmark| {
+            let reports = self.0.entry(landmark.state).or_default();
+            *reports = reports.saturating_add(1);
+            *reports <= REPORTS_MAX
+        });
+        landmarks
+    }
+}

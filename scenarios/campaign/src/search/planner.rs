@@ -1,0 +1,98 @@
+//! Chooses the scenario of each run of a search, from the results of the earlier runs.
+//!
+//! The planner performs no I/O. Its choices depend only on the subject, the seeds and the order of
+//! the results.
+
+use super::frontier::Frontier;
+use super::strategy::{Strategy, Yields};
+use std::sync::Arc;
+use zabsim_format::derive::Deriver;
+use zabsim_format::format::Scenario;
+use zabsim_simulator::Stream;
+use zabsim_simulator::plan::SEEDS_PER_WARM_UP;
+use zabsim_simulator::plan::limits::Landmark;
+use zabsim_support::streams;
+
+/// A concrete scenario to run, and the strategy that produced it.
+pub(super) struct PlannedRun {
+    pub(super) strategy: Strategy,
+    pub(super) scenario: Arc<Scenario>,
+}
+
+/// The knowledge of a search.
+pub(super) struct Planner {
+    /// The scenario that the user asked to search.
+    subject: Scenario,
+    pub(super) frontier: Frontier,
+    yields: Yields,
+    stream: Stream,
+}
+
+impl Planner {
+    /// Creates the planner of the search that starts with `first_seed`.
+    pub(super) fn new(mut subject: Scenario, first_seed: u64) -> Planner {
+        // Give all runs one warm-up, so that one checkpoint serves the branches of any of them.
+        let mut branching = subject.plan.branching();
+        if let Some(warm_up) = &mut branching.warm_up {
+            warm_up.seed.get_or_insert(first_seed / SEEDS_PER_WARM_UP);
+        }
+        subject.plan.set_branching(&branching);
+        Planner {
+            subject,
+            frontier: Frontier::default(),
+            yields: Yields::default(),
+            stream: Stream::new(first_seed, streams::SEARCH_PLANNER, 0),
+        }
+    }
+
+    /// Chooses the run with `seed`.
+    pub(super) fn plan(&mut self, seed: u64) -> PlannedRun {
+        let available = match self.subject.whole {
+            true => &Strategy::ALL[..],
+            false => &Strategy::KEEPING_SETTINGS,
+        };
+        let strategy = self.yields.choose(available, &mut self.stream);
+        let (strategy, scenario) = match self.derive(strategy, seed) {
+            Some(derived) => (strategy, derived),
+            None => (Strategy::Generate, self.subject.draw(seed)),
+        };
+        let scenario = Arc::new(scenario);
+        PlannedRun { strategy, scenario }
+    }
+
+    /// Returns `None` if `strategy` derives no scenario, or cannot derive one now.
+    fn derive(&mut self, strategy: Strategy, seed: u64) -> Option<Scenario> {
+        let (frontier, stream) = (&mut self.frontier, &mut self.stream);
+        let mut deriver = Deriver::new(&self.subject, seed);
+        match strategy {
+            Strategy::Generate => None,
+            Strategy::Branch => {
+                let start = frontier.select(stream)?;
+                deriver.branch(&start.parent, &start.landmark)
+            }
+            Strategy::Interrupt => {
+                let start = frontier.select(stream)?;
+                deriver.interrupt(&start.parent, &start.landmark)
+            }
+            Strategy::Crash => {
+                let (start, point) = frontier.next_crash(stream)?;
+                deriver.crash(&start.parent, &start.landmark, point)
+            }
+            Strategy::Mutate => {
+                let (start, donor) = (frontier.select(stream)?, frontier.select(stream)?);
+                deriver.mutate(&start.parent, &donor.parent)
+            }
+            Strategy::Cross => {
+                let (start, donor) = (frontier.select(stream)?, frontier.select(stream)?);
+                deriver.cross(&start.parent, &donor.parent)
+            }
+        }
+    }
+
+    /// Learns from a run with this number of events, and returns its number of new states.
+    pub(super) fn learn(&mut self, run: &PlannedRun, events: u64, landmarks: Vec<Landmark>) -> u64 {
+        let new_states = self.frontier.add(&run.scenario, landmarks);
+        self.yields.record(run.strategy, new_states, events);
+        new_states
+    }
+}

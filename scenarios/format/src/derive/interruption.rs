@@ -1,0 +1,309 @@
+//! Generates an *interruption*: a fault that fires exactly at a landmark, and up to two that follow
+//! it. The faults target the landmark's process, its peer or the leader.
+//!
+//! Delays and durations are sampled on a logarithmic scale, because the window of a race can be one
+//! disk write, the time between two heartbeats or a session timeout.
+
+use super::branch::Branch;
+use crate::format::Scenario;
+use zabsim_simulator::plan::limits::{Landmark, LandmarkEvent, Process};
+use zabsim_simulator::plan::{
+    Action, EventPattern, HostTarget, ProgramFault, Target, Trigger, Unsynced,
+};
+use zabsim_simulator::{ProgramSpec, Stream};
+use zabsim_types::{ServerId, Time};
+
+/// An action and its duration in microseconds, as in `Fault`.
+type Step = (Action, Option<u64>);
+
+/// The number of faults that follow the first is picked uniformly from this list.
+const FOLLOW_UP_COUNTS: [u32; 5] = [0, 1, 1, 1, 2];
+
+/// The number of lasting faults per 1,000 that end only when all faults do.
+const PERMANENT_PER_MILLE: u32 = 150;
+
+/// Adds an interruption that starts with any fault. Returns `None` if the landmark's process is
+/// protected from faults.
+pub(super) fn add_any(branch: &mut Branch, landmark: &Landmark, stream: &mut Stream) -> Option<()> {
+    let mut sampler = Sampler { branch, stream };
+    let step = sampler.step_for(landmark.process, landmark.peer)?;
+    // A client's request matters most while it or its response is in flight.
+    let round_trip_us = 2 * sampler.scenario().plan.climate.client_link_us.1;
+    let delay_us = match landmark.process {
+        Process::Server(_) => 0,
+        Process::Client(_) | Process::Program(_) => sampler.stream.range((0, round_trip_us)),
+    };
+    sampler.add(landmark, delay_us, step);
+    Some(())
+}
+
+/// Adds an interruption that starts with a crash of the landmark's process after `delay_us`.
+/// Returns `None` if that process has no disk or is protected from faults.
+pub(super) fn add_crash(
+    branch: &mut Branch,
+    landmark: &Landmark,
+    (unsynced, delay_us): (Unsynced, u64),
+    stream: &mut Stream,
+) -> Option<()> {
+    let target = match landmark.process {
+        Process::Server(id) => Target::Server(id),
+        Process::Program(index) => {
+            HostTarget::Program(unprotected_name(&branch.scenario, index)?).into()
+        }
+        Process::Client(_) => return None,
+    };
+    let mut sampler = Sampler { branch, stream };
+    let step = sampler.crash_with(target, unsynced);
+    sampler.add(landmark, delay_us, step);
+    Some(())
+}
+
+/// Returns the trigger that fires at the landmark's event, or directly after it if no pattern
+/// matches the event.
+fn trigger_at(landmark: &Landmark) -> Trigger {
+    let own = match landmark.process {
+        Process::Server(id) => Some(Target::Server(id)),
+        Process::Client(_) | Process::Program(_) => None,
+    };
+    let peer = landmark.peer.map(Target::Server);
+    let event = match landmark.event.clone() {
+        LandmarkEvent::Send(message) => EventPattern::Send {
+            message,
+            from: own,
+            to: peer,
+        },
+        LandmarkEvent::Receive(message) => EventPattern::Receive {
+            message,
+            from: peer,
+            to: own,
+        },
+        LandmarkEvent::Disk { op, file } => EventPattern::Disk { op, file, at: own },
+        LandmarkEvent::Note(note) => EventPattern::Note { note, at: own },
+        LandmarkEvent::ProgramDisk | LandmarkEvent::Other => {
+            return Trigger::At(Time(landmark.at_us + 1));
+        }
+    };
+    Trigger::On {
+        event,
+        nth: landmark.nth,
+        not_before: Time(landmark.at_us),
+        after: None,
+    }
+}
+
+/// Returns the name of the program copy with this index, or `None` if it is protected from faults.
+fn unprotected_name(scenario: &Scenario, index: u32) -> Option<String> {
+    let mut names = ProgramSpec::all_names(&scenario.programs).into_iter();
+    let name = names.nth(index as usize)?;
+    let mut protected = scenario.programs.iter().filter(|it| it.host().protected);
+    (!protected.any(|program| program.names().contains(&name))).then_some(name)
+}
+
+/// Samples the faults of one interruption, and adds them to a branch.
+struct Sampler<'a> {
+    branch: &'a mut Branch,
+    stream: &'a mut Stream,
+}
+
+impl Sampler<'_> {
+    fn scenario(&self) -> &Scenario {
+        &self.branch.scenario
+    }
+
+    /// Adds `first` at `delay_us` after the landmark, and then the faults that follow it.
+    fn add(&mut self, landmark: &Landmark, delay_us: u64, first: Step) {
+        let mut trigger = trigger_at(landmark);
+        if delay_us > 0 {
+            let label = (self.branch).add_fault("landmark", trigger, (Action::Mark, None));
+            trigger = Trigger::After { label, delay_us };
+        }
+        // Faults that overlap find more than the same faults in sequence.
+        let overlap_us = first.1.unwrap_or(4 * self.branch.tick_us());
+        let label = self.branch.add_fault("interrupt", trigger, first);
+        for number in 1..=*self.stream.pick(&FOLLOW_UP_COUNTS) {
+            let Some(step) = self.follow_up(landmark) else {
+                return;
+            };
+            let delay_us = match self.stream.per_mille(300) {
+                true => 0,
+                false => self.logarithmic_us(overlap_us / 64, overlap_us),
+            };
+            let label = label.clone();
+            let trigger = Trigger::After { label, delay_us };
+            (self.branch).add_fault(&format!("follow-up-{number}"), trigger, step);
+        }
+    }
+
+    /// Samples a fault that follows the first. Half of them remove the leader until all faults end,
+    /// because the damage to one server often shows only when the others depend on it.
+    fn follow_up(&mut self, landmark: &Landmark) -> Option<Step> {
+        let (servers, clients) = {
+            let plan = &self.scenario().plan;
+            (u64::from(plan.ensemble.servers()), u64::from(plan.clients))
+        };
+        let until_the_end = Some(self.branch.remaining_us());
+        match self.stream.below(10) {
+            0..=2 if servers > 0 => Some((self.crash(Target::Leader).0, until_the_end)),
+            3 | 4 if servers > 1 => Some((self.isolate(Target::Leader).0, until_the_end)),
+            5 if servers > 0 => Some(self.crash(Target::All)),
+            6 if servers > 1 => {
+                let id = ServerId(1 + self.stream.below(servers) as u8);
+                Some(self.server_step(id, None))
+            }
+            7 if clients > 0 => {
+                let client = 1 + self.stream.below(clients) as u32;
+                Some(self.client_step(client))
+            }
+            _ => self.step_for(landmark.process, landmark.peer),
+        }
+    }
+
+    /// Samples a fault that affects `process`. Returns `None` if it is protected from faults.
+    fn step_for(&mut self, process: Process, peer: Option<ServerId>) -> Option<Step> {
+        Some(match process {
+            Process::Server(id) => self.server_step(id, peer),
+            Process::Client(client) => self.client_step(client),
+            Process::Program(index) => {
+                let name = unprotected_name(self.scenario(), index)?;
+                self.program_step(name)
+            }
+        })
+    }
+
+    fn server_step(&mut self, id: ServerId, peer: Option<ServerId>) -> Step {
+        let (target, other) = (Target::Server(id), peer.map_or(Target::All, Target::Server));
+        let ensemble = &self.scenario().plan.ensemble;
+        let (has_peers, is_built_in) = (ensemble.servers() > 1, ensemble.foreign.is_none());
+        match self.stream.below(16) {
+            0 | 1 => self.lasting(Action::Pause { target }),
+            2 | 3 if has_peers => self.isolate(target),
+            4 | 5 if has_peers => {
+                let reset = Action::Reset {
+                    between: target,
+                    and: other,
+                    half_open: self.stream.per_mille(300),
+                };
+                (reset, None)
+            }
+            6 if has_peers => self.lasting(Action::Stall {
+                between: target,
+                and: other,
+            }),
+            7 if has_peers => {
+                let mut ends = [target, other];
+                self.stream.shuffle(&mut ends);
+                let [from, to] = ends;
+                self.lasting(Action::OneWay { from, to })
+            }
+            8 | 9 => {
+                let extra_us = self.slowdown_us();
+                self.lasting(Action::SlowDisk { target, extra_us })
+            }
+            10 if is_built_in => {
+                let stage = self
+                    .stream
+                    .pick(&["prepare", "apply", "snapshot"])
+                    .to_string();
+                let extra_us = self.slowdown_us();
+                self.lasting(Action::SlowStage {
+                    target,
+                    stage,
+                    extra_us,
+                })
+            }
+            11 if is_built_in => (Action::DiskErrorOnce { target }, None),
+            12 => self.crash(Target::All),
+            _ => self.crash(target),
+        }
+    }
+
+    fn client_step(&mut self, client: u32) -> Step {
+        let clients = vec![client];
+        match self.stream.below(8) {
+            0..=2 => (Action::ClientMove { clients, to: None }, None),
+            3 | 4 => (Action::ClientCut { clients }, Some(self.outage_us())),
+            5 => (Action::ClientPause { clients }, Some(self.outage_us())),
+            6 => (Action::ClientDuplicate { clients }, None),
+            _ => self.crash(Target::Leader),
+        }
+    }
+
+    fn program_step(&mut self, name: String) -> Step {
+        let has_servers = self.scenario().plan.ensemble.servers() > 0;
+        let target: Target = HostTarget::Program(name.clone()).into();
+        let (fault, lasts_us) = match self.stream.below(10) {
+            0 | 1 if has_servers => (ProgramFault::Reset, None),
+            2 if has_servers => (ProgramFault::Expire, None),
+            3 if has_servers => (ProgramFault::Cut, Some(self.outage_us())),
+            4 if has_servers => (ProgramFault::Stall, Some(self.outage_us())),
+            5 | 6 => (ProgramFault::Pause, Some(self.outage_us())),
+            7 => {
+                let groups = vec![vec![target], vec![Target::Rest]];
+                return (Action::Partition { groups }, Some(self.outage_us()));
+            }
+            8 => return self.crash(target),
+            _ => (ProgramFault::Crash, Some(self.outage_us())),
+        };
+        let programs = vec![name];
+        (Action::Program { programs, fault }, lasts_us)
+    }
+
+    fn isolate(&mut self, target: Target) -> Step {
+        let groups = vec![vec![target], vec![Target::Rest]];
+        self.lasting(Action::Partition { groups })
+    }
+
+    fn crash(&mut self, target: Target) -> Step {
+        let kinds = [
+            Unsynced::Lost,
+            Unsynced::Lost,
+            Unsynced::Kept,
+            Unsynced::Drawn,
+        ];
+        let unsynced = *self.stream.pick(&kinds);
+        self.crash_with(target, unsynced)
+    }
+
+    fn crash_with(&mut self, target: Target, unsynced: Unsynced) -> Step {
+        self.lasting(Action::Crash {
+            target,
+            after_effects: 0,
+            unsynced,
+        })
+    }
+
+    /// Gives `action` a duration from a tenth of a tick to the rest of the fault period.
+    fn lasting(&mut self, action: Action) -> Step {
+        let tick_us = self.branch.tick_us();
+        let lasts_us = match self.stream.per_mille(PERMANENT_PER_MILLE) {
+            true => self.branch.remaining_us(),
+            false => self.logarithmic_us(tick_us / 10, 16 * tick_us),
+        };
+        (action, Some(lasts_us.max(1)))
+    }
+
+    /// Samples the length of a client's outage. Half of them are near or beyond its session timeout.
+    fn outage_us(&mut self) -> u64 {
+        let tick_us = self.branch.tick_us();
+        let session_us = u64::from(self.scenario().plan.session_timeout_ms) * 1_000;
+        match self.stream.per_mille(500) {
+            true => self.logarithmic_us(tick_us / 10, session_us),
+            false => session_us.saturating_sub(tick_us) + self.stream.range((1, 4 * tick_us)),
+        }
+    }
+
+    /// Samples the range of the delay that a slow disk or stage adds to each operation.
+    fn slowdown_us(&mut self) -> (u64, u64) {
+        let tick_us = self.branch.tick_us();
+        let max_us = self.logarithmic_us(tick_us / 20, 4 * tick_us);
+        (max_us / 2, max_us)
+    }
+
+    /// Samples a duration from `min_us` to `max_us`, with the same weight for each power of two.
+    fn logarithmic_us(&mut self, min_us: u64, max_us: u64) -> u64 {
+        let (min_us, max_us) = (min_us.max(1), max_us.max(min_us).max(1));
+        let doublings = u64::from((max_us / min_us).ilog2());
+        let from_us = min_us << self.stream.range((0, doublings));
+        self.stream.range((from_us, max_us.min(2 * from_us)))
+    }
+}

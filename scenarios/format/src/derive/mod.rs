@@ -1,0 +1,170 @@
+//! Derives new scenarios from those that reached rare states. These are the moves of
+//! `zabsim search`, which chooses among them.
+//!
+//! The *subject* is the scenario that the user asked to search. A *parent* is a concrete scenario
+//! that was generated or derived from it, with its seed. A derived scenario is concrete too, so its
+//! file reproduces it. Its faults must be survivable like any random faults, and the subject's
+//! script and expectations stay as they are.
+
+mod branch;
+mod interruption;
+#[cfg(test)]
+mod tests;
+
+use super::format::{Expect, Scenario};
+use super::mutation;
+use branch::Branch;
+use zabsim_simulator::Stream;
+use zabsim_simulator::plan::limits::Landmark;
+use zabsim_simulator::plan::{Branching, Unsynced};
+use zabsim_support::streams;
+
+/// The number of times that a move samples again after its result was invalid.
+const ATTEMPTS: u32 = 4;
+
+/// The maximum number of mutations of one parent.
+const MUTATIONS_MAX: u64 = 4;
+
+/// The moment and kind of a crash at a disk step. A server crashes directly after it has issued the
+/// step, and a program one microsecond later.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum CrashPoint {
+    /// The machine loses power, and all unsynced writes are lost.
+    PowerLoss,
+    /// The process is killed, and all unsynced writes survive.
+    Kill,
+    /// The machine loses power when the step has had time to complete. The seed decides which
+    /// unsynced writes survive.
+    AfterStep,
+}
+
+impl CrashPoint {
+    /// The crashes that together cover one disk step.
+    pub const ALL: [CrashPoint; 3] = [Self::PowerLoss, Self::Kill, Self::AfterStep];
+}
+
+/// Returns the earliest time at which a scenario derived from `subject` may differ, in microseconds.
+///
+/// Random faults spare the first few ticks. A script may rely on that, and so may real processes
+/// that are still starting.
+pub fn earliest_branch_us(subject: &Scenario) -> u64 {
+    let has_started = match subject.programs.is_empty() {
+        true => !subject.has_processes() || subject.plan.branching().warm_up.is_some(),
+        false => subject.waits_for_programs(),
+    };
+    let profile = subject.random.as_deref().unwrap_or("calm");
+    match has_started && !has_script(subject) {
+        true => 0,
+        false => zabsim_simulator::fault_free_start_us(profile, &subject.plan),
+    }
+}
+
+/// Whether the user wrote faults, operations, holds or expectations.
+fn has_script(subject: &Scenario) -> bool {
+    let plan = &subject.plan;
+    let has_steps = !(plan.faults.is_empty() && plan.ops.is_empty() && subject.holds.is_empty());
+    has_steps || subject.expect != Expect::default()
+}
+
+/// Derives the scenario of one run. Each move returns `None` if it does not apply or finds no valid
+/// result.
+pub struct Deriver<'a> {
+    subject: &'a Scenario,
+    seed: u64,
+    stream: Stream,
+}
+
+impl<'a> Deriver<'a> {
+    /// Creates the deriver for the run with `seed`, which also determines its choices.
+    pub fn new(subject: &'a Scenario, seed: u64) -> Deriver<'a> {
+        let stream = Stream::new(seed, streams::SEARCH_DERIVATION, 0);
+        Deriver {
+            subject,
+            seed,
+            stream,
+        }
+    }
+
+    /// Follows `parent` up to `landmark`, and continues with a new seed and new random faults.
+    pub fn branch(&mut self, parent: &Scenario, landmark: &Landmark) -> Option<Scenario> {
+        let profile = self.subject.random.as_deref()?;
+        self.continue_from(parent, landmark, |branch, stream| {
+            branch.add_random_faults(profile, stream);
+            Some(())
+        })
+    }
+
+    /// Follows `parent` up to `landmark`, and injects up to three faults there.
+    pub fn interrupt(&mut self, parent: &Scenario, landmark: &Landmark) -> Option<Scenario> {
+        self.continue_from(parent, landmark, |branch, stream| {
+            interruption::add_any(branch, landmark, stream)
+        })
+    }
+
+    /// Follows `parent` up to `landmark`, and crashes the landmark's process there.
+    pub fn crash(
+        &mut self,
+        parent: &Scenario,
+        landmark: &Landmark,
+        point: CrashPoint,
+    ) -> Option<Scenario> {
+        let (unsynced, delay_us) = match point {
+            CrashPoint::PowerLoss => (Unsynced::Lost, 0),
+            CrashPoint::Kill => (Unsynced::Kept, 0),
+            CrashPoint::AfterStep => (Unsynced::Drawn, parent.plan.climate.fsync_us.1 + 1),
+        };
+        self.continue_from(parent, landmark, |branch, stream| {
+            interruption::add_crash(branch, landmark, (unsynced, delay_us), stream)
+        })
+    }
+
+    /// Changes some faults or settings of `parent`, and may copy faults from `donor`. The subject
+    /// must be fully generated.
+    pub fn mutate(&mut self, parent: &Scenario, donor: &Scenario) -> Option<Scenario> {
+        let count = 1 + self.stream.below(MUTATIONS_MAX);
+        let start = self.without_branch_points(parent)?;
+        let mutated = mutation::mutate(start, &[donor], count, &mut self.stream);
+        if_valid(mutation::finish(mutated, self.subject, self.seed))
+    }
+
+    /// Combines the settings and workloads of `parent` with those faults of `donor` that are valid
+    /// there. The subject must be fully generated.
+    pub fn cross(&mut self, parent: &Scenario, donor: &Scenario) -> Option<Scenario> {
+        let mut crossed = self.without_branch_points(parent)?;
+        crossed.plan.faults.clone_from(&donor.plan.faults);
+        crossed.retain_ops(|_, op| op.at.predecessor().is_none());
+        branch::remove_invalid_faults(&mut crossed)?;
+        crossed.plan.faults.first()?;
+        if_valid(mutation::finish(crossed, self.subject, self.seed))
+    }
+
+    /// Returns a copy of `parent` whose run has only one seed, if the subject is fully generated.
+    /// Other subjects specify their settings, which must therefore stay unchanged.
+    fn without_branch_points(&self, parent: &Scenario) -> Option<Scenario> {
+        let mut copy = self.subject.whole.then(|| parent.clone())?;
+        let mut branching = Branching::default();
+        branching.warm_up = parent.plan.branching().warm_up;
+        copy.plan.set_branching(&branching);
+        Some(copy)
+    }
+
+    /// Branches from `parent` at `landmark`, and lets `add_faults` shape the continuation.
+    fn continue_from(
+        &mut self,
+        parent: &Scenario,
+        landmark: &Landmark,
+        add_faults: impl Fn(&mut Branch, &mut Stream) -> Option<()>,
+    ) -> Option<Scenario> {
+        (0..ATTEMPTS).find_map(|_| {
+            let mut branch = Branch::new(self.subject, parent, landmark.at_us, &mut self.stream)?;
+            add_faults(&mut branch, &mut self.stream)?;
+            branch.finish(self.seed)
+        })
+    }
+}
+
+/// Returns `scenario` if its file can be read again.
+fn if_valid(scenario: Scenario) -> Option<Scenario> {
+    let is_valid = Scenario::parse("derived", &scenario.to_toml()).is_ok();
+    is_valid.then_some(scenario)
+}

@@ -1,0 +1,149 @@
+//! `zabsim search`: runs scenarios that are derived from the rare states of earlier runs.
+
+use super::Output;
+use super::campaign::exit_code_of_failures;
+use super::options::positive_duration;
+use super::scenario_setup::{inject_bugs, remarks, select_servers};
+use super::worker_options::WorkerArguments;
+use std::ffi::OsString;
+use std::fs;
+use std::io::ErrorKind;
+use std::num::NonZeroU64;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use zabsim_campaign::CampaignScenario;
+use zabsim_campaign::search::{self, SearchOptions};
+use zabsim_format::library::{self, GENERATOR};
+use zabsim_simulator::parse_seed;
+use zabsim_types::run::Verdict;
+
+/// The time limit if no limit is given.
+const DEFAULT_DURATION: Duration = Duration::from_secs(60);
+
+/// The parent of the numbered directories that searches use without `--out`.
+const DEFAULT_PARENT: &str = "searches";
+
+#[derive(clap::Args)]
+pub(super) struct Arguments {
+    /// Search this library scenario or TOML file, which must have random faults
+    #[arg(default_value = GENERATOR)]
+    name: OsString,
+    /// Stop after this time, as in 90s, 30m or 8h [default: 60s without --runs]
+    #[arg(long = "for", value_name = "TIME")]
+    duration: Option<String>,
+    /// Stop after this number of runs
+    #[arg(long, value_name = "N")]
+    runs: Option<NonZeroU64>,
+    /// Start with this seed. With --jobs 1, it determines the whole search
+    #[arg(long, default_value = "1")]
+    seed: String,
+    /// Write the failures to this new or empty directory [default: the next of searches/001, 002,
+    /// …]
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+    /// Start no new runs after the first failure
+    #[arg(long)]
+    fail_fast: bool,
+    /// Run real ZooKeeper servers in the simulator, given as an unpacked release directory, a
+    /// version or a class path
+    #[arg(long, value_name = "PATH")]
+    zookeeper: Option<String>,
+    /// Inject a bug (`zabsim list bugs`), by ID or alias (repeatable)
+    #[arg(long = "bug", value_name = "ID")]
+    bugs: Vec<String>,
+    /// Start programs and real servers for every run, instead of continuing from a checkpoint
+    #[arg(long)]
+    cold: bool,
+    #[command(flatten)]
+    workers: WorkerArguments,
+    /// Print the summary as a single JSON object
+    #[arg(long)]
+    json: bool,
+}
+
+pub(super) fn search(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+    let duration = arguments.duration.as_deref();
+    let duration = duration.map(|text| positive_duration("--for", text));
+    let default_duration = arguments.runs.is_none().then_some(DEFAULT_DURATION);
+    let workers = &arguments.workers;
+    let options = SearchOptions {
+        scenario: load_scenario(arguments, output)?,
+        first_seed: parse_seed(&arguments.seed)?,
+        runs_max: arguments.runs.map(NonZeroU64::get),
+        duration: duration.transpose()?.or(default_duration),
+        fail_fast: arguments.fail_fast,
+        has_checkpoints: !arguments.cold,
+        jobs: workers.jobs()?,
+        watchdog: workers.watchdog()?,
+        memory_mib: workers.memory,
+        shrink_for: workers.shrink_for()?,
+        out: create_directory(arguments.out.as_deref())?,
+    };
+    let result = search::search(&options, &mut output.log());
+    if arguments.out.is_none() {
+        // These calls remove only empty directories.
+        let _ = fs::remove_dir(&options.out).and_then(|()| fs::remove_dir(DEFAULT_PARENT));
+    }
+    let (summary, remarks) = result?;
+    remarks.iter().for_each(|remark| output.warning(remark));
+    if arguments.json {
+        output.print_json(&serde_json::to_string(&summary).map_err(|error| error.to_string())?);
+    } else {
+        output.print(&summary.to_string());
+    }
+    let verdicts: Vec<&str> = summary.failures.iter().map(|it| &*it.verdict).collect();
+    Ok(match exit_code_of_failures(&verdicts) {
+        0 if summary.is_interrupted => Verdict::Undecided.exit_code(),
+        code => code,
+    })
+}
+
+fn load_scenario(
+    arguments: &Arguments,
+    output: &mut Output<'_>,
+) -> Result<CampaignScenario, String> {
+    let name = arguments.name.to_string_lossy().into_owned();
+    let mut scenario = library::find_named(&arguments.name).map_err(|error| error.to_string())?;
+    inject_bugs(&mut scenario, &arguments.bugs)?;
+    select_servers(&mut scenario, arguments.zookeeper.as_deref())?;
+    if scenario.benefits_from_warm_up() && !arguments.cold {
+        scenario.add_warm_up(None);
+        output.note(&format!(
+            "{name}: all runs share one startup\nhint: pass --cold to vary the startup"
+        ));
+    }
+    remarks(&scenario).for_each(|remark| output.note(&format!("{name}: {remark}")));
+    let toml = scenario.to_toml();
+    Ok(CampaignScenario { name, toml })
+}
+
+/// Creates `out`, which must be empty if it exists, or else the first unused numbered directory.
+fn create_directory(out: Option<&Path>) -> Result<PathBuf, String> {
+    let cannot_use = |path: &Path, reason: &dyn std::fmt::Display| {
+        let path = path.display();
+        format!("cannot use {path}: {reason}\nhint: choose another directory with --out")
+    };
+    let dir = out.unwrap_or(Path::new(DEFAULT_PARENT));
+    if dir.to_str().is_none() {
+        return Err(cannot_use(dir, &"its name is not valid UTF-8"));
+    }
+    fs::create_dir_all(dir).map_err(|error| cannot_use(dir, &error))?;
+    if out.is_some() {
+        let mut entries = fs::read_dir(dir).map_err(|error| cannot_use(dir, &error))?;
+        return match entries.next() {
+            Some(_) => Err(cannot_use(dir, &"the directory is not empty")),
+            // The printed commands would take such a path for an option.
+            None if dir.to_string_lossy().starts_with('-') => Ok(Path::new(".").join(dir)),
+            None => Ok(dir.to_path_buf()),
+        };
+    }
+    let mut number = 1;
+    loop {
+        let numbered = dir.join(format!("{number:03}"));
+        match fs::create_dir(&numbered) {
+            Ok(()) => return Ok(numbered),
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => number += 1,
+            Err(error) => return Err(cannot_use(&numbered, &error)),
+        }
+    }
+}

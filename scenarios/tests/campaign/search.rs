@@ -1,0 +1,78 @@
+//! Tests `zabsim search`.
+
+use super::*;
+use serde_json::Value;
+
+/// Runs a search with `--json`, and returns its summary without the wall-clock time.
+pub(crate) fn search(test_dir: &TestDir, code: i32, arguments: &str) -> Value {
+    let output = test_dir.assert_exit(code, &format!("search --json {arguments}"));
+    let mut summary: Value = serde_json::from_slice(&output.stdout).expect("a summary");
+    summary["wall_ms"].take();
+    summary
+}
+
+/// Returns the value of `key` for each strategy that had a run.
+pub(crate) fn of_strategies<'a>(summary: &'a Value, key: &str) -> Vec<&'a Value> {
+    let strategies = summary["strategies"].as_array().expect("a list");
+    strategies.iter().map(|totals| &totals[key]).collect()
+}
+
+#[test]
+fn a_search_with_one_worker_is_deterministic_and_each_strategy_finds_states() {
+    let test_dir = TestDir::new();
+    let summary = search(&test_dir, 0, "small.toml --runs 60 --jobs 1");
+    assert_eq!(summary["runs"], 60);
+    let names = ["generate", "branch", "interrupt", "crash"];
+    assert_eq!(of_strategies(&summary, "strategy"), names);
+    let new_states = of_strategies(&summary, "new_states");
+    assert!(new_states.iter().all(|count| **count != 0), "{summary}");
+    assert_eq!(
+        summary,
+        search(&test_dir, 0, "small.toml --runs 60 --jobs 1")
+    );
+    assert_ne!(
+        summary,
+        search(&test_dir, 0, "small.toml --runs 60 --jobs 1 --seed 100")
+    );
+    assert!(!test_dir.path("searches").exists(), "nothing failed");
+}
+
+/// The scenario is too short for a random fault, so only a derived run can fail.
+#[test]
+fn a_search_finds_a_bug_that_a_campaign_misses_and_its_files_reproduce_it() {
+    let (test_dir, subject) = (TestDir::new(), "small.toml --bug ZOOKEEPER-2355");
+    test_dir.assert_exit(0, &format!("campaign {subject} --seeds 1..100"));
+    let options = "--runs 3000 --jobs 1 --fail-fast --out found";
+    let summary = search(&test_dir, 1, &format!("{subject} {options}"));
+    let failure = &summary["failures"][0];
+    assert_ne!(failure["found_by"], "generate");
+    assert_eq!(failure["found_after_runs"], summary["runs"]);
+    let path = |key: &str| failure[key].as_str().expect("a path");
+    for file in [path("scenario"), path("minimal")] {
+        let output = test_dir.assert_exit(1, &format!("run {file} --json"));
+        let report: Value = serde_json::from_slice(&output.stdout).expect("a report");
+        assert_eq!(report["violation"]["check"], failure["check"], "{file}");
+    }
+    test_dir.assert_exit(0, &format!("replay {}", path("saved")));
+    test_dir.assert_rejected("search small.toml --out found", "is not empty");
+}
+
+#[test]
+fn a_search_spares_the_start_on_which_a_script_relies() {
+    let test_dir = TestDir::new();
+    let op = "[[op]]\nclient = 1\nat = \"1s\"\ndo = { create = \"/a\" }\nexpect = \"ok\"\n";
+    let text = SMALL.replace("\"2s\"", "\"5s\"") + op;
+    fs::write(test_dir.path("setup.toml"), text).expect("the file is writable");
+    let summary = search(&test_dir, 0, "setup.toml --runs 40 --jobs 1");
+    assert!(of_strategies(&summary, "strategy").len() > 1, "{summary}");
+}
+
+#[test]
+fn a_scenario_that_cannot_be_searched_is_rejected() {
+    let test_dir = TestDir::new();
+    test_dir.assert_rejected("search leader-crash", "has no random faults");
+    let text = SMALL.replace("\"2s\"", "\"5h\"");
+    fs::write(test_dir.path("long.toml"), text).expect("the file is writable");
+    test_dir.assert_rejected("search long.toml", "is too long to search");
+    assert!(!test_dir.path("searches").exists());
+}
