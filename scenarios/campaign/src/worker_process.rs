@@ -5,9 +5,9 @@ use super::cpu_wait::CpuWait;
 use super::spec::CampaignScenario;
 use super::stop::{self, Stop};
 use super::test_failure::TestFailure;
-use super::worker::{Request, Response};
+use super::worker::{Request, Response, executable};
 use std::io::{BufRead, BufReader, Read, Write};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -79,16 +79,6 @@ pub(super) fn timeout_failure(watchdog: Duration) -> WorkerFailure {
             EnsemblePhase::Unknown,
         ),
         message,
-    }
-}
-
-/// Returns the path of the running executable. `/proc/self/exe` stays valid even if a rebuild
-/// replaces the file during a campaign.
-pub(super) fn executable() -> std::io::Result<PathBuf> {
-    let running = Path::new("/proc/self/exe");
-    match running.exists() {
-        true => Ok(running.to_path_buf()),
-        false => std::env::current_exe(),
     }
 }
 
