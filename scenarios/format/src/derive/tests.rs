@@ -2,16 +2,21 @@
 
 use super::*;
 use crate::library;
+use zabsim_simulator::plan::Trigger;
 use zabsim_simulator::plan::limits::{Capture, LandmarkEvent, Process};
-use zabsim_simulator::plan::{Action, Trigger};
 use zabsim_simulator::{RANDOM_PREFIX, RunOptions, RunOutcome};
 
-fn run(scenario: &Scenario) -> (RunOutcome, Vec<Landmark>) {
+fn simulate(scenario: &Scenario) -> RunOutcome {
     let (plan, seed) = (&scenario.plan, scenario.seed.expect("a concrete scenario"));
     let (workloads, holds, claims) = (&scenario.workloads, &scenario.holds, &scenario.beliefs);
     let (clients, _guard) = zabsim_workloads::scripted_programs(workloads, holds, plan, claims);
-    let simulate = || zabsim_simulator::run(plan, seed, clients, RunOptions::default());
-    let (outcome, captured) = Capture::default().landmarks(0).during(simulate);
+    zabsim_simulator::run(plan, seed, clients, RunOptions::default())
+}
+
+/// Like `simulate`, but also collects the landmarks.
+fn run(scenario: &Scenario) -> (RunOutcome, Vec<Landmark>) {
+    let capture = Capture::default().landmarks(0);
+    let (outcome, captured) = capture.during(|| simulate(scenario));
     (outcome, captured.landmarks)
 }
 
@@ -38,8 +43,8 @@ fn landmark_of(process: Process, at_us: u64) -> Landmark {
 
 #[test]
 fn collecting_landmarks_does_not_change_a_run() {
-    let scenario = subject("").draw(1);
-    let plain = zabsim_simulator::run(&scenario.plan, 1, Vec::new(), RunOptions::default());
+    let scenario = subject(WORKLOAD).draw(1);
+    let plain = simulate(&scenario);
     let (observed, landmarks) = run(&scenario);
     assert_eq!(observed.report.trace_hash, plain.report.trace_hash);
     assert!(landmarks.iter().any(Landmark::is_disk_step));
@@ -123,20 +128,12 @@ fn a_protected_program_is_never_interrupted() {
         let mut deriver = Deriver::new(&subject, seed);
         assert_eq!(deriver.interrupt(&parent, &protected), None);
         assert_eq!(deriver.crash(&parent, &protected, CrashPoint::Kill), None);
-        let child = deriver
-            .interrupt(&parent, &exposed)
-            .expect("a valid branch");
-        let added = child
-            .plan
-            .faults
-            .iter()
-            .filter(|it| it.label.contains("-search-"));
-        let added: Vec<&Action> = added.map(|fault| &fault.action).collect();
-        let added = format!("{added:?}");
-        assert!(
-            added.contains("worker") && !added.contains("database"),
-            "{added}"
-        );
+        let child = deriver.interrupt(&parent, &exposed);
+        let text = child.expect("a valid branch").to_toml();
+        let tables = text.split("\n[[").filter(|it| it.contains("-search-"));
+        let added: String = tables.collect();
+        assert!(added.contains("worker"), "{added}");
+        assert!(!added.contains("database"), "{added}");
     }
 }
 
