@@ -256,6 +256,23 @@ mod tests {
     }
 
     #[test]
+    fn a_failed_read_shows_that_a_session_has_ended() {
+        let (mut ensemble, [one, two, _]) = three_participants();
+        ensemble.step(1, "/start", entered(one, 1));
+        ensemble.step(2, "/start", entered(two, 1));
+        ensemble.step(1, "/start", RecipeStep::BarrierDone { token: one });
+        ensemble.disconnect(2);
+        ensemble.expire(2);
+        let mut unaware = ensemble.clone();
+        unaware.step(1, "/start", RecipeStep::BarrierLeft { token: one });
+        assert!(detail(&unaware).contains("before client 2 had finished"));
+        ensemble.execute(1, list("/start/2"));
+        ensemble.step(1, "/start", RecipeStep::BarrierLeft { token: one });
+        let legal = report(&ensemble.finish(), NAME);
+        assert!(legal.ok(), "{}", legal.detail);
+    }
+
+    #[test]
     fn clients_of_an_earlier_round_do_not_count() {
         let (mut ensemble, [one, two, three]) = three_participants();
         ensemble.step(1, "/start", entered(one, 1));

@@ -176,7 +176,8 @@ pub(crate) fn collect_holds<'a>(evidence: &Evidence<'a>, recipe: Recipe) -> Vec<
                 let calls = answered.iter().map(|call| &history.calls[*call as usize]);
                 for call in calls.take_while(|call| call.done < record.at) {
                     progress.responses_examined += 1;
-                    if call.is_ok() {
+                    // A client may leave a barrier because a read of another's node has failed.
+                    if call.is_ok() || recipe == Recipe::BarrierExit {
                         progress.newest_seen = progress.newest_seen.max(call.zxid);
                     }
                 }
