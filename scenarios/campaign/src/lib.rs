@@ -145,8 +145,8 @@ pub struct Ended {
 /// fsync.
 const SYNC_EVERY_MS: u64 = 2_000;
 
-/// The default time limit if the range of seeds is unbounded.
-const DEFAULT_DURATION: Duration = Duration::from_secs(60);
+/// The time limit of a campaign or search that has no other limit.
+pub const DEFAULT_DURATION: Duration = Duration::from_secs(60);
 
 /// The subdirectory with copies of the scenarios that a campaign added to its corpus.
 pub(crate) const DISCOVERIES: &str = "discoveries";

@@ -8,7 +8,7 @@ use super::journal::RunLine;
 use super::run_metrics::Measures;
 use super::seeds::Item;
 use super::stop::Stop;
-use super::worker::{DerivedRun, Request, Response, failure_of};
+use super::worker::{DerivedRun, Request, Response, RunResult, failure_of};
 use super::worker_process::{
     Outcome, POLL_INTERVAL, Worker, WorkerConfig, WorkerFailure, timeout_failure,
 };
@@ -64,11 +64,10 @@ pub(super) fn run_all(
         for _ in 0..config.jobs {
             let (next, failed, report, observe) = (&next, &failed, report.clone(), &observe);
             scope.spawn(move || {
-                let report_run = |line: RunLine, warnings, landmarks| {
-                    observe(&line, landmarks);
-                    report
-                        .send(SupervisorEvent::Run(Box::new(line), warnings))
-                        .is_ok()
+                let report_run = |result: RunResult| {
+                    observe(&result.line, result.landmarks);
+                    let event = SupervisorEvent::Run(Box::new(result.line), result.warnings);
+                    report.send(event).is_ok()
                 };
                 let next = || match stop.is_set() || failed.is_set() {
                     true => None,
@@ -102,7 +101,7 @@ fn supervise(
     config: &WorkerConfig,
     stop: &Stop,
     mut next: impl FnMut() -> Option<Job>,
-    report: impl Fn(RunLine, Vec<Warning>, Vec<Landmark>) -> bool,
+    report: impl Fn(RunResult) -> bool,
 ) -> Result<(), String> {
     let mut worker: Option<Worker> = None;
     // A run with branching is executed again if it cannot use its checkpoint, or if it fails.
@@ -136,30 +135,25 @@ fn supervise(
             },
         };
         let limit = config.watchdog * if is_repeated { 2 } else { 1 };
-        let (line, warnings, landmarks) = match active.call(&request, limit, Some(stop)) {
-            Outcome::Response(Response::Run(line, warnings, landmarks)) => {
+        let result = match active.call(&request, limit, Some(stop)) {
+            Outcome::Response(Response::Run(result)) => {
                 worker = Some(active);
-                (*line, warnings, landmarks)
+                *result
             }
             Outcome::Response(other) => {
                 return Err(format!("unexpected response from a worker: {other:?}"));
             }
             Outcome::TimedOut => {
                 active.kill();
-                let line =
-                    line_without_report(job.item, started, HUNG, timeout_failure(config.watchdog));
-                (line, Vec::new(), Vec::new())
+                let failure = timeout_failure(config.watchdog);
+                line_without_report(job.item, started, HUNG, failure).into()
             }
             Outcome::Exited => {
                 let exit = active.diagnose_exit();
                 if active.exited_on_shutdown(stop) {
                     return Ok(());
                 }
-                (
-                    line_without_report(job.item, started, CRASHED, exit),
-                    Vec::new(),
-                    Vec::new(),
-                )
+                line_without_report(job.item, started, CRASHED, exit).into()
             }
             // The run is not journaled, so a resumed campaign executes it again.
             Outcome::Stopped => {
@@ -167,7 +161,7 @@ fn supervise(
                 return Ok(());
             }
         };
-        if !report(line, warnings, landmarks) {
+        if !report(result) {
             return Ok(());
         }
     }

@@ -28,8 +28,6 @@ use zabsim_support::streams;
 
 /// The number of seeds per 1,000 that generate a scenario from scratch.
 const FROM_SCRATCH_PER_MILLE: u32 = 500;
-/// The maximum number of mutations applied to one entry.
-const MUTATIONS_MAX: u64 = 4;
 
 /// A set of scenarios that reached rare coverage.
 #[derive(Clone, Debug)]
@@ -152,7 +150,7 @@ impl Corpus {
         let all: Vec<&Scenario> = self.entries.iter().map(|entry| &entry.scenario).collect();
         let base = *stream.pick(&all);
         let from = mutation::begin(base, scenario);
-        let changes = 1 + stream.below(MUTATIONS_MAX);
+        let changes = mutation::sample_count(&mut stream);
         let mutated = mutation::mutate(from, &all, changes, &mut stream);
         mutation::finish(mutated, scenario, seed)
     }

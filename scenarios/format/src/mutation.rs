@@ -31,6 +31,12 @@ pub(super) fn begin(base: &Scenario, scenario: &Scenario) -> Scenario {
     out
 }
 
+/// Samples the number of mutations for a scenario that reached something rare. A few mutations
+/// are likely to keep what made it rare.
+pub(super) fn sample_count(stream: &mut Stream) -> u64 {
+    1 + stream.below(4)
+}
+
 /// Applies `count` random mutations to `out`. Each mutation removes faults, changes a fault's
 /// timing, adds new faults, copies faults from one of the scenarios in `donors`, or regenerates the
 /// environment or limits.

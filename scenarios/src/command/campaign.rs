@@ -2,7 +2,7 @@
 
 use super::Output;
 use super::options::positive_duration;
-use super::scenario_setup::{inject_bugs, remarks, select_servers};
+use super::scenario_setup::WorkerSetup;
 use super::worker_options::WorkerArguments;
 use std::ffi::{OsStr, OsString};
 use std::io::Write;
@@ -11,7 +11,7 @@ use zabsim_campaign::known::Known;
 use zabsim_campaign::{
     self as campaign, CampaignOptions, CampaignScenario, Ended, Seeds, Shard, TestFailure,
 };
-use zabsim_format::library::{self, GENERATOR};
+use zabsim_format::library::GENERATOR;
 use zabsim_reports::render_campaign;
 use zabsim_runner::run::shell_word;
 use zabsim_simulator::plan::{SEEDS_PER_COLD_RUN, SEEDS_PER_WARM_UP};
@@ -230,6 +230,16 @@ fn load_scenarios(
         }
         names.push(GENERATOR.as_ref());
     }
+    let warm_up_note = format!(
+        "{SEEDS_PER_WARM_UP} seeds at a time share one startup, and one in {SEEDS_PER_COLD_RUN} \
+         has its own\n\
+         hint: pass --cold to vary the startup in every run"
+    );
+    let setup = WorkerSetup {
+        bugs: &arguments.bugs,
+        zookeeper: arguments.zookeeper.as_deref(),
+        warm_up_note: (!arguments.cold).then_some(&warm_up_note),
+    };
     let mut subjects: Vec<CampaignScenario> = Vec::new();
     for named in names {
         let name = named.to_string_lossy();
@@ -242,24 +252,7 @@ fn load_scenarios(
                 ),
             });
         }
-        let mut scenario = library::find_named(named).map_err(|error| error.to_string())?;
-        inject_bugs(&mut scenario, &arguments.bugs)?;
-        select_servers(&mut scenario, arguments.zookeeper.as_deref())?;
-        if scenario.benefits_from_warm_up() && !arguments.cold {
-            scenario.add_warm_up(None);
-            output.note(&format!(
-                "{name}: {SEEDS_PER_WARM_UP} seeds at a time share one startup, and one in \
-                 {SEEDS_PER_COLD_RUN} has its own\n\
-                 hint: pass --cold to vary the startup in every run"
-            ));
-        }
-        for remark in remarks(&scenario) {
-            output.note(&format!("{name}: {remark}"));
-        }
-        subjects.push(CampaignScenario {
-            name: name.into_owned(),
-            toml: scenario.to_toml(),
-        });
+        subjects.push(setup.load(named, output)?);
     }
     Ok(Some(subjects))
 }

@@ -1,10 +1,47 @@
 //! Applies `--bug` and `--zookeeper` to a scenario, and points out settings that have no effect.
 
+use super::Output;
+use std::ffi::OsStr;
 use zabsim_bugs::{Bug, Component};
+use zabsim_campaign::CampaignScenario;
 use zabsim_format::format::Scenario;
 use zabsim_format::format::bug_named;
+use zabsim_format::library;
 use zabsim_simulator::plan::{Action, Fault, Plan, RealServerSettings, ServerProgram};
 use zabsim_simulator::{RANDOM_PREFIX, find_servers};
+
+/// The options with which a campaign or search prepares a scenario for its workers.
+pub(super) struct WorkerSetup<'a> {
+    /// The values of `--bug`.
+    pub(super) bugs: &'a [String],
+    /// The value of `--zookeeper`.
+    pub(super) zookeeper: Option<&'a str>,
+    /// The note to print if the scenario gets a warm-up. `None` adds no warm-up.
+    pub(super) warm_up_note: Option<&'a str>,
+}
+
+impl WorkerSetup<'_> {
+    /// Loads a library scenario or file, applies the options, and prints the scenario's remarks.
+    pub(super) fn load(
+        &self,
+        name: &OsStr,
+        output: &mut Output<'_>,
+    ) -> Result<CampaignScenario, String> {
+        let mut scenario = library::find_named(name).map_err(|error| error.to_string())?;
+        let name = name.to_string_lossy().into_owned();
+        inject_bugs(&mut scenario, self.bugs)?;
+        select_servers(&mut scenario, self.zookeeper)?;
+        if let Some(note) = self.warm_up_note
+            && scenario.benefits_from_warm_up()
+        {
+            scenario.add_warm_up(None);
+            output.note(&format!("{name}: {note}"));
+        }
+        remarks(&scenario).for_each(|remark| output.note(&format!("{name}: {remark}")));
+        let toml = scenario.to_toml();
+        Ok(CampaignScenario { name, toml })
+    }
+}
 
 /// Adds the bugs with these IDs or aliases to those that the scenario already injects.
 pub(super) fn inject_bugs(scenario: &mut Scenario, names: &[String]) -> Result<(), String> {

@@ -3,22 +3,18 @@
 use super::Output;
 use super::campaign::exit_code_of_failures;
 use super::options::positive_duration;
-use super::scenario_setup::{inject_bugs, remarks, select_servers};
+use super::scenario_setup::WorkerSetup;
 use super::worker_options::WorkerArguments;
 use std::ffi::OsString;
 use std::fs;
 use std::io::ErrorKind;
 use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
-use zabsim_campaign::CampaignScenario;
 use zabsim_campaign::search::{self, SearchOptions};
-use zabsim_format::library::{self, GENERATOR};
+use zabsim_campaign::{CampaignScenario, DEFAULT_DURATION};
+use zabsim_format::library::GENERATOR;
 use zabsim_simulator::parse_seed;
 use zabsim_types::run::Verdict;
-
-/// The time limit if no limit is given.
-const DEFAULT_DURATION: Duration = Duration::from_secs(60);
 
 /// The parent of the numbered directories that searches use without `--out`.
 const DEFAULT_PARENT: &str = "searches";
@@ -102,19 +98,13 @@ fn load_scenario(
     arguments: &Arguments,
     output: &mut Output<'_>,
 ) -> Result<CampaignScenario, String> {
-    let name = arguments.name.to_string_lossy().into_owned();
-    let mut scenario = library::find_named(&arguments.name).map_err(|error| error.to_string())?;
-    inject_bugs(&mut scenario, &arguments.bugs)?;
-    select_servers(&mut scenario, arguments.zookeeper.as_deref())?;
-    if scenario.benefits_from_warm_up() && !arguments.cold {
-        scenario.add_warm_up(None);
-        output.note(&format!(
-            "{name}: all runs share one startup\nhint: pass --cold to vary the startup"
-        ));
-    }
-    remarks(&scenario).for_each(|remark| output.note(&format!("{name}: {remark}")));
-    let toml = scenario.to_toml();
-    Ok(CampaignScenario { name, toml })
+    let setup = WorkerSetup {
+        bugs: &arguments.bugs,
+        zookeeper: arguments.zookeeper.as_deref(),
+        warm_up_note: (!arguments.cold)
+            .then_some("all runs share one startup\nhint: pass --cold to vary the startup"),
+    };
+    setup.load(&arguments.name, output)
 }
 
 /// Creates `out`, which must be empty if it exists, or else the first unused numbered directory.

@@ -101,7 +101,7 @@ pub fn search(
         options,
         started: clock::now(),
         landmarks_from_us: earliest_branch_us(&subject),
-        may_use_checkpoint: options.has_checkpoints && subject.has_processes(),
+        has_processes: subject.has_processes(),
         planner: Planner::new(subject, options.first_seed),
         runs_started: 0,
         in_flight: BTreeMap::new(),
@@ -181,7 +181,8 @@ struct Search<'a> {
     started: Instant,
     /// The time from which runs collect landmarks, in microseconds.
     landmarks_from_us: u64,
-    may_use_checkpoint: bool,
+    /// Whether the scenario has programs or real servers.
+    has_processes: bool,
     planner: Planner,
     runs_started: u64,
     /// The runs that have started and not finished, by seed.
@@ -212,7 +213,8 @@ impl Search<'_> {
                 toml: run.scenario.to_toml(),
             },
             landmarks_from_us: self.landmarks_from_us,
-            may_use_checkpoint: self.may_use_checkpoint,
+            has_processes: self.has_processes,
+            may_use_checkpoint: self.has_processes && options.has_checkpoints,
         };
         self.in_flight.insert(seed, run);
         Some(Job {
@@ -232,7 +234,7 @@ impl Search<'_> {
         }
         let new_states = self.planner.learn(&run, line.events, landmarks);
         let summary = &mut self.summary;
-        summary.count_run(run.strategy, new_states, line.failure.is_some());
+        summary.count_run(run.strategy, new_states, line);
         (summary.states, summary.sites) = self.planner.frontier.size();
         summary.wall_ms = self.started.elapsed().as_millis() as u64;
         if let Some(failure) = &line.failure

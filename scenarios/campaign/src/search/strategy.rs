@@ -18,7 +18,7 @@ const SCALE: u64 = 1 << 10;
 
 /// A way to obtain the scenario of a run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
-#[serde(rename_all = "kebab-case")]
+#[serde(into = "&'static str")]
 #[non_exhaustive]
 pub enum Strategy {
     /// Generate it from the seed, as a campaign does.
@@ -50,7 +50,7 @@ impl Strategy {
     pub(super) const KEEPING_SETTINGS: [Strategy; 4] =
         [Self::Generate, Self::Branch, Self::Interrupt, Self::Crash];
 
-    /// Returns the name in summaries.
+    /// Returns the name in summaries, as text and as JSON.
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Generate => "generate",
@@ -60,6 +60,12 @@ impl Strategy {
             Self::Mutate => "mutate",
             Self::Cross => "cross",
         }
+    }
+}
+
+impl From<Strategy> for &'static str {
+    fn from(strategy: Strategy) -> &'static str {
+        strategy.name()
     }
 }
 
@@ -94,13 +100,8 @@ impl Yields {
             let own = yield_of(strategy).map_or(highest, |own| own as u64);
             own.max(highest / WEIGHT_RATIO_MAX).max(1)
         };
-        let mut point = stream.below(available.iter().map(weight).sum());
-        let chosen = available.iter().find(|strategy| {
-            let is_chosen = point < weight(strategy);
-            point = point.saturating_sub(weight(strategy));
-            is_chosen
-        });
-        *chosen.expect("the point is below the sum of the weights")
+        let choices: Vec<_> = available.iter().map(|it| (weight(it), *it)).collect();
+        stream.pick_weighted(&choices)
     }
 }
 

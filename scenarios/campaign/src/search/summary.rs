@@ -1,6 +1,8 @@
 //! The results of a search, and their text.
 
 use super::strategy::Strategy;
+use crate::journal::RunLine;
+use crate::seeds::hex;
 use serde::Serialize;
 use std::fmt;
 use std::path::PathBuf;
@@ -20,6 +22,10 @@ pub struct SearchSummary {
     pub states: usize,
     /// The number of distinct sites, which are the kinds of events in those states.
     pub sites: usize,
+    /// A combination of the runs' trace hashes that ignores their order. Two searches with the same
+    /// value executed the same runs.
+    #[serde(with = "hex")]
+    pub trace_hash: u64,
     /// The totals of each strategy that had a run.
     pub strategies: Vec<StrategyTotals>,
     /// The distinct failures, in the order of their discovery.
@@ -28,7 +34,7 @@ pub struct SearchSummary {
     pub is_interrupted: bool,
 }
 
-/// What the runs of one strategy found.
+/// The results of one strategy's runs.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[non_exhaustive]
 pub struct StrategyTotals {
@@ -72,7 +78,7 @@ pub struct SearchFailure {
 
 impl SearchSummary {
     /// Counts a run of `strategy`.
-    pub(super) fn count_run(&mut self, strategy: Strategy, new_states: u64, has_failed: bool) {
+    pub(super) fn count_run(&mut self, strategy: Strategy, new_states: u64, line: &RunLine) {
         let all = &mut self.strategies;
         let position = all.binary_search_by_key(&(strategy as u8), |it| it.strategy as u8);
         let position = position.unwrap_or_else(|position| {
@@ -87,7 +93,10 @@ impl SearchSummary {
         });
         all[position].runs += 1;
         all[position].new_states += new_states;
-        all[position].failed_runs += u64::from(has_failed);
+        all[position].failed_runs += u64::from(line.failure.is_some());
+        // A run that hung or aborted has no trace hash.
+        let trace_hash = u64::from_str_radix(&line.hash, 16).unwrap_or(1);
+        self.trace_hash = self.trace_hash.wrapping_add(trace_hash);
         self.runs += 1;
     }
 

@@ -57,8 +57,7 @@ impl Branch {
         };
         if !stream.per_mille(KEEP_FAULTS_PER_MILLE) {
             branch.remove_later_random_faults();
-            if !super::has_script(subject) && subject.programs.is_empty() && parent.holds.is_empty()
-            {
+            if !subject.has_script() && subject.programs.is_empty() && parent.holds.is_empty() {
                 branch.end_after(stream.range(CONTINUATION_TICKS) * branch.tick_us());
             }
         }

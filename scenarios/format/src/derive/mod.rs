@@ -11,7 +11,7 @@ mod interruption;
 #[cfg(test)]
 mod tests;
 
-use super::format::{Expect, Scenario};
+use super::format::Scenario;
 use super::mutation;
 use branch::Branch;
 use zabsim_simulator::Stream;
@@ -21,9 +21,6 @@ use zabsim_support::streams;
 
 /// The number of times that a move samples again after its result was invalid.
 const ATTEMPTS: u32 = 4;
-
-/// The maximum number of mutations of one parent.
-const MUTATIONS_MAX: u64 = 4;
 
 /// The moment and kind of a crash at a disk step. A server crashes directly after it has issued the
 /// step, and a program one microsecond later.
@@ -53,17 +50,10 @@ pub fn earliest_branch_us(subject: &Scenario) -> u64 {
         false => subject.waits_for_programs(),
     };
     let profile = subject.random.as_deref().unwrap_or("calm");
-    match has_started && !has_script(subject) {
+    match has_started && !subject.has_script() {
         true => 0,
         false => zabsim_simulator::fault_free_start_us(profile, &subject.plan),
     }
-}
-
-/// Whether the user wrote faults, operations, holds or expectations.
-fn has_script(subject: &Scenario) -> bool {
-    let plan = &subject.plan;
-    let has_steps = !(plan.faults.is_empty() && plan.ops.is_empty() && subject.holds.is_empty());
-    has_steps || subject.expect != Expect::default()
 }
 
 /// Derives the scenario of one run. Each move returns `None` if it does not apply or finds no valid
@@ -121,7 +111,7 @@ impl<'a> Deriver<'a> {
     /// Changes some faults or settings of `parent`, and may copy faults from `donor`. The subject
     /// must be fully generated.
     pub fn mutate(&mut self, parent: &Scenario, donor: &Scenario) -> Option<Scenario> {
-        let count = 1 + self.stream.below(MUTATIONS_MAX);
+        let count = mutation::sample_count(&mut self.stream);
         let start = self.without_branch_points(parent)?;
         let mutated = mutation::mutate(start, &[donor], count, &mut self.stream);
         if_valid(mutation::finish(mutated, self.subject, self.seed))

@@ -41,9 +41,14 @@ impl Scenario {
         if !self.programs.is_empty() {
             return self.waits_for_programs();
         }
-        let has_script =
-            !(self.plan.faults.is_empty() && self.plan.ops.is_empty() && self.holds.is_empty());
-        self.has_processes() && !has_script && self.expect == Expect::default()
+        self.has_processes() && !self.has_script()
+    }
+
+    /// Whether the scenario specifies faults, operations, holds or expectations.
+    pub(crate) fn has_script(&self) -> bool {
+        let plan = &self.plan;
+        let has_steps = !(plan.faults.is_empty() && plan.ops.is_empty() && self.holds.is_empty());
+        has_steps || self.expect != Expect::default()
     }
 
     /// Adds a warm-up with the default length and `seed`, unless the scenario has one. `None`

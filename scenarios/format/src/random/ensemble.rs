@@ -1,6 +1,5 @@
 //! Samples the servers of a generated scenario, and the environment in which they run.
 
-use super::weighted::sample_weighted;
 use std::collections::BTreeMap;
 use zabsim_simulator::Stream;
 use zabsim_simulator::plan::{Ensemble, Environment};
@@ -9,8 +8,8 @@ use zabsim_types::ServerId;
 /// Samples the ensemble's size, timeouts, limits, optional features and quorum rules.
 pub(super) fn sample_ensemble(stream: &mut Stream) -> Ensemble {
     let voters = [(1, 1), (2, 2), (8, 3), (2, 4), (5, 5), (1, 6), (1, 7)];
-    let voters = sample_weighted(stream, &voters) as u8;
-    let observers = sample_weighted(stream, &[(7, 0), (2, 1), (1, 2)]) as u8;
+    let voters = stream.pick_weighted(&voters) as u8;
+    let observers = stream.pick_weighted(&[(7, 0), (2, 1), (1, 2)]) as u8;
     let mut ensemble = Ensemble {
         observers,
         tick_ms: *stream.pick(&[200, 500, 500, 500, 1_000]),
@@ -63,7 +62,7 @@ fn sample_weights(stream: &mut Stream, servers: &[ServerId]) -> BTreeMap<ServerI
         .map(|server| {
             (
                 *server,
-                sample_weighted(stream, &[(1, 0), (4, 1), (2, 2), (1, 3)]),
+                stream.pick_weighted(&[(1, 0), (4, 1), (2, 2), (1, 3)]),
             )
         })
         .collect();

@@ -13,7 +13,6 @@
 
 mod ensemble;
 mod operations;
-mod weighted;
 mod workloads;
 
 use super::format::{Expect, Scenario};

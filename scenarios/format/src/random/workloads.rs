@@ -1,6 +1,5 @@
 //! Samples the workloads of a generated scenario.
 
-use super::weighted::sample_weighted;
 use zabsim_simulator::Stream;
 use zabsim_types::{OpKind, SyncMode};
 use zabsim_workloads::{MIXED, Workload, WorkloadKind};
@@ -9,7 +8,7 @@ use zabsim_workloads::{MIXED, Workload, WorkloadKind};
 pub(super) fn sample_workloads(stream: &mut Stream, clients: u32, tick_us: u64) -> Vec<Workload> {
     let mut kinds = WorkloadKind::DRAWN.to_vec();
     stream.shuffle(&mut kinds);
-    let count = sample_weighted(stream, &[(4, 1), (5, 2), (3, 3), (1, 5)]) as usize;
+    let count = stream.pick_weighted(&[(4, 1), (5, 2), (3, 3), (1, 5)]) as usize;
     kinds.truncate(count);
     configure(stream, kinds, clients, tick_us)
 }

@@ -127,6 +127,21 @@ impl Stream {
         &from[self.below(from.len() as u64) as usize]
     }
 
+    /// Samples a value from `(weight, value)` pairs, with a probability proportional to its weight.
+    ///
+    /// # Panics
+    /// Panics if no weight is positive.
+    pub fn pick_weighted<T: Copy>(&mut self, choices: &[(u64, T)]) -> T {
+        let mut point = self.below(choices.iter().map(|(weight, _)| weight).sum());
+        for (weight, value) in choices {
+            if point < *weight {
+                return *value;
+            }
+            point -= weight;
+        }
+        panic!("no choice has a positive weight")
+    }
+
     /// Shuffles `items` uniformly (Fisher-Yates).
     pub fn shuffle<T>(&mut self, items: &mut [T]) {
         for last in (1..items.len()).rev() {
