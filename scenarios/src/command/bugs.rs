@@ -41,8 +41,8 @@ enum Command {
     Adopt(adopt::Arguments),
     /// Verify that each script fails the recorded check with its bug and passes without it
     Check(check::Arguments),
-    /// Run mutation testing on the server code and list the surviving mutants (requires cargo and a
-    /// clone of zabsim)
+    /// Run mutation testing on the servers, client, recipes and codec, and list the surviving
+    /// mutants (requires cargo and a clone of zabsim)
     Mutants(mutants::Arguments),
 }
 

@@ -18,22 +18,32 @@ pub struct Mutant {
     pub site: Site,
 }
 
-/// The source directory of each mutated crate, and the Rust path by which that crate calls the
-/// `mutant` function.
-const CRATES: [(&str, &str); 2] = [
-    ("sim/zab/src", "::zabsim_bugs::mutant"),
-    ("sim/server/src", "::zab::mutant"),
+/// The package name and source directory of each mutated crate.
+const CRATES: [(&str, &str); 4] = [
+    ("zab", "sim/zab/src"),
+    ("zabsim-server", "sim/server/src"),
+    ("zabsim-client", "sim/client/src"),
+    ("zabsim-wire", "sim/wire/src"),
 ];
 
-/// The in-memory test disk, which is not mutated because no server uses it.
-const TEST_DISK: &str = "sim/zab/src/memory.rs";
+/// The files and directories that are not mutated, because no generated scenario executes them.
+/// `tests/results/coverage-exemptions.toml` gives the reasons.
+const UNUSED_IN_SIMULATION: [&str; 7] = [
+    "sim/zab/src/memory.rs",
+    "sim/server/src/database/initial_state.rs",
+    "sim/wire/src/quorum.rs",
+    "sim/wire/src/sasl",
+    "sim/wire/src/sasl.rs",
+    "sim/wire/src/tap.rs",
+    "sim/wire/src/txn.rs",
+];
 
-/// Source of the function that tests whether a mutant is active. With `ZABSIM_MUTANT=0`, no mutant
-/// is active, and the function records coverage by creating a file for each mutant that a run
-/// reaches.
+/// Source of the function that tests whether a mutant is active, which each mutated crate gets. With
+/// `ZABSIM_MUTANT=0`, no mutant is active, and the function records coverage by creating a file for
+/// each mutant that a run reaches.
 const SWITCH_SOURCE: &str = r#"
 /// Whether the mutant with this number is active.
-pub fn mutant(number: u32) -> bool {
+pub(crate) fn mutant(number: u32) -> bool {
     use std::sync::{LazyLock, Once};
     static ACTIVE: LazyLock<Option<u32>> =
         LazyLock::new(|| std::env::var("ZABSIM_MUTANT").ok()?.parse().ok());
@@ -99,14 +109,14 @@ pub fn copy(from: &Path, to: &Path) -> Result<(), String> {
 /// Samples up to `count` non-overlapping mutants, round-robin over the files for even coverage.
 pub fn sample(root: &Path, seed: u64, count: usize) -> Result<Vec<Mutant>, String> {
     let mut by_file: BTreeMap<PathBuf, Vec<Site>> = BTreeMap::new();
-    for (directory, _) in CRATES {
+    for (_, directory) in CRATES {
         for file in rust_files(&root.join(directory)) {
             let text = fs::read_to_string(&file).map_err(|error| error.to_string())?;
             let name = file
                 .strip_prefix(root)
                 .expect("the file is under the root")
                 .to_path_buf();
-            if name == Path::new(TEST_DISK) {
+            if UNUSED_IN_SIMULATION.iter().any(|it| name.starts_with(it)) {
                 continue;
             }
             let found = sites::find(&text);
@@ -143,55 +153,41 @@ pub fn sample(root: &Path, seed: u64, count: usize) -> Result<Vec<Mutant>, Strin
     Ok(sampled)
 }
 
-/// Reads the original files in `from`, and writes them to `to` with the mutants inserted. Also adds
-/// the `mutant` function to the copy.
-pub fn apply(from: &Path, to: &Path, mutants: &[Mutant]) -> Result<(), String> {
+/// Inserts the mutants and the `mutant` function into the fresh copy in `to`.
+pub fn apply(to: &Path, mutants: &[Mutant]) -> Result<(), String> {
     let files: BTreeSet<&PathBuf> = mutants.iter().map(|mutant| &mutant.file).collect();
     for file in files {
-        let (_, switch) = CRATES
-            .iter()
-            .find(|(directory, _)| file.starts_with(directory))
-            .expect("a mutant is in a mutated crate");
-        let mut text = fs::read_to_string(from.join(file)).map_err(|error| error.to_string())?;
+        let mut text = fs::read_to_string(to.join(file)).map_err(|error| error.to_string())?;
         let mut file_mutants: Vec<&Mutant> = mutants.iter().filter(|m| m.file == *file).collect();
         file_mutants.sort_by_key(|mutant| std::cmp::Reverse(mutant.site.bytes.start));
         for Mutant { number, site, .. } in file_mutants {
             let before = &text[site.bytes.clone()];
             let after = match &site.change {
                 Change::Replace { by, .. } => {
-                    format!("(if {switch}({number}) {{ {by} }} else {{ {before} }})")
+                    format!("(if crate::mutant({number}) {{ {by} }} else {{ {before} }})")
                 }
-                Change::Delete => format!("if !{switch}({number}) {{ {before} }}"),
+                Change::Delete => format!("if !crate::mutant({number}) {{ {before} }}"),
             };
             text.replace_range(site.bytes.clone(), &after);
         }
         fs::write(to.join(file), text).map_err(|error| error.to_string())?;
     }
-    let add = |file: &str, text: &str| {
-        let original = fs::read_to_string(from.join(file)).map_err(|error| error.to_string())?;
-        fs::write(to.join(file), original + text).map_err(|error| error.to_string())
-    };
     let numbers = mutants.last().map_or(0, |last| last.number) + 1;
     let switch = SWITCH_SOURCE.replace("NUMBERS", &numbers.to_string());
-    add("sim/bugs/src/lib.rs", &switch)?;
-    add(
-        "sim/zab/src/lib.rs",
-        "\n#[doc(hidden)]\npub use zabsim_bugs::mutant;\n",
-    )
+    for (_, directory) in CRATES {
+        let root = to.join(directory).join("lib.rs");
+        let text = fs::read_to_string(&root).map_err(|error| error.to_string())?;
+        fs::write(&root, text + &switch).map_err(|error| error.to_string())?;
+    }
+    Ok(())
 }
 
 /// Runs `cargo check` on the copied sources in `to`, and removes the mutants that cause compiler
 /// errors from `mutants`. Returns whether it removed any.
 pub fn drop_broken(to: &Path, target: &Path, mutants: &mut Vec<Mutant>) -> Result<bool, String> {
     let checked = Command::new("cargo")
-        .args([
-            "check",
-            "--message-format=json",
-            "-p",
-            "zab",
-            "-p",
-            "zabsim-server",
-        ])
+        .args(["check", "--keep-going", "--message-format=json"])
+        .args(CRATES.iter().flat_map(|(package, _)| ["-p", package]))
         .current_dir(to)
         .env("CARGO_TARGET_DIR", target)
         .output()
@@ -235,7 +231,7 @@ fn rust_files(directory: &Path) -> Vec<PathBuf> {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         if path.is_dir() && name != "tests" {
             files.extend(rust_files(&path));
-        } else if name.ends_with(".rs") && name != "tests.rs" {
+        } else if name.ends_with(".rs") && !["tests.rs", "test_support.rs"].contains(&&*name) {
             files.push(path);
         }
     }

@@ -1,84 +1,114 @@
-//! Tests each mutant with a campaign of the scenario `swarm`, and classifies the result.
+//! Tests each mutant with `zabsim search`, and classifies the result.
 //!
-//! - A *mutant* is a small deliberate change to the server code.
-//! - A *campaign* runs a scenario with many seeds.
-//! - The *baseline* is the campaign with no mutant active.
-//! - A run's *trace hash* is a hash of all its events.
+//! Each search has one worker, so it is deterministic. The *baseline* is the search with no mutant
+//! active. A mutant's search equals the baseline until the mutant first changes a run.
 
 use crate::copy::Mutant;
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::fmt;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 /// The result of testing one mutant.
 pub enum Outcome {
-    /// `check` detected the mutant. `seed` is the lowest seed that failed.
-    Caught { seed: u64, check: String },
+    /// `check` detected the mutant in the run with this 1-based number.
+    Caught { run: u64, check: String },
     /// Runs reached the mutant, but all trace hashes equal the baseline's.
     Harmless,
     /// No run reached the mutated code.
     NeverReached,
     /// The mutant changed some runs, but no check failed.
     Survived,
+    /// The search found this scenario, which fails without the mutant too.
+    UnrelatedFailure { scenario: String },
+}
+
+impl fmt::Display for Outcome {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Outcome::Caught { run, check } => write!(f, "caught by {check}, run {run}"),
+            Outcome::Harmless => write!(f, "harmless: every run is the same"),
+            Outcome::NeverReached => write!(f, "NEVER REACHED"),
+            Outcome::Survived => write!(f, "SURVIVED"),
+            Outcome::UnrelatedFailure { scenario } => write!(f, "UNRELATED FAILURE: {scenario}"),
+        }
+    }
 }
 
 /// The value of `ZABSIM_MUTANT` that activates no mutant.
 const BASELINE: u32 = 0;
 
-/// The results of one campaign.
-struct Runs {
-    /// The trace hash of each seed.
-    hashes: BTreeMap<u64, String>,
-    /// The lowest failing seed and its violated check, if any.
-    failure: Option<(u64, String)>,
+/// The results of one search.
+#[derive(Default)]
+struct Search {
+    /// The combined trace hash of all runs.
+    trace_hash: String,
+    wall_ms: u64,
+    failure: Option<Failure>,
 }
 
-/// A build that contains the mutants, and its baseline trace hashes.
+/// The failure that ended a search.
+struct Failure {
+    /// The 1-based number of the run.
+    run: u64,
+    check: String,
+    /// The path of the scenario file that reproduces the failure.
+    scenario: String,
+}
+
+/// A build that contains the mutants, and its baseline.
 pub struct Hunt {
     /// The binary that contains the mutants.
     zabsim: PathBuf,
-    /// The directory for the campaigns' results.
+    /// The directory for the searches' results.
     out: PathBuf,
-    /// The number of seeds per campaign.
-    seeds: u64,
-    /// The trace hash of each seed with no mutant active.
-    baseline: BTreeMap<u64, String>,
+    /// The maximum number of runs per search.
+    runs: u64,
+    baseline: Search,
 }
 
 impl Hunt {
-    /// Runs the baseline campaign, which must pass. It also records which mutants are reachable.
-    pub fn begin(zabsim: PathBuf, out: PathBuf, seeds: u64) -> Result<Hunt, String> {
+    /// Runs the baseline search, which must pass. It also records which mutants are reachable.
+    pub fn begin(zabsim: PathBuf, out: PathBuf, runs: u64) -> Result<Hunt, String> {
         let _ = fs::remove_dir_all(&out);
         let mut hunt = Hunt {
             zabsim,
             out,
-            seeds,
-            baseline: BTreeMap::new(),
+            runs,
+            baseline: Search::default(),
         };
-        let made = fs::create_dir_all(hunt.reached_dir());
-        made.map_err(|error| format!("{}: {error}", hunt.out.display()))?;
-        let runs = hunt.campaign(BASELINE)?;
-        if let Some((seed, check)) = runs.failure {
-            return Err(format!("seed {seed} fails without a mutant: {check}"));
+        let created = fs::create_dir_all(hunt.reached_dir());
+        created.map_err(|error| format!("{}: {error}", hunt.out.display()))?;
+        hunt.baseline = hunt.search(BASELINE)?;
+        match &hunt.baseline.failure {
+            Some(it) => Err(format!(
+                "{} fails without a mutant: {}",
+                it.scenario, it.check
+            )),
+            None => Ok(hunt),
         }
-        hunt.baseline = runs.hashes;
-        Ok(hunt)
+    }
+
+    /// Returns a line with the budget of each mutant.
+    pub fn describe_baseline(&self) -> String {
+        let (runs, seconds) = (self.runs, self.baseline.wall_ms / 1_000);
+        format!("Without a mutant, {runs} runs pass in {seconds} s on one core.")
     }
 
     /// Tests one mutant.
     pub fn test_mutant(&self, mutant: &Mutant) -> Result<Outcome, String> {
-        // A run with an active mutant is identical to the baseline's run until it reaches the
-        // mutated code. If no baseline run reached that code, the campaign would show no
-        // difference, so skip it.
+        // If the baseline never reached the mutated code, this search would only repeat it.
         if !self.reached_dir().join(mutant.number.to_string()).exists() {
             return Ok(Outcome::NeverReached);
         }
-        let runs = self.campaign(mutant.number)?;
-        Ok(match runs.failure {
-            Some((seed, check)) => Outcome::Caught { seed, check },
-            None if runs.hashes == self.baseline => Outcome::Harmless,
+        let search = self.search(mutant.number)?;
+        Ok(match search.failure {
+            Some(Failure { scenario, .. }) if !self.passes_without_mutant(&scenario)? => {
+                Outcome::UnrelatedFailure { scenario }
+            }
+            Some(Failure { run, check, .. }) => Outcome::Caught { run, check },
+            None if search.trace_hash == self.baseline.trace_hash => Outcome::Harmless,
             None => Outcome::Survived,
         })
     }
@@ -88,56 +118,54 @@ impl Hunt {
         self.out.join("reached")
     }
 
-    /// Runs a campaign with mutant `number` active, or with none if `number` is [`BASELINE`].
-    fn campaign(&self, number: u32) -> Result<Runs, String> {
+    /// Searches with mutant `number` active, or with none if `number` is [`BASELINE`].
+    fn search(&self, number: u32) -> Result<Search, String> {
         let directory = self.out.join(number.to_string());
-        let status = Command::new(&self.zabsim)
-            .args(["campaign", "swarm", "--fail-fast", "--no-shrink"])
-            .args(["--watchdog", "30s", "--seeds"])
-            .arg(format!("1..{}", self.seeds))
-            .arg("--out")
+        let output = Command::new(&self.zabsim)
+            .args(["search", "--jobs=1", "--fail-fast", "--no-shrink", "--json"])
+            .args(["--watchdog=30s", &format!("--runs={}", self.runs), "--out"])
             .arg(&directory)
             .env("ZABSIM_MUTANT", number.to_string())
             .env("ZABSIM_MUTANTS_REACHED", self.reached_dir())
+            .output()
+            .map_err(|error| format!("cannot run {}: {error}", self.zabsim.display()))?;
+        let summary = serde_json::from_slice(&output.stdout).ok();
+        summary.and_then(read_summary).ok_or_else(|| {
+            let (directory, status) = (directory.display(), output.status);
+            let messages = String::from_utf8_lossy(&output.stderr);
+            format!("the search in {directory} ended early with {status}:\n{messages}")
+        })
+    }
+
+    fn passes_without_mutant(&self, scenario: &str) -> Result<bool, String> {
+        let status = Command::new(&self.zabsim)
+            .args(["run", scenario])
+            .env_remove("ZABSIM_MUTANT")
+            .current_dir(&self.out)
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .status()
             .map_err(|error| format!("cannot run {}: {error}", self.zabsim.display()))?;
-        let runs = read_journal(&directory.join("campaign.jsonl"))
-            .map_err(|error| format!("the campaign ended with {status}: {error}"))?;
-        let run_count = runs.hashes.len() as u64;
-        match runs.failure.is_some() || run_count == self.seeds {
-            true => Ok(runs),
-            false => Err(format!(
-                "the campaign in {} ended with {status} after {run_count} of {} runs",
-                directory.display(),
-                self.seeds
-            )),
-        }
+        Ok(status.success())
     }
 }
 
-/// Reads the trace hashes and the first failure from a campaign's `campaign.jsonl`.
-fn read_journal(journal: &Path) -> Result<Runs, String> {
-    let text = fs::read_to_string(journal);
-    let text = text.map_err(|error| format!("{}: {error}", journal.display()))?;
-    let (mut hashes, mut failure) = (BTreeMap::new(), None);
-    for line in text.lines() {
-        let Ok(line) = serde_json::from_str::<Value>(line) else {
-            continue;
-        };
-        let run = &line["run"];
-        let seed = run["seed"]
-            .as_str()
-            .and_then(|seed| seed.strip_prefix("0x"));
-        let Some(seed) = seed.and_then(|seed| u64::from_str_radix(seed, 16).ok()) else {
-            continue;
-        };
-        hashes.insert(seed, run["hash"].to_string());
-        if run["verdict"] != "pass" && failure.as_ref().is_none_or(|(first, _)| seed < *first) {
-            let check = run["failure"]["check"].as_str().unwrap_or("a lost worker");
-            failure = Some((seed, check.to_string()));
-        }
+/// Reads the output of `zabsim search --json`. Returns `None` if the search did not finish.
+fn read_summary(summary: Value) -> Option<Search> {
+    if summary["is_interrupted"].as_bool()? {
+        return None;
     }
-    Ok(Runs { hashes, failure })
+    let failure = match summary["failures"].get(0) {
+        Some(failure) => Some(Failure {
+            run: failure["found_after_runs"].as_u64()?,
+            check: failure["check"].as_str()?.to_string(),
+            scenario: failure["scenario"].as_str()?.to_string(),
+        }),
+        None => None,
+    };
+    Some(Search {
+        trace_hash: summary["trace_hash"].as_str()?.to_string(),
+        wall_ms: summary["wall_ms"].as_u64()?,
+        failure,
+    })
 }

@@ -1,5 +1,5 @@
-//! `zabsim bugs mutants`: mutation testing of the server code. Delegates to `tests/mutants`, which
-//! needs the sources and a compiler.
+//! `zabsim bugs mutants`: mutation testing of the simulated system. Delegates to `tests/mutants`,
+//! which needs the sources and a compiler.
 
 use std::path::Path;
 use std::process::Command;
@@ -21,7 +21,7 @@ pub(super) struct Arguments {
         value_parser = clap::value_parser!(u32).range(1..=1_000)
     )]
     mutants: u32,
-    /// Run at most this number of `swarm` seeds per mutant
+    /// Search `swarm` with at most this number of runs per mutant
     #[arg(
         long,
         value_name = "N",
