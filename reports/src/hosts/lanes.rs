@@ -8,7 +8,7 @@ use zabsim_types::run::{RunReport, Topic};
 use zabsim_types::timeline::{ConnectionEnd, HoldEnd, HoldKind, TimelineEvent};
 use zabsim_types::{ProcessId, ServerId, SessionId, Time};
 
-/// One lane of the host view: a copy of a program, or another holder of a claim.
+/// One *lane* (row) of the host view: a copy of a program, or another holder of a claim.
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Host {
     pub(crate) name: String,
@@ -16,6 +16,7 @@ pub(crate) struct Host {
     pub(crate) sessions: Vec<Session>,
     /// The connections that the program opened to other hosts.
     pub(crate) links: Vec<Link>,
+    /// The periods in which the network between the program and some servers was blocked.
     pub(crate) cuts: Vec<ServerCut>,
     /// The periods from a failure of the program to its restart.
     pub(crate) down: Vec<Period>,
@@ -107,6 +108,7 @@ pub(crate) fn client_name(recording: &Recording, client: ProcessId) -> String {
     program.map_or_else(|| format!("c{}", client.0), |program| program.name.clone())
 }
 
+/// Returns a host with this name and no activity.
 fn named(name: &str) -> Host {
     Host {
         name: name.to_string(),
@@ -228,8 +230,9 @@ fn add_links(hosts: &mut [Host], report: &RunReport) {
     }
 }
 
-/// Adds the cuts between programs and servers. The recording has a cut for each client, server and
-/// direction, and those with the same period become one.
+/// Adds the cuts between programs and servers. The recording has a separate cut for each client,
+/// server and direction. A host's cuts with the same period are merged. `owners` maps a client to
+/// the index of its host.
 fn add_cuts(hosts: &mut [Host], owners: &BTreeMap<ProcessId, usize>, recording: &Recording) {
     let mut cuts: BTreeMap<(usize, Time, Time), BTreeSet<ServerId>> = BTreeMap::new();
     for cut in &recording.cuts {
@@ -261,7 +264,8 @@ fn add_downtime(hosts: &mut [Host], report: &RunReport, end: Time) {
     let mut failed_at: Vec<Option<Time>> = vec![None; hosts.len()];
     let entries = report.timeline.iter();
     let entries = entries.filter(|entry| entry.topic == Topic::Process);
-    // Earlier releases stored a start without a type, so any untyped entry stands in for it.
+    // Earlier releases stored the start of a program as an untyped entry. If the run has no typed
+    // start, any untyped entry therefore counts as one.
     let mut events = entries.clone().map(|entry| entry.event());
     let start = events.find(|event| *event == TimelineEvent::ProgramStarted);
     let start = start.unwrap_or(TimelineEvent::Other);

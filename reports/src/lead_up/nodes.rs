@@ -1,5 +1,9 @@
-//! Selects facts about znodes: who created and deleted those that a violation concerns, which
-//! writes took effect without a response, and who holds the znode that a waiter last accessed.
+//! Selects facts about znodes: who created and deleted the znodes that a violation concerns, which
+//! writes took effect without a response, and who holds the znode that a waiting client last
+//! accessed.
+//!
+//! A [`Subject`] is a program that the violation concerns. A path has a new *incarnation* each time
+//! that it is created.
 
 use super::calls::{Call, Outcome};
 use super::facts::{Facts, Rank};
@@ -35,8 +39,8 @@ pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
     }
 }
 
-/// Returns the latest incarnation of each znode that the violation concerns: its own paths, a claim
-/// that is named after a znode, and the znodes of the operations that it cites.
+/// Returns the latest incarnation of each znode that the violation concerns. The candidates are the
+/// violation's own paths, the name of its claim, and the paths of the operations that it cites.
 fn cited_nodes<'a>(run: &'a Run<'_>) -> Vec<&'a Znode> {
     let own = run.shown.paths.iter().chain(run.cause.fields.get("claim"));
     let cited = run.cited_operations();
@@ -50,13 +54,14 @@ fn cited_nodes<'a>(run: &'a Run<'_>) -> Vec<&'a Znode> {
     nodes
 }
 
-/// Returns the last incarnation of `path` that was created by the violation.
+/// Returns the last incarnation of `path` that was created before the violation, if there is one.
 fn latest_node<'a>(run: &'a Run<'_>, path: &str) -> Option<&'a Znode> {
     let mut nodes = run.recording.znodes.iter().rev();
     let horizon = run.horizon?;
     nodes.find(|node| &*node.path == path && created(node).is_some_and(|zxid| zxid <= horizon))
 }
 
+/// The zxid of the transaction that created `node`, or `None` if no value of it is recorded.
 fn created(node: &Znode) -> Option<Zxid> {
     node.values.first().map(|(zxid, _)| *zxid)
 }
@@ -66,6 +71,7 @@ fn author(run: &Run<'_>, zxid: Zxid) -> Option<String> {
     run.session_owner(run.history.txn(zxid)?.session)
 }
 
+/// Adds a request and its outcome, at the time when the request began.
 pub(super) fn add_call(run: &Run<'_>, call: &Call<'_>, rank: Rank, facts: &mut Facts) {
     let text = format!("{}: {}", run.name(call.client), call.describe());
     facts.event(rank, call.since, text);
@@ -128,7 +134,8 @@ fn add_deletion(run: &Run<'_>, node: &Znode, facts: &mut Facts) {
     }
 }
 
-/// Adds the subject's write without a response that is closest to its pivot, if one took effect.
+/// Adds one write of the subject that took effect without a response. If there are several, selects
+/// the one closest in time to [`Subject::pivot`].
 fn add_unacknowledged_write(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
     let writes = run.calls_of(subject.host);
     let writes =
@@ -138,8 +145,8 @@ fn add_unacknowledged_write(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Fa
     }
 }
 
-/// Adds a write without a response, and its program's next identical request that got one. That
-/// request is often a retry.
+/// Adds a write without a response, and the same program's next identical request that did get a
+/// response. That request is often a retry.
 fn add_write_and_successor(run: &Run<'_>, write: &Call<'_>, facts: &mut Facts) {
     add_call(run, write, Rank::Key, facts);
     let name = run.name(write.client);
@@ -154,7 +161,8 @@ fn add_write_and_successor(run: &Run<'_>, write: &Call<'_>, facts: &mut Facts) {
     }
 }
 
-/// Adds the last deletion of one program's ephemeral znode by another, if the subject is either.
+/// Adds the last time that a program deleted another program's ephemeral znode. The subject must be
+/// one of the two programs.
 fn add_foreign_deletion(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
     let deletions = run.recording.znodes.iter().filter_map(|node| {
         let call = run.write(node.deleted?)?;
@@ -173,8 +181,9 @@ fn add_foreign_deletion(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts)
     }
 }
 
-/// Describes the last request of each waiting client, and the znode that it accessed. For a vacant
-/// resource, every copy of the last holder's program counts as waiting.
+/// Describes the last request of each waiting client, and the znode that it accessed. If the
+/// violation is that no program claims a resource, every copy of the last holder's program counts
+/// as waiting.
 fn add_waiters(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
     let is_waiting = |name: &str| {
         subjects.iter().any(|subject| match subject.claim {
@@ -265,7 +274,8 @@ fn add_node_state(run: &Run<'_>, call: &Call<'_>, facts: &mut Facts) {
     }
 }
 
-/// Describes who created an existing znode, and whether a session keeps it alive.
+/// Describes who created an existing znode, and whether a session keeps it alive. `label` is text
+/// to put before the path.
 fn add_holder(run: &Run<'_>, node: &Znode, label: &str, facts: &mut Facts) {
     let Some(zxid) = created(node) else {
         return;

@@ -1,5 +1,5 @@
-//! Selects facts about servers that lack a committed write: the server behind a stale read,
-//! and the server that lacks a write according to the violation.
+//! Selects facts about servers that lack a committed write: the server that responded to a stale
+//! read, and the server that lacks a write according to the violation.
 
 use super::calls::Call;
 use super::facts::{Facts, Rank};
@@ -12,7 +12,8 @@ use zabsim_types::presentation::MissingWrite;
 use zabsim_types::recording::Lane;
 use zabsim_types::{OpKind, ServerId, Time, parent_of};
 
-/// A program's read counts as related to a violation for this long, in microseconds.
+/// A [`Subject`]'s read is related to a violation if it began at most this many microseconds
+/// earlier.
 const RECENT_US: u64 = 1_000_000;
 
 /// The maximum number of reads that are examined, starting with the latest.
@@ -25,6 +26,9 @@ pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
 }
 
 /// Adds the last related read that missed a write which was acknowledged before the read began.
+///
+/// A read is *related* if the violation cites it, if its host issued it during one of the
+/// violation's conflicting operations, or if it is a recent read of a subject.
 fn add_stale_read(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
     let is_related = |call: &&Call<'_>| {
         let name = run.name(call.client);

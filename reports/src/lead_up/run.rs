@@ -12,7 +12,7 @@ use zabsim_types::run::{RunReport, Verdict, Violation};
 use zabsim_types::{ProcessId, ProgramId, SessionId, Time, Zxid};
 
 /// The codes of violations in which something failed to happen. Their checks wait for a deadline,
-/// so the origin can be long before the violation.
+/// so the cause can be long before the violation.
 const OVERDUE_CODES: [&str; 7] = [
     "vacant",
     "missing-znode",
@@ -29,8 +29,9 @@ pub(super) struct Run<'a> {
     pub(super) violation: &'a Violation,
     pub(super) recording: &'a Recording,
     pub(super) history: ClientHistory<'a>,
+    /// The violation's code and fields.
     pub(super) cause: Cause,
-    /// The presentation of `cause`.
+    /// The hosts, znodes and operations that the violation concerns, derived from `cause`.
     pub(super) shown: Presentation,
     /// The end of the violation's millisecond.
     pub(super) at: Time,
@@ -47,6 +48,7 @@ pub(super) struct Run<'a> {
 }
 
 impl<'a> Run<'a> {
+    /// Indexes the run of `report`, which failed with `violation`.
     pub(super) fn new(
         report: &'a RunReport,
         violation: &'a Violation,
@@ -143,8 +145,8 @@ impl<'a> Run<'a> {
         expired.filter(|expired| *expired <= self.at)
     }
 
-    /// The calls of a host in order, except for those on ZooKeeper's own nodes, which client
-    /// libraries read by themselves.
+    /// The calls of the program with the index `host`, in order. Omits calls on ZooKeeper's
+    /// configuration znode, which client libraries read by themselves.
     pub(super) fn calls_of(&self, host: usize) -> impl DoubleEndedIterator<Item = &Call<'a>> {
         let program = self.recording.programs.get(host);
         self.calls.iter().filter(move |call| {
@@ -154,12 +156,13 @@ impl<'a> Run<'a> {
     }
 }
 
-/// The lane of the program with the index `host`.
+/// The [`Lane`] that identifies the program with the index `host` in a recording.
 pub(super) fn program_lane(host: usize) -> Lane {
     Lane::Program(ProgramId(host as u32 + 1))
 }
 
-/// The distance from `time` to the period from `since` to `until`, in microseconds.
+/// The distance in microseconds between `time` and the period `since..=until`. It is 0 if the
+/// period contains `time`.
 pub(super) fn distance(time: Time, since: Time, until: Time) -> u64 {
     since.since(time).max(time.since(until))
 }

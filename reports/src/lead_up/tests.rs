@@ -1,4 +1,4 @@
-//! Tests of the selected facts, on small runs. All times are in milliseconds.
+//! Tests which facts [`lead_up`] lists for small synthetic runs. All times are in milliseconds.
 
 use super::facts::{Facts, Rank};
 use super::run::program_lane;
@@ -16,10 +16,12 @@ fn zxid(counter: u32) -> Zxid {
     Zxid::new(1, counter)
 }
 
+/// A violation with this code and an empty message.
 fn diagnosis(code: &str) -> Diagnosis {
     Diagnosis::new(code, String::new())
 }
 
+/// The request that creates the ephemeral `/lock`.
 fn create() -> Op {
     Op::Create {
         path: "/lock".into(),
@@ -30,6 +32,7 @@ fn create() -> Op {
     }
 }
 
+/// The request that sets a watch on `/lock`.
 fn watch() -> Op {
     Op::Exists {
         path: "/lock".into(),
@@ -37,8 +40,8 @@ fn watch() -> Op {
     }
 }
 
-/// A run of the programs `app-1` and `app-2`. Each has the client, session and server with its
-/// number. The first transaction creates the ephemeral `/lock` of `app-1`.
+/// A run of the programs `app-1` and `app-2`. The program `app-N` has client N, whose session N is
+/// connected to server N. The first transaction creates the ephemeral `/lock` of `app-1`.
 struct Run {
     report: RunReport,
     recording: Recording,
@@ -102,7 +105,8 @@ impl Run {
         });
     }
 
-    /// Adds a call that ends after 5 ms. Its ID is its start time.
+    /// Adds a call that starts at `ms` and ends 5 ms later with the event `end`. The call's ID is
+    /// its start time.
     fn call(&mut self, ms: u64, client: u32, request: Op, end: HistoryKind) {
         let id = CallId(ms);
         for (ms, kind) in [(ms, HistoryKind::Invoke { id, request }), (ms + 5, end)] {
@@ -115,11 +119,13 @@ impl Run {
         }
     }
 
+    /// Adds a call that gets the response `result`. `seen` is the counter of the response's zxid.
     fn answered(&mut self, ms: u64, client: u32, request: Op, seen: u32, result: OpResult) {
         let end = HistoryKind::answered(CallId(ms), (Xid(9), 1, zxid(seen)), result);
         self.call(ms, client, request, end);
     }
 
+    /// Adds the call in which `app-1` creates `/lock`.
     fn acquire(&mut self, ms: u64) {
         let created = Reply::Created {
             path: "/lock".into(),
@@ -133,6 +139,7 @@ impl Run {
         self.report.timeline.push(entry);
     }
 
+    /// Makes `who` claim the resource named `office` from `ms` until the end of the run.
     fn claim(&mut self, ms: u64, who: &str) {
         let held = TimelineEvent::Held {
             kind: HoldKind::Claim,
@@ -142,6 +149,7 @@ impl Run {
         self.event(ms, who, Topic::Turn, held);
     }
 
+    /// Adds a fault on `target` with the description `what`.
     fn fault(&mut self, since_ms: u64, until_ms: u64, target: Lane, what: &str) {
         self.recording.faults.push(FaultSpan {
             label: "fault".into(),
@@ -300,7 +308,7 @@ fn the_creation_of_a_znode_is_listed_if_the_violation_concerns_it() {
 }
 
 #[test]
-fn the_output_is_bounded_and_inert_and_keeps_key_events() {
+fn the_output_is_bounded_and_escaped_and_keeps_key_events() {
     let mut facts = Facts::until(Time::from_ms(1_000));
     for ms in 0..100 {
         let text = format!("a\nb\u{1b}[2J{}", "x".repeat(5_000));

@@ -1,4 +1,5 @@
-//! Renders a few entries of a run's timeline in the format of the short timeline.
+//! Renders a few entries of a run's timeline in the format of the short timeline, which the parent
+//! module defines.
 
 use super::{Builder, RANK_MAX, align_columns, rank_entries, topic_rank};
 use crate::visible;
@@ -11,14 +12,16 @@ const LINES_MAX: usize = 12;
 /// The maximum length of a line, in characters.
 const CHARS_MAX: usize = 200;
 
-/// Renders `entries` as indented and escaped lines. They must come from the timeline of `report`.
-/// If there are many entries, the last line counts the least important ones.
+/// Renders `entries` as indented and escaped lines. The entries must come from the timeline of
+/// `report`. If there are too many, the least important ones are omitted, and a last line counts
+/// them.
 pub fn timeline_excerpt(report: &RunReport, entries: &[TimelineEntry]) -> Vec<String> {
     let mut items = rank_entries(entries);
     // An excerpt has room for the topics that the short timeline always hides.
     for item in &mut items {
         item.rank = item.rank.or(Some(topic_rank(item.entry.topic)));
     }
+    // Drop the least important rank until the lines fit.
     let mut builder = Builder::default();
     for rank_max in (0..=RANK_MAX).rev() {
         builder = Builder::build(&items, rank_max);

@@ -33,7 +33,8 @@ pub fn on_one_cpu<T>(run: impl FnOnce() -> T) -> T {
     run()
 }
 
-/// Gives a forked process the calling thread's CPUs, in place of those of its checkpoint.
+/// Sets the CPU affinity of `process` to the calling thread's. A process that is forked from a
+/// checkpoint would otherwise keep the checkpoint's affinity.
 pub fn share_with(process: Pid) {
     let _ = sched_getaffinity(None).and_then(|own| sched_setaffinity(Some(process), &own));
 }

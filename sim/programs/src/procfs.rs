@@ -8,11 +8,14 @@ use std::path::PathBuf;
 use std::{fs, io};
 use zabsim_shim::protocol::{HEAP_ADDRESS, LockCall, Restore};
 
+/// The `mmap` protection flag that allows writing.
 const PROT_WRITE: u32 = 2;
 
 /// The state of an open file.
 pub struct Descriptor {
+    /// The flags of `open`, including `O_CLOEXEC`.
     pub flags: OFlags,
+    /// The file offset, in bytes.
     pub position: u64,
     /// The instructions that take the file's locks again.
     pub locks: Vec<Restore>,
@@ -25,13 +28,17 @@ pub struct Mapping {
     protection: u32,
     /// The position in the file.
     pub offset: u64,
+    /// The inode number of the mapped file, or 0 if there is no file.
     pub inode: u64,
+    /// The path of the mapped file. Without a file, it is empty or a label such as `[stack]`.
     pub path: PathBuf,
+    /// Whether the mapping is `MAP_SHARED`, instead of `MAP_PRIVATE`.
     pub is_shared: bool,
     /// Whether a private mapping has pages that the process has changed.
     pub has_own_pages: bool,
 }
 
+/// Returns the error for a file in `/proc` that has an unexpected format.
 fn invalid(file: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("cannot parse {file}"))
 }
@@ -53,7 +60,8 @@ pub fn descriptor(id: i32, fd: i32) -> io::Result<Descriptor> {
     parse().ok_or_else(|| invalid(&file))
 }
 
-/// Parses a line such as `1: POSIX ADVISORY WRITE 12 fe:00:34 0 EOF`.
+/// Parses a line such as `1: POSIX ADVISORY WRITE 12 fe:00:34 0 EOF` into the instruction that
+/// takes the same lock on `fd`. Returns `None` for an unknown format or kind of lock.
 fn parse_lock(fd: i32, line: &str) -> Option<Restore> {
     let words: Vec<&str> = line.split_whitespace().collect();
     let [_, kind, _, access, _, _, first, last] = words[..] else {

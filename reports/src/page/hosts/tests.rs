@@ -1,4 +1,7 @@
-//! Tests of the host view's data. All times are in seconds.
+//! Tests of the data of the HTML report's host view. All times are in seconds.
+//!
+//! The view *opens on* its initial window, the period that it shows first. Most claims are on a
+//! resource named `office`.
 
 use super::HostView;
 use crate::hosts::lanes::{Period, ServerCut};
@@ -58,6 +61,7 @@ impl Run {
         self.add(TimelineEntry::new(time(at), who.into(), topic, &event));
     }
 
+    /// Makes `who` claim the resource `object` at the time `at`.
     fn claim(&mut self, at: u64, who: &str, object: &str, end: HoldEnd) {
         let (kind, object) = (HoldKind::Claim, object.into());
         let held = TimelineEvent::Held { kind, object, end };
@@ -75,6 +79,7 @@ impl Run {
         });
     }
 
+    /// Makes the leader s1 expire `session`.
     fn expire(&mut self, at: u64, session: i64) {
         let expiry = TimelineEvent::LeaderExpiredSession {
             session: SessionId(session),
@@ -109,6 +114,7 @@ impl Run {
         });
     }
 
+    /// Gives the run a violation at the time `at`.
     fn fail(&mut self, at: u64, verdict: Verdict, cause: Cause) {
         self.report.verdict = verdict;
         self.report.violation = Some(Violation {
@@ -119,6 +125,7 @@ impl Run {
         self.report.set_cause(cause);
     }
 
+    /// Gives the run a violation that concerns the claims on `office`.
     fn fail_on_office(&mut self, at: u64) {
         let cause = Cause::new("claims").with("claim", "office");
         self.fail(at, Verdict::Fail, cause);

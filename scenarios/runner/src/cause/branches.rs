@@ -1,7 +1,8 @@
-//! Builds the branches of a run, and executes them with a [`Runner`].
+//! Builds the branches of a run, and executes them with a [`Runner`]. A *branch* equals the run up
+//! to a *moment*, the time of its branch point, and then continues with a new seed.
 //!
-//! Branches get the seeds 1, 2, 3 and so on in the order of the requests, except for the seeds that
-//! the run itself uses. The outcomes therefore do not depend on the runner's parallelism.
+//! Branches get the seeds 1, 2, 3 and so on in the order in which they are requested, so the
+//! outcomes do not depend on the runner's parallelism. Seeds that the run itself uses are skipped.
 
 use super::statistics::Counts;
 use crate::run::fingerprint::Fingerprint;
@@ -17,7 +18,8 @@ use zabsim_support::parallel::spread;
 pub(super) fn branched(scenario: &Scenario, seed: u64, at_us: u64) -> Scenario {
     let mut branching = scenario.plan.branching().for_seed(seed);
     let points = &mut branching.points;
-    // The first of the dropped points has the seed that applies at `at_us`.
+    // Drop the branch points at or after `at_us`. The parent seed of the first dropped point is the
+    // seed that the run uses at `at_us`.
     let kept = points.partition_point(|point| point.at_us < at_us);
     let parent_seed = points.get(kept).map_or(seed, |point| point.parent_seed);
     points.truncate(kept);
@@ -49,8 +51,9 @@ pub(super) struct Branches<'a> {
     parent_seeds: Vec<u64>,
     /// The seed of the latest branch, or 0 before the first.
     last_seed: u64,
-    /// One branch for each moment, as its seed and whether it has the original failure. It is the
-    /// moment's first branch with that failure, or else its first branch.
+    /// One branch for each sampled moment, by the moment's time in milliseconds. The value is the
+    /// branch's seed and whether it has the original failure. The first branch with that failure is
+    /// kept, or else the first branch.
     examples: BTreeMap<u64, (u64, bool)>,
 }
 

@@ -1,8 +1,9 @@
-//! Finds the times at which a run's faults became part of its branches.
+//! Finds, for each fault of a run, the earliest branch point whose branches inherit the fault. The
+//! parent module defines branches.
 //!
-//! A branch keeps a random fault if the fault started to wait for its trigger before the branch
-//! point, and then also keeps the faults that follow it. Such a fault can make a failure likely
-//! well before the timeline shows it.
+//! A branch inherits a random fault if the fault started to wait for its trigger before the branch
+//! point. The branch also inherits the faults that are chained to that fault. Such a fault can make
+//! a failure likely well before the fault fires and appears in the timeline.
 
 use std::collections::BTreeMap;
 use zabsim_simulator::RANDOM_PREFIX;

@@ -1,12 +1,13 @@
 //! Finds when a run's failure became likely.
 //!
-//! A *branch* equals the run up to a moment, and then continues with a new seed. The share of a
-//! moment's branches that fail with the run's [`Fingerprint`] estimates how likely the failure was
-//! at that moment. If the share rises between two moments, something between them made the failure
-//! more likely.
+//! A *branch* equals the run up to some time, called a *moment*, and then continues with a new
+//! seed. The share of a moment's branches that fail with the run's [`Fingerprint`] estimates how
+//! likely the failure was at that moment. A *rise* is an interval between two moments in which that
+//! share increases. Something in that interval made the failure more likely.
 //!
-//! The result depends only on the run and the budget, not on the runner's parallelism. A rise is
-//! confirmed only if a separate set of branches passes Fisher's exact test at the 1% level.
+//! The result depends only on the run and the *budget*, the maximum number of runs. It does not
+//! depend on the runner's parallelism. A rise is confirmed only if a separate set of branches
+//! passes Fisher's exact test at the 1% level.
 
 mod branches;
 mod fault_times;
@@ -31,7 +32,7 @@ use zabsim_simulator::{NOT_EXERCISED, faults_begin};
 use zabsim_types::Time;
 use zabsim_types::run::{TimelineEntry, Violation};
 
-/// The smallest budget that suffices for a grid of moments and for the test of one rise.
+/// The smallest budget that suffices to sample evenly spaced moments and to test one rise.
 pub const BUDGET_MIN: u64 = 40;
 
 /// The largest budget that a search uses.
@@ -75,11 +76,13 @@ pub struct Analysis {
     pub has_random_faults: bool,
     /// The virtual time at which the faults began.
     origin: Time,
+    /// The faults that fired in the run.
     faults: Vec<FiredFault>,
 }
 
 impl Analysis {
-    /// Converts the time of a moment to virtual time, which the timeline uses.
+    /// Converts `at_ms`, in milliseconds since the faults began, to the virtual time that the
+    /// timeline uses.
     pub fn time(&self, at_ms: u64) -> Time {
         self.origin.plus(at_ms * 1_000)
     }
@@ -210,8 +213,8 @@ fn verify_reproduction(
 /// Returns the period to search. `origin` is when the faults began, and `violation_ms` and `end_ms`
 /// are the virtual times of the violation and of the run's end.
 fn period(origin: Time, violation_ms: u64, end_ms: u64, faults: &[FiredFault]) -> Period {
-    // A branch point follows the events at its own time, so stay before the violation's
-    // millisecond.
+    // A branch inherits the events at exactly its branch point, so the last moment must precede the
+    // violation's millisecond.
     let last_ms = Time::from_ms(violation_ms).since(origin.plus(1)) / 1_000;
     let times = faults
         .iter()

@@ -1,11 +1,12 @@
-//! Selects the moments at which to branch, and interprets the outcomes. The search has three
-//! stages:
+//! Selects the moments at which to branch, and interprets the outcomes. The parent module defines
+//! moments and branches. The search has three stages:
 //!
-//! 1. It samples a grid of moments.
-//! 2. It fits a step function to all outcomes, and bisects the largest steps. It splits at the
+//! 1. It samples a *grid* of evenly spaced moments.
+//! 2. It fits a step function to the share of failing branches over time. A *step* is an interval
+//!    in which that function increases. The search bisects the highest steps. It splits at the
 //!    times of faults first, because a fault is the most common reason for a step.
-//! 3. It tests each remaining step with new branches at both ends. The earlier branches selected
-//!    the step, so a test that reused them would mistake noise for a rise.
+//! 3. It *tests* each remaining step for significance, with new branches at both ends. The earlier
+//!    branches selected the step, so a test that reused them would mistake noise for a rise.
 //!
 //! The search depends only on its arguments and on the outcomes, and never exceeds its budget.
 
@@ -31,8 +32,9 @@ const STEPS_MAX: usize = 3;
 /// period divided by this number.
 const RESOLUTION: u64 = 500;
 
-/// The number of branches that a test needs at each end of a step of height 1. A lower step needs
-/// this number divided by the square of its height.
+/// The number of branches that a test needs at each end of a step of height 1, in which the share
+/// of failures rises from 0 to 1. A lower step needs this number divided by the square of its
+/// height.
 const TEST_RUNS: f64 = 10.0;
 
 /// The number of branches that a test may use at each end, even if that leaves no budget for the
@@ -52,8 +54,8 @@ pub(super) struct Period {
     pub(super) faults_ms: Vec<u64>,
 }
 
-/// Runs a number of new branches at each of the given moments, and returns each moment's outcomes.
-/// Returns `None` if it was interrupted.
+/// A function that takes the times of some moments and a number of branches. It runs that many new
+/// branches at each moment, and returns each moment's outcomes, or `None` if it was interrupted.
 pub(super) type Sample<'a> = &'a mut dyn FnMut(&[u64], u64) -> Option<Vec<Counts>>;
 
 /// An interval in which the failure appears to become more likely, and the result of its test.
@@ -149,9 +151,11 @@ struct Search<'a, 'b> {
     sample: Sample<'b>,
     /// The number of branches in a batch.
     batch: u64,
+    /// The unspent part of the budget.
     runs_left: u64,
     /// The outcomes so far, in order of time.
     moments: Vec<Moment>,
+    /// The steps that have been tested.
     rises: Vec<Rise>,
 }
 
@@ -172,10 +176,12 @@ impl Search<'_, '_> {
         Some(sampled)
     }
 
-    /// Runs batches until they would add little, or until only `reserve` runs are left.
+    /// The second stage. Runs batches until more would add little information, or until only
+    /// `reserve` runs are left.
     fn refine(&mut self, grid: &[u64], reserve: u64) -> Option<()> {
-        // A history check may report the time of an operation that only later events contradict.
-        // While the failure is unlikely, try just after the violation, and then the end of the run.
+        // A history check may report the time of an operation that only later events contradict. If
+        // the failure is still unlikely at the last moment, sample just after the violation's
+        // millisecond (`last_ms + 2`), and then the end of the run.
         if let Some(end_ms) = self.period.end_ms {
             for at_ms in [end_ms.min(self.period.last_ms + 2), end_ms] {
                 if self.moments.last().is_some_and(|it| !it.counts.is_likely()) {
@@ -222,6 +228,7 @@ impl Search<'_, '_> {
         cuts.get(cuts.len() / 2).copied().or(middle)
     }
 
+    /// The width at which bisection of an interval without faults stops.
     fn resolution_ms(&self) -> u64 {
         (self.period.last_ms / RESOLUTION).max(1)
     }
@@ -259,6 +266,7 @@ impl Search<'_, '_> {
         Some(())
     }
 
+    /// Returns the overall conclusion from the outcomes so far.
     fn trend(&self) -> Trend {
         let moments = &self.moments;
         let half = moments.partition_point(|it| it.at_ms <= self.period.last_ms / 2);
@@ -318,13 +326,14 @@ mod tests {
         curve
     }
 
+    /// The start and end of each confirmed rise, in milliseconds.
     fn confirmed(curve: &Curve) -> Vec<(u64, u64)> {
         let rises = curve.rises.iter().filter(|rise| rise.is_confirmed());
         rises.map(|rise| (rise.from.at_ms, rise.to.at_ms)).collect()
     }
 
     #[test]
-    fn a_certain_step_is_narrowed_to_its_fault_without_spending_the_budget() {
+    fn a_noiseless_step_is_narrowed_to_its_fault_without_spending_the_budget() {
         let step = |at_ms: u64| 1_000 * u32::from(at_ms >= FAULT_MS);
         let found = curve(&minute(), 400, 1, step);
         assert_eq!(confirmed(&found), [(FAULT_MS - 1, FAULT_MS)]);

@@ -1,5 +1,5 @@
 //! Counts the outcomes of branches, fits a step function to them, and tests whether two counts
-//! differ by more than sampling noise.
+//! differ by more than sampling noise. The parent module defines branches.
 
 use std::iter::Sum;
 use std::ops::Add;
@@ -26,7 +26,7 @@ pub struct Counts {
 }
 
 impl Counts {
-    /// Creates the counts of `runs` branches. The two kinds of failures must not exceed `runs`.
+    /// Creates the counts of `runs` branches. `failed + failed_otherwise` must not exceed `runs`.
     pub fn new(runs: u64, failed: u64, failed_otherwise: u64) -> Counts {
         Counts {
             runs,
@@ -56,9 +56,9 @@ impl Counts {
         self.p_value(other) <= SIGNIFICANCE
     }
 
-    /// The one-sided p-value of Fisher's exact test: the probability that these branches get at
-    /// least their observed part of all failures. The null hypothesis is that `other` has the same
-    /// probability of failure.
+    /// The one-sided p-value of Fisher's exact test. Assume that `self` and `other` have the same
+    /// probability of failure, and fix their total number of failures. The result is the
+    /// probability that at least `self.failed` of those failures are in `self`.
     fn p_value(self, other: Counts) -> f64 {
         let failed = self.failed + other.failed;
         let all = ln_choose(self.runs + other.runs, failed);
@@ -67,7 +67,8 @@ impl Counts {
         (self.failed..=failed.min(self.runs)).map(probability).sum()
     }
 
-    /// The log-likelihood of these outcomes if all branches have one probability of failure.
+    /// The log-likelihood of these outcomes if each branch fails with the observed share as its
+    /// probability.
     fn log_likelihood(self) -> f64 {
         let term = |count: u64| match count {
             0 => 0.0,
@@ -170,8 +171,9 @@ impl<'a> Fit<'a> {
     }
 }
 
-/// Returns the step between two adjacent levels, or `None` if it leads down. `moments` holds both
-/// levels, and the second starts at the index `best`.
+/// Returns the step between two adjacent levels, or `None` unless the second level is higher.
+/// `moments` holds both levels, and the second starts at the index `best`. The step's interval
+/// covers every plausible position of the boundary (see [`PLAUSIBLE_MARGIN`]).
 fn step_between(moments: &[Moment], best: usize) -> Option<Step> {
     let levels = |split: usize| (total(&moments[..split]), total(&moments[split..]));
     let score = |split: usize| {

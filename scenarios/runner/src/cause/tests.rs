@@ -6,18 +6,20 @@ use crate::run::run_scenario;
 use crate::shrink::Threads;
 use zabsim_types::run::Topic;
 
-/// A scenario whose bug loses the last log record at a restart. It needs a crash of a server.
+/// A scenario with an injected bug that loses the last log record at a restart. The scenario fails
+/// only if a server crashes.
 const RESTART: &str = include_str!("../../../../tests/data/restart.toml");
 
 /// A seed whose random faults include a crash. Few seeds have one.
 const SEED: u64 = 7;
 
-/// Parses [`RESTART`], followed by `tables`.
+/// Parses [`RESTART`], followed by the additional TOML in `tables`.
 fn restart(tables: &str) -> Scenario {
     let text = format!("{RESTART}\n{tables}");
     Scenario::parse("test", &text).unwrap_or_else(|error| panic!("{error}"))
 }
 
+/// Analyzes `run` as a run of `scenario` with [`SEED`], using `jobs` threads.
 fn analyze_run(scenario: &Scenario, run: &Finished, jobs: usize) -> Result<Analysis, NotAnalyzed> {
     let request = Request {
         scenario,
@@ -66,7 +68,8 @@ fn the_result_does_not_depend_on_the_number_of_jobs() {
 
 #[test]
 fn a_scripted_failure_is_likely_from_the_start() {
-    // The generated scenario lists the crash, as the saved run of a corpus does.
+    // `draw` replaces the random faults by an explicit list that includes the crash. A run that is
+    // saved from a corpus has such a list too.
     let scenario = restart("").draw(SEED);
     let run = run_scenario(&scenario, "test", SEED, false);
     let analysis = analyze_run(&scenario, &run, 2).expect("the run fails");

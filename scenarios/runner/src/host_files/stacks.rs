@@ -21,7 +21,8 @@ const FILE: &str = "_stacks.txt";
 /// The size beyond which the file is truncated.
 const BYTES_MAX: usize = 8 << 20;
 
-/// Returns the time one millisecond before the violation, or before the end if there is none.
+/// Returns the default time at which to stop a run for inspection. It is one millisecond before the
+/// violation, or before the end of the run if there is no violation.
 pub fn default_stop(report: &RunReport) -> Time {
     let violation = report.violation.as_ref();
     let at_ms = violation.map_or(report.virtual_ms, |violation| violation.at_ms);

@@ -29,9 +29,10 @@
 //!   in worker processes. A run that hangs or aborts counts only if that is the failure being
 //!   shrunk. Such a run reports no failure time and no history. Its workloads therefore cannot be
 //!   converted to explicit operations, and can only be removed entirely.
-//! - If the runner has checkpoints, real processes first get a warm-up or a branch point. The seeds
-//!   then differ only after it, and so does the claim of 1-minimality. The last candidate removes
-//!   it.
+//! - If the runner has checkpoints, a scenario with real processes first gets a warm-up or a branch
+//!   point, so that its runs share a beginning (see `branching.rs`). The seeds then differ only
+//!   after that beginning, and 1-minimality holds only for such runs. The last candidate tries to
+//!   remove the warm-up or branch point again.
 //! - User programs stay because they are under test, but their number of copies is reduced.
 //! - Permission to lose data (`data_loss`) is removed first, because with that permission a few
 //!   wiped disks can imitate any bug. A setting only moves toward its default or decreases. The
@@ -204,6 +205,8 @@ pub enum NotShrunk {
     NotAsDrawn,
 }
 
+/// Describes a run without a violation. `unmet` names the expectations that it did not exercise, if
+/// there are any.
 fn describe_pass(unmet: Option<&str>) -> String {
     match unmet {
         None => "the run passes".to_string(),
@@ -279,7 +282,9 @@ pub fn first_failing<'a>(
 
 /// The state of a shrink in progress.
 struct Shrinker<'a> {
+    /// Executes the candidates and tracks the budget.
     search: Search<'a>,
+    /// The smallest failing scenario so far.
     best: Shrunk,
     /// The client history of the best scenario's run.
     history: Vec<HistoryEvent>,
@@ -347,7 +352,8 @@ impl Shrinker<'_> {
         self.simplify_parts();
     }
 
-    /// Tries to end the fault period just after the violation, or at half its length.
+    /// Tries to end the period in which faults occur (`safety_us`) just after the violation, or at
+    /// half its length.
     fn cut_fault_period(&mut self, seeds: u64) {
         self.try_candidates(seeds, |best, at| match at {
             0 => Some(shorten::truncate_at(
@@ -462,7 +468,8 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Tries `candidate(best)` with up to `seeds` seeds, and repeats that after each success.
+    /// Tries `candidate(best)` with up to `seeds` seeds, and repeats that after each success. A
+    /// candidate *succeeds* if it fails with the original fingerprint.
     fn try_one(&mut self, seeds: u64, candidate: impl Fn(&Shrunk) -> Option<Scenario>) {
         self.try_candidates(seeds, |best, at| (at == 0).then(|| candidate(best)));
     }

@@ -1,4 +1,6 @@
-//! Tests of the settings `wire` and `varied_clients`.
+//! Tests of two scenario settings. `wire` passes the built-in clients' frames through the codec of
+//! ZooKeeper's wire protocol. `varied_clients` makes workloads use all the documented ways to call
+//! the client.
 
 use zabsim_format::format::Scenario;
 use zabsim_runner::run::run_scenario;
@@ -18,11 +20,13 @@ at = "3s"
 do = { crash = "leader" }
 "#;
 
+/// Parses a scenario that consists of the top-level TOML keys in `settings`, followed by `body`.
 fn scenario(settings: &str, body: &str) -> Scenario {
     let text = format!("name = \"options\"\n{settings}\n{body}");
     Scenario::parse("options", &text).expect("the scenario is valid")
 }
 
+/// Runs `scenario(settings, body)` with seed 1.
 fn report(settings: &str, body: &str) -> RunReport {
     run_scenario(&scenario(settings, body), "options", 1, false).report
 }
@@ -34,7 +38,8 @@ fn frames_that_pass_through_the_codec_arrive_unchanged() {
     assert_eq!(encoded.trace_hash, plain.trace_hash);
 }
 
-/// The codec gives the reply to a standalone `check` the zxid -1, as a real server does.
+/// The codec gives the reply to a standalone `check` the zxid -1, as a real server does. The trace
+/// hash therefore changes if the client receives the decoded reply.
 #[test]
 fn a_client_receives_what_the_codec_decoded() {
     let check = "[[op]]\nclient = 1\nat = \"2s\"\ndo = { check = \"/\" }";

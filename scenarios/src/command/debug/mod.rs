@@ -73,6 +73,7 @@ fn time_us(text: &str) -> Result<u64, String> {
     Ok(time_span_us(&format!("{seconds}s"))? + fraction_us)
 }
 
+/// Runs `zabsim debug`, and returns the exit code.
 pub(super) fn debug(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
     let saved = SavedRun::read(&arguments.run)?;
     saved.require_scenario()?;

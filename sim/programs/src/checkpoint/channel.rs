@@ -1,4 +1,5 @@
-//! Exchanges frames and open files with a shim that is freezing or being restored.
+//! Exchanges *frames* (length-prefixed messages) and open files with a shim that is freezing or
+//! being restored. The shim's `protocol/checkpoint.rs` describes the exchange.
 //!
 //! Reads are exact and unbuffered, because Linux discards a descriptor if an ordinary read consumes
 //! the bytes that carry it.

@@ -16,6 +16,7 @@ const CHUNK: u64 = 1 << 20;
 /// A copy of a file in memory.
 #[derive(Default, PartialEq, Eq, Hash)]
 pub struct Contents {
+    /// The size of the file in bytes, including the omitted zeros.
     length: u64,
     /// The parts that are not zero, each with its offset.
     extents: Vec<(u64, Vec<u8>)>,
@@ -44,7 +45,8 @@ impl Contents {
         Ok(contents)
     }
 
-    /// Copies a `range` of `source` to `offset`. Stops early at the end of `source`.
+    /// Copies the bytes in `range` of `source` to the position `offset` of these contents. Stops
+    /// early at the end of `source`.
     pub fn add(&mut self, source: &File, range: Range<u64>, offset: u64) -> io::Result<()> {
         let mut buffer = vec![0; (range.end - range.start).min(CHUNK) as usize];
         let mut done = 0;
@@ -65,6 +67,8 @@ impl Contents {
         Ok(())
     }
 
+    /// Stores `page` at `offset`, unless it is all zeros. Extends the last extent if the page
+    /// directly follows it.
     fn add_page(&mut self, offset: u64, page: &[u8]) {
         match self.extents.last_mut() {
             _ if page == &[0; PAGE][..page.len()] => {}

@@ -38,11 +38,13 @@ pub struct Checkpoint {
     frozen: Program,
     /// The contents of the shim's heap.
     heap: Contents,
+    /// The open files and shared memory that the processes share.
     resources: Resources,
     /// The processes, starting with the program's first process.
     processes: Vec<FrozenProcess>,
 }
 
+/// One process of a checkpoint.
 #[derive(Debug)]
 struct FrozenProcess {
     /// The socket on which the process receives requests to fork.
@@ -103,6 +105,8 @@ impl Checkpoint {
         let heap = self.heap.to_memory_file()?;
         let files = self.resources.reopen(copies)?;
         let (socket, shim_socket) = UnixStream::pair()?;
+        // The *lifeline* is the pipe whose closing kills the branch. The *stash* is the socket pair
+        // in which the shim stores open files for all processes.
         let (shim_lifeline, lifeline) = io::pipe()?;
         let stash = UnixDatagram::pair()?;
         let link = Channel::new(&socket)?;

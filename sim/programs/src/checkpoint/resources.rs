@@ -1,5 +1,7 @@
 //! Reads the open files, locks and mappings of frozen processes from `/proc`, and recreates them
-//! for a branch.
+//! for a branch. The parent module defines branches.
+//!
+//! A path is *covered* if it is below the directory of the checkpoint's [`Snapshot`].
 
 use super::channel::Channel;
 use super::contents::Contents;
@@ -61,18 +63,21 @@ pub struct Resources {
     /// The open file descriptions, by the shim's ID.
     descriptions: BTreeMap<u64, Description>,
     nameless: BTreeMap<NamelessId, Nameless>,
-    /// The System V segments, each with its ticket in the shim's stash.
+    /// The System V shared memory segments, each with its *ticket*: the ID under which the shim
+    /// stores the segment's file.
     segments: Vec<(u64, Source)>,
 }
 
 /// The resources of one process.
 #[derive(Debug)]
 pub struct ProcessResources {
+    /// The working directory.
     directory: Source,
     /// The instruction that restores each descriptor, with the ID of its description.
     descriptors: Vec<(Restore, u64)>,
     /// The instruction that restores each mapping, with the mapped file.
     mappings: Vec<(Restore, Source)>,
+    /// The instruction that takes each file lock again.
     locks: Vec<Restore>,
 }
 
@@ -102,6 +107,8 @@ impl Resources {
         Ok(all)
     }
 
+    /// Records the open file descriptions of `process`. Returns its own resources, still without
+    /// mappings. Fails if it writes to or locks a file outside the snapshot.
     fn inspect_descriptors(
         &mut self,
         process: &FrozenProcess,
@@ -141,6 +148,8 @@ impl Resources {
         Ok(resources)
     }
 
+    /// Returns the mappings that a branch must replace, in the process of the native thread `id`.
+    /// Fails if the process has a writable shared mapping of a file outside the snapshot.
     fn inspect_mappings(
         &mut self,
         id: i32,
@@ -150,7 +159,8 @@ impl Resources {
         for mapping in procfs::mappings(id)? {
             let is_covered = files.covers(&mapping.path);
             let source = match files.path_of(mapping.inode).filter(|_| is_covered) {
-                // A private mapping shows later writes to its file, until the process changes it.
+                // A private mapping shows later writes to its file until the process changes the
+                // mapped pages. An unchanged private mapping is therefore replaced too.
                 Some(path) if mapping.is_shared || !mapping.has_own_pages => {
                     self.mapped_source(path)?
                 }
@@ -158,12 +168,12 @@ impl Resources {
                 _ if mapping.is_deleted() => {
                     let nameless_id = (is_covered, mapping.inode);
                     let file = self.nameless.entry(nameless_id).or_default();
-                    let covered = (mapping.offset, mapping.range.end - mapping.range.start);
-                    if file.metadata.is_none() && !file.copied.contains(&covered) {
+                    let part = (mapping.offset, mapping.range.end - mapping.range.start);
+                    if file.metadata.is_none() && !file.copied.contains(&part) {
                         let memory = File::open(format!("/proc/{id}/mem"))?;
                         file.contents
                             .add(&memory, mapping.range.clone(), mapping.offset)?;
-                        file.copied.push(covered);
+                        file.copied.push(part);
                     }
                     Source::Nameless(nameless_id)
                 }
@@ -218,7 +228,8 @@ impl Resources {
         Ok(Some(Source::Nameless(id)))
     }
 
-    /// Creates the files of one branch.
+    /// Creates the files of one branch. Adds the copies of deleted files on the snapshot's file
+    /// system to `copies`.
     pub fn reopen(&self, copies: &mut Copies) -> io::Result<BranchFiles<'_>> {
         let mut files = BranchFiles {
             segments: &self.segments,
@@ -273,13 +284,19 @@ impl Nameless {
 
 /// The files of a branch, while its processes are being restored.
 pub struct BranchFiles<'a> {
+    /// The System V segments, each with its ticket.
     segments: &'a [(u64, Source)],
+    /// The branch's copy of each file without a name.
     nameless: BTreeMap<NamelessId, File>,
+    /// The reopened file descriptions, by the shim's ID.
     descriptions: BTreeMap<u64, OwnedFd>,
+    /// The device and inode numbers of each original and of its copy.
     moves: Vec<(InodeKey, InodeKey)>,
 }
 
 impl BranchFiles<'_> {
+    /// Opens the branch's version of a file. A [`Source::Description`] is duplicated instead, and
+    /// keeps its own flags.
     fn open(&self, source: &Source, flags: OFlags) -> io::Result<OwnedFd> {
         let path = match source {
             Source::Path(path) => path,
@@ -333,6 +350,7 @@ impl BranchFiles<'_> {
     }
 }
 
+/// Whether `lock` is an instruction to call `flock`.
 fn is_flock(lock: &Restore) -> bool {
     matches!(
         lock,

@@ -36,6 +36,7 @@ pub struct Snapshot {
     by_inode: BTreeMap<u64, usize>,
 }
 
+/// One file or directory of a snapshot.
 #[derive(Debug)]
 struct Entry {
     path: PathBuf,
@@ -45,6 +46,7 @@ struct Entry {
     attributes: Vec<(Vec<u8>, Vec<u8>)>,
 }
 
+/// The type of an entry, with the data that is needed to create it again.
 #[derive(Debug, PartialEq, Hash)]
 enum Kind {
     Directory,
@@ -60,6 +62,7 @@ enum Kind {
 /// The files that take the place of a snapshot's originals in a branch.
 #[derive(Debug)]
 pub struct Copies {
+    /// The snapshot's directory.
     pub(super) root: PathBuf,
     /// The device and inode numbers of each original and of its copy.
     pub(super) moves: Vec<(InodeKey, InodeKey)>,
@@ -87,7 +90,8 @@ impl Snapshot {
     }
 
     /// Like [`Snapshot::take`], but skips each file or directory for which `is_included` is false.
-    /// Such a snapshot is meant for [`Snapshot::copies_in`], because restoring it removes the rest.
+    /// Such a snapshot is meant for [`Snapshot::copies_in`], because restoring it would delete the
+    /// skipped files.
     pub fn take_part(root: &Path, is_included: impl Fn(&Path) -> bool) -> io::Result<Self> {
         let mut snapshot = Self {
             root: root.canonicalize()?,
@@ -114,6 +118,8 @@ impl Snapshot {
         Ok(snapshot)
     }
 
+    /// Copies the file at `path` to a new entry, and returns the entry. Does not descend into a
+    /// directory.
     fn add(&mut self, path: PathBuf) -> io::Result<&Entry> {
         let (metadata, index) = (path.symlink_metadata()?, self.entries.len());
         let kind = match *self.by_inode.entry(metadata.ino()).or_insert(index) {
@@ -132,7 +138,8 @@ impl Snapshot {
         Ok(&self.entries[index])
     }
 
-    /// Replaces everything below the directory with the copy. No program may be using it.
+    /// Replaces everything below the snapshot's directory with the snapshot's files. No program may
+    /// be using the directory.
     pub fn restore(&self) -> io::Result<Copies> {
         empty_directory(&self.root)?;
         for Entry {
@@ -162,8 +169,9 @@ impl Snapshot {
         })
     }
 
-    /// Treats the files in the later snapshot `current` as the copies of this one's, so that
-    /// nothing needs to be restored. Returns `None` if any name, contents or permissions differ.
+    /// Pairs each file of this snapshot with the same file in the later snapshot `current`. A
+    /// branch can then use the existing files, so nothing needs to be restored. Returns `None` if
+    /// any name, contents or permissions differ.
     pub fn copies_in(&self, current: &Snapshot) -> Option<Copies> {
         let pair = |(old, new): (&Entry, &Entry)| {
             let has_same_mode = old.metadata.mode() == new.metadata.mode();

@@ -1,8 +1,9 @@
 //! Examines a running program for `zabsim debug`. This module is not part of the supported API.
 //!
-//! Use an [`Inspector`] only between two steps. It runs none of the program's code, so a command or
-//! thread that it starts makes progress only in later steps. Listing processes and allowing a
-//! tracer leave the program unchanged. After any other operation, its run may differ.
+//! Use an [`Inspector`] only between two steps (see [`Program::step`]). It runs none of the
+//! program's code, so a command or thread that it starts makes progress only in later steps.
+//! Listing processes and allowing a tracer leave the program unchanged. After any other operation,
+//! the rest of the run may differ from a run without a debugger.
 
 mod process;
 mod stacks;
@@ -53,11 +54,13 @@ pub enum Demand {
 #[derive(Debug)]
 pub struct Inspector<'a>(pub &'a mut Program);
 
+/// Returns the error for a reply that does not match its request.
 fn unexpected() -> io::Error {
     io::Error::other("the shim sent an unexpected reply")
 }
 
 impl Inspector<'_> {
+    /// Sends a request to the shim, and returns its reply. A failure reply becomes an error.
     fn request(&mut self, request: Request) -> io::Result<Reply> {
         match self.0.inspect(request).map_err(io::Error::other)? {
             Reply::Failed { errno } => Err(io::Error::from_raw_os_error(errno)),
@@ -98,6 +101,7 @@ impl Inspector<'_> {
     /// Starts `command` in the host's directory, with the user and environment of the first
     /// process. A shell finds the executable, so a missing one results in exit code 127.
     pub fn spawn(&mut self, command: &[impl AsRef<[u8]>]) -> io::Result<Spawned> {
+        // The shell runs the command without descriptor 3, and then writes the exit code there.
         let shell = ["/bin/sh", "-c", r#"(exec "$@") 3>&-; echo $? >&3"#, "sh"];
         let words = shell.into_iter().map(str::as_bytes);
         let words = words.chain(command.iter().map(AsRef::as_ref));

@@ -46,6 +46,7 @@ pub struct Process {
 }
 
 impl Process {
+    /// Completes the shim's description of a process with data from `/proc`.
     pub(super) fn of(info: ProcessInfo) -> Process {
         let directory = PathBuf::from(format!("/proc/{}", info.native_id));
         let maps = fs::read(directory.join("maps")).unwrap_or_default();
@@ -94,6 +95,7 @@ impl Process {
 fn has_go_sections(path: &Path) -> Option<bool> {
     const SECTION: &[u8] = b".go.buildinfo\0";
     let file = File::open(path).ok()?;
+    // Reads a little-endian integer of `size` bytes at `offset`.
     let number = |offset: u64, size: usize| {
         let mut bytes = [0; 8];
         file.read_exact_at(&mut bytes[..size], offset).ok()?;

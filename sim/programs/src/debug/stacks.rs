@@ -52,6 +52,8 @@ pub fn stacks(program: &mut Program) -> io::Result<String> {
 /// runtime, or if it does not respond.
 fn runtime_stacks(inspector: &mut Inspector<'_>, process: &Process) -> io::Result<String> {
     let pid = process.pid;
+    // Python writes its stacks to a channel. The other runtimes have none, and print their stacks
+    // as ordinary output.
     let channel = match process.language {
         Language::Native => return Ok(String::new()),
         Language::Python => Some(inspector.run_python(pid, include_str!("stacks.py"))?[1]),
@@ -95,7 +97,7 @@ fn runtime_stacks(inspector: &mut Inspector<'_>, process: &Process) -> io::Resul
 fn native_stacks(inspector: &mut Inspector<'_>, process: &Process) -> io::Result<String> {
     let (bytes, _) = inspector.data(Request::Backtraces { pid: process.pid })?;
     let (mut text, mut next) = (String::new(), 0);
-    // The shim has dropped its own frames, but they still count in its numbering.
+    // The shim omits its own frames, but they still count in its numbering, so renumber the frames.
     for line in String::from_utf8_lossy(&bytes).lines() {
         match line.trim_start().split_once(": ") {
             Some((number, name)) if number.parse::<u32>().is_ok() => {
@@ -104,6 +106,7 @@ fn native_stacks(inspector: &mut Inspector<'_>, process: &Process) -> io::Result
             }
             _ => {
                 let _ = writeln!(text, "{line}");
+                // An empty line ends a thread, so the numbering restarts.
                 next *= u32::from(!line.is_empty());
             }
         }

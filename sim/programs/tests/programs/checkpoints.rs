@@ -1,14 +1,18 @@
-//! A branch of a checkpoint behaves exactly like a program that was never frozen.
+//! Tests that a *branch*, a program that continues from a checkpoint, behaves exactly like a
+//! program that was never frozen. Several tests run `forkable.c`, which holds every kind of state
+//! that `fork` shares or drops.
 
 use crate::harness::{compiled, text};
 use std::io::ErrorKind;
 use std::path::Path;
 use zabsim_programs::{Control, DiskSetup, End, Launch, Output, Program, Snapshot};
 
+/// One millisecond, in nanoseconds.
 const MILLISECOND: u64 = 1_000_000;
 /// The length of each step. Runs that are compared must have the same steps.
 const STEP_NS: u64 = 50 * MILLISECOND;
 
+/// A program's outputs, each with its time in nanoseconds.
 type Outputs = Vec<(u64, Output)>;
 
 /// Empties `root`, and starts `command` in a subdirectory with a simulated disk.
@@ -25,7 +29,8 @@ fn start(command: &[&str], root: &Path) -> Program {
     Program::start(&launch).unwrap()
 }
 
-/// Runs the steps with these indexes, until the program exits. Native inode numbers are erased.
+/// Runs the steps with these indexes, and stops early if the program exits. Returns the outputs
+/// with their native inode numbers set to 0, because those differ between runs.
 fn run(program: &mut Program, steps: std::ops::Range<u64>) -> Outputs {
     let mut outputs = Vec::new();
     for index in steps {
@@ -45,8 +50,9 @@ fn run(program: &mut Program, steps: std::ops::Range<u64>) -> Outputs {
     outputs
 }
 
-/// Runs `command` without a checkpoint, and with one after each of `moments` steps. Requires the
-/// same outputs from two branches of each checkpoint, and returns the printed text.
+/// Runs `command` once without a checkpoint. Then, for each number in `moments`, runs it again and
+/// takes a checkpoint after that many steps. Asserts that two branches of each checkpoint have the
+/// same outputs as the first run. Returns the first run's stdout.
 fn assert_branches_match(command: &[&str], moments: impl IntoIterator<Item = u64>) -> String {
     let root = tempfile::tempdir().unwrap();
     let expected = run(&mut start(command, root.path()), 0..1_000);

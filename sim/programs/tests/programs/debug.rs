@@ -1,4 +1,5 @@
-//! Tests of a debugger's access to a program between two steps.
+//! Tests of a debugger's access to a program between two steps. The test program `parked.c` has two
+//! threads that wait for a minute.
 
 use crate::harness::{compiled, run_until_idle, text};
 use zabsim_programs::debug::{Demand, Inspector, stacks};
@@ -16,6 +17,7 @@ fn started(command: &[&str]) -> (Program, tempfile::TempDir) {
     (program, directory)
 }
 
+/// Asserts that `text` contains all `parts`, in this order.
 fn assert_in_order(text: &str, parts: &[&str]) {
     let mut rest = text;
     for part in parts {

@@ -12,7 +12,8 @@ use std::sync::mpsc::{Receiver, TryRecvError};
 use zabsim_simulator::debugging::StoppedRun;
 use zabsim_simulator::debugging::programs::{Channel, Demand, Inspector};
 
-/// Passes zabsim's stdin to a channel, one line at a time and only on demand.
+/// Passes zabsim's stdin to a [`Channel`] into the host. It passes one line at a time, and only
+/// when the program waits for input.
 pub(super) struct Stdin {
     /// The channel, or `None` once it is closed.
     channel: Option<Channel>,
@@ -26,8 +27,8 @@ impl Stdin {
         Stdin { channel, lines }
     }
 
-    /// Supplies a line or the end of the input, and returns whether it did. Waits for the user if
-    /// the program waits for nothing else.
+    /// Passes a line or the end of the input to the program, and returns whether it passed either.
+    /// Blocks until the user enters a line if the reading thread waits for no other file.
     pub(super) fn supply(
         &mut self,
         inspector: &mut Inspector<'_>,
@@ -60,6 +61,7 @@ impl Stdin {
 /// The tool that runs a command.
 pub(super) struct Command {
     target: Target,
+    /// The executable and its arguments.
     words: Vec<OsString>,
     console: Console,
 }
@@ -81,12 +83,14 @@ impl Tool for Command {
             words,
             console,
         } = self;
+        // Fail with a helpful error if the host is not running.
         target.processes(run)?;
         let words: Vec<&[u8]> = words.iter().map(|word| word.as_encoded_bytes()).collect();
         let spawned = target.inspect(run)?.spawn(&words);
         let spawned = spawned.map_err(failed("start the command"))?;
         let (start, mut stdin) = (run.now(), Stdin::new(spawned.stdin));
-        // Returns the exit code once there is one, and whether the host needs another step.
+        // Relays the command's input and output. Returns the exit code if the command has exited,
+        // and whether the host must run again (`Target::step`) to react.
         let mut exchange = |mut inspector: Inspector<'_>| -> io::Result<(Option<u8>, bool)> {
             let (status, has_exited) = inspector.read(spawned.status)?;
             let (out, err) = (

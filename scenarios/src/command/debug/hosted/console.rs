@@ -1,5 +1,6 @@
-//! Gives tools access to the terminal. A tool runs on the simulation's thread, so it sends its
-//! output to the command's thread, the owner of stdout and stderr.
+//! Gives the debugging tools (see `tool.rs`) access to the terminal. A tool runs on the
+//! simulation's thread, but the thread of the `zabsim debug` command owns stdout and stderr. A tool
+//! therefore sends its output to that thread.
 
 use crate::command::Output;
 use std::io::{self, BufRead, IsTerminal, Write};

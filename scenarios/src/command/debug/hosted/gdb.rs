@@ -60,13 +60,15 @@ impl Gdb {
         gdb.args(["-iex", "set print thread-events off"]);
         // libthread_db would report the simulated thread IDs, which Linux does not know.
         gdb.args(["-iex", "set libthread-db-search-path /dev/null"]);
-        // The shim's own path is valid only inside the process, so gdb searches for its file name.
+        // The path from which the process loaded the shim is valid only inside that process. Make
+        // gdb find the copy with the same file name instead.
         gdb.args([
             "-iex",
             &format!("set solib-search-path {}", directory.display()),
         ]);
         gdb.args(["-p", &process.native_id.to_string()]);
-        // gdb knows only the dynamic linker if the shim has loaded the executable.
+        // If the shim loaded the executable, gdb finds only the dynamic linker's symbols by itself.
+        // Add the symbols of the shim and of the executable.
         if let Some((bias, start)) = process.load_bias.zip(process.shim_address) {
             let shim = directory.join(SHIM_FILE_NAME);
             for (file, offset) in [(&shim, start), (&process.executable, bias)] {
@@ -87,7 +89,8 @@ impl Gdb {
     }
 }
 
-/// Whether a tracer has attached to the native process and lets it run.
+/// Whether a tracer has attached to the process with the machine's ID `native_id`, and has not
+/// stopped it.
 fn is_traced_and_running(native_id: i32) -> bool {
     let status = fs::read_to_string(format!("/proc/{native_id}/status")).unwrap_or_default();
     !status.contains("\nTracerPid:\t0\n") && !status.contains("\nState:\tt")
@@ -95,6 +98,7 @@ fn is_traced_and_running(native_id: i32) -> bool {
 
 impl Tool for Gdb {
     fn attach(&mut self, run: &mut dyn StoppedRun) -> Result<Next, String> {
+        // Skip shells, unless the user selected a process or the host has only shells.
         let is_shell = |process: &Process| SHELLS.iter().any(|it| process.executable.ends_with(it));
         let takes_any = self.target.has_pid() || self.target.processes(run)?.iter().all(is_shell);
         let process = (self.target).process(run, "process", |it| takes_any || !is_shell(it))?;
@@ -109,6 +113,7 @@ impl Tool for Gdb {
         let attached = self.directory.path().join("attached");
         let started = self.command(&process, &attached).spawn();
         self.child = Some(started.map_err(failed("start gdb"))?);
+        // Keep the run frozen until gdb has attached and continued the process.
         while !(attached.exists() && is_traced_and_running(process.native_id)) {
             if let Some(code) = self.exit_code()? {
                 return Ok(Next::Exit(code));

@@ -17,8 +17,9 @@ fn is_java(process: &Process) -> bool {
     process.language == Language::Java
 }
 
-/// Returns the variable that makes the target's JVMs load the agent. `processes` are the target's
-/// processes in an execution without the agent.
+/// Returns the environment variable that makes the target's JVMs load the agent. `processes` are
+/// the target's processes in an execution without the agent. The agent is dormant unless the JDK is
+/// known to lack `onjcmd`.
 pub(super) fn variable(target: &Target, processes: &[Process]) -> HostVariable {
     let is_dormant = target.select(processes, is_java).and_then(supports_onjcmd);
     let mode = if is_dormant == Some(false) {
@@ -36,7 +37,8 @@ pub(super) fn variable(target: &Target, processes: &[Process]) -> HostVariable {
     }
 }
 
-/// Whether the agent of a JVM's JDK has the option `onjcmd`. `None` if the agent cannot be read.
+/// Whether the agent in the JDK of `jvm` has the option `onjcmd`. `None` if the agent's library
+/// cannot be read.
 fn supports_onjcmd(jvm: &Process) -> Option<bool> {
     /// The function that the diagnostic command calls.
     const SYMBOL: &[u8] = b"debugInit_startDebuggingViaCommand";

@@ -25,7 +25,8 @@ const HEADER_BYTES: usize = 11;
 /// The maximum size of a valid packet.
 const PACKET_BYTES_MAX: usize = 64 << 20;
 
-// The commands that matter to the bridge, each as a command set and a number.
+// The JDWP commands that matter to the bridge, each as a command set and a number. Only the JVM
+// sends `EVENTS` (`Event.Composite`), and that command gets no reply.
 const ALL_THREADS: [u8; 2] = [1, 4];
 const SUSPEND_ALL: [u8; 2] = [1, 8];
 const RESUME_ALL: [u8; 2] = [1, 9];
@@ -33,7 +34,8 @@ const SUSPEND_THREAD: [u8; 2] = [11, 2];
 const RESUME_THREAD: [u8; 2] = [11, 3];
 const EVENTS: [u8; 2] = [64, 100];
 
-// The suspend policies. The first byte of an `EVENTS` command is its policy.
+// The suspend policies, which specify whether an event has suspended its own thread or all threads.
+// The first byte of an `EVENTS` command is its policy.
 const POLICY_THREAD: u8 = 1;
 const POLICY_ALL: u8 = 2;
 
@@ -41,6 +43,7 @@ const POLICY_ALL: u8 = 2;
 struct Packet(Vec<u8>);
 
 impl Packet {
+    /// Builds a command packet whose ID and flags, five bytes in total, are zero.
     fn new(command: [u8; 2], data: &[u8]) -> Packet {
         let length = (HEADER_BYTES + data.len()) as u32;
         Packet([&length.to_be_bytes()[..], &[0; 5], &command, data].concat())
@@ -65,11 +68,13 @@ impl Packet {
         Some(packet)
     }
 
-    /// Returns the command, or `None` if the packet is a reply.
+    /// Returns the command, or `None` if the packet is a reply. Byte 8 holds the flags, and the
+    /// flag 0x80 marks a reply.
     fn command(&self) -> Option<[u8; 2]> {
         (self.0[8] & 0x80 == 0).then_some([self.0[9], self.0[10]])
     }
 
+    /// Returns the bytes after the header.
     fn data(&self) -> &[u8] {
         &self.0[HEADER_BYTES..]
     }
@@ -78,7 +83,7 @@ impl Packet {
 /// Tracks from the relayed packets whether the simulation must wait for the debugger.
 #[derive(Default)]
 struct Suspensions {
-    /// The number of times that the whole JVM is suspended.
+    /// The number of suspensions of the whole JVM. Suspensions nest, so each needs its own resume.
     all: u32,
     /// The number of suspensions of single threads.
     threads: u32,
@@ -105,6 +110,8 @@ impl Suspensions {
         }
     }
 
+    /// Whether virtual time must stop, because the JVM or a thread is suspended and owes the
+    /// debugger no reply.
     fn is_frozen(&self) -> bool {
         self.all + self.threads > 0 && self.pending_replies == 0
     }
@@ -112,10 +119,13 @@ impl Suspensions {
 
 /// The two connections of a bridge.
 struct Connections {
+    /// The connection to the JVM's debugging agent.
     jvm: Channel,
     /// The start of the JVM's next packet.
     from_jvm: Vec<u8>,
+    /// The connection to the debugger. This handle is not used for reading.
     debugger: TcpStream,
+    /// The debugger's packets, which another thread reads.
     from_debugger: Receiver<Packet>,
     suspensions: Suspensions,
 }
@@ -124,6 +134,7 @@ struct Connections {
 pub(super) struct Bridge {
     target: Target,
     console: Console,
+    /// The socket to which the debugger connects.
     listener: TcpListener,
     /// The user's arguments for jdb, or `None` if the user connects a debugger.
     jdb_arguments: Option<Vec<OsString>>,
@@ -174,6 +185,7 @@ impl Bridge {
                 received.extend(read.map_err(failed("suspend the JVM"))?.0);
                 let mut rest = received.get(HANDSHAKE.len()..).unwrap_or_default();
                 let packets = std::iter::from_fn(|| Packet::read(&mut rest).ok());
+                // The second reply is the one to `ALL_THREADS`.
                 Ok(packets.filter(|packet| packet.command().is_none()).nth(1))
             })?;
         // The reply is a count and the threads' IDs, which have 8 bytes in HotSpot.
@@ -181,6 +193,8 @@ impl Bridge {
             .data()
             .get(4..12)
             .ok_or("the JVM reported no threads")?;
+        // The event command has a policy and an event count. The event itself has a kind, the ID of
+        // the request that caused it, and a thread.
         let (one_event, no_request) = (1_u32.to_be_bytes(), 0_u32.to_be_bytes());
         let data = [
             &[POLICY_ALL][..],

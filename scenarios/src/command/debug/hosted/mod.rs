@@ -1,8 +1,9 @@
 //! Debugs a saved run that has *hosts*, the simulated machines of programs and real servers.
 //!
-//! The run is executed twice. The first execution, the *survey*, verifies that the whole run
-//! reproduces, and records the trace hash at the stop. The second must reach the stop with the same
-//! hash. It then passes control to a *tool*, and is discarded afterward.
+//! The run is executed twice. The *stop* is the virtual time that the user wants to examine. The
+//! first execution, the *survey*, verifies that the whole run reproduces, and records the trace
+//! hash at the stop. The second execution must reach the stop with the same hash. It then passes
+//! control to a *tool*, such as gdb or a stack dump, and is discarded afterward.
 
 mod command;
 mod console;
@@ -110,6 +111,7 @@ struct Stacks {
 impl Tool for Stacks {
     fn attach(&mut self, run: &mut dyn StoppedRun) -> Result<Next, String> {
         if let Some(target) = &mut self.target {
+            // Fail with a helpful error if the host is not running.
             target.processes(run)?;
         }
         let only = self.target.as_ref().map(|target| target.host.as_str());
@@ -122,6 +124,7 @@ impl Tool for Stacks {
 struct Session {
     tool: Box<dyn Tool>,
     console: Console,
+    /// The first stop, as the survey observed it.
     stop: Stop,
     /// The selected host, or `None` for all hosts.
     host: Option<String>,
@@ -162,8 +165,8 @@ impl Session {
         stop_at
     }
 
-    /// Reports whether the run so far matches the survey. Returns `false` if it differs without a
-    /// known reason.
+    /// Prints whether the run so far matches the survey. Returns `false` if it differs and no Java
+    /// debugging agent explains the difference.
     fn confirm(&self, run: &dyn StoppedRun) -> bool {
         let (at, is_same) = (self.stop.at, run.trace_hash() == self.stop.trace_hash);
         if is_same {
@@ -188,7 +191,8 @@ impl Session {
     }
 }
 
-/// Executes the run under the session's tool.
+/// Executes the run under the session's tool. `variable` is the environment variable that loads the
+/// Java debugging agent, if the tool needs it.
 fn execute(
     saved: &SavedRun,
     session: &Arc<Mutex<Session>>,

@@ -18,13 +18,13 @@ pub(super) struct Pdb {
     console: Console,
     /// The debugger's input and output, or `None` before the first stop.
     channels: Option<(Stdin, Channel)>,
-    /// Whether the debugger has prompted for a command.
+    /// Whether the debugger has prompted for a command. If it ends before that, the exit code is 1.
     has_prompted: bool,
 }
 
 /// The result of one exchange with the debugger.
 enum Progress {
-    /// The debugger has new input or buffer space, so the host needs a step.
+    /// The debugger has new input or buffer space, so the host must run again ([`Target::step`]).
     NeedsStep,
     /// The debugger does not wait for a command.
     Running,

@@ -1,5 +1,6 @@
-//! The first execution of `zabsim debug`. It verifies that the saved run reproduces, and observes
-//! the run at the stop without changing it.
+//! The *survey*, the first of the two executions of `zabsim debug`. It verifies that the saved run
+//! reproduces. It also observes the run, without changing it, at the *stop*: the virtual time that
+//! the user wants to examine.
 
 use crate::command::saved_run::{Rerun, SavedRun};
 use std::sync::mpsc;
@@ -33,13 +34,15 @@ pub(super) enum Survey {
 /// stop. Fails if the run ends before the stop.
 ///
 /// Programs run ahead of virtual time, so a failing program's processes end before virtual time
-/// reaches its exit. The default stop is therefore the last time at which `host`, or every host,
-/// was not exiting.
+/// reaches its exit. The default stop therefore moves back from [`default_stop`] to the last time
+/// at which `host` was not exiting. If `host` is `None`, no host may be exiting.
 pub(super) fn survey(
     saved: &SavedRun,
     at: Option<Time>,
     host: Option<&str>,
 ) -> Result<Survey, String> {
+    // The candidates for the stop are `first`, `last` and the time of each event between them. The
+    // latest acceptable candidate becomes the stop.
     let last = at.unwrap_or_else(|| default_stop(&saved.report));
     let first = at.unwrap_or(Time(last.0.saturating_sub(LOOKBACK_US)));
     let (sender, stops) = mpsc::channel();
@@ -55,6 +58,7 @@ pub(super) fn survey(
                 let _ = sender.send(observe(run, stop_at, running.filter(|_| is_listed)));
             }
         }
+        // After the last candidate, let the run finish without further stops.
         stop_at = match run.next_event_at() {
             _ if stop_at >= last => Time(u64::MAX),
             next => next.map_or(last, |next| next.clamp(stop_at.plus(1), last)),

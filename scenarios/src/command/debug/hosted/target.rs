@@ -10,8 +10,9 @@ use zabsim_types::Time;
 /// The timeout of [`Target::wait_for`], in microseconds of virtual time.
 const WAIT_US_MAX: u64 = 600_000_000;
 
-/// Validates and returns the host that the user `named`. Without a name, returns `None` unless a
-/// host `is_required`. A required host defaults to the run's only host.
+/// Returns the host to examine. `named` is the value of `--host`, and must name a host of the
+/// scenario. Without a name, the result is `None` if `is_required` is false, and otherwise the
+/// run's only host.
 pub(super) fn select_host(
     scenario: &Scenario,
     named: Option<&str>,
@@ -36,11 +37,12 @@ pub(super) fn select_host(
 /// The host that a tool examines.
 #[derive(Clone)]
 pub(super) struct Target {
+    /// The host's name, such as `s1` or `worker-2`.
     pub(super) host: String,
     /// The value of `--pid`.
     pid: Option<i32>,
-    /// The native process group at the first access. A different group means that the host has
-    /// restarted. `None` before the first access.
+    /// The host's process group on the real machine at the first access, or `None` before that
+    /// access. A different group later means that the host has restarted.
     group: Option<i32>,
 }
 
@@ -50,7 +52,8 @@ impl Target {
         Target { host, pid, group }
     }
 
-    /// Returns access to the processes, or `None` once they have ended.
+    /// Returns access to the host's processes, or `None` once they have ended. A restart counts as
+    /// their end.
     pub(super) fn try_inspect<'a>(&mut self, run: &'a mut dyn StoppedRun) -> Option<Inspector<'a>> {
         let program = run.program(&self.host)?;
         (*self.group.get_or_insert(program.group()) == program.group())

@@ -1,4 +1,6 @@
-//! The interface of the tools that examine a stopped run, and helpers for external debuggers.
+//! The interface of the *tools* that examine a run, such as gdb or a stack dump, and helpers for
+//! external debuggers. A *stop* is a virtual time at which the simulator passes control to the
+//! tool.
 
 use std::io;
 use std::process::{Child, Command, Stdio};

@@ -1,13 +1,16 @@
-//! The messages that turn a program into a checkpoint, and that start a branch from it.
+//! The messages that turn a program into a *checkpoint*, a frozen program, and that start a
+//! *branch*, a copy that continues from it.
 //!
-//! Some messages carry an open file. Such a *handover* is not a frame, but a 64-bit tag with an
-//! `SCM_RIGHTS` descriptor.
+//! Most messages are length-prefixed *frames* on the program's *link*, its socket to the simulator.
+//! Some messages instead carry an open file. Such a *handover* is a 64-bit tag with an `SCM_RIGHTS`
+//! descriptor.
 //!
 //! **Freezing.** The simulator sends [`Request::Freeze`](super::Request::Freeze), and the shim
-//! responds with [`Freezing`]. Unless it refuses, it then hands over the file of each System V
-//! segment, tagged with its ticket. Next it hands over a control socket for each process, tagged
-//! with the process ID. It ends with a status of 0. A *status* is a frame with one `i32`, which is
-//! a negated error number after a failure.
+//! responds with [`Freezing`]. Unless the shim refuses, it then hands over the file of each System
+//! V shared memory segment. The tag is the file's *ticket*, its ID in the stash (see
+//! [`Restore::Stash`]). Next the shim hands over a control socket for each process, tagged with the
+//! process ID. It ends with a status of 0. A *status* is a frame with one `i32`, which is a negated
+//! error number after a failure.
 //!
 //! **Branching.** The simulator restores one process after the other:
 //!
@@ -114,9 +117,10 @@ pub enum Restore {
     /// The sockets in the next two handovers replace the stash, the store of open files that all
     /// processes share.
     Stash {},
-    /// Puts the file in the next handover into the stash, under the handover's tag.
+    /// The file in the next handover backs a System V segment. It goes into the stash, with the
+    /// handover's tag as its ticket.
     Segment {},
-    /// Files have been replaced by copies.
+    /// Files have been replaced by copies. Each copy takes over the identity of its original.
     Inodes {
         /// The original and the copy of each file.
         moves: Vec<(InodeKey, InodeKey)>,

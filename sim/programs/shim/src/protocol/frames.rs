@@ -118,7 +118,7 @@ pub struct Resume {
     pub round_trip: u64,
     /// The wall clock at time 0, in nanoseconds since 1970.
     pub epoch: u64,
-    /// The controls to apply before the inputs.
+    /// The simulator's commands to the shim, which take effect before the inputs.
     pub controls: Vec<Control>,
     /// The inputs that have arrived since the last step.
     pub inputs: Vec<Input>,

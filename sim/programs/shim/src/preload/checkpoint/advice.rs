@@ -1,5 +1,6 @@
-//! Lifts the `madvise` settings that exclude memory from a fork, and applies them again in a
-//! branch. TLS libraries use these settings to detect that a process has forked.
+//! *Lifts* (temporarily clears) the `madvise` settings that exclude memory from a fork, and applies
+//! them again in each branch of the checkpoint. TLS libraries use these settings to detect that a
+//! process has forked, but a program must not notice the fork that creates a branch.
 
 use crate::preload::prelude::*;
 use crate::preload::sys::fs;
@@ -16,6 +17,7 @@ const SETTINGS: [(&str, usize, usize); 2] = [
 pub struct Advice {
     start: usize,
     length: usize,
+    /// The `MADV_` value that applies the setting.
     advice: usize,
 }
 

@@ -1,5 +1,8 @@
-//! Freezes a program between two steps. The thread that received the request is the *coordinator*.
-//! It makes each parked thread save itself, one at a time, and saves itself last.
+//! Freezes a program between two steps. The parent module explains freezing.
+//!
+//! The thread that received the request is the *coordinator*. All other threads are *parked*: they
+//! wait on a futex until they are scheduled. The coordinator makes each of them save itself, one at
+//! a time, and saves itself last.
 
 use super::{Advice, report_frozen, thaw};
 use crate::preload::kernel::link;
@@ -12,8 +15,8 @@ use crate::protocol::{Freezing, FrozenProcess};
 impl Task {
     /// Turns the program into a checkpoint. Returns in each branch, or immediately after a refusal.
     ///
-    /// If the calling thread has already exited, it does not exist in a branch. Another thread then
-    /// continues its work.
+    /// The calling thread may have already exited as far as the program can see. In that case it
+    /// does not exist in a branch, and `restore_process` schedules the next thread in its place.
     #[cold]
     pub fn freeze(mut self) {
         if let Some(reason) = self.obstacle_to_freezing() {
@@ -24,6 +27,7 @@ impl Task {
             processes: self.frozen_processes(),
             segments: self.segment_tickets().len() as u32,
         });
+        // Hand the file of each System V shared memory segment to the simulator.
         for ticket in self.segment_tickets() {
             let file = stash::take(ticket);
             let sent = file.and_then(|file| rights::send(reserved::LINK, ticket, file.0, 0));
@@ -63,6 +67,7 @@ impl Task {
         }
     }
 
+    /// Describes each process that has a live thread, for the simulator.
     fn frozen_processes(self) -> Vec<FrozenProcess> {
         let is_native = |file: &FileId| matches!(self.files[file].kind, Kind::Native(_));
         let mut frozen = Vec::new();
@@ -103,6 +108,8 @@ extern "C" fn suspend() {
         });
         prepared.unwrap_or_else(|_| kill_program())
     });
+    // The coordinator is saved last and reports to the simulator. Any other thread wakes the
+    // coordinator.
     if tid == task.tid {
         report_frozen();
     } else {

@@ -1,12 +1,13 @@
-//! The program's side of a checkpoint. `protocol/checkpoint.rs` describes the messages.
+//! The program's side of a *checkpoint*: a frozen program from which any number of identical
+//! *branches* can continue. `protocol/checkpoint.rs` describes the messages.
 //!
 //! `fork` copies only the calling thread. To *freeze* a program, every thread therefore saves
 //! itself on its own stack. One thread of each process stays alive and forks on request, and the
 //! others exit. To *thaw* a fork, that thread replaces everything that is still shared with the
 //! checkpoint and recreates the other threads.
 //!
-//! A frozen program never changes its heap, so the simulator's copy of the heap matches the stacks
-//! of every fork.
+//! A frozen program never changes the shim's heap, so the simulator's copy of that heap matches the
+//! stacks of every fork.
 
 mod advice;
 mod freeze;
@@ -27,8 +28,10 @@ pub struct Freezer {
     saved: AtomicU32,
 }
 
-/// Sends a status to the simulator without allocating.
+/// Sends a *status* to the simulator without allocating. A negative status is a negated error
+/// number.
 fn send_status(socket: i32, status: i32) {
+    // A frame starts with the length of its contents, in bytes.
     let frame = [4, status];
     let length = size_of_val(&frame);
     let _ = native!(sendto, socket, frame.as_ptr(), length, MSG_NOSIGNAL);

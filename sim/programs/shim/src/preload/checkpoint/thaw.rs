@@ -1,4 +1,5 @@
-//! Forks a frozen process, and turns the fork into a running process of a branch.
+//! Forks a frozen process, and turns the fork into a running process of a branch. The parent module
+//! defines these terms, and `protocol/checkpoint.rs` lists the messages in order.
 
 use super::send_status;
 use crate::preload::entry::bootstrap::arm_lifeline;
@@ -13,6 +14,8 @@ use std::mem::take;
 /// Forks for each request on `control`. Returns in each forked process after restoring it. `tid` is
 /// the calling thread.
 pub fn serve(control: OwnedFd, tid: Pid) {
+    // Each request has the branch's native process group, and its *link*: the socket to the
+    // simulator.
     let (group, link) = loop {
         let Ok((group, link)) = rights::receive(control.0, 0) else {
             kill_program()
@@ -47,6 +50,8 @@ fn replace_descriptor(fd: i32, flags: usize) -> SysResult {
     native!(dup3, file.0, fd, flags)
 }
 
+/// Locks the file `fd` with the system call `call`, without blocking. `is_exclusive` selects a
+/// write lock instead of a read lock.
 fn take_lock(fd: i32, is_exclusive: bool, call: LockCall) -> SysResult {
     match call {
         LockCall::Flock {} => {
@@ -73,7 +78,8 @@ fn take_lock(fd: i32, is_exclusive: bool, call: LockCall) -> SysResult {
 
 impl Task {
     /// Applies the simulator's instructions to the process of thread `tid`, and reports the first
-    /// error. After the last process, lets the program wait for its next step.
+    /// error. If this is the last process to be restored, also lets the program wait for its next
+    /// step.
     fn restore_process(self, tid: Pid) {
         let mut result = Ok(0);
         let is_last = loop {
@@ -106,6 +112,7 @@ impl Task {
         }
     }
 
+    /// Applies one instruction to the process of the calling thread `tid`.
     fn restore(mut self, instruction: Restore, tid: Pid) -> SysResult {
         match instruction {
             Restore::Descriptor { fd, close_on_exec } => {

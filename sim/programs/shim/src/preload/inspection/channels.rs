@@ -20,8 +20,8 @@ impl Task {
         )
     }
 
-    /// Connects to a `struct sockaddr` of this host, and returns the socket as a channel. Such a
-    /// connection is established or refused immediately.
+    /// Connects to `address`, a `struct sockaddr` on this host, and returns the socket as a
+    /// channel. A connection within a host is established or refused immediately.
     pub(super) fn connect_channel(self, address: &[u8]) -> SysResult<FileId> {
         let family = u16::from_le_bytes(*address.first_chunk().ok_or(EINVAL)?);
         let fd = self.open_socket(family.into(), SOCK_STREAM, 0)? as i32;
@@ -32,11 +32,14 @@ impl Task {
         channel
     }
 
+    /// Takes all data that has arrived on `channel`. The reply also specifies whether the other end
+    /// is closed.
     pub(super) fn read_channel(mut self, channel: FileId) -> SysResult<Reply> {
         let (bytes, is_last) = match &mut self.file(channel)?.kind {
             Kind::Pipe(end) => {
                 let mut pipe = end.pipe.borrow_mut();
                 let bytes = pipe.read(usize::MAX).unwrap_or_default();
+                // The pipe is now empty, so a peek succeeds only at the end of file.
                 (bytes, pipe.peek(1).is_ok())
             }
             Kind::Socket(socket) => {
@@ -73,7 +76,8 @@ impl Task {
         Ok(())
     }
 
-    /// Returns whether a thread waits for the other end of `channel`, which must be a pipe.
+    /// Returns whether a thread waits for data from `channel`, which must be a pipe. The reply also
+    /// specifies whether such a thread waits for no other file.
     pub(super) fn channel_demand(self, channel: FileId) -> SysResult<Reply> {
         let pipe_of = |id: FileId| match &self.files.get(&id)?.kind {
             Kind::Pipe(end) => Some(end.pipe.clone()),

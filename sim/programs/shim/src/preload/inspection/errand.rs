@@ -43,8 +43,8 @@ pub extern "C" fn on_errand(_: i32, info: &SignalInfo, context: &mut Context) {
 }
 
 /// Returns the registers with which the calling thread left the program's code. They are in the
-/// outermost signal frame on its shim `stack`. A signal frame starts with the address of the
-/// restorer.
+/// outermost signal frame on `stack`, the thread's stack for the shim's signal handlers. A signal
+/// frame starts with the address of the *restorer*, the code to which a handler returns.
 fn program_context(stack: Stack) -> SysResult<Context> {
     let mut words = (stack.base..stack.base + stack.size).step_by(8).rev();
     let found = words.find_map(|at| {
@@ -79,7 +79,8 @@ impl Task {
             is_done: AtomicU32::new(0),
         });
         let running = (replace(&mut self.tid, tid), replace(&mut self.pid, pid));
-        // Every system call of the errand would release the files of the thread's blocked call.
+        // Set aside the files that the thread's blocked call keeps open, because any system call of
+        // the errand would release them.
         let (held_files, call) = (take(&mut self.thread().held_files), self.link.call);
         self.scheduler.frozen = true;
         let info = SignalInfo::new(SIGNAL, QUEUED).with([0, 0], &raw const *errand as u64);
@@ -111,7 +112,8 @@ impl Task {
                 });
             }
             Request::AllowTracing { .. } => {
-                // The call fails if the kernel has no Yama, in which case it is not needed.
+                // Yama is the Linux security module that restricts `ptrace`. The call fails if the
+                // kernel has no Yama, in which case it is not needed.
                 let _ = native!(prctl, PR_SET_PTRACER, native!(getppid)?);
                 return Ok(Reply::Done);
             }

@@ -20,6 +20,7 @@ impl Task {
         link::send(&self.serve(request).unwrap_or_else(failed));
     }
 
+    /// Performs a request, or passes it to a thread as an errand, and returns the reply.
     fn serve(mut self, request: &Request) -> SysResult<Reply> {
         match *request {
             Request::Processes => {

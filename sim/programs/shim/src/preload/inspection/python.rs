@@ -42,8 +42,9 @@ extern "C" fn run(code: usize) -> usize {
 }
 
 impl Task {
-    /// Creates a thread that runs `code` in the next step. Returns the channels of the code's
-    /// `INPUT` and `OUTPUT`. Must run as an errand.
+    /// Creates a thread that runs `code` in the next step. The code finds two descriptors in the
+    /// variables `INPUT` and `OUTPUT`. Returns the debugger's ends of those pipes. Must run as an
+    /// errand (see `errand.rs`) in the CPython process.
     pub(super) fn run_python(self, code: &str) -> SysResult<Vec<FileId>> {
         // SAFETY: the function takes no arguments, and may be called without the GIL.
         if unsafe { call(c"Py_IsInitialized", 0) }.unwrap_or(0) == 0 {
@@ -52,8 +53,8 @@ impl Task {
         let pipes = [O_RDONLY, O_WRONLY].map(|mode| self.pipe_channel(mode));
         let input = self.install_emulated(pipes[0].1, O_CLOEXEC)?;
         let output = self.install_emulated(pipes[1].1, O_CLOEXEC)?;
-        // Give the code its own global variables, apart from those of `__main__`. Hexadecimal needs
-        // no quoting.
+        // Give the code its own global variables, apart from those of `__main__`. The code is
+        // embedded in hexadecimal, so that it needs no quoting.
         let digits: String = code.bytes().map(|byte| format!("{byte:02x}")).collect();
         let statement = format!(
             "exec(compile(bytes.fromhex('{digits}'), '<zabsim>', 'exec'), \

@@ -6,8 +6,9 @@ use crate::preload::sys::arch;
 use crate::preload::sys::context::Action;
 
 impl Task {
-    /// Creates the process for `command`, which starts in the next step. Returns the channels of
-    /// its descriptors 0 to 3. Must run as an errand.
+    /// Creates the process for `command`, which starts in the next step. Its descriptors 0 to 3 are
+    /// pipes, and the result is the debugger's end of each. The command reads from the first pipe
+    /// and writes to the others. Must run as an errand (see `errand.rs`).
     pub(super) fn spawn(mut self, command: &[Vec<u8>]) -> SysResult<Vec<FileId>> {
         let pipes = [O_RDONLY, O_WRONLY, O_WRONLY, O_WRONLY].map(|mode| self.pipe_channel(mode));
         let command = command.to_vec();
@@ -22,6 +23,8 @@ impl Task {
         };
         // The heap is shared, and the child owns this copy of the command.
         std::mem::forget(command);
+        // Detach the child: give it no parent, its own process group and session, and the default
+        // signal actions.
         let child = self.target(pid)?;
         (
             child.parent,

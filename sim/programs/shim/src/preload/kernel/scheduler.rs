@@ -3,6 +3,10 @@
 //!
 //! Every decision is a hash of the seed, the thread and the virtual time. With a random stream
 //! instead, one extra log line would change the rest of the schedule.
+//!
+//! Each thread of the program is a native thread. One that is not scheduled is *parked*: it waits
+//! on a futex. A *preemption point* is a place, such as a system call, at which the scheduler may
+//! switch threads although the running one has not blocked.
 
 use super::process::{Process, Thread};
 use super::random::Random;
@@ -39,7 +43,7 @@ const PREEMPTION: u64 = 3;
 pub struct Scheduler {
     /// The virtual time at which to fire timers and reschedule.
     pub next_tick: u64,
-    /// CPU time that has not been added to the running thread and process yet.
+    /// CPU time that has not been added to the running thread and process yet, in nanoseconds.
     pub slice_cpu: u64,
     /// A copy of the running thread's [`Thread::preemption_point`]. The vDSO functions need this
     /// value and must not access the heap, where the thread table is stored.
@@ -48,7 +52,8 @@ pub struct Scheduler {
     pub has_cpu_timers: bool,
     /// The `timerfd` files, possibly including closed ones.
     pub timer_files: Vec<FileId>,
-    /// Stops time and scheduling while the shim unwinds a stack for its final report.
+    /// Stops time and scheduling while the shim unwinds a stack for its final report, or runs a
+    /// debugger's request on a parked thread.
     pub frozen: bool,
     /// The number of times that the CPU time limit has forced a preemption.
     pub forced_preemptions: u32,
@@ -69,16 +74,18 @@ pub struct Parking(*const AtomicU32);
 
 #[allow(unsafe_code, reason = "a parked thread cannot borrow from the kernel")]
 impl Parking {
+    /// Points to the word on which `thread` parks.
     pub fn of(thread: &Thread) -> Self {
         Self::at(&thread.parking)
     }
 
-    /// Uses any word that outlives its waiter.
+    /// Points to an arbitrary futex word. The word must outlive the thread that waits on it.
     pub fn at(word: &AtomicU32) -> Self {
         Self(word)
     }
 
-    /// Blocks the calling native thread until another thread calls `unpark`.
+    /// Blocks the calling native thread until another thread calls `unpark`. Serves any
+    /// `request_save` in the meantime.
     pub fn park(self) {
         loop {
             // SAFETY: the word is not freed while its native thread can still wait on it.
@@ -95,11 +102,13 @@ impl Parking {
         self.wake(RUN);
     }
 
-    /// Makes the thread save itself for a checkpoint. In a branch, it is parked again.
+    /// Makes the thread save itself for a checkpoint. In each branch of the checkpoint, the thread
+    /// then continues to wait in `park`.
     pub fn request_save(self) {
         self.wake(SAVE);
     }
 
+    /// Passes `command`, which is `RUN` or `SAVE`, to the parked thread.
     fn wake(self, command: u32) {
         // SAFETY: as in `park`.
         unsafe { &*self.0 }.store(command, SeqCst);
@@ -123,7 +132,8 @@ impl Task {
         )
     }
 
-    /// Blocks the running thread and runs others until it is woken.
+    /// Blocks the running thread until `wait` is satisfied, `deadline` passes or a signal
+    /// interrupts it. Other threads run in the meantime. Returns why the thread was woken.
     pub fn block(mut self, wait: Wait, deadline: Option<Deadline>) -> Woken {
         if let Wait::Files(files) = &wait {
             let held = files.iter().map(|(file, _)| self.retain(*file)).collect();
@@ -187,8 +197,8 @@ impl Task {
         arch::wake_and_exit(self.schedule(None).0 as usize, call)
     }
 
-    /// Selects the next thread, advancing virtual time until one is runnable. The caller must
-    /// unpark the selected thread.
+    /// Selects the next thread, advancing virtual time until one is runnable. The thread `yielding`
+    /// is selected only if no other can run. The caller must unpark the selected thread.
     pub fn schedule(mut self, yielding: Option<Pid>) -> Parking {
         self.link.call = None;
         loop {
@@ -211,8 +221,10 @@ impl Task {
         }
     }
 
-    /// Returns the runnable thread with the highest priority, and the earliest deadline of the
-    /// blocked threads. Priorities are pseudorandom, except that `yielding` has the lowest.
+    /// Returns the runnable thread with the highest priority and the reason why it can run, or
+    /// `None` if all are blocked. Also returns the earliest deadline of the blocked threads, or
+    /// `u64::MAX` if they have none. Priorities are pseudorandom, except that `yielding` has the
+    /// lowest.
     pub fn scan_threads(self, yielding: Option<Pid>) -> (Option<(Pid, Woken)>, u64) {
         let (mut next, mut best_rank, mut deadline) = (None, u64::MAX, u64::MAX);
         let (mut pid, mut process) = (INIT, &self.processes[&INIT]);
@@ -274,7 +286,8 @@ impl Task {
         self.publish_running();
     }
 
-    /// Tells the watchdog which native thread is running.
+    /// Publishes which native thread is running to the *watchdog*, the part of the simulator that
+    /// detects hung programs.
     pub fn publish_running(mut self) {
         watch_word(watch::PROCESS).store(self.process().native_id, SeqCst);
         watch_word(watch::THREAD).store(self.thread().native_id, SeqCst);

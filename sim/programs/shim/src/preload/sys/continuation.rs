@@ -9,7 +9,8 @@ use super::{SysResult, arch, native};
 use crate::abi::*;
 use std::arch::naked_asm;
 
-/// From `asm/prctl.h`, which `linux-raw-sys` does not cover.
+/// The `arch_prctl` operation that reads the thread pointer. It is defined in `asm/prctl.h`, which
+/// `linux-raw-sys` does not cover.
 const ARCH_GET_FS: usize = 0x1003;
 
 /// The `clone` flags of a thread.
@@ -26,6 +27,7 @@ pub struct Continuation {
     tls: usize,
 }
 
+/// Pushes the callee-saved registers, stores the stack pointer in `stack`, and calls `suspend`.
 // SAFETY: the function follows the C ABI, and the pushes keep the stack aligned.
 #[unsafe(naked)]
 extern "C" fn save_registers(stack: &mut usize, suspend: extern "C" fn()) {
@@ -38,6 +40,7 @@ extern "C" fn save_registers(stack: &mut usize, suspend: extern "C" fn()) {
     )
 }
 
+/// Pops the registers that `save_registers` pushed, and returns to that function's caller.
 // SAFETY: this is the second half of `save_registers`, and is only jumped to.
 #[unsafe(naked)]
 extern "C" fn restore_registers() {
@@ -46,6 +49,8 @@ extern "C" fn restore_registers() {
     )
 }
 
+/// Creates a thread that continues in `restore_registers`, with the stack pointer `stack` and the
+/// thread pointer `tls`. Returns the raw result of `clone` to the parent.
 // SAFETY: the parent follows the C ABI. The child starts on a stack that `save_registers` prepared.
 #[unsafe(naked)]
 extern "C" fn clone_thread(flags: usize, stack: usize, tls: usize) -> usize {
@@ -73,8 +78,9 @@ impl Continuation {
         let _ = native!(sigaltstack, 0, &raw mut shim_stack);
         let _ = native!(prctl, PR_GET_NAME, name.as_mut_ptr());
         save_registers(&mut self.stack, suspend);
-        // A new thread inherits none of the following. Setting the stack fails harmlessly in the
-        // thread that forked, because that thread is still using it.
+        // A recreated thread does not inherit the signal stack, the name or the interception of
+        // system calls. Setting the stack fails harmlessly in the thread that forked, because that
+        // thread is still using it.
         shim_stack.flags = 0;
         let _ = native!(sigaltstack, &raw const shim_stack);
         let _ = native!(prctl, PR_SET_NAME, name.as_ptr());

@@ -20,7 +20,8 @@ fn take_oldest() -> SysResult<(u64, OwnedFd)> {
     rights::receive(reserved::STASH[1], MSG_DONTWAIT)
 }
 
-/// Returns the number of files in the stash.
+/// Returns the number of files in the stash. It counts them by requeuing each file until a ticket
+/// repeats.
 pub fn count() -> SysResult {
     let mut tickets = Vec::new();
     loop {

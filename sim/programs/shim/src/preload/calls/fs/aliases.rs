@@ -1,4 +1,5 @@
-//! Keeps the identity of files that a branch has replaced by copies.
+//! Keeps the identity of files across a checkpoint. A *branch*, a program that continues from a
+//! checkpoint, gets copies of the files, and the copies have new inode numbers.
 //!
 //! The shim identifies a file by a *key*, which is normally its native device and inode numbers.
 //! Keys are stored in many tables and on the stacks of blocked threads, so they cannot be updated.
@@ -13,7 +14,9 @@ use std::collections::BTreeMap;
 /// themselves.
 #[derive(Default)]
 pub struct Aliases {
+    /// Maps native device and inode numbers to a key.
     keys: BTreeMap<InodeKey, InodeKey>,
+    /// The inverse of `keys`.
     natives: BTreeMap<InodeKey, InodeKey>,
 }
 
@@ -28,8 +31,8 @@ impl Aliases {
         self.natives.get(&key).copied().unwrap_or(key)
     }
 
-    /// Gives `key` to the file with the `native` numbers. The previous owner of `key` gets that
-    /// file's previous key.
+    /// Gives `key` to the file with the `native` numbers. To keep the mapping one-to-one, that file
+    /// swaps keys with the previous owner of `key`.
     fn assign(&mut self, native: InodeKey, key: InodeKey) {
         for (native, key) in [(self.native(key), self.key(native)), (native, key)] {
             self.keys.insert(native, key);
@@ -42,6 +45,7 @@ impl FileSystem {
     /// Makes each copy take over the key of its original. `moves` lists the native device and inode
     /// numbers of each original and its copy.
     pub fn adopt_copies(&mut self, moves: &[(InodeKey, InodeKey)]) {
+        // Look up all keys first, because an assignment can change the key of a later original.
         let keys = moves
             .iter()
             .map(|(original, _)| self.aliases.key(*original));
