@@ -12,7 +12,9 @@ const NONE: &str = "-";
 
 /// One guarantee of the table.
 struct Row<'a> {
+    /// The guarantee's text. For a recipe, it starts with the recipe's name in backticks.
     guarantee: &'a str,
+    /// The name of the check that enforces the guarantee, or [`NONE`].
     check: &'a str,
     /// `bug ID`, or `FILE FUNCTION` for a test.
     evidence: &'a str,
@@ -24,6 +26,7 @@ fn read(path: &str) -> String {
     std::fs::read_to_string(file).unwrap_or_else(|error| panic!("cannot read {path}: {error}"))
 }
 
+/// Parses `data/guarantees.txt`, skipping blank lines and comments.
 fn rows() -> impl Iterator<Item = Row<'static>> {
     let lines = include_str!("data/guarantees.txt").lines();
     let lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));

@@ -1,5 +1,9 @@
 //! Unit tests for the property checks' exact deadlines and size limits. The acceptance tests cover
 //! each property with real programs.
+//!
+//! All times are in microseconds. An `Unaware` value is a period in which a holder was paused. The
+//! last argument of `Holder::new` is the *grace period*, the time that the holder has to react
+//! after such a pause. A *cut* line is output that a crash may have truncated.
 
 use crate::claims::{Claims, Holder};
 use crate::{
@@ -48,6 +52,8 @@ fn a_view_may_lag_by_less_than_its_deadline() {
         of: ViewedPart::Data,
         within_us: 20,
     };
+    // The program still shows the old data when the run ends at 100. `changed` is the time at which
+    // the new data commits.
     for (changed, expected) in [(81, None), (80, Some("stale-view"))] {
         let mut run = one_program();
         run.log = Some(&log);
@@ -72,6 +78,8 @@ fn a_pause_excuses_an_old_token_but_not_a_duplicate() {
         from: Time(0),
         until: Time(10),
     }];
+    // `a` acquires the lock with token 2, and then `b` acquires it with `token` at time `at`. The
+    // grace period of `b` ends at 15.
     for (token, at, is_allowed) in [("1", 14, true), ("1", 15, false), ("2", 14, false)] {
         let mut claims = Claims::default();
         for (who, token, at) in [("a", "2", 1), ("b", token, at)] {
@@ -200,6 +208,7 @@ fn a_node_must_return_within_its_deadline_and_exist_at_the_end() {
     }
 }
 
+/// Evaluates `expectation` for the program `app`.
 fn check_expectation(run: &Observed<'_>, expectation: &Expectation) -> Evaluation {
     expectations::check(run, "app", expectation, |text| Regex::new(text).unwrap())
 }
@@ -223,6 +232,7 @@ fn a_pause_excuses_an_extra_holder_until_its_grace_period_ends() {
     }
 }
 
+/// A *declaration* is a record with `hit: false`. It announces an assertion without evaluating it.
 #[test]
 fn only_a_declaration_or_a_cut_line_excuses_a_false_assertion() {
     let record = |hit: bool| {

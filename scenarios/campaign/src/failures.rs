@@ -25,7 +25,7 @@ pub(super) const SHUTDOWN_SAVE_LIMIT: Duration = Duration::from_secs(10);
 
 impl Campaign {
     /// Saves the smallest run of each failure unless it is already saved. For a run that hung or
-    /// aborted, saves only the scenario and the reason. Returns a remark for each run that could
+    /// aborted, saves only the scenario and the reason. Returns a warning for each run that could
     /// not be saved.
     pub(super) fn save_failures(
         &self,
@@ -96,7 +96,8 @@ impl Campaign {
             let file = ended.dir.join(&dir).join(MINIMAL);
             let index = (failures.iter()).position(|failure| failure.saved.as_ref() == Some(&dir));
             if let Some(index) = index
-                // One execution cannot show that two differ.
+                // A divergence cannot be shrunk. Detecting it takes two executions, and the
+                // shrinker executes each candidate once.
                 && failures[index].verdict != Verdict::Diverged.word()
                 && !shrink::is_final(&file)
             {
@@ -129,7 +130,7 @@ impl Campaign {
 
 /// A failed run to shrink.
 pub(super) struct ToShrink {
-    /// The concrete scenario.
+    /// The scenario as generated for `seed`, with its random faults listed explicitly.
     pub(super) scenario: Scenario,
     /// The scenario's name or path.
     pub(super) named: String,

@@ -1,10 +1,12 @@
-//! Keeps a worker from reporting common states. Most of a run's landmarks are in every run, and
-//! sending them to the supervisor would take a large part of the run's time.
+//! Keeps a search's worker process from reporting common states to its supervisor.
+//!
+//! A [`Landmark`] is the first occurrence of an abstract state in a run. Most states occur in every
+//! run, and sending all their landmarks would take a large part of the run's time.
 
 use zabsim_collections::Lookup;
 use zabsim_simulator::plan::limits::Landmark;
 
-/// The number of runs in which a worker reports the same state.
+/// The maximum number of runs in which a worker reports the same state.
 const REPORTS_MAX: u8 = 24;
 
 /// The number of states at which the filter forgets all of them, which bounds its memory.
@@ -15,7 +17,8 @@ const STATES_MAX: usize = 1 << 20;
 pub(super) struct LandmarkFilter(Lookup<u64, u8>);
 
 impl LandmarkFilter {
-    /// Returns those of a run's landmarks whose states have not been reported often.
+    /// Counts a run's landmarks, and drops those whose states this worker has already reported
+    /// [`REPORTS_MAX`] times.
     pub(super) fn keep_rare(&mut self, mut landmarks: Vec<Landmark>) -> Vec<Landmark> {
         if self.0.len() >= STATES_MAX {
             self.0.clear();

@@ -30,10 +30,12 @@ const CRASHED: &str = "crashed";
 /// A run to execute.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Job {
+    /// The run's scenario index and seed.
     pub(super) item: Item,
     /// Whether to execute the run twice and compare the trace hashes.
     pub(super) recheck: bool,
-    /// The run of a search. `None` selects the item's scenario in the workers' configuration.
+    /// The scenario that a search derived for this run. `None` in a campaign, where `item` selects
+    /// the scenario from the workers' configuration.
     pub(super) derived: Option<DerivedRun>,
 }
 
@@ -48,8 +50,9 @@ enum SupervisorEvent {
 /// Executes runs until `next` returns `None` or `stop` is set.
 ///
 /// `consume` receives each result in any order, and `None` as a periodic tick. If it fails, no new
-/// run starts. `observe` receives each result and its landmarks before the same worker takes another
-/// job from `next`, so it can influence that job.
+/// run starts. `observe` receives each result and its [`Landmark`]s, which are the feedback for a
+/// search. It is called before the same worker takes another job from `next`, so it can influence
+/// that job.
 pub(super) fn run_all(
     config: &WorkerConfig,
     stop: &Stop,
@@ -104,7 +107,8 @@ fn supervise(
     report: impl Fn(RunResult) -> bool,
 ) -> Result<(), String> {
     let mut worker: Option<Worker> = None;
-    // A run with branching is executed again if it cannot use its checkpoint, or if it fails.
+    // A run with a warm-up or branch points is executed again if it cannot use its checkpoint, or
+    // if it fails. Such a run gets twice the time limit.
     let has_branching = |it: Scenario| it.has_processes() && !it.plan.branching().is_empty();
     let may_be_repeated = config
         .scenarios
@@ -216,7 +220,7 @@ pub(super) fn save_all(
     Ok(results)
 }
 
-/// Builds the journal line of a run without a report.
+/// Builds the journal line of a run that produced no report, because it hung or its worker exited.
 fn line_without_report(
     item: Item,
     started: Instant,

@@ -98,7 +98,8 @@ impl<'a> ShrinkRuns<'a> {
         self.spawn_error.get().map(String::as_str)
     }
 
-    /// Implements [`Runner::attempt`].
+    /// Runs `candidate` with `seed` in the slot with the index `worker`. `target` is the
+    /// fingerprint to look for, and `None` accepts any failure.
     fn execute(
         &self,
         worker: usize,
@@ -152,7 +153,8 @@ impl<'a> ShrinkRuns<'a> {
                     false => to_attempt(candidate, exit, target),
                 }
             }
-            // A run that the deadline ends is not a hang.
+            // The shrinker's deadline, a stop request or an unexpected response gives no result for
+            // the candidate.
             Outcome::TimedOut | Outcome::Response(_) | Outcome::Stopped => {
                 active.worker.kill();
                 Attempt::NoRun

@@ -1,9 +1,10 @@
 //! Generates the concrete scenario for a seed. An ordinary scenario gets its random faults. A fully
 //! generated scenario (`generate_all`) also gets its ensemble, environment and workloads.
 //!
-//! A run with branch points must equal its parent until it branches. Its first parent's seed
-//! therefore generates the scenario, and each seed supplies only the faults that start in its part
-//! of the run.
+//! A *branch point* is a time at which a run changes its seed. Until then, the run must equal its
+//! *parent*, which is the run that keeps the earlier seed. The seed before the first branch point
+//! therefore generates the scenario. Each seed supplies only the faults that start while that seed
+//! is in use.
 
 use super::format::Scenario;
 use super::{random, situations};
@@ -32,7 +33,8 @@ impl Scenario {
         generated
     }
 
-    /// Generates the faults of each part of the run between `points`. `seed` is the last part's.
+    /// Generates the faults of each part of the run between `points`. `seed` is the seed after the
+    /// last point. Labels get a suffix once the seed has changed, so that they stay unique.
     fn random_faults(&self, profile: &str, points: &[BranchPoint], seed: u64) -> Vec<Fault> {
         let last = BranchPoint::new(u64::MAX, seed);
         let (mut all, mut from_us) = (Vec::new(), 0);

@@ -141,8 +141,8 @@ fn print_summary(
     Ok(())
 }
 
-/// Returns the exit code of a campaign. With `allow_known`, only the failures that the summary marks
-/// as new count.
+/// Returns the exit code of a campaign. With `allow_known`, only the failures that the summary
+/// marks as new count.
 pub(super) fn exit_code(summary: &Summary, allow_known: bool) -> u8 {
     let new = summary.new_failures.as_ref().filter(|_| allow_known);
     let is_counted = |failure: &&Failure| new.is_none_or(|new| new.contains(&failure.fingerprint));
@@ -150,7 +150,7 @@ pub(super) fn exit_code(summary: &Summary, allow_known: bool) -> u8 {
     exit_code_of_failures(&failures.map(|it| &*it.verdict).collect::<Vec<_>>())
 }
 
-/// Returns the exit code of the most severe of the failures with these verdicts, or 0 if there is
+/// Returns the exit code for the most severe of these verdicts of failed runs, or 0 if there are
 /// none. From most to least severe, the failures are a violated check, a crash, a divergence and a
 /// stuck run. Any other failure gives 6 (undecided).
 pub(super) fn exit_code_of_failures(verdicts: &[&str]) -> u8 {
@@ -170,6 +170,7 @@ pub(super) fn exit_code_of_failures(verdicts: &[&str]) -> u8 {
     }
 }
 
+/// Validates the arguments, loads the scenarios and prints notes about them.
 fn parse_options(
     arguments: &Arguments,
     output: &mut Output<'_>,
@@ -190,8 +191,8 @@ fn parse_options(
         .transpose()?;
     let jobs = arguments.workers.jobs()?;
     let scenarios = load_scenarios(arguments, output)?;
-    if let (Some(_), Some(subjects)) = (&arguments.corpus, &scenarios)
-        && !subjects.iter().any(|s| s.scenario().is_ok_and(|s| s.whole))
+    if let (Some(_), Some(loaded)) = (&arguments.corpus, &scenarios)
+        && !loaded.iter().any(|s| s.scenario().is_ok_and(|s| s.whole))
     {
         return Err(format!(
             "--corpus requires a fully generated scenario\n\
@@ -240,10 +241,10 @@ fn load_scenarios(
         zookeeper: arguments.zookeeper.as_deref(),
         warm_up_note: (!arguments.cold).then_some(&warm_up_note),
     };
-    let mut subjects: Vec<CampaignScenario> = Vec::new();
+    let mut scenarios: Vec<CampaignScenario> = Vec::new();
     for named in names {
         let name = named.to_string_lossy();
-        if subjects.iter().any(|subject| subject.name == name) {
+        if scenarios.iter().any(|scenario| scenario.name == name) {
             return Err(match named.to_str() {
                 Some(_) => format!("duplicate scenario {name}\nhint: list each scenario once"),
                 None => format!(
@@ -252,9 +253,9 @@ fn load_scenarios(
                 ),
             });
         }
-        subjects.push(setup.load(named, output)?);
+        scenarios.push(setup.load(named, output)?);
     }
-    Ok(Some(subjects))
+    Ok(Some(scenarios))
 }
 
 /// Parses `FIRST..LAST`, or `FIRST..` for a range without an end.

@@ -124,7 +124,8 @@ fn run_one(
             "{reason}\nhint: choose another directory with --out, or pass --force"
         ));
     }
-    // The verbose timeline needs only roles and states from the recording, not its steps.
+    // The verbose timeline needs only roles and states from the recording, so keep the minimum of
+    // one step.
     let capture = super::saved_run::excerpt::trace_file().steps(1, zabsim_types::Time::ZERO);
     let (finished, captured) = match arguments.out {
         Some(_) => divergence::record(capture.host_directories(), || run(seed)),

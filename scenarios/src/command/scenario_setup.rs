@@ -21,7 +21,7 @@ pub(super) struct WorkerSetup<'a> {
 }
 
 impl WorkerSetup<'_> {
-    /// Loads a library scenario or file, applies the options, and prints the scenario's remarks.
+    /// Loads a library scenario or file, applies the options, and prints its [`remarks`] as notes.
     pub(super) fn load(
         &self,
         name: &OsStr,
@@ -88,7 +88,8 @@ pub(super) fn remarks(scenario: &Scenario) -> impl Iterator<Item = String> {
     all.into_iter().flatten().chain(tree_warnings)
 }
 
-/// Warns that the seed changes neither faults nor workloads, because it applies only after them.
+/// Warns if the last branch point is at or after the end of `duration`. The run's own seed applies
+/// only from that point, so the seed then changes neither faults nor workloads.
 fn late_branch_warning(scenario: &Scenario) -> Option<String> {
     let last = scenario.plan.branching().points.pop()?;
     (last.at_us >= scenario.plan.safety_us).then(|| {
@@ -104,6 +105,7 @@ fn ignored_settings_warning(scenario: &Scenario) -> Option<String> {
     configured.foreign.as_ref()?;
     let client_components = [Component::Client, Component::Recipe, Component::Application];
     let is_server_bug = |bug: Bug| !client_components.contains(&bug.entry().room);
+    // Each setting, and whether the scenario uses it.
     let keys = [
         (
             "snap_retain",

@@ -94,6 +94,7 @@ pub(super) fn search(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     })
 }
 
+/// Loads the scenario to search, with a warm-up if it benefits from one and `--cold` is not set.
 fn load_scenario(
     arguments: &Arguments,
     output: &mut Output<'_>,
@@ -107,7 +108,8 @@ fn load_scenario(
     setup.load(&arguments.name, output)
 }
 
-/// Creates `out`, which must be empty if it exists, or else the first unused numbered directory.
+/// Creates the output directory and returns its path. If `out` is given, it must be new or empty.
+/// Otherwise uses the first unused numbered directory in [`DEFAULT_PARENT`].
 fn create_directory(out: Option<&Path>) -> Result<PathBuf, String> {
     let cannot_use = |path: &Path, reason: &dyn std::fmt::Display| {
         let path = path.display();
@@ -122,7 +124,8 @@ fn create_directory(out: Option<&Path>) -> Result<PathBuf, String> {
         let mut entries = fs::read_dir(dir).map_err(|error| cannot_use(dir, &error))?;
         return match entries.next() {
             Some(_) => Err(cannot_use(dir, &"the directory is not empty")),
-            // The printed commands would take such a path for an option.
+            // In the commands that the summary prints, a path that starts with `-` would be parsed
+            // as an option.
             None if dir.to_string_lossy().starts_with('-') => Ok(Path::new(".").join(dir)),
             None => Ok(dir.to_path_buf()),
         };

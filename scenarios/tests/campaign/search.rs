@@ -3,7 +3,8 @@
 use super::*;
 use serde_json::Value;
 
-/// Runs a search with `--json`, and returns its summary without the wall-clock time.
+/// Runs a search with `--json`, asserts that it exits with `code`, and returns its summary without
+/// the wall-clock time.
 pub(crate) fn search(test_dir: &TestDir, code: i32, arguments: &str) -> Value {
     let output = test_dir.assert_exit(code, &format!("search --json {arguments}"));
     let mut summary: Value = serde_json::from_slice(&output.stdout).expect("a summary");

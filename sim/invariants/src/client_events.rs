@@ -15,7 +15,8 @@ pub enum ClientEvent<'a> {
     Answers(ConnId, &'a ServerFrame),
     /// The server closes a connection. The flag is true if the ensemble is quiet.
     Closes(ConnId, bool),
-    /// A request arrives while the ensemble is idle and has been quiet since the given time.
+    /// A reconfig request arrives while the ensemble is idle and quiet. The last field is the time
+    /// of the most recent disturbance.
     AskedInQuiet(ConnId, Xid, &'a Op, Time),
     /// The server refuses a reconfig for lack of a quorum. The last field is the time of the most
     /// recent disturbance.
@@ -44,7 +45,8 @@ impl Checks {
         server.steps += 1;
     }
 
-    /// Records that the apply stage of `server` was scheduled (`true`) or has run (`false`).
+    /// Records that the pipeline stage that applies commits on `server` was scheduled (`true`) or
+    /// has run (`false`).
     #[inline]
     pub fn set_apply_scheduled(&mut self, server: ServerId, is_scheduled: bool) {
         self.ensemble.server_mut(server).is_apply_scheduled = is_scheduled;

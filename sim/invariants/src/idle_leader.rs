@@ -1,8 +1,9 @@
-//! Detects the moments at which a leader's session timer fires while the ensemble is idle.
+//! Detects the moments at which a leader's session timer fires while the ensemble is *idle*, which
+//! means that it has no work in flight.
 //!
 //! At such an *idle tick*, every server has read all frames, and everything that the leader started
-//! at earlier timers is committed. A check can therefore tell work that was never done from work
-//! that is slow, without a time limit for disks, links or stages.
+//! at earlier timers is committed. A check can therefore distinguish omitted work from slow work,
+//! without a time limit for disks, links or stages.
 
 use super::observed_ensemble::ObservedEnsemble;
 use zab::Time;
@@ -15,16 +16,17 @@ pub(super) struct IdleTick {
     /// The leader's clock. The leader has not handled this timer yet.
     pub(super) clock: Time,
     /// The leader's clock at its previous session timer, or `None` at the first idle tick of its
-    /// epoch. Times that a check noted in an earlier epoch are not comparable with `clock`.
+    /// epoch. Times that a check recorded in an earlier epoch are not comparable with `clock`.
     pub(super) last_timer: Option<Time>,
 }
 
-/// Follows the leader's session timers.
+/// Tracks the leader's session timers to find the idle ticks.
 #[derive(Clone, Default)]
 pub(super) struct IdleLeader {
     /// The last server that ran while the ensemble was idle, and the number of that step.
     idle_step: Option<(ServerId, u64)>,
-    /// The leader and epoch of the last idle tick, and that leader's latest session timer.
+    /// The leader and epoch of the last idle tick, and that leader's clock at its latest session
+    /// timer, whether idle or not. `None` before the first idle tick.
     last_timer: Option<((ServerId, zab::Epoch), Time)>,
 }
 

@@ -247,7 +247,8 @@ pub enum Observed<'a> {
     Fatal(&'a str),
     /// The process was paused (`true`) or resumed (`false`).
     Paused(bool),
-    /// The server took a disruptive action. The flag is true if no recent event justifies it.
+    /// The server took a disruptive action, such as closing a link or leaving its role. The flag is
+    /// true if no recent event justifies it.
     Restless(Restless, bool),
     /// An event between the server and its clients.
     Client(&'a ClientEvent<'a>),
@@ -256,7 +257,9 @@ pub enum Observed<'a> {
 /// The state of all invariant checks for one run.
 #[derive(Clone)]
 pub struct Checks {
+    /// The model of the servers that all checks read.
     ensemble: ObservedEnsemble,
+    /// Each check's result so far, including the first violation.
     check_log: CheckLog,
     leadership: leadership::Leadership,
     epoch_promised_once: epoch_promised_once::EpochPromisedOnce,

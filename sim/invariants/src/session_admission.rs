@@ -1,14 +1,14 @@
 //! **Session admission**: a client can resume a session if and only if it has the password and the
 //! session is alive. A live session's requests never fail with `SessionExpired`.
 //!
-//! No history reveals a false report of an expiry. The client abandons its session, which then
-//! really expires.
+//! The history checks cannot detect a false report of an expiry, because the client abandons its
+//! session, which then really expires.
 //!
 //! A server's response is compared with the transactions that were committed when the connect
 //! request arrived. Transactions of an epoch after the server's own are ignored, because a deposed
-//! leader cannot know them. Either response is legal once any leader has begun to close the
-//! session. A read-only server cannot know whether a session is alive, so it checks only the
-//! password.
+//! leader cannot know them. Once any leader has begun to close the session, a server may either
+//! accept it or report it as expired. A read-only server cannot know whether a session is alive, so
+//! it checks only the password.
 //!
 //! Source: ZooKeeper's guarantee on sessions; `ZooKeeperServer.reopenSession`,
 //! `LearnerHandler` (REVALIDATE), `SessionTrackerImpl.checkSession`.
@@ -30,8 +30,9 @@ pub(super) const ABOUT: &str =
 /// The committed transactions that began and ended a global session.
 #[derive(Clone, Copy)]
 struct Lifetime {
-    /// The createSession, or zero for a session of the initial tree.
+    /// The zxid of the createSession, or zero for a session of the initial tree.
     created: Zxid,
+    /// The zxid of the closeSession, or `None` while the session is open.
     closed: Option<Zxid>,
 }
 
@@ -97,6 +98,7 @@ impl SessionAdmission {
         reply: &ConnectReply,
     ) {
         let (server, session) = (connection.server, connection.requested_session);
+        // A timeout of 0 reports that the session has expired.
         let is_accepted = reply.timeout_ms != 0;
         if session == SessionId::NONE {
             self.passwords.insert(reply.session, reply.password);
@@ -115,6 +117,7 @@ impl SessionAdmission {
         else {
             return;
         };
+        // Whether the server must have known the transaction when the request arrived.
         let is_known =
             |zxid: Zxid| zxid <= connection.committed_at_start && zxid.epoch() <= role.epoch;
         if is_accepted {

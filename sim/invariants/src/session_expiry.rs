@@ -4,11 +4,12 @@
 //!
 //! A session that never expires keeps its locks and other ephemeral nodes, but every response is
 //! still legal. Slow disks and links can delay an expiry without limit, so the check runs only
-//! while the ensemble is idle. It measures a silence on the leader's clock, from the first such
-//! moment after the last contact.
+//! while the ensemble is idle. It measures a silence on the leader's clock from the first
+//! [`IdleTick`] after the last contact.
 //!
-//! A learner's report counts as contact. A learner therefore must not report a session whose client
-//! has sent it nothing since an earlier report, because that would keep the session alive forever.
+//! Learners report their active sessions to the leader, and such a report counts as contact. A
+//! learner therefore must not report a session whose client has sent it nothing since an earlier
+//! report, because that would keep the session alive forever.
 //!
 //! Source: ZooKeeper's guarantee on sessions; `SessionTrackerImpl.run`, `ExpiryQueue`,
 //! `LearnerSessionTracker.snapshot`.
@@ -51,7 +52,8 @@ pub(super) struct SessionExpiry {
     tick_us: u64,
     /// The sessions that are open after all committed transactions.
     sessions: BTreeMap<SessionId, Session>,
-    /// The longest timeout that a client requested when it resumed a session, in milliseconds.
+    /// The longest timeout that each session's client has requested or been granted, in
+    /// milliseconds.
     requested_ms: BTreeMap<SessionId, u32>,
     /// The sessions that each server may still report as active.
     reportable: BTreeMap<(SessionId, ServerId), Frame>,

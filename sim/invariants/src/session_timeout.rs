@@ -260,7 +260,9 @@ impl SessionTimeout {
         }
     }
 
-    /// Handles the coverage marks for an expired local session or an unread frame.
+    /// Handles a coverage mark (a named code path) that `server` has reached. Marks reveal that a
+    /// local session expired, that a connection is throttled, or that the server rejected the most
+    /// recent frame.
     pub(super) fn on_mark(&mut self, ensemble: &ObservedEnsemble, server: ServerId, mark: &str) {
         let Some(term) = self.terms.get_mut(&server) else {
             return;
@@ -337,6 +339,7 @@ impl SessionTimeout {
 
     /// Whether the session is unknown or exempt from the check.
     pub(super) fn is_exempt(&self, session: SessionId) -> bool {
+        // `ConnId::NONE` is the highest ID, so this range covers all connections of the session.
         let connections = (session, ConnId(0))..=(session, ConnId::NONE);
         (self.sessions.get(&session)).is_none_or(|timeouts| timeouts.is_exempt)
             || self.throttled.range(connections).next().is_some()

@@ -1,8 +1,9 @@
 //! **Session upgrades**: a local session becomes global if and only if upgrades are enabled and its
 //! client creates an ephemeral node.
 //!
-//! The replay of the log follows whichever upgrades the log contains. It therefore accepts a
-//! needless upgrade, and a create that fails because the server omitted the upgrade.
+//! A *local* session is known to only one server, and an *upgrade* commits a createSession for it.
+//! The history checks replay whichever upgrades the committed log contains. They therefore cannot
+//! detect a needless upgrade, or a create that fails because the server omitted the upgrade.
 //!
 //! Source: ZooKeeper's `QuorumZooKeeperServer.checkUpgradeSession`.
 

@@ -1,13 +1,16 @@
 //! **Sweeps**: a leader removes a TTL node only after it has expired, and removes every empty
-//! container and expired TTL node within one sweep interval.
+//! container and expired TTL node within one sweep interval. A *sweep* is the leader's periodic
+//! search for such nodes.
 //!
 //! A TTL counts from the node's last change, on the leader's clock. A removal is checked at its
-//! position in the committed sequence, so it must also respect a client's update that races with
-//! it. The replay of the log verifies that a removed node is a childless container or TTL node.
+//! position in the committed sequence, so the TTL also restarts at a client's update that commits
+//! just before the removal. The history checks verify that a removed node is a childless container
+//! or TTL node.
 //!
 //! Slow disks and links can delay a removal without limit, so the check for a missing removal runs
-//! only while the ensemble is idle. It notes the nodes that are due, and requires that each of them
-//! is gone or has changed once the leader's timer has fired a full interval later.
+//! only while the ensemble is idle. It records the nodes that are due for removal, and requires
+//! that each of them is gone or has changed once the leader's timer has fired a full interval
+//! later.
 //!
 //! Source: ZooKeeper's container and TTL nodes; `ContainerManager`.
 
@@ -103,6 +106,7 @@ impl Sweeps {
                 }
             }
             TxnBody::Delete { path } => {
+                // A delete without a session is the leader's own removal.
                 if txn.session == SessionId::NONE {
                     self.check_removal(check_log, path, txn.time_ms);
                 }
@@ -116,7 +120,8 @@ impl Sweeps {
                     node.mtime_ms = txn.time_ms;
                 }
             }
-            // This special ACL resets the node's count of created children.
+            // Test fixtures reset a node by setting an ACL with this scheme. The node then counts
+            // as never having had a child.
             TxnBody::SetAcl { path, acl, .. } => {
                 let mut entries = acl.entries().iter();
                 if entries.any(|entry| &*entry.id.scheme == "zabsim-rewind")
@@ -137,7 +142,8 @@ impl Sweeps {
         }
     }
 
-    /// Checks that the nodes that were due a full interval ago are gone, and notes the next ones.
+    /// Checks that the nodes that were due a full interval ago are gone, and records those that are
+    /// due now.
     pub(super) fn on_idle_tick(
         &mut self,
         check_log: &mut CheckLog,
@@ -190,13 +196,15 @@ impl Sweeps {
         });
     }
 
-    /// Returns the container or TTL node `path`, if there is one, and ends its wait for removal.
+    /// Returns the container or TTL node `path` for a change, if there is one. The change means
+    /// that the node no longer counts as due.
     fn change(&mut self, path: &str) -> Option<&mut Candidate> {
         let node = self.nodes.get_mut(path)?;
         self.due.remove(path);
         Some(node)
     }
 
+    /// Applies the deletion of any node, which may be a candidate or the child of one.
     fn remove(&mut self, path: &str) {
         self.nodes.remove(path);
         self.due.remove(path);

@@ -1,5 +1,6 @@
-//! Stops a run at chosen virtual times, and gives a debugger access to its hosts. This module is
-//! not part of the supported API.
+//! Stops a run at chosen virtual times, and gives a debugger access to its *hosts*, the simulated
+//! machines of programs and real servers. A host executes its processes in *steps*, each of which
+//! covers a span of virtual time. This module is not part of the supported API.
 //!
 //! A stop happens between two events and adds no event, so it does not change the run. Only the
 //! methods of [`StoppedRun`] that take `&mut self` can change it.

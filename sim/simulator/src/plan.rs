@@ -1,9 +1,10 @@
 //! The plan of a run: its ensemble, clients and faults. Random faults are generated into this form
-//! *before* the run, so every run can be explained, saved and shrunk as a script.
-//! `zabsim-scenarios` parses plans from TOML.
+//! *before* the run, so every run can be explained, saved and shrunk as a script. `zabsim-format`
+//! parses plans from TOML.
 //!
 //! Times are in microseconds of virtual time since the start of the run, unless a name says
-//! otherwise.
+//! otherwise. If faults wait for a [`WarmUp`] or for programs to become ready, their times count
+//! from the end of that wait.
 
 #[doc(hidden)]
 pub mod action_table;

@@ -223,7 +223,8 @@ fn simulate_with(
         if let Some(start) = starting_tree {
             simulator.start_from(start);
         }
-        // The closure executes the training run from which the JVM's class archive is built.
+        // The closure executes a training run. The classes that it loads form the JVM's class data
+        // sharing archive, which makes servers start faster.
         simulator.add_real_servers(|plan, program| {
             run(plan, 1, vec![program], RunOptions::default());
         });

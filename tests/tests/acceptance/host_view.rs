@@ -1,5 +1,6 @@
-//! Tests the host view of the HTML report in a real browser, on runs of small scripts. The tests
-//! print a notice and pass if no browser is installed.
+//! Tests the HTML report's *host view*, which shows the state and output of each program's machine.
+//! The tests open reports of small scripts in a real browser. They print a notice and pass if no
+//! browser is installed.
 
 use super::run_page::{Page, READY, assert_no_errors, page_of, parse_seconds};
 use serde_json::json;
@@ -108,7 +109,7 @@ fn a_run_with_programs_opens_on_its_hosts() {
     assert!((7.0..9.0).contains(&parse_seconds(from)), "{window}");
     assert!((14.0..17.0).contains(&parse_seconds(to)), "{window}");
 
-    // The search is literal, and output stays text.
+    // The search text is not a regular expression, and a program's output is not parsed as HTML.
     search(&mut browser, "X> (");
     assert_eq!(browser.text("#log-count"), "1 line");
     assert_eq!(browser.text("#log .text"), "<img src=x> (sic)");
@@ -149,7 +150,8 @@ fn many_hosts_and_long_logs_are_paged() {
     assert_eq!(count(&mut browser, "#log li:last-child[aria-selected]"), 1);
     assert_eq!(count(&mut browser, "#log-later:disabled"), 1);
 
-    // The search covers all pages, and a match brings its host's lane into view.
+    // The search covers all pages, and visiting a match shows the page of hosts that includes its
+    // host.
     browser.press("Home");
     search(&mut browser, "node-10 line 77");
     assert_eq!(browser.text("#log .text"), "node-10 line 77");

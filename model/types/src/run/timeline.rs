@@ -131,7 +131,8 @@ pub enum TimelineEvent {
         read_only: bool,
         /// Whether this is the client's first session.
         first: bool,
-        /// The client number under which checks know this session, if the subject is a program.
+        /// The client number that identifies this session in the history and in check messages.
+        /// `None` unless the subject is a program.
         client: Option<ProcessId>,
     },
     /// A client learns that its session has expired.
@@ -232,7 +233,7 @@ pub enum HoldEnd {
         /// When the leader expired the session.
         at_us: Time,
     },
-    /// It is a lease that is never released.
+    /// The hold is a lease, which its holder never releases.
     Lease,
     /// It lasts until the run ends.
     EndOfRun,

@@ -22,6 +22,7 @@ use zabsim_types::run::Verdict;
 
 /// The representative runs of a search's failures.
 pub(super) struct Findings {
+    /// The search's output directory.
     dir: PathBuf,
     /// The scenario and seed of each entry of `SearchSummary::failures`.
     runs: Vec<(Arc<Scenario>, u64)>,
@@ -36,7 +37,8 @@ impl Findings {
         }
     }
 
-    /// Counts a failed run. Writes its scenario if it is the smallest with its fingerprint.
+    /// Counts a failed run in `summary`. If no earlier run with the same fingerprint had as few
+    /// events, makes this run the representative and writes its scenario.
     pub(super) fn add(
         &mut self,
         summary: &mut SearchSummary,
@@ -79,7 +81,7 @@ impl Findings {
         replace(&file, &run.scenario.to_toml())
     }
 
-    /// Executes each failure's run again and saves it, unless it hung or aborted. Returns a remark
+    /// Executes each failure's run again and saves it, unless it hung or aborted. Returns a warning
     /// for each run that could not be saved.
     pub(super) fn save(
         &self,
@@ -90,6 +92,7 @@ impl Findings {
         let until = stop.is_set().then(|| clock::now() + SHUTDOWN_SAVE_LIMIT);
         let mut remarks = Vec::new();
         let all = failures.iter_mut().zip(&self.runs);
+        // A run that hung or aborted has no events.
         for (failure, (scenario, seed)) in all.filter(|(failure, _)| failure.events > 0) {
             let config = WorkerConfig {
                 scenarios: vec![CampaignScenario {
@@ -119,7 +122,8 @@ impl Findings {
     ) -> Vec<String> {
         let minimal = |failure: &SearchFailure| Some(failure.saved.as_ref()?.join(MINIMAL));
         let all = failures.iter().zip(&self.runs);
-        // One execution cannot show that two differ.
+        // A divergence cannot be shrunk. Detecting it takes two executions, and the shrinker
+        // executes each candidate once.
         let shrinkable = all.filter(|(failure, _)| failure.verdict != Verdict::Diverged.word());
         let runs = shrinkable.filter_map(|(failure, (scenario, seed))| {
             Some(ToShrink {

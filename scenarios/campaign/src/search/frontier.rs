@@ -1,8 +1,12 @@
-//! The states that a search has reached, each with the cheapest run that leads to it.
+//! The states that a search has reached, each with the run that reaches it in the fewest events.
 //!
-//! A selection first takes a site and then one of its states, so that a site with thousands of
-//! states does not crowd out the others. Both steps are tournaments: of a few random candidates,
-//! the one wins that has been reached and selected least often.
+//! A *site* is a kind of event, and a *state* is a site in a context, such as the roles of the
+//! other servers. A [`Landmark`] is the first occurrence of a state in a run. A *disk step* is a
+//! site whose event is a disk operation.
+//!
+//! To select a state, the frontier first picks a site and then one of its states, so that a site
+//! with thousands of states does not crowd out the others. Both picks are *tournaments*: they
+//! sample a few candidates, and take the one that has been reached and selected least often.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -20,19 +24,21 @@ const SITE_CANDIDATES: u32 = 3;
 /// The number of candidates in the tournament for a state.
 const STATE_CANDIDATES: u32 = 3;
 
-/// A landmark, and the scenario whose run reaches it.
+/// A starting point for a derived run: a landmark, and the scenario whose run reaches it.
 #[derive(Clone)]
 pub(super) struct Start {
     pub(super) parent: Arc<Scenario>,
     pub(super) landmark: Landmark,
 }
 
+/// A reached state, with the cheapest known way to reach it.
 struct State {
     start: Start,
     /// The number of runs that reported the state, plus the number of times it was selected.
     visits: u32,
 }
 
+/// The states that share one kind of event.
 #[derive(Default)]
 struct Site {
     /// The site's states, as indices in `Frontier::states`.
@@ -50,8 +56,8 @@ pub(super) struct Frontier {
     state_indices: Lookup<u64, usize>,
     /// The index in `sites` of each site's hash.
     site_indices: Lookup<u64, usize>,
-    /// Each crash at each disk step, with the index of the step's site. Untried crashes come first,
-    /// and then the least recently tried.
+    /// One entry for each kind of crash at each disk step, as (index in `sites`, kind of crash).
+    /// Untried crashes come first, and then the least recently tried.
     crashes: VecDeque<(usize, CrashPoint)>,
 }
 
@@ -76,6 +82,7 @@ impl Frontier {
         (self.states.len() - known) as u64
     }
 
+    /// Adds a new state. If its site is a new disk step, also queues each kind of crash there.
     fn insert(&mut self, start: Start) {
         let (index, next_site) = (self.states.len(), self.sites.len());
         let site = *(self.site_indices.entry(start.landmark.site)).or_insert(next_site);
@@ -106,6 +113,7 @@ impl Frontier {
         Some((self.select_at(site, stream)?, point))
     }
 
+    /// Selects a rare state of the site with this index, and counts the selection.
     fn select_at(&mut self, site: usize, stream: &mut Stream) -> Option<Start> {
         let site = &mut self.sites[site];
         let position = tournament(stream, site.states.len(), STATE_CANDIDATES, |position| {
@@ -164,6 +172,7 @@ mod tests {
         Arc::new(library::find("standard").expect("a library scenario"))
     }
 
+    /// Makes up to `count` selections, and returns their landmarks.
     fn selections(frontier: &mut Frontier, count: usize) -> Vec<Landmark> {
         let mut stream = Stream::new(1, "test", 0);
         let selected = std::iter::from_fn(|| frontier.select(&mut stream));

@@ -6,8 +6,9 @@
 //! from there on. The design follows greybox fuzzers for distributed systems, such as Mallory (Meng
 //! et al., CCS 2023), and CrashFuzz (Gao et al., ICSE 2023).
 //!
-//! Every run is a concrete scenario, so a failure reproduces from its file. With one worker, the
-//! whole search is deterministic.
+//! Every run has a *concrete* scenario, which lists its seed and all its faults. A failure
+//! therefore reproduces from that scenario's file. With one worker, the whole search is
+//! deterministic.
 //!
 //! | module | task |
 //! | --- | --- |
@@ -48,8 +49,8 @@ use zabsim_support::clock;
 /// The interval between progress messages.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The maximum duration of the scenario, in ticks. A derived scenario lists all its faults, and must
-/// fit in a scenario file.
+/// The maximum duration of the searched scenario, in multiples of ZooKeeper's `tickTime`. A derived
+/// scenario lists all its faults, and must fit in a scenario file.
 const DURATION_TICKS_MAX: u64 = 5_000;
 
 /// The options of a search.
@@ -189,7 +190,8 @@ struct Search<'a> {
     in_flight: BTreeMap<u64, PlannedRun>,
     summary: SearchSummary,
     findings: Findings,
-    /// The error from writing a failure's scenario, until it ends the search.
+    /// The error from writing a failure's scenario, if any. The main thread takes it and ends the
+    /// search.
     write_error: Option<String>,
 }
 
@@ -224,7 +226,7 @@ impl Search<'_> {
         })
     }
 
-    /// Learns from a finished run.
+    /// Adds a finished run to the planner, the summary and, if it failed, the findings.
     fn record(&mut self, line: &RunLine, mut landmarks: Vec<Landmark>) {
         let run = self.in_flight.remove(&line.seed);
         let run = run.expect("a finished run has started");

@@ -1,7 +1,7 @@
 //! Chooses the scenario of each run of a search, from the results of the earlier runs.
 //!
-//! The planner performs no I/O. Its choices depend only on the subject, the seeds and the order of
-//! the results.
+//! The planner performs no I/O. Its choices depend only on the *subject* (the scenario that the
+//! user asked to search), the seeds and the order of the results.
 
 use super::frontier::Frontier;
 use super::strategy::{Strategy, Yields};
@@ -19,11 +19,13 @@ pub(super) struct PlannedRun {
     pub(super) scenario: Arc<Scenario>,
 }
 
-/// The knowledge of a search.
+/// The state from which a search chooses its next run.
 pub(super) struct Planner {
     /// The scenario that the user asked to search.
     subject: Scenario,
+    /// The states that earlier runs have reached.
     pub(super) frontier: Frontier,
+    /// The rate at which each strategy has recently found new states.
     yields: Yields,
     stream: Stream,
 }
@@ -47,6 +49,7 @@ impl Planner {
 
     /// Chooses the run with `seed`.
     pub(super) fn plan(&mut self, seed: u64) -> PlannedRun {
+        // Only a fully generated subject (`whole`) leaves its settings for the search to change.
         let available = match self.subject.whole {
             true => &Strategy::ALL[..],
             false => &Strategy::KEEPING_SETTINGS,
@@ -60,7 +63,9 @@ impl Planner {
         PlannedRun { strategy, scenario }
     }
 
-    /// Returns `None` if `strategy` derives no scenario, or cannot derive one now.
+    /// Derives a scenario from an earlier run's, using `strategy`. Returns `None` for
+    /// [`Strategy::Generate`], and if the frontier is empty or the strategy finds no valid
+    /// scenario.
     fn derive(&mut self, strategy: Strategy, seed: u64) -> Option<Scenario> {
         let (frontier, stream) = (&mut self.frontier, &mut self.stream);
         let mut deriver = Deriver::new(&self.subject, seed);
@@ -89,7 +94,8 @@ impl Planner {
         }
     }
 
-    /// Learns from a run with this number of events, and returns its number of new states.
+    /// Adds a finished run's landmarks to the frontier, and credits the run's strategy. `events` is
+    /// the run's number of simulator events. Returns the number of new states.
     pub(super) fn learn(&mut self, run: &PlannedRun, events: u64, landmarks: Vec<Landmark>) -> u64 {
         let new_states = self.frontier.add(&run.scenario, landmarks);
         self.yields.record(run.strategy, new_states, events);

@@ -1,13 +1,14 @@
 //! Divides a search's runs among its strategies, in proportion to what each has recently found.
 //!
-//! A strategy's *yield* is its new states per simulator event. Events stand in for CPU time, so that
-//! the choices do not depend on the machine. Each strategy keeps a minimum share, because its yield
-//! may recover when another strategy reaches new ground.
+//! A strategy's *yield* is its new states per simulator event. Cost is measured in events instead
+//! of CPU time, so that the choices do not depend on the machine. Each strategy keeps a minimum
+//! share, because its yield may recover when another strategy reaches new states.
 
 use serde::Serialize;
 use zabsim_simulator::Stream;
 
-/// The weight of a strategy's earlier runs after each of its runs, per 1,000.
+/// The exponential decay of a strategy's totals. Each of its runs first multiplies them by this
+/// number divided by 1,000.
 const DECAY_PER_MILLE: u64 = 970;
 
 /// Each available strategy gets at least the highest weight divided by this number.
@@ -27,7 +28,7 @@ pub enum Strategy {
     Branch,
     /// Inject faults exactly at a rare state.
     Interrupt,
-    /// Crash a process at a disk step. Each step gets each kind of crash in turn.
+    /// Crash a process at a disk operation. Each kind of operation gets each kind of crash in turn.
     Crash,
     /// Change the faults or settings of a scenario that reached a rare state.
     Mutate,
@@ -91,6 +92,7 @@ impl Yields {
     /// Samples one of `available`, which must not be empty. A strategy without runs has the highest
     /// weight.
     pub(super) fn choose(&self, available: &[Strategy], stream: &mut Stream) -> Strategy {
+        // The yield is a fixed-point number with 32 fractional bits, or `None` without runs.
         let yield_of = |strategy: &Strategy| {
             let RecentRuns { new_states, events } = self.0[*strategy as usize];
             (u128::from(new_states) << 32).checked_div(u128::from(events))

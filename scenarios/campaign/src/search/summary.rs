@@ -18,7 +18,8 @@ pub struct SearchSummary {
     pub runs: u64,
     /// The wall-clock time of the runs in milliseconds, without saving and shrinking.
     pub wall_ms: u64,
-    /// The number of distinct states that the runs reached.
+    /// The number of distinct states that the runs reached. A *state* is a kind of event in a
+    /// context, such as the roles of the other servers.
     pub states: usize,
     /// The number of distinct sites, which are the kinds of events in those states.
     pub sites: usize,
@@ -77,7 +78,7 @@ pub struct SearchFailure {
 }
 
 impl SearchSummary {
-    /// Counts a run of `strategy`.
+    /// Counts a run of `strategy` that was the first to reach `new_states` states.
     pub(super) fn count_run(&mut self, strategy: Strategy, new_states: u64, line: &RunLine) {
         let all = &mut self.strategies;
         let position = all.binary_search_by_key(&(strategy as u8), |it| it.strategy as u8);
@@ -94,7 +95,7 @@ impl SearchSummary {
         all[position].runs += 1;
         all[position].new_states += new_states;
         all[position].failed_runs += u64::from(line.failure.is_some());
-        // A run that hung or aborted has no trace hash.
+        // A run that hung or aborted has no trace hash, and counts as 1.
         let trace_hash = u64::from_str_radix(&line.hash, 16).unwrap_or(1);
         self.trace_hash = self.trace_hash.wrapping_add(trace_hash);
         self.runs += 1;
@@ -113,6 +114,7 @@ impl SearchSummary {
     }
 }
 
+/// Formats a count with a singular or plural noun, as in `2 runs`.
 fn counted(count: u64, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }

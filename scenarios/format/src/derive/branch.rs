@@ -1,4 +1,6 @@
-//! Builds a scenario that equals its parent up to a branch point, and then differs.
+//! Builds a scenario that equals its parent up to a branch point, and then differs. A *branch
+//! point* is a time at which a run changes its seed. The parent module defines *subject* and
+//! *parent*.
 
 use crate::edit::remove::without_faults;
 use crate::format::Scenario;
@@ -26,8 +28,12 @@ pub(super) struct Branch {
 }
 
 impl Branch {
-    /// Starts a branch of `parent` at `at_us`. Usually removes the parent's later random faults. If
-    /// nothing that the user wrote depends on the duration, it then also ends a few ticks later.
+    /// Starts a branch of `parent` at `at_us`. Returns `None` if `parent` has no seed, has too many
+    /// earlier branch points, or has ended its faults by then.
+    ///
+    /// Most branches drop the parent's later random faults. Such a branch also ends its faults a
+    /// few ticks after `at_us`, unless the scenario has a script, programs or holds, which may
+    /// depend on the duration.
     pub(super) fn new(
         subject: &Scenario,
         parent: &Scenario,
@@ -91,8 +97,8 @@ impl Branch {
         label
     }
 
-    /// Adds random faults of `profile`, shifted so that the first starts within a tick of the branch
-    /// point.
+    /// Adds random faults of `profile`, shifted so that the first starts within a tick of the
+    /// branch point.
     pub(super) fn add_random_faults(&mut self, profile: &str, stream: &mut Stream) {
         let mut faults = self.scenario.faults_of_seed(profile, stream.next_u64());
         let independent = faults
@@ -138,7 +144,7 @@ impl Branch {
 }
 
 /// Removes the faults that do not fit the scenario, such as those for a missing server. Returns
-/// `None` if something else is invalid.
+/// `None` if a part other than a fault is invalid.
 pub(super) fn remove_invalid_faults(scenario: &mut Scenario) -> Option<()> {
     while let Err(invalid) = validate_entries(&scenario.plan) {
         let PlanEntry::Fault(index, _) = invalid.entry? else {

@@ -1,5 +1,6 @@
 //! Generates an *interruption*: a fault that fires exactly at a landmark, and up to two that follow
-//! it. The faults target the landmark's process, its peer or the leader.
+//! it. A [`Landmark`] is an event of the parent's run. Most of the faults target the landmark's
+//! process, its peer or the leader.
 //!
 //! Delays and durations are sampled on a logarithmic scale, because the window of a race can be one
 //! disk write, the time between two heartbeats or a session timeout.
@@ -16,18 +17,19 @@ use zabsim_types::{ServerId, Time};
 /// An action and its duration in microseconds, as in `Fault`.
 type Step = (Action, Option<u64>);
 
-/// The number of faults that follow the first is picked uniformly from this list.
+/// The possible numbers of faults that follow the first one. Each entry is equally likely.
 const FOLLOW_UP_COUNTS: [u32; 5] = [0, 1, 1, 1, 2];
 
-/// The number of lasting faults per 1,000 that end only when all faults do.
+/// The number of lasting faults per 1,000 that stay active until all faults end.
 const PERMANENT_PER_MILLE: u32 = 150;
 
-/// Adds an interruption that starts with any fault. Returns `None` if the landmark's process is
-/// protected from faults.
+/// Adds an interruption whose first fault is of a random kind. Returns `None` if the landmark's
+/// process is protected from faults.
 pub(super) fn add_any(branch: &mut Branch, landmark: &Landmark, stream: &mut Stream) -> Option<()> {
     let mut sampler = Sampler { branch, stream };
     let step = sampler.step_for(landmark.process, landmark.peer)?;
-    // A client's request matters most while it or its response is in flight.
+    // Delay a client's fault by up to one round trip, so that the fault fires while the request or
+    // its response is in flight.
     let round_trip_us = 2 * sampler.scenario().plan.climate.client_link_us.1;
     let delay_us = match landmark.process {
         Process::Server(_) => 0,
@@ -117,7 +119,8 @@ impl Sampler<'_> {
             let label = (self.branch).add_fault("landmark", trigger, (Action::Mark, None));
             trigger = Trigger::After { label, delay_us };
         }
-        // Faults that overlap find more than the same faults in sequence.
+        // Start the later faults while the first is active, because overlapping faults find more
+        // bugs than the same faults in sequence.
         let overlap_us = first.1.unwrap_or(4 * self.branch.tick_us());
         let label = self.branch.add_fault("interrupt", trigger, first);
         for number in 1..=*self.stream.pick(&FOLLOW_UP_COUNTS) {
@@ -135,7 +138,7 @@ impl Sampler<'_> {
     }
 
     /// Samples a fault that follows the first. Half of them remove the leader until all faults end,
-    /// because the damage to one server often shows only when the others depend on it.
+    /// because the damage to one server often shows only when the others depend on that server.
     fn follow_up(&mut self, landmark: &Landmark) -> Option<Step> {
         let (servers, clients) = {
             let plan = &self.scenario().plan;
@@ -170,6 +173,8 @@ impl Sampler<'_> {
         })
     }
 
+    /// Samples a fault for the server `id`. A link fault affects its link to `peer`, or all its
+    /// links if `peer` is `None`. A fault that the ensemble does not support becomes a crash.
     fn server_step(&mut self, id: ServerId, peer: Option<ServerId>) -> Step {
         let (target, other) = (Target::Server(id), peer.map_or(Target::All, Target::Server));
         let ensemble = &self.scenario().plan.ensemble;
@@ -217,6 +222,8 @@ impl Sampler<'_> {
         }
     }
 
+    /// Samples a fault for the built-in client with this one-based number, or a crash of the
+    /// leader.
     fn client_step(&mut self, client: u32) -> Step {
         let clients = vec![client];
         match self.stream.below(8) {
@@ -228,6 +235,7 @@ impl Sampler<'_> {
         }
     }
 
+    /// Samples a fault for the program copy `name`.
     fn program_step(&mut self, name: String) -> Step {
         let has_servers = self.scenario().plan.ensemble.servers() > 0;
         let target: Target = HostTarget::Program(name.clone()).into();
@@ -248,11 +256,13 @@ impl Sampler<'_> {
         (Action::Program { programs, fault }, lasts_us)
     }
 
+    /// Returns a partition that separates `target` from the other servers.
     fn isolate(&mut self, target: Target) -> Step {
         let groups = vec![vec![target], vec![Target::Rest]];
         self.lasting(Action::Partition { groups })
     }
 
+    /// Returns a crash of `target` that loses, keeps or randomly damages its unsynced writes.
     fn crash(&mut self, target: Target) -> Step {
         let kinds = [
             Unsynced::Lost,
@@ -282,7 +292,8 @@ impl Sampler<'_> {
         (action, Some(lasts_us.max(1)))
     }
 
-    /// Samples the length of a client's outage. Half of them are near or beyond its session timeout.
+    /// Samples the length of a client's outage. Half of the outages are near or beyond its session
+    /// timeout.
     fn outage_us(&mut self) -> u64 {
         let tick_us = self.branch.tick_us();
         let session_us = u64::from(self.scenario().plan.session_timeout_ms) * 1_000;

@@ -1,10 +1,13 @@
-//! Derives new scenarios from those that reached rare states. These are the moves of
-//! `zabsim search`, which chooses among them.
+//! Derives new scenarios from those that reached rare states. Each way to derive one is a *move*,
+//! and `zabsim search` chooses among the moves.
 //!
-//! The *subject* is the scenario that the user asked to search. A *parent* is a concrete scenario
-//! that was generated or derived from it, with its seed. A derived scenario is concrete too, so its
-//! file reproduces it. Its faults must be survivable like any random faults, and the subject's
-//! script and expectations stay as they are.
+//! The *subject* is the scenario that the user asked to search. A *parent* is a scenario that was
+//! generated or derived from the subject. A [`Landmark`] is an event in a parent's run from which a
+//! derived run can differ.
+//!
+//! Parents and derived scenarios are *concrete*: they list their seed and all their faults, so
+//! their files reproduce their runs. A move adds only faults that the ensemble can survive, and
+//! leaves the subject's script and expectations unchanged.
 
 mod branch;
 mod interruption;
@@ -19,11 +22,12 @@ use zabsim_simulator::plan::limits::Landmark;
 use zabsim_simulator::plan::{Branching, Unsynced};
 use zabsim_support::streams;
 
-/// The number of times that a move samples again after its result was invalid.
+/// The maximum number of times that a move samples a branch to get a valid one.
 const ATTEMPTS: u32 = 4;
 
-/// The moment and kind of a crash at a disk step. A server crashes directly after it has issued the
-/// step, and a program one microsecond later.
+/// The moment and kind of a crash at a *disk step*, which is one disk operation. Except with
+/// `AfterStep`, a server crashes directly after it has issued the step, and a program one
+/// microsecond later.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum CrashPoint {
     /// The machine loses power, and all unsynced writes are lost.
@@ -40,7 +44,8 @@ impl CrashPoint {
     pub const ALL: [CrashPoint; 3] = [Self::PowerLoss, Self::Kill, Self::AfterStep];
 }
 
-/// Returns the earliest time at which a scenario derived from `subject` may differ, in microseconds.
+/// Returns the earliest time at which a scenario derived from `subject` may differ, in
+/// microseconds.
 ///
 /// Random faults spare the first few ticks. A script may rely on that, and so may real processes
 /// that are still starting.
@@ -128,8 +133,9 @@ impl<'a> Deriver<'a> {
         if_valid(mutation::finish(crossed, self.subject, self.seed))
     }
 
-    /// Returns a copy of `parent` whose run has only one seed, if the subject is fully generated.
-    /// Other subjects specify their settings, which must therefore stay unchanged.
+    /// Returns a copy of `parent` that keeps its warm-up but has no branch points. Returns `None`
+    /// unless the subject is fully generated, because a move must not change settings that the user
+    /// specified.
     fn without_branch_points(&self, parent: &Scenario) -> Option<Scenario> {
         let mut copy = self.subject.whole.then(|| parent.clone())?;
         let mut branching = Branching::default();
@@ -153,7 +159,7 @@ impl<'a> Deriver<'a> {
     }
 }
 
-/// Returns `scenario` if its file can be read again.
+/// Returns `scenario` if its TOML parses as a valid scenario.
 fn if_valid(scenario: Scenario) -> Option<Scenario> {
     let is_valid = Scenario::parse("derived", &scenario.to_toml()).is_ok();
     is_valid.then_some(scenario)

@@ -6,6 +6,7 @@ use zabsim_simulator::plan::Trigger;
 use zabsim_simulator::plan::limits::{Capture, LandmarkEvent, Process};
 use zabsim_simulator::{RANDOM_PREFIX, RunOptions, RunOutcome};
 
+/// Runs a concrete scenario with its own seed.
 fn simulate(scenario: &Scenario) -> RunOutcome {
     let (plan, seed) = (&scenario.plan, scenario.seed.expect("a concrete scenario"));
     let (workloads, holds, claims) = (&scenario.workloads, &scenario.holds, &scenario.beliefs);
@@ -20,6 +21,7 @@ fn run(scenario: &Scenario) -> (RunOutcome, Vec<Landmark>) {
     (outcome, captured.landmarks)
 }
 
+/// Returns a 15-second scenario with two clients, random faults and the TOML tables in `text`.
 fn subject(text: &str) -> Scenario {
     let text = format!("name = \"a\"\nclients = 2\nduration = \"15s\"\n{text}\n");
     let random = "[random]\nprofile = \"swarm\"\n";
@@ -28,6 +30,7 @@ fn subject(text: &str) -> Scenario {
 
 const WORKLOAD: &str = "[[workload]]\nkind = \"mixed\"\nthink = [\"100ms\", \"900ms\"]";
 
+/// Returns a landmark of `process` that no event trigger matches, so faults use its time.
 fn landmark_of(process: Process, at_us: u64) -> Landmark {
     Landmark {
         site: 1,

@@ -1,4 +1,6 @@
-//! Reads and writes `[warm_up]` and `[[branch]]`. These tables let runs share their beginning.
+//! Reads and writes `[warm_up]` and `[[branch]]`. These tables let runs share their beginning. A
+//! *warm-up* is a fault-free period in which the system starts, and a *branch point* is a time at
+//! which a run changes its seed.
 
 use super::reader::{FormatError, Table};
 use super::{Expect, Scenario, duration_text, optional_list, read_seed};
@@ -27,7 +29,7 @@ impl Scenario {
         warm_up.map_or(0, |warm_up| warm_up.length_us(false))
     }
 
-    /// Whether a warm-up would save time, and the scenario stays valid with one.
+    /// Whether a warm-up would save time, without changing what the scenario tests.
     ///
     /// A scenario with programs benefits if its faults already wait for them. A scenario with only
     /// real servers benefits unless a script or an expectation may depend on a fresh ensemble.

@@ -1,5 +1,6 @@
 //! `zabsim explain --cause`: branches from earlier moments of a saved run, and reports when its
-//! failure became likely. Also saves one branch next to the run.
+//! failure became likely. A *branch* is a run that equals the saved one up to some moment, and then
+//! continues with a new seed. The command also saves one branch's scenario next to the run.
 
 mod plot;
 #[cfg(test)]
@@ -96,7 +97,8 @@ pub(super) fn explain(
     Ok(0)
 }
 
-/// Executes the saved run again. Fails if it cannot have branches or does not reproduce.
+/// Executes the saved run again. Fails if the run came from a test, had external clients or does
+/// not reproduce.
 fn reproduce(saved: &SavedRun) -> Result<Box<Finished>, String> {
     let file = saved.file.display();
     let obstacle = if saved.is_from_test() {

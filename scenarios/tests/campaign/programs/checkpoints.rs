@@ -1,4 +1,5 @@
-//! Tests warm-ups, branch points and checkpoints. A checkpoint must never change a run.
+//! Tests warm-ups, branch points and checkpoints. A checkpoint must never change a run. A *cold*
+//! run is one that uses no checkpoint. `docs/concepts/checkpoints.md` defines the other terms.
 
 use super::*;
 use zabsim_format::format::Scenario;
@@ -53,14 +54,17 @@ run = ["sh", "-c", """
 profile = "standard"
 "#;
 
+/// A warm-up that all seeds share.
 const WARM_UP: &str = "\n[warm_up]\nseed = 7\n";
 /// A branch point between the two crashes of `STORE`.
 const BRANCH: &str = "\n[[branch]]\nat = \"2s\"\nparent_seed = 7\n";
 
+/// Parses the concatenation of `parts`.
 fn scenario(parts: &[&str]) -> Scenario {
     Scenario::parse("test", &parts.concat()).expect("the scenario is valid")
 }
 
+/// Runs `scenario` without a checkpoint, and asserts that it passes.
 fn run(scenario: &Scenario, seed: u64) -> Finished {
     let finished = run_scenario(scenario, "test", seed, false);
     assert_eq!(
@@ -72,6 +76,7 @@ fn run(scenario: &Scenario, seed: u64) -> Finished {
     finished
 }
 
+/// Returns the trace hash of a passing run without a checkpoint.
 fn hash(scenario: &Scenario, seed: u64) -> String {
     run(scenario, seed).report.trace_hash
 }
@@ -115,6 +120,8 @@ fn a_checkpoint_of_a_different_beginning_is_not_used() {
     };
     let other_fault = scenario(&[&STORE.replace("1500ms", "1400ms"), BRANCH]);
     let other_end = scenario(&[&STORE.replace("2500ms", "2600ms"), BRANCH]);
+    // `hits` is the total number of reused checkpoints. Only `other_end` equals an earlier scenario
+    // up to the branch point.
     for (scenario, hits) in [
         (&other_command, 0),
         (&with_file("one"), 0),
@@ -191,8 +198,9 @@ fn a_warm_up_ends_even_if_every_program_is_a_check() {
     run(&scenario(&[check, WARM_UP]), 1);
 }
 
-/// A branch differs from a cold run in one documented way: a private mapping that the process has
-/// changed no longer follows its file. This program fails only then.
+/// A branch differs from a cold run in one documented way: once a process has written to a private
+/// file mapping, a branch no longer sees later changes to the file through that mapping. This
+/// program relies on seeing them, so it fails only in a branch.
 #[test]
 fn a_failure_that_needs_its_checkpoint_is_reported_as_a_divergence() {
     let program = r#"

@@ -1,5 +1,6 @@
 //! Tests the checks of what servers do on their own initiative: expiring, admitting and upgrading
 //! sessions, and removing containers and TTL nodes. The leader is s1, and a tick lasts one second.
+//! The client has session 7.
 
 use super::clients::{
     CONN, SESSION_TIMER, attach, connect_request, connect_response, expire_session, observe_client,
@@ -17,7 +18,7 @@ use zabsim_types::{
 
 const SESSION: SessionId = SessionId(7);
 
-/// The session of the leader's removals.
+/// The session ID in a delete that the leader issues itself, which means no session.
 const LEADER: i64 = 0;
 
 /// A serving ensemble that sweeps every five seconds, with the settings that `change` makes.
@@ -54,6 +55,7 @@ fn commit(ensemble: &mut TestEnsemble, time_ms: i64, session: i64, body: TxnBody
 fn idle_ticks(ensemble: &mut TestEnsemble, leader: ServerId, times_ms: &[u64]) {
     for ms in times_ms {
         set_clock_ms(ensemble, leader, *ms);
+        // Report idleness on a connection that the checks do not know.
         observe_client(ensemble, leader, ClientEvent::Idles(ConnId(99), false));
         observe_client(ensemble, leader, SESSION_TIMER);
     }
@@ -67,10 +69,12 @@ fn ensemble_with_session() -> TestEnsemble {
     ensemble
 }
 
+/// Commits the creation of session 7 with a timeout of one second.
 fn create_session(ensemble: &mut TestEnsemble) {
     commit(ensemble, 0, 7, TxnBody::CreateSession { timeout_ms: 1_000 });
 }
 
+/// Closes session 7 as an operator would, which deletes the nodes in `ephemerals`.
 fn close_session(ensemble: &mut TestEnsemble, ephemerals: &[&str]) {
     observe_client(ensemble, S1, ClientEvent::Ends(SESSION));
     let ephemerals = ephemerals.iter().map(|path| (*path).into()).collect();
@@ -226,11 +230,14 @@ enum Admission {
     Expired,
 }
 
+/// Sends `server` a request to resume session 7 on a second connection. The correct password is all
+/// zeros.
 fn send_connect_request(ensemble: &mut TestEnsemble, server: ServerId, password: [u8; 16]) {
     let request = resume(|request| request.password = password);
     observe_client(ensemble, server, ClientEvent::Asks(ConnId(2), &request));
 }
 
+/// Makes `server` respond to the request from [`send_connect_request`].
 fn respond(ensemble: &mut TestEnsemble, server: ServerId, admission: Admission) {
     let ServerFrame::Connected(accepted) = connect_response(server, SESSION) else {
         unreachable!("a connect response");
@@ -250,8 +257,8 @@ fn respond(ensemble: &mut TestEnsemble, server: ServerId, admission: Admission) 
     observe_client(ensemble, server, ClientEvent::Answers(ConnId(2), &reply));
 }
 
-/// Asserts that there is no violation if `fragment` is `None`, and otherwise that `check` reports
-/// it.
+/// Asserts that `check` reports a violation whose message contains `fragment`. If `fragment` is
+/// `None`, asserts that there is no violation.
 #[track_caller]
 fn assert_verdict(ensemble: &TestEnsemble, check: &str, fragment: Option<&str>) {
     match fragment {
@@ -433,7 +440,8 @@ fn detects_a_removal_that_ignores_a_racing_update() {
     ensemble.assert_violates("sweeps", "removes /t 1 ms after its last change");
 }
 
-/// Commits `txns` at time 0, and lets exactly one sweep interval pass in an idle ensemble.
+/// Commits `txns` at time 0, and lets exactly one sweep interval pass in an idle ensemble, starting
+/// at 10 seconds. A node that is due at that start therefore causes a violation.
 fn sweep_after(unused_container_ms: u32, txns: Vec<TxnBody>) -> TestEnsemble {
     let mut ensemble = ensemble_with(|service| service.unused_container_ms = unused_container_ms);
     for body in txns {

@@ -1,5 +1,6 @@
 //! Tests the limits of the client-facing checks' exemptions. Each test pairs a run that an
-//! exemption allows with the closest run that it must not allow.
+//! exemption allows with the closest run that it must not allow. The leader is s1, and both a tick
+//! and the timeout of session 7 last one second.
 
 use super::clients::{
     CONN, SESSION_TIMER, attach, connect_request, connect_response, expire_session, lose_leader,
@@ -12,6 +13,7 @@ use zabsim_types::{ClientFrame, ConnectReply, ErrorCode, Op, ServerFrame, Server
 /// Something that happens to session 7 on s1, or to the ensemble.
 type Step = fn(&mut TestEnsemble);
 
+/// Reports that `server` has reached the coverage mark `name`.
 fn mark(ensemble: &mut TestEnsemble, server: ServerId, name: &'static str) {
     ensemble.observe(server, Observed::Service(&zabsim_server::Note::Mark(name)));
 }
@@ -21,6 +23,7 @@ fn send_op(ensemble: &mut TestEnsemble, op: Op) {
     observe_client(ensemble, S1, ClientEvent::Asks(CONN, &request));
 }
 
+/// Sends a request to s1, which responds with `error`.
 fn fail_request(ensemble: &mut TestEnsemble, error: ErrorCode) {
     send_request(ensemble, S1, 1);
     let (xid, zxid, result) = (Xid(1), zabsim_types::Zxid::ZERO, Err(error));
@@ -35,12 +38,13 @@ fn throttle(ensemble: &mut TestEnsemble, server: ServerId, replies: i32) {
     (1..=replies).for_each(|xid| send_reply(ensemble, server, xid));
 }
 
+/// Sends a request to s1, which then reaches the coverage mark `name`.
 fn mark_after_request(ensemble: &mut TestEnsemble, name: &'static str) {
     send_request(ensemble, S1, 1);
     mark(ensemble, S1, name);
 }
 
-/// Each step with whether it exempts session 7 from its timeout.
+/// Pairs of a step and a flag. The flag is true if the step exempts session 7 from its timeout.
 const TIMEOUT_EXEMPTIONS: [(Step, bool); 11] = [
     (|e| send_op(e, Op::CloseSession), true),
     (|e| send_op(e, Op::WhoAmI), false),
@@ -153,6 +157,8 @@ fn detects_an_early_close_that_the_leader_does_not_announce() {
     ensemble.assert_violates("session-timeout", "s1 expires session 0x7 0 ms");
 }
 
+/// A *lone check* is a `check` request outside a `multi`, for which ZooKeeper closes the
+/// connection.
 #[test]
 fn only_a_move_of_its_own_session_or_a_lone_check_excuses_closing_a_connection() {
     fn reattach(ensemble: &mut TestEnsemble, session: i64) {
@@ -225,6 +231,8 @@ fn a_server_may_refuse_readers_only_until_its_grace_period_ends() {
     ensemble.assert_violates("readers-served", "s2 rejects a client");
 }
 
+/// A *listing* is a server's list of its nodes at the end of the run. A tree is *fuzzy* while the
+/// log is being replayed over a snapshot, and then has no digest.
 #[test]
 fn a_wrong_listing_is_exempt_only_on_a_paused_server_or_a_fuzzy_tree() {
     for (is_paused, has_digest, is_legal) in [

@@ -114,9 +114,11 @@ pub struct PeerPeriod {
     pub(crate) index: u32,
     /// The name of the other host.
     pub(crate) peer: String,
+    /// The port on the other host.
     pub(crate) port: u16,
     /// The number of connections, or of refused attempts.
     pub(crate) count: u32,
+    /// The start of the period.
     pub(crate) since: Time,
     /// When and how the last connection ended, or `None` if one is open.
     pub(crate) end: Option<(Time, ConnectionEnd)>,

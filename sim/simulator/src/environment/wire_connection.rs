@@ -9,7 +9,8 @@ use zabsim_wire::{
     ClientConnection, Closed, EncodeError, Event, Limits, Refusal, ServerConnection,
 };
 
-/// The codec has no limits of its own here, because the server and the session enforce the plan's.
+/// Disables the codec's limits, because the server and the session enforce the limits that the plan
+/// specifies.
 const NO_LIMITS: Limits = Limits {
     frame_bytes: i32::MAX as usize,
     requests: usize::MAX,
@@ -22,13 +23,13 @@ const NO_LIMITS: Limits = Limits {
 pub(crate) struct WireConnection {
     client: ClientConnection,
     server: ServerConnection,
-    /// The number of frames so far, which determines where the next one is split.
+    /// A counter that advances with each frame, and determines where the next frame is split.
     frames: usize,
 }
 
 impl WireConnection {
-    /// Returns the codec for a new connection to `server`. `first_split` is the offset in bytes at
-    /// which the first frame is split, modulo its length.
+    /// Returns the codec for a new connection to `server`. `first_split` is the initial value of
+    /// the counter that selects where frames are split, so connections can differ in their offsets.
     pub(crate) fn new(server: ServerId, first_split: usize) -> WireConnection {
         WireConnection {
             client: ClientConnection::new(server),
@@ -47,7 +48,8 @@ impl WireConnection {
         &mut self,
         mut frame: ClientFrame,
     ) -> Result<Option<ClientFrame>, EncodeError> {
-        // The protocol has no quorum sync, so the mode bypasses the codec.
+        // The wire protocol can express only `SyncMode::Leader`. Encode every `sync` with that
+        // mode, and restore the original mode after decoding.
         let sync_mode = sync_mode_of(&mut frame).map(|it| std::mem::replace(it, SyncMode::Leader));
         self.client.send(&frame)?;
         let bytes = self.client.take_output();

@@ -1,4 +1,6 @@
-//! A checkpoint of all hosts of a run: their tapes, frozen processes, files and unsynced changes.
+//! A checkpoint of all hosts of a run: their tapes, frozen processes, files and unsynced changes. A
+//! host's [`Tape`] records its responses to the simulator up to the checkpoint. A *branch* is a
+//! running copy of the frozen processes and files.
 //!
 //! The run that takes a checkpoint also continues from a branch of it. Frozen processes therefore
 //! never see a later change, and that run executes the same code as the runs that reuse the
@@ -24,10 +26,12 @@ pub(crate) struct HostsCheckpoint {
     pub(super) directory: Arc<RunDirectory>,
 }
 
+/// One host in a checkpoint.
 struct FrozenHost {
     tape: Recording,
     guest: FrozenGuest,
     disk: Disk,
+    /// The cache that speeds up the host's restarts. All branches of the checkpoint share it.
     image_slot: ImageSlot,
 }
 
@@ -58,6 +62,7 @@ impl CheckpointUse {
 }
 
 impl Hosts {
+    /// Iterates over the hosts that have real processes.
     fn machines_mut(&mut self) -> impl Iterator<Item = &mut Host> {
         self.machines.iter_mut().flatten()
     }
@@ -72,7 +77,8 @@ impl Hosts {
     }
 
     /// Freezes the hosts, whose tapes must be recording. They can then continue only through
-    /// [`Hosts::restore`]. An error names the obstacle, and leaves the hosts unusable.
+    /// [`Hosts::restore`]. An error explains why they cannot be frozen, and leaves the hosts
+    /// unusable.
     pub(crate) fn freeze(&mut self) -> Result<HostsCheckpoint, String> {
         self.machines_mut().for_each(|it| it.guest.finish_step());
         if self.ensemble.standalone_log.is_some() {
@@ -128,11 +134,14 @@ impl Host {
         }
     }
 
+    /// Moves the host's tape and processes into a checkpoint whose files are `files`. Fails if a
+    /// process has written outside the host's directories or cannot be frozen.
     fn freeze(&mut self, files: &Snapshot) -> Result<FrozenHost, String> {
         if let Some(report) = self.guest.early_report() {
             (report.events.iter()).for_each(|(_, event)| self.outside_files.observe(event));
         }
-        // A branch would find that file as the previous branch left it.
+        // A checkpoint does not save files outside the host's directories, so each branch would see
+        // the changes of the previous one.
         if let Some(path) = self.outside_files.first_written() {
             return Err(format!(
                 "a process wrote to {path}, outside the host's directories"

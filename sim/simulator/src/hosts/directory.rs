@@ -19,8 +19,8 @@ const RUNS_MAX: u32 = 1_000;
 /// that has not exited yet adds a file.
 const REMOVAL_ATTEMPTS: u32 = 10;
 
-/// The subdirectory of a run's directory that holds the volumes. It cannot collide with a host's
-/// directory, because no hostname contains an underscore.
+/// The subdirectory of a run's directory that holds the volumes, which hosts can share. It cannot
+/// collide with a host's directory, because no hostname contains an underscore.
 pub(super) const VOLUMES: &str = "_volumes";
 
 /// Returns the subdirectory of a run's directory that holds the temporary files of `host`.
@@ -31,7 +31,8 @@ pub(super) fn scratch_name(host: &str) -> String {
 /// The directories that this process has locked.
 static OWNED: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
 
-/// A directory that one run owns exclusively, or one checkpoint and its current branch.
+/// A directory that one run owns exclusively. If the run takes a checkpoint, the checkpoint keeps
+/// the directory, and the runs that continue from it use the directory one at a time.
 #[derive(Debug)]
 pub(crate) struct RunDirectory {
     path: PathBuf,
@@ -106,7 +107,7 @@ impl RunDirectory {
         }
     }
 
-    /// Empties the directory for the next branch of its checkpoint.
+    /// Empties the directory for the next run that continues from its checkpoint.
     pub(super) fn reuse(self: &Arc<Self>) -> Result<Arc<Self>, String> {
         let emptied = empty_directory(&self.path);
         emptied.map_err(|error| format!("cannot empty {}: {error}", self.path.display()))?;

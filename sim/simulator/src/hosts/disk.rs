@@ -155,6 +155,8 @@ impl Disk {
                 if is_synced {
                     Self::move_changes(&mut earlier, from, to);
                 } else if let Ok(rest) = directory.strip_prefix(to) {
+                    // This rename is still unsynced, so earlier changes refer to the directory by
+                    // its old path.
                     directory = from.join(rest);
                 }
             }
@@ -184,8 +186,8 @@ impl Disk {
         }
     }
 
-    /// Makes the unsynced writes refer to the copies of their files. `copies` maps the inode
-    /// numbers.
+    /// Makes the unsynced writes refer to the file copies that restoring a checkpoint has created.
+    /// `copies` maps each original inode number to that of its copy.
     pub(super) fn renumber_inodes(&mut self, copies: &Lookup<u64, u64>) {
         for (inode, mut writes) in std::mem::take(&mut self.writes).into_any_order() {
             (writes.iter_mut()).for_each(|(_, write)| renumber(write, copies));
@@ -393,7 +395,8 @@ fn copy_of(inode: u64, copies: &Lookup<u64, u64>) -> u64 {
     copies.get(&inode).copied().unwrap_or(inode | 1 << 63)
 }
 
-/// Makes a write or an fsync refer to the copy of its file. `copies` maps the inode numbers.
+/// Makes a write or an fsync refer to the copy of its file. `copies` maps each original inode
+/// number to that of its copy.
 pub(super) fn renumber(change: &mut Output, copies: &Lookup<u64, u64>) {
     if let Output::Wrote { file, .. } | Output::Synced { file, .. } = change
         && *file != ALL_FILES
@@ -412,7 +415,8 @@ fn paths_of(change: &mut Output) -> impl Iterator<Item = &mut Vec<u8>> {
     paths.into_iter().flatten()
 }
 
-/// Undoes a write by restoring the `old` bytes and the previous `size`.
+/// Undoes a write of `length` bytes at the offset `at` by restoring the `old` bytes and the
+/// previous `size`.
 fn undo_write(file: &File, at: u64, length: u64, size: u64, old: &[u8]) -> io::Result<()> {
     let current_size = file.metadata()?.len();
     // Keep the length if a later write beyond this one survives.

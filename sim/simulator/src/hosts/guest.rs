@@ -1,5 +1,8 @@
-//! The real processes of a host. Every exchange with them passes through the host's [`Tape`], so no
-//! process exists while the tape is playing.
+//! The real processes of a host (a simulated machine). They advance in *steps*, each of which
+//! covers a span of virtual time.
+//!
+//! Every exchange with the processes passes through the host's [`Tape`]. A run that will continue
+//! from a checkpoint plays recorded responses from the tape, so it needs no process until then.
 
 use super::restart_image::{ImageSlot, start_paused};
 use super::step_report::StepReport;
@@ -19,11 +22,12 @@ pub(super) struct StepTimes {
     pub(super) wall_offset_ns: u64,
 }
 
-/// Runs one start of a host's command at a time.
+/// The processes that a host's command has started. A restart replaces them.
 #[derive(Default)]
 pub(crate) struct Guest {
     pub(crate) tape: Tape,
-    /// The slot for a restart image, or `None` unless the run has continued from a checkpoint.
+    /// The cache that speeds up restarts (see `restart_image.rs`), or `None` unless the run has
+    /// continued from a checkpoint.
     pub(super) image_slot: Option<ImageSlot>,
     /// The running processes. `None` if there are none, or while the tape is playing.
     program: Option<Program>,
@@ -44,17 +48,22 @@ pub(crate) struct Guest {
 
 /// A [`Guest`] in a checkpoint.
 pub(super) enum FrozenGuest {
+    /// There are no processes.
     Stopped,
+    /// The command has not run a step, so each branch starts it again with these settings.
     Unstarted(Box<(Launch, Options)>),
+    /// The frozen processes, which each branch forks.
     Running(Box<Checkpoint>),
 }
 
 impl Guest {
-    /// Starts the command. If `options` has a path to pause before, the command starts as
-    /// `restart_image.rs` describes.
+    /// Starts the command. If `options.pause_before` is set, the command first runs until it is
+    /// about to access that path, as `restart_image.rs` describes.
     pub(super) fn start(&mut self, mut launch: Launch, options: &Options) -> Result<(), Error> {
         self.kill();
         if options.pause_before.is_some() {
+            // The part before the pause must be the same for every seed. Apply the seed and the
+            // preemption rate (`switches`) only with the first step.
             let (seed, switches) = (take(&mut launch.seed), take(&mut launch.switches));
             self.control(Control::Reseed { seed, switches });
         }
@@ -126,6 +135,8 @@ impl Guest {
         self.early_report.take().unwrap_or_else(|| self.receive())
     }
 
+    /// Waits for the current step's report, or takes it from the tape. Prepends the report in
+    /// `before_pause`, if there is one.
     fn receive(&mut self) -> Result<StepReport, String> {
         self.is_stepping = false;
         let report = self.tape.exchange("wait", || -> Result<_, String> {
@@ -167,7 +178,7 @@ impl Guest {
         })
     }
 
-    /// Continues with a branch of `frozen`, and turns the tape off.
+    /// Continues with a new copy of the processes in `frozen`, and turns the tape off.
     pub(super) fn thaw(&mut self, frozen: &FrozenGuest, copies: &mut Copies) -> io::Result<()> {
         self.tape = Tape::Off;
         self.program = match frozen {

@@ -176,8 +176,8 @@ impl Host {
     }
 
     /// Returns what `read` finds in the host's directory, or the default value after an error. All
-    /// reads must use this method, because the files do not exist while a tape is playing. `what`
-    /// distinguishes the kinds of read.
+    /// reads must use this method, because the files do not exist while the host plays back a
+    /// checkpoint's recorded responses (see `tape.rs`). `what` names the read in that recording.
     pub(crate) fn read_files<T: Clone + Default + Send + Sync + 'static>(
         &mut self,
         what: &str,
@@ -188,6 +188,7 @@ impl Host {
     }
 
     /// Changes the seed and the preemption rate, of both the running processes and later ones.
+    /// `switches` is the number of preemptions per 1,000 system calls.
     pub(crate) fn reseed(&mut self, seed: u64, switches: u32) {
         (self.launch.seed, self.launch.switches) = (seed, switches);
         if self.processes.is_some() {
@@ -195,8 +196,8 @@ impl Host {
         }
     }
 
-    /// Makes all unsynced and buffered changes refer to the copies of their files. `copies` maps
-    /// the inode numbers.
+    /// Makes all unsynced and buffered changes refer to the file copies that restoring a checkpoint
+    /// has created. `copies` maps each original inode number to that of its copy.
     pub(super) fn renumber_inodes(&mut self, copies: &Lookup<u64, u64>) {
         self.disk.renumber_inodes(copies);
         let buffered = self.effects.iter_mut().filter_map(|(_, it)| match it {

@@ -1,8 +1,9 @@
 //! Skips the part of a restart that is the same every time.
 //!
-//! A server that restarts after a warm-up first runs alone, from time 0 and with a fixed seed,
-//! until it is about to access its data. The simulator treats all of that work as happening at the
-//! moment of the restart. The process only sees its clock jump, as after a pause.
+//! A server that restarts after a warm-up first runs *alone* (outside the simulation, without
+//! input), from time 0 and with a fixed seed, until it is about to access its data. The simulator
+//! treats all of that work as happening at the moment of the restart. The process only sees its
+//! clock jump, as after a pause.
 //!
 //! The paused process is a function of its settings and of its files other than the data. A
 //! *restart image* is a checkpoint of that process. It is valid while the settings and files stay
@@ -20,16 +21,20 @@ const ALONE_NS_MAX: u64 = 1_000_000_000;
 #[derive(Clone, Default)]
 pub(super) struct ImageSlot(Arc<Mutex<Option<RestartImage>>>);
 
+/// A checkpoint of a process that is about to access its data.
 struct RestartImage {
     /// The command and its settings, in their `Debug` format.
     settings: String,
+    /// The host's files, other than its data, when the process started.
     files: Snapshot,
     process: Checkpoint,
+    /// What the process did before it paused.
     report: StepReport,
 }
 
 /// Starts a process and runs it until it pauses before `options.pause_before`. Also returns its
-/// report up to that pause. `slot` is `None` if the run has no checkpoint to keep an image with.
+/// report up to that pause. Uses the image in `slot` if it is valid, and otherwise tries to replace
+/// it. `slot` is `None` in a run without a checkpoint, which keeps no images.
 pub(super) fn start_paused(
     launch: &Launch,
     options: &Options,
@@ -67,7 +72,8 @@ pub(super) fn start_paused(
 }
 
 impl RestartImage {
-    /// Returns `None` if the `current` files differ from the image's, or if the fork fails.
+    /// Forks the paused process, and returns it with its report. Returns `None` if the `current`
+    /// files differ from the image's, or if the fork fails.
     fn branch(&self, current: &Snapshot) -> Option<(Program, StepReport)> {
         let mut copies = self.files.copies_in(current)?;
         Some((self.process.branch(&mut copies).ok()?, self.report.clone()))

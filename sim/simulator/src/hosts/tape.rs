@@ -3,8 +3,8 @@
 //! The simulator holds futures, so a checkpoint cannot copy it. A run that uses a checkpoint
 //! instead executes the simulator from the start, with the hosts' responses from their tapes. A
 //! tape also holds a digest of each request, and of the files that the simulator placed on the
-//! host. A run that differs from the recorded one in anything that reaches a host is therefore
-//! detected, whatever its plan.
+//! host. If a run sends a host anything other than what was recorded, the tape therefore detects
+//! the difference without comparing the two plans.
 
 use std::any::Any;
 use std::fmt::Debug;

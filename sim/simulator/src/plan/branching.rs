@@ -11,12 +11,14 @@ use serde::{Deserialize, Serialize};
 /// The number of consecutive seeds that share a warm-up, unless the plan sets its seed.
 pub const SEEDS_PER_WARM_UP: u64 = 256;
 
-/// Unless the plan sets the warm-up's seed, one seed in this number has no warm-up, so that faults
-/// also occur during startup. It is prime, so those seeds are spread over all shards.
+/// The distance between the seeds of *cold runs*, which have no warm-up, so that faults also occur
+/// during startup. It does not apply if the plan sets the warm-up's seed. The number is prime, so
+/// cold runs are spread over all shards of a campaign.
 pub const SEEDS_PER_COLD_RUN: u64 = 31;
 
 /// A seed has no warm-up if dividing it by [`SEEDS_PER_COLD_RUN`] leaves this remainder. The value
-/// is low so that a short campaign has a cold run, but it is not the default seed.
+/// is low, so that even a short campaign has a cold run. It is not 1, so that the default seed
+/// keeps its warm-up.
 const COLD_REMAINDER: u64 = 2;
 
 /// The default length of a warm-up in a run without programs, in microseconds.
@@ -51,8 +53,8 @@ pub struct WarmUp {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct BranchPoint {
-    /// The time in microseconds, counted like the time of a fault. Events at exactly this time
-    /// precede the change.
+    /// The time in microseconds since the faults began. Events at exactly this time precede the
+    /// change.
     pub at_us: u64,
     /// The seed before this point. After it, the run uses the next branch point's parent seed, or
     /// its own seed if this is the last point.
@@ -60,7 +62,7 @@ pub struct BranchPoint {
 }
 
 impl BranchPoint {
-    /// Returns the point at which a run leaves the run with `parent_seed`.
+    /// Creates a branch point for a run that uses `parent_seed` until `at_us`.
     pub fn new(at_us: u64, parent_seed: u64) -> BranchPoint {
         BranchPoint { at_us, parent_seed }
     }
@@ -76,8 +78,9 @@ impl WarmUp {
     /// Returns the time until the warm-up ends, in microseconds. It counts from when all programs
     /// are ready, or from the start of a run without programs.
     pub(crate) fn delay_us(&self, has_programs: bool) -> u64 {
-        // With programs, even an empty warm-up takes time. The programs' remaining events at its
-        // start would otherwise precede its end in the original run, but follow it in a replay.
+        // With programs, a warm-up lasts at least one microsecond. If it ended at the instant of
+        // its start, the programs' other events at that instant would come before the end in the
+        // original run, but after the end in a replay.
         self.length_us(has_programs).max(u64::from(has_programs))
     }
 }
@@ -91,8 +94,8 @@ impl Branching {
     /// Decides the warm-up of the run with `seed`, unless the warm-up's seed is already set.
     ///
     /// [`SEEDS_PER_WARM_UP`] consecutive seeds get the same warm-up, except that one in
-    /// [`SEEDS_PER_COLD_RUN`] gets none. A run with branch points gets the warm-up of its first
-    /// parent.
+    /// [`SEEDS_PER_COLD_RUN`] gets none. For a run with branch points, the `parent_seed` of the
+    /// first point decides instead of `seed`.
     pub fn for_seed(mut self, seed: u64) -> Branching {
         let seed = self.points.first().map_or(seed, |point| point.parent_seed);
         if let Some(warm_up) = self.warm_up.as_mut().filter(|it| it.seed.is_none()) {
@@ -121,6 +124,7 @@ impl Plan {
 mod tests {
     use super::*;
 
+    /// Returns a warm-up whose seed is derived from the run's seed.
     fn automatic() -> Branching {
         Branching {
             warm_up: Some(WarmUp::default()),

@@ -11,8 +11,8 @@ pub struct ClientOptions {
     /// Whether the frames between built-in clients and built-in servers are encoded in ZooKeeper's
     /// wire protocol and decoded again. Connections to real servers always use that protocol.
     pub wire: bool,
-    /// Whether workloads sample among all the documented ways to call the client and to react to a
-    /// failure. Otherwise each workload uses one way.
+    /// Whether workloads vary at random how they call the client API and how they react to a
+    /// failure, within the documented usage. Otherwise each workload always uses the same calls.
     pub varied: bool,
 }
 

@@ -1,9 +1,10 @@
 //! Stores the parts of a plan that have no field, because [`Plan`] is in the released API and
 //! cannot gain one.
 //!
-//! Each such *extension* is a line `KEY=JSON` at the start of `Rules::first_configuration`. An
-//! extension with its default value has no line, so equal plans have equal text. The simulator
-//! removes the lines before any server reads the configuration.
+//! Each such *extension* is a line `KEY=JSON` at the start of `Rules::first_configuration`, the
+//! string that otherwise holds the ensemble's initial configuration. An extension with its default
+//! value has no line, so equal plans have equal text. The simulator removes the lines before any
+//! server reads the configuration.
 
 use super::Plan;
 use serde::Serialize;

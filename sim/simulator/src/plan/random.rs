@@ -8,9 +8,9 @@
 //! because a library's distributions can change between versions, which would change the run of
 //! every seed.
 //!
-//! At a branch point, every stream of the run must change. Some are owned by the clients' futures,
-//! where the simulator cannot reach them. Each stream therefore notices the change itself, through
-//! a variable of the run's thread.
+//! At a *branch point*, the run changes its seed, so every stream must change. The clients' futures
+//! own some streams, and the simulator cannot reach those. Each stream therefore checks a
+//! thread-local counter before it generates a number, and rekeys itself if the seed has changed.
 
 use rand::rngs::ChaCha8Rng;
 use rand::{Rng, SeedableRng};

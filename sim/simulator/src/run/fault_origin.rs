@@ -8,8 +8,8 @@ use zabsim_types::Time;
 
 /// Returns the virtual time at which faults begin in the run of `plan` with `seed`. `inputs` are
 /// the run's recorded inputs, and are empty if it has no programs. Returns `None` if the faults
-/// waited for programs that never became ready. A run that fails in its warm-up ends before this
-/// time.
+/// waited for programs that never became ready. The result can be later than the end of the run, if
+/// the run failed during its warm-up.
 pub fn faults_begin(plan: &Plan, seed: u64, inputs: &[(Time, ExternalInput)]) -> Option<Time> {
     let (mut has_programs, mut waits, mut ready) = (false, false, None);
     for (at, input) in inputs {

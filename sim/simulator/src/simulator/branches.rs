@@ -1,7 +1,8 @@
 //! Runs the warm-up, and changes the seed at branch points. `plan/branching.rs` defines both.
 //!
-//! A branch point is not a queued event, because an additional event would change where the hosts'
-//! steps end. A branch point that keeps the seed therefore leaves the run exactly as it was.
+//! A branch point is not a queued event, because an additional event would change how far the
+//! hosts' processes run ahead. Since it adds no event, a branch point that keeps the seed leaves
+//! the run unchanged.
 
 use super::{CheckpointUse, Checkpoints, Simulator};
 use crate::environment::event_queue::Event;
@@ -27,14 +28,16 @@ pub(crate) struct Branches {
     warm_up_us: Option<u64>,
     /// Whether the run has unmodified programs, which start during the warm-up.
     has_programs: bool,
-    /// The clients' programs, while they wait for the end of the warm-up.
+    /// The built-in clients' async programs, while they wait for the end of the warm-up.
     waiting: Vec<Program>,
     /// The branch points that have not been passed.
     points: VecDeque<BranchPoint>,
-    /// The time of the first of `points`. It is [`NEVER`] while the time of the faults is unknown.
+    /// The time of the first of `points`. It is [`NEVER`] if there is none, or if the faults have
+    /// not begun yet.
     next_at: Time,
-    /// The cache that the run uses, if any.
+    /// The cache of checkpoints that the run uses, if any.
     pub(super) checkpoints: Option<Checkpoints>,
+    /// Whether the run has yet to take or restore a checkpoint.
     pub(super) checkpoint_use: CheckpointUse,
 }
 
@@ -62,14 +65,15 @@ impl Branches {
         self.seed
     }
 
-    /// Makes the run take or restore a checkpoint at its last branch point.
+    /// Makes the run take or restore a checkpoint at its last branch point, or at the end of its
+    /// warm-up if the cache is for warm-ups.
     pub(crate) fn use_cache(&mut self, checkpoints: Checkpoints, checkpoint_use: CheckpointUse) {
         (self.checkpoints, self.checkpoint_use) = (Some(checkpoints), checkpoint_use);
     }
 }
 
 impl Simulator {
-    /// Applies the run's branching. Call it before anything starts.
+    /// Schedules the run's warm-up and its first branch point. Call it before anything starts.
     pub(crate) fn set_branches(&mut self, branches: Branches) {
         self.branches = branches;
         self.schedule_branch_point();
@@ -85,7 +89,7 @@ impl Simulator {
     }
 
     /// Returns the time at which the clients start, which is the end of the warm-up in a run
-    /// without programs. It is valid only before that time.
+    /// without programs. The result is valid only until the warm-up ends.
     pub(crate) fn clients_start(&self) -> Time {
         let warm_up_us = self.branches.warm_up_us;
         Time(
@@ -155,6 +159,7 @@ impl Simulator {
         self.start_clients(programs);
     }
 
+    /// Updates `Branches::next_at` for the first branch point that has not been passed.
     fn schedule_branch_point(&mut self) {
         let next = self.faults_begin().zip(self.branches.points.front());
         self.branches.next_at = next.map_or(NEVER, |(origin, point)| origin.plus(point.at_us));
@@ -168,6 +173,7 @@ impl Simulator {
         }
     }
 
+    /// Advances virtual time to the next branch point, and changes the seed there.
     #[cold]
     fn pass_branch_point(&mut self) {
         self.now = self.now.max(self.branches.next_at);

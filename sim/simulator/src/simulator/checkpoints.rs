@@ -1,10 +1,14 @@
 //! A cache of checkpoints. If runs share a beginning, only the first one executes real processes
 //! for that part.
 //!
-//! A checkpoint is taken at a run's last branch point. A later run with the same seeds up to that
-//! point *tries* it: the hosts respond from the checkpoint's tapes, and verify that they receive
-//! the recorded requests. After any difference, the run is abandoned and executed again. The cache
-//! therefore never changes a result.
+//! A *checkpoint* holds a run's frozen processes and files at its last *branch point*, which is a
+//! time at which the run changes its seed. It also holds *tapes*, which record the simulator's
+//! requests to each host and the responses.
+//!
+//! A later run with the same seeds up to that point *tries* the checkpoint: the hosts respond from
+//! the tapes, and verify that they receive the recorded requests. After any difference, that
+//! *execution* is discarded and the run is executed again. The cache therefore never changes a
+//! result.
 
 use crate::plan::{Branching, Plan};
 use crate::simulator::{CheckpointUse, HostsCheckpoint};
@@ -25,6 +29,7 @@ type Key = (String, Branching);
 #[derive(Clone)]
 pub struct Checkpoints(Arc<Mutex<Cache>>);
 
+/// The checkpoints, and the progress of the run that is using them.
 #[derive(Default)]
 struct Cache {
     capacity: usize,
@@ -34,7 +39,7 @@ struct Cache {
     entries: VecDeque<(Key, Arc<HostsCheckpoint>)>,
     /// The keys for which taking a checkpoint has failed, so that it is not attempted again.
     refused: Vec<Key>,
-    /// The reason for the latest failure, until the caller takes it.
+    /// Why the latest attempt to take a checkpoint failed. [`Checkpoints::take_refusal`] clears it.
     refusal: Option<String>,
     /// The key of the current run.
     key: Key,
@@ -130,7 +135,7 @@ impl Checkpoints {
         while let Some((key, checkpoint)) = cache.entries.get(cache.tried) {
             cache.tried += 1;
             if *key == cache.key {
-                // The execution counts only if it reaches the checkpoint.
+                // Discard the execution unless it reaches the checkpoint and calls `record_hit`.
                 cache.must_discard = true;
                 return CheckpointUse::Restore(Arc::clone(checkpoint));
             }
@@ -143,6 +148,7 @@ impl Checkpoints {
     /// Records that the execution continues from the checkpoint that it tried.
     pub(crate) fn record_hit(&self) {
         let cache = &mut *self.lock();
+        // Move that checkpoint to the front, as the most recently used.
         cache.entries.make_contiguous()[..cache.tried].rotate_right(1);
         (cache.must_discard, cache.was_used) = (false, true);
         cache.hits += 1;

@@ -111,6 +111,9 @@ impl Simulator {
         self.has_runnable_tasks = true;
     }
 
+    /// Performs one effect of a session. `Try` and the `Trial` effects concern the probe, a second
+    /// connection on which a read-only session looks for a read-write server. `TrialTake` makes the
+    /// probe the main connection.
     fn perform_client_effect(&mut self, client: usize, effect: Effect) {
         self.record(self.client_actor(client), &Entry::ClientEffect(&effect));
         let node = self.client_node(client);
@@ -188,6 +191,8 @@ impl Simulator {
         }
     }
 
+    /// Sends a client's frame over `link`, through the wire codec if the link has one. Drops the
+    /// frame if `link` is `None`.
     fn send_client_frame(&mut self, node: Node, link: Option<u32>, frame: ClientFrame) {
         let Some(link) = link else { return };
         let passed = match self.wire_connection(link) {
@@ -522,7 +527,7 @@ impl Simulator {
         self.end_scripted_ops();
     }
 
-    /// Tells the programs that the script has ended, if all faults are healed and no scripted
+    /// Notifies the programs that the script has ended, if all faults are healed and no scripted
     /// operation is still scheduled.
     pub(super) fn end_scripted_ops(&mut self) {
         if self.healed && self.ops_due == 0 {
@@ -553,7 +558,7 @@ impl Simulator {
         self.has_runnable_tasks |= self.scripted.mark_submitted(op);
     }
 
-    /// Kills a client process.
+    /// Kills a client process, and records the outcomes of its in-flight requests as unknown.
     pub(crate) fn crash_client(&mut self, client: usize) {
         let node = self.client_node(client);
         let process = &mut self.clients[client];

@@ -1,12 +1,16 @@
-//! Collects a run's landmarks, as `plan/limits/landmarks.rs` defines them. Collecting never changes
+//! Collects a run's landmarks for `zabsim search`. A *site* is a kind of event, a *state* is a site
+//! in a context, and a [`Landmark`] is the first occurrence of a state. Collecting never changes
 //! the run.
 //!
 //! Sites and states omit IDs, zxids and counts, so that runs with different ensembles share them.
 //! An event has up to three states, one for each of these contexts:
 //!
 //! - the roles of the other servers, as a set, and how far this server lags
-//! - the disk step at which the server last crashed, because the damage shows only later
-//! - the previous notable event of the same process, so that pairs of coverage marks count
+//! - the server's last disk operation before its latest crash, because the damage shows only later
+//! - the previous *notable* event of the same process, so that pairs of such events count
+//!
+//! A server's notable events are its coverage marks and its notes other than [`ROUTINE_NOTES`]. A
+//! client's notable events are its requests with an unknown outcome.
 
 use super::Simulator;
 use crate::environment::server_process::ServerProcess;
@@ -20,16 +24,17 @@ use zabsim_types::{HistoryKind, ServerId, Time};
 /// The notes that a server emits for every transaction. They would hide the previous notable event.
 const ROUTINE_NOTES: [&str; 4] = ["proposed", "logged", "committed", "applied"];
 
-/// The number of words of a line that determine its template.
+/// The number of words of a line that determine its [`template`].
 const TEMPLATE_WORDS: usize = 32;
 
-/// The number of a client's events for which a failure or session change remains their context.
+/// The number of a client's later events that have its latest notable event as their context.
 const CLIENT_CONTEXT_EVENTS: u8 = 6;
 
 /// The landmarks of a run so far.
 #[derive(Default)]
 pub(crate) struct Landmarks {
     found: Vec<Landmark>,
+    /// The hashes of the states in `found`.
     states: LookupSet<u64>,
     pasts: Lookup<Process, Past>,
     /// The time of the latest protocol event.
@@ -44,12 +49,13 @@ pub(crate) struct Landmarks {
 struct Past {
     /// The latest disk operation.
     disk_step: u64,
-    /// The server's incarnation at its latest event.
+    /// The server's incarnation at its latest event. A different number reveals a restart.
     incarnation: u32,
     /// The value of `disk_step` when the server last crashed.
     crash_step: u64,
-    /// The server's latest synchronization: its mode, and whether it included proposals. It is reset
-    /// when the server serves, leads, restarts or contacts the next leader.
+    /// The server's latest synchronization: its mode (DIFF, TRUNC or SNAP), with the lowest bit set
+    /// if it included proposals. It is reset when the server serves, leads, restarts or contacts
+    /// the next leader.
     synchronization: u64,
     /// The latest notable event.
     notable: u64,
@@ -60,6 +66,7 @@ struct Past {
 }
 
 impl Past {
+    /// Updates `synchronization` for an event of `server`.
     fn track_synchronization(&mut self, server: &ServerProcess, event: EventKind<'_>) {
         match event {
             EventKind::Receive(mode @ ("DIFF" | "TRUNC" | "SNAP")) => {
@@ -79,12 +86,14 @@ impl Past {
     }
 }
 
-/// An event whose states are ready to be recorded.
+/// An event whose states are ready to be recorded. Fields without a comment are as in [`Landmark`].
 struct Occurrence {
     process: Process,
     peer: Option<ServerId>,
     nth: u32,
     site: u64,
+    /// The hashes of the contexts that the module's header lists. `None` means that the event has
+    /// no state for that context.
     contexts: [Option<u64>; 3],
 }
 
@@ -101,7 +110,8 @@ impl Landmarks {
 }
 
 impl Simulator {
-    /// Passes the landmarks to the run's capture. Call it at the end of the run.
+    /// Stores the landmarks in the run's `Capture`, from which the caller of the run takes them.
+    /// Call it at the end of the run.
     pub(crate) fn capture_landmarks(&mut self) {
         if let Some(landmarks) = self.landmarks.take() {
             (self.trace.capture).update(|captured| captured.landmarks = landmarks.found);
@@ -215,6 +225,7 @@ impl Simulator {
         self.record_timed_landmark(process, site, 0, LandmarkEvent::ProgramDisk);
     }
 
+    /// Returns the process on a host. Host IDs number the servers first, and then the programs.
     fn process_on(&self, host: usize) -> Process {
         match self.servers.get(host) {
             Some(server) => Process::Server(server.id),
@@ -222,7 +233,8 @@ impl Simulator {
         }
     }
 
-    /// Records an event that no trigger matches.
+    /// Records an event that no event trigger matches, so that a fault can target it only by its
+    /// time.
     fn record_timed_landmark(
         &mut self,
         process: Process,
@@ -304,6 +316,7 @@ fn event_hash(kind: EventKind<'_>) -> Option<u64> {
     })
 }
 
+/// Converts an event to the form that a [`Landmark`] stores.
 fn landmark_event(kind: EventKind<'_>) -> LandmarkEvent {
     match kind {
         EventKind::Send(name) => LandmarkEvent::Send(name.to_string()),
@@ -317,8 +330,10 @@ fn landmark_event(kind: EventKind<'_>) -> LandmarkEvent {
     }
 }
 
-/// Returns one bit for each condition that at least one server other than `server` is in. A server
-/// that is not serving also gets bits for how its applied transactions compare with the others'.
+/// Summarizes the servers other than `server` as a bit set. Bits 0 to 6 are conditions, such as
+/// down or leading, and each is set if any other server is in that condition. The higher bits
+/// specify whether any other server has a newer epoch and, unless `server` is serving, whether any
+/// has applied more or fewer transactions.
 fn ensemble_context(servers: &[ServerProcess], server: usize) -> u64 {
     let own = &servers[server];
     let others = servers.iter().filter(|other| other.id != own.id);

@@ -112,8 +112,10 @@ const RECONNECT_US: u64 = 100_000;
 /// A simulated ensemble with its clients.
 pub(crate) struct Simulator {
     pub(crate) plan: Plan,
-    /// The seed with which the run started. Streams apply later seeds by themselves.
+    /// The seed with which the run started. It stays the same if the run changes its seed, because
+    /// each random stream then rekeys itself (see `plan/random.rs`).
     pub(crate) seed: u64,
+    /// The progress through the run's warm-up and its changes of seed.
     pub(crate) branches: Branches,
     pub(crate) now: Time,
     pub(crate) queue: Queue,
@@ -121,13 +123,15 @@ pub(crate) struct Simulator {
     pub(crate) trace: Trace,
     /// The recorder of the run's diagram, or `None` if no diagram was requested.
     pub(crate) recorder: Option<Box<Recorder>>,
-    /// The feedback for a search, or `None` if none was requested.
+    /// The states that the run has reached, as feedback for `zabsim search`, or `None` if none was
+    /// requested.
     pub(crate) landmarks: Option<Box<landmarks::Landmarks>>,
     pub(crate) servers: Vec<ServerProcess>,
     pub(crate) clients: Vec<ClientProcess>,
     /// Runs the clients' async programs.
     pub(crate) executor: Box<dyn Executor>,
     pub(crate) records: Records,
+    /// The estimated size of the history. The run ends early if it reaches its limit.
     history_size: history_limit::HistorySize,
     /// Set at the heal, to ask the clients' programs to finish.
     pub(crate) stopping: Stopping,

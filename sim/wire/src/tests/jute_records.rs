@@ -1,8 +1,10 @@
-//! Tests every record against bytes that ZooKeeper 3.9.5's own classes serialized, because a round
-//! trip cannot reveal a bug that the encoder and the decoder share.
+//! Tests every record of Jute, ZooKeeper's serialization format, against bytes that ZooKeeper
+//! 3.9.5's own classes serialized, because a round trip cannot reveal a bug that the encoder and
+//! the decoder share.
 //!
-//! `tests/records/Records.java` generates the bytes. This file states the same values in zabsim's
-//! types. A test fails if the codec accepts an opcode or a packet type that has no sample.
+//! `tests/records/Records.java` generates the bytes of each *sample*, which is one named record.
+//! This file states the same values in zabsim's types. A test fails if the codec accepts an opcode
+//! or a packet type that has no sample.
 
 use super::{drain_events, drain_output, from_hex, open_connection};
 use crate::request::{self, RequestBody};
@@ -20,11 +22,13 @@ use zabsim_types::{
     WatchKind, WatcherType, Xid, ZPath, Zxid,
 };
 
+/// The samples, one per line: a name, a space and the bytes in hexadecimal.
 const RECORDS: &str = include_str!("../../tests/records/records.txt");
 
 /// A range that includes every opcode and packet type, with room for new ones.
 const OPCODES: RangeInclusive<i32> = -64..=255;
 
+// The values of the fields in `Records.java`. They are distinct, so that swapped fields show.
 const XID: Xid = Xid(0x11);
 const ZXID: Zxid = Zxid(0x12_0000_0013);
 const SESSION: SessionId = SessionId(0x1400_0000_0000_0015);
@@ -66,6 +70,7 @@ fn frame(name: &str) -> Vec<u8> {
     [&(body.len() as i32).to_be_bytes()[..], &body].concat()
 }
 
+/// Reads the big-endian integer at `offset`.
 fn int_at(bytes: &[u8], offset: usize) -> i32 {
     i32::from_be_bytes(*bytes[offset..].first_chunk().expect("four bytes"))
 }
@@ -96,6 +101,7 @@ fn acl() -> Acl {
     ])
 }
 
+/// Returns a create request and its reply. The functions below do the same for other operations.
 fn create(mode: CreateMode, with_stat: bool) -> (Op, Reply) {
     let op = Op::Create {
         path: path(),
@@ -276,6 +282,7 @@ fn exchange(name: &str) -> (ClientFrame, ServerFrame) {
         "setWatches" => set_watches(&[], &[]),
         "setWatches2" => set_watches(&["/persistent"], &["/recursive"]),
         _ => {
+            // The protocol reserves the xid -4 for `auth`.
             let xid = if name == "auth" { Xid(-4) } else { XID };
             let (op, reply) = operation(name);
             let (zxid, result) = (ZXID, Ok(reply));
@@ -419,6 +426,7 @@ fn every_accepted_opcode_has_a_sample() {
         request::decode(&header).decoded != RequestBody::Refused(Refusal::UnknownOperation, None)
     };
     let accepted: BTreeSet<i32> = OPCODES.filter(is_accepted).collect();
+    // A request's opcode follows its four-byte xid.
     let sampled = samples("request.").map(|(_, bytes)| int_at(&bytes, 4));
     assert_eq!(accepted, sampled.collect());
 }

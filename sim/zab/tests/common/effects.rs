@@ -1,5 +1,5 @@
-//! Steps a peer and performs its effects in order. A random crash can follow any effect, and
-//! discards the remaining ones.
+//! Steps a peer (one server's ZAB state machine) and performs its effects in order. A random crash
+//! can follow any effect, and discards the remaining ones.
 
 use super::app::Queued;
 use super::links::Arrival;
@@ -34,6 +34,7 @@ impl Bus {
                     self.wiped = true;
                     self.wipe(id);
                 }
+                // Restart the server within 1.5 seconds.
                 let at = self.now + self.rng.below(1_500_000);
                 self.schedule(at, Event::Start { server: id });
                 return;
@@ -41,7 +42,8 @@ impl Bus {
         }
     }
 
-    /// Performs one effect of server `id`.
+    /// Performs one effect of server `id`. Events that it schedules carry `incarnation`, so they
+    /// are ignored after a restart.
     fn perform(&mut self, id: PeerId, incarnation: u64, effect: Effect) {
         if self.transcript.is_some() {
             let peer_of = |link: LinkId| {

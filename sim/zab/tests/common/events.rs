@@ -5,7 +5,8 @@ use super::Bus;
 use super::links::Arrival;
 use zab::{Input, LinkId, Notification, PeerId, SnapshotId, Time, Timer};
 
-/// A scheduled event. An event with an `incarnation` is ignored if its server has restarted.
+/// A scheduled event. An `incarnation` identifies one start of a server. An event that has one is
+/// ignored if its server has restarted since.
 pub(super) enum Event {
     /// Something arrives at the end of `link` with the index `end`.
     AtLink {
@@ -49,6 +50,8 @@ pub(super) enum Event {
 }
 
 impl Bus {
+    /// Schedules `event` at the time `at`, in microseconds. Events with equal times keep their
+    /// order.
     pub(super) fn schedule(&mut self, at: u64, event: Event) {
         self.sequence += 1;
         self.events.insert((at, self.sequence), event);
@@ -71,6 +74,7 @@ impl Bus {
             | Event::Resume { server: id, .. }
             | Event::Start { server: id } => *id,
         };
+        // Sample whether the server pauses now, and for how long (up to 1.2 seconds).
         let pause = self
             .rng
             .one_in(self.faults.pause)
@@ -111,6 +115,7 @@ impl Bus {
         node.incarnation == incarnation && node.peer.is_some()
     }
 
+    /// Handles an event immediately, regardless of pauses.
     fn handle(&mut self, event: Event) {
         match event {
             Event::AtLink { link, end, arrival } => self.arrive(link, end, arrival),

@@ -60,7 +60,8 @@ impl Bus {
         node.wiped = true;
     }
 
-    /// Returns `base`, plus a random delay if `Faults::jitter` is set.
+    /// Returns `base` microseconds, plus a random delay if `Faults::jitter` is set. The delay is
+    /// usually below 2 ms. One in ten is up to 20 ms, and one in fifty up to 300 ms.
     pub(super) fn sample_latency_us(&mut self, base: u64) -> u64 {
         if !self.faults.jitter {
             return base;

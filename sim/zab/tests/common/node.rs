@@ -8,12 +8,14 @@ use zab::{Config, DiskOp, MemoryDisk, Peer, PeerId, PeerState, Phase, Time, Time
 pub struct Node {
     pub id: PeerId,
     pub config: Config,
-    /// The running peer, or `None` while the server is down.
+    /// The ZAB state machine, or `None` while the server is down.
     pub peer: Option<Peer>,
     pub disk: MemoryDisk,
+    /// The test application, which applies the transactions that the peer delivers.
     pub app: App,
     /// Increases with each restart. Events for an earlier incarnation are ignored.
     pub(super) incarnation: u64,
+    /// The disk operations that the peer has issued and the disk has not yet performed.
     pub(super) disk_queue: VecDeque<DiskOp>,
     /// The time at which the disk finishes its last queued operation.
     pub(super) disk_free_at_us: u64,
@@ -32,6 +34,7 @@ pub struct Node {
 }
 
 impl Node {
+    /// Returns the running peer. Panics if the server is down.
     pub fn peer(&self) -> &Peer {
         self.peer.as_ref().expect("the server is running")
     }

@@ -53,8 +53,9 @@ impl Bus {
         Ok(zxid)
     }
 
-    /// Requests a sync barrier at a server. `quorum` requires the leader to confirm its leadership
-    /// first. The oracle records what must be visible after the barrier.
+    /// Requests a *sync barrier*, which completes once the server has caught up with its leader. If
+    /// `quorum` is set, the leader must first confirm its leadership with a quorum. The oracle,
+    /// which checks the test's invariants, records what must be visible after the barrier.
     pub fn sync_at(&mut self, id: PeerId, quorum: bool) {
         self.next_sync += 1;
         let sync = SyncId(self.next_sync);

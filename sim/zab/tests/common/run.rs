@@ -53,7 +53,8 @@ impl Bus {
         })
     }
 
-    /// Runs until `settled` returns true, then checks the disks.
+    /// Runs until `settled` returns true, then checks the disks. Panics if that takes more than 60
+    /// seconds of virtual time.
     pub fn settle(&mut self) {
         self.run_until(60_000_000, "all serve and agree", Bus::settled);
         self.oracle.check_disks(&self.nodes);

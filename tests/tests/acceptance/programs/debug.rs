@@ -1,5 +1,5 @@
-//! Tests `zabsim debug` and the stacks of a failed run. The examples of docs/guides/debugger.md
-//! test the interactive debuggers.
+//! Tests `zabsim debug` and the stack traces that are saved with a failed run. The examples of
+//! docs/guides/debugger.md test the interactive debuggers.
 
 use super::{path_str, run};
 use std::fs;
@@ -22,7 +22,8 @@ const PROGRAMS: &str = r#"
     for = "2s"
 "#;
 
-/// Saves a run of `programs` without servers in `dir`, and returns a function that debugs it.
+/// Saves a run of `programs` without servers in `dir`, and returns a function that runs `zabsim
+/// debug` on it with further arguments.
 fn saved(dir: &Path, programs: &str) -> impl Fn(&[&str]) -> Ran + use<> {
     let out = dir.join("saved");
     run(
@@ -73,7 +74,7 @@ fn stacks_are_from_just_before_the_violation() {
             "{text}"
         );
     }
-    // The default stop precedes the step in which the program fails.
+    // Without `--at`, the debugger stops before the step in which the program fails.
     assert!(ran.out.contains("for n in 1 2 3 4 5"), "{ran:?}");
     let explained = zabsim(["explain", path_str(&temp.path().join("saved"))]);
     assert!(explained.out.contains("zabsim debug "), "{explained:?}");

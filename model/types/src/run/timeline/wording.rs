@@ -91,7 +91,8 @@ impl TimelineEvent {
         }
     }
 
-    /// The headline of a [`TimelineEvent::LeaderExpiredSession`] for one or several `owners`.
+    /// The headline of a [`TimelineEvent::LeaderExpiredSession`]. `owners` names the clients whose
+    /// sessions expire, and `is_plural` specifies whether there are several.
     pub fn expiry_of(&self, owners: &str, is_plural: bool) -> String {
         let previous = match self {
             TimelineEvent::LeaderExpiredSession {
@@ -181,6 +182,8 @@ impl fmt::Display for TimelineEvent {
     }
 }
 
+/// Describes holding `object`, as in `holds /lock`. `is_plural` selects the form for several
+/// holders.
 fn describe_hold(kind: HoldKind, object: &str, is_plural: bool) -> String {
     let (s, is) = if is_plural { ("", "are") } else { ("s", "is") };
     match kind {

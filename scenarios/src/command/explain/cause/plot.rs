@@ -1,5 +1,6 @@
-//! Plots the share of failing branches over time, with one bar per row. The plot is plain ASCII, so
-//! that it reads the same in a terminal and in a CI log.
+//! Plots the share of failing branches over time, with one bar per row. A *branch* is a run that
+//! gets a new seed at some *moment* of the original run. The plot is plain ASCII, so that it reads
+//! the same in a terminal and in a CI log.
 
 use zabsim_runner::cause::Counts;
 use zabsim_types::Time;
@@ -15,7 +16,8 @@ struct Row {
 }
 
 /// Renders the outcomes at each moment, which must be in order of time, and marks the time of the
-/// violation. Consecutive moments share a row if all of their branches have the failure, or none.
+/// violation. Consecutive moments share a row if the failure occurs in all of their branches or in
+/// none of them.
 pub(super) fn render(moments: &[(Time, Counts)], violation: Time) -> String {
     let (before, after) = moments.split_at(moments.partition_point(|(at, _)| *at < violation));
     let mut lines = vec![("branch point".to_string(), "same failure".to_string())];
@@ -30,6 +32,7 @@ pub(super) fn render(moments: &[(Time, Counts)], violation: Time) -> String {
     out
 }
 
+/// Groups consecutive moments into rows, as [`render`] describes.
 fn rows(moments: &[(Time, Counts)]) -> Vec<Row> {
     let mut rows: Vec<Row> = Vec::new();
     for &(at, counts) in moments {

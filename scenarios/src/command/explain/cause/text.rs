@@ -1,5 +1,9 @@
 //! Describes when a failure became likely: a plot, a conclusion, and the events in each confirmed
-//! interval. Every statement about likelihood comes with its counts.
+//! rise. Every statement about likelihood comes with its counts.
+//!
+//! A [`Rise`] is an interval in which the share of failing branches appears to grow. It is
+//! *confirmed* if a separate set of branches from its two ends shows more growth than sampling
+//! noise explains.
 
 use super::plot;
 use zabsim_reports::{in_words, seed, timeline_excerpt};
@@ -45,7 +49,8 @@ pub(super) fn render(report: &RunReport, analysis: &Analysis) -> String {
     out
 }
 
-/// States what the curve shows. Returns `None` if confirmed rises do that.
+/// Describes how the share of failing branches changes over the whole run. Returns `None` if there
+/// are confirmed rises, which [`describe_rise`] reports instead.
 fn describe_trend(analysis: &Analysis) -> Option<String> {
     let total = ratio(analysis.curve.total());
     Some(match analysis.curve.trend {
@@ -74,7 +79,7 @@ fn describe_trend(analysis: &Analysis) -> Option<String> {
     })
 }
 
-/// States the result of an interval's test.
+/// Reports whether `rise` is confirmed, with the counts at both of its ends.
 fn describe_rise(analysis: &Analysis, rise: &Rise) -> String {
     let (from, to) = (analysis.time(rise.from.at_ms), analysis.time(rise.to.at_ms));
     let (before, after) = (rise.from.counts, rise.to.counts);

@@ -23,8 +23,10 @@ const PERIODS_MAX: u32 = 1_000;
 /// Identifies the connections that can share a period.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Route {
+    /// The host that opens the connections.
     host: HostId,
     peer: HostId,
+    /// The port on `peer`.
     port: u16,
     is_refused: bool,
 }
@@ -139,6 +141,7 @@ impl PeerConnections {
             && since.plus(GAP_US) <= now
         {
             self.idle.pop_front();
+            // The entry is stale if the route has had another connection or attempt since then.
             let end = self.current.get(&route).and_then(|(period, _)| period.end);
             if end.is_some_and(|(at, _)| at == since) {
                 self.complete(route);
@@ -146,6 +149,7 @@ impl PeerConnections {
         }
     }
 
+    /// Ends the current period of `route`, and queues its final update.
     fn complete(&mut self, route: Route) {
         if let Some((period, _)) = self.current.remove(&route) {
             self.updates.push((route.host, period));

@@ -1,5 +1,6 @@
-//! The requests that real servers receive during a warm-up. They make a JVM load and compile the
-//! code that most runs need. They are part of the history, and are checked like any others.
+//! The requests that real servers receive during a *warm-up*, the fault-free beginning that many
+//! runs share. The requests make a JVM load and compile the code that most runs need. They are part
+//! of the history, and are checked like any others.
 
 use crate::environment::program::Program;
 use std::time::Duration;
@@ -11,8 +12,8 @@ const PAUSE: Duration = Duration::from_millis(400);
 /// The minimum time from the start of a round to the end of the warm-up, in microseconds.
 const MARGIN_US: u64 = 1_000_000;
 
-/// Returns the program of the client that is restricted to `server`. It closes its session before
-/// `end`, and leaves no node behind.
+/// Returns the async code of the warm-up client that connects only to `server`. The client closes
+/// its session before `end`, and leaves no node behind.
 pub(crate) fn warm_up_requests(server: ServerId, end: Time) -> Program {
     Box::new(move |context| {
         Box::pin(async move {

@@ -1,9 +1,9 @@
 //! The feedback that a run gives to `zabsim search`.
 //!
 //! A *site* is a kind of event, such as "a synchronizing follower replaces `currentEpoch`". A
-//! *state* is a site in a context, such as the roles of the other servers. A *landmark* is the first
-//! occurrence of a state in a run. It has enough detail for a fault to fire at that event in a
-//! branch of the run.
+//! *state* is a site in a context, such as the roles of the other servers. A *landmark* is the
+//! first occurrence of a state in a run. It has enough detail that a later run with the same
+//! beginning can fire a fault at exactly that event.
 
 use serde::{Deserialize, Serialize};
 use zabsim_types::ServerId;
@@ -18,7 +18,7 @@ pub struct Landmark {
     pub site: u64,
     /// The hash of the state. It is the same in all runs of one build.
     pub state: u64,
-    /// The time in microseconds, counted like the time of a fault.
+    /// The time in microseconds since the faults began.
     pub at_us: u64,
     /// The number of earlier events in the run. It estimates the cost of reaching the landmark.
     pub events_before: u64,
@@ -59,14 +59,15 @@ pub enum LandmarkEvent {
     },
     /// A server emits this note or reaches this coverage mark.
     Note(String),
-    /// A program syncs or renames a file. No trigger matches that, so a fault must use its time.
+    /// A program syncs or renames a file. No event trigger matches such an operation, so a fault
+    /// must fire at the landmark's time instead.
     ProgramDisk,
     /// Any other event that no trigger matches, such as a request or a log line.
     Other,
 }
 
 impl Landmark {
-    /// Whether the event is a step of a process's disk work.
+    /// Whether the event is a disk operation of a server or a program.
     pub fn is_disk_step(&self) -> bool {
         matches!(
             self.event,

@@ -94,8 +94,9 @@ impl Simulator {
         outcome.reduce(FaultOutcome::join)
     }
 
-    /// Applies, defers or refuses damage to one server, as the backend and the damage budget
-    /// decide. `fault` is the fault's index in the plan.
+    /// Applies, defers or refuses damage to one server, as the damage budget decides. The servers'
+    /// implementation (the backend) may also refuse a wipe. `fault` is the fault's index in the
+    /// plan.
     fn request_damage(&mut self, fault: usize, server: usize, damage: Damage) -> FaultOutcome {
         let id = self.servers[server].id;
         if damage == Damage::Wipe

@@ -51,8 +51,9 @@ impl Simulator {
         servers
     }
 
-    /// Returns the paths in both directions between two targets and their description, or `None` if
-    /// there are none.
+    /// Returns the network paths between two targets in both directions, each as (source,
+    /// destination). Also returns a description of the two ends. Returns `None` if there are no
+    /// paths.
     pub(super) fn resolve_paths(
         &mut self,
         context: FaultContext,
@@ -72,7 +73,8 @@ impl Simulator {
         (!both.is_empty()).then_some((both, description))
     }
 
-    /// Records processes as targets of the injection.
+    /// Records processes as targets of the current firing of a fault. A [`Lane`] identifies a
+    /// server, client or program in reports.
     pub(super) fn add_targets(
         &mut self,
         context: FaultContext,

@@ -1,5 +1,6 @@
-//! The hosts' part in a warm-up and at a branch point: requests for real servers, checkpoints, and
-//! new seeds.
+//! Applies warm-ups and branch points to the hosts, which are the simulated machines of programs
+//! and real servers. This module starts the clients that warm up real servers, takes or restores
+//! checkpoints, and reseeds the processes. `plan/branching.rs` defines the terms.
 
 use crate::hosts::Host;
 use crate::hosts::launch::HOST_DIRECTORY;
@@ -12,7 +13,8 @@ use std::mem::take;
 use zabsim_types::{ServerId, Time};
 
 impl Simulator {
-    /// Starts a client on each voter that sends requests until `end`, if the servers are real.
+    /// If the servers are real, starts one client for each voter. The clients send requests until
+    /// `end`.
     pub(in crate::simulator) fn start_warm_up_clients(&mut self, end: Time) {
         if self.plan.ensemble.foreign.is_none() {
             return;
@@ -43,7 +45,8 @@ impl Simulator {
         }
     }
 
-    /// Makes the servers restart as `hosts/restart_image.rs` describes.
+    /// Makes later restarts of the servers skip the startup work that is always the same, as
+    /// `hosts/restart_image.rs` describes. Also restores the JVMs' usual compiler setting.
     pub(in crate::simulator) fn use_restart_images(&mut self) {
         for server in self.apache_servers() {
             tune_compiler(&mut server.launch.command, false);
@@ -85,6 +88,7 @@ impl Simulator {
         let machines = self.hosts.iter_mut().flat_map(|hosts| &mut hosts.machines);
         for (host, machine) in machines.enumerate() {
             if let Some(machine) = machine {
+                // The number of preemptions per 1,000 system calls. Real servers get none.
                 let switches = match host < servers {
                     true => 0,
                     false => preemptions_per_mille(seed),

@@ -25,6 +25,7 @@ impl Simulator {
                 return true;
             }
             let debugger = self.debugger.as_mut().expect("the debugger stays attached");
+            // Move the callback out temporarily, because it needs the whole simulator.
             let mut on_stop = std::mem::replace(&mut debugger.on_stop, Box::new(|_| None));
             let next = on_stop(self);
             let debugger = self.debugger.as_mut().expect("the debugger stays attached");

@@ -37,13 +37,14 @@ impl Simulator {
         }
     }
 
-    /// Records the pending changes to the programs' connections. Every input schedules the hosts,
-    /// so call this only after `schedule_hosts`. It could otherwise reorder their events.
+    /// Records the pending changes to the programs' connections. Call this only after
+    /// `schedule_hosts`. Recording an input schedules the hosts too, so an earlier call could
+    /// reorder their events.
     pub(super) fn record_peer_connections(&mut self) {
         let now = self.now;
         for (host, period) in self.hosts().programs.peer_connections.take_updates(now) {
-            // `submit_input` would first handle the events that are due. This input affects no
-            // event, so its order among them does not matter.
+            // Bypass `submit_input`, which would first handle the events that are due. This input
+            // affects no event, so it need not wait for them.
             if !self.is_over() {
                 let event = HostEvent::PeerConnections(period).into();
                 self.external_input(ExternalInput::Program(self.program_id(host), event));
