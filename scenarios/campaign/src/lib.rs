@@ -17,7 +17,7 @@
 //! | `journal`, `run_metrics` | record each run |
 //! | `resume` | rebuild a campaign from its journal |
 //! | `header_index`, `totals`, `merge` | aggregate journal lines |
-//! | `failures`, `shrink_runs` | save and shrink the fastest run of each distinct failure |
+//! | `failures`, `shrink_runs` | save and shrink the smallest run of each distinct failure |
 //! | `search` | use the same workers for runs that depend on earlier runs |
 //!
 //! The seed determines whether a run is executed twice (`--recheck`). After a stop request, the

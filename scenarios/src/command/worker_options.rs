@@ -24,7 +24,7 @@ pub(super) struct WorkerArguments {
         value_parser = clap::value_parser!(u64).range(256..)
     )]
     pub(super) memory: u64,
-    /// Spend at most this total time at the end on shrinking the fastest run of each distinct
+    /// Spend at most this total time at the end on shrinking the smallest run of each distinct
     /// failure
     #[arg(long, value_name = "TIME", default_value = "5m")]
     shrink_for: String,
