@@ -22,9 +22,9 @@ use std::collections::VecDeque;
 use zab::{Note, PeerId};
 use zabsim_invariants::Observed;
 use zabsim_server::{Effect, Input};
-use zabsim_types::ServerId;
 use zabsim_types::run::Topic;
 use zabsim_types::timeline::TimelineEvent;
+use zabsim_types::{ServerId, diagnosis};
 
 impl Simulator {
     /// Starts a server that is down.
@@ -217,6 +217,12 @@ impl Simulator {
                         .map_or(0, |recorder| recorder.last_message()),
                 };
                 self.net.notify(&mut self.queue, now, datagram);
+                if self.net.has_election_storm() {
+                    self.livelock.get_or_insert(diagnosis!(
+                        "election-storm",
+                        "election messages multiply without bound at {now}"
+                    ));
+                }
             }
             zab::Effect::Connect { peer } => {
                 let to = node_of(peer);

@@ -30,6 +30,9 @@ const DUPLICATE_DELAY_US_MAX: [u64; 3] = [0, 300_000, 5_000_000];
 /// so duplicates would otherwise multiply without bound.
 const IN_FLIGHT_MAX: usize = 256;
 
+/// More in-flight messages than this mean that the servers multiply them without bound.
+const STORM_IN_FLIGHT: usize = 20_000;
+
 /// All in-flight election messages.
 #[derive(Debug)]
 pub(super) struct Datagrams {
@@ -102,6 +105,11 @@ impl Net {
             let slot = self.datagrams.enqueue(datagram.clone());
             queue.push(due, Event::DatagramArrival { slot });
         }
+    }
+
+    /// Whether election messages multiply so fast that the run would never end.
+    pub(crate) fn has_election_storm(&self) -> bool {
+        self.datagrams.in_flight() > STORM_IN_FLIGHT
     }
 
     /// Takes the arriving election message out of `slot`. Returns `None` if its path was blocked
