@@ -10,18 +10,64 @@ use super::format::Scenario;
 use super::{random, situations};
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
+use zabsim_simulator::Stream;
 use zabsim_simulator::plan::{BranchPoint, Fault};
+use zabsim_support::streams;
+
+/// The number of seeds per 1,000 whose fully generated scenario is focused.
+const FOCUSED_PER_MILLE: u32 = 250;
+
+/// A way to generate a whole scenario from a seed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Family {
+    /// Sample every setting, workload and fault independently.
+    General,
+    /// Mutate one of the hand-written [`situations`].
+    Situation,
+    /// Run one workload on a small ensemble for a few seconds, and disturb its clients often.
+    Focused,
+}
 
 impl Scenario {
     /// Returns the concrete scenario for `seed`, with its random faults appended to the scripted
     /// ones. A fully generated scenario also gets its ensemble and workloads. Only the workloads'
     /// own choices remain random, and the same seed reproduces them.
     pub fn draw(&self, seed: u64) -> Scenario {
+        self.draw_with(seed, |seed| {
+            let mut stream = Stream::new(seed, streams::SWARM_FAMILY, 0);
+            match self.may_be_focused() && stream.per_mille(FOCUSED_PER_MILLE) {
+                true => random::focused::generate(self, seed),
+                false => situations::draw(self, seed)
+                    .unwrap_or_else(|| random::generate_scenario(self, seed)),
+            }
+        })
+    }
+
+    /// Like [`draw`](Scenario::draw), but the caller chooses the family of a fully generated
+    /// scenario instead of the seed. A scenario that cannot be focused is general instead.
+    pub fn draw_from(&self, family: Family, seed: u64) -> Scenario {
+        self.draw_with(seed, |seed| match family {
+            Family::Situation => situations::draw_any(self, seed),
+            Family::Focused if self.may_be_focused() => random::focused::generate(self, seed),
+            Family::Focused | Family::General => random::generate_scenario(self, seed),
+        })
+    }
+
+    /// Whether seeds may generate focused scenarios, which need built-in servers and clients, and
+    /// always have faults.
+    pub fn may_be_focused(&self) -> bool {
+        let has_faults = self.random.as_deref().is_some_and(|it| it != "calm");
+        self.whole && has_faults && !self.has_processes()
+    }
+
+    /// Implements [`draw`](Scenario::draw). `generate_whole` returns the fully generated scenario of
+    /// a seed, without the faults of its profile.
+    fn draw_with(&self, seed: u64, generate_whole: impl FnOnce(u64) -> Scenario) -> Scenario {
         let branching = self.plan.branching().for_seed(seed);
         let first_seed = (branching.points.first()).map_or(seed, |point| point.parent_seed);
         let mut generated = match self.whole {
-            true => situations::draw(self, first_seed)
-                .unwrap_or_else(|| random::generate_scenario(self, first_seed)),
+            true => generate_whole(first_seed),
             false => self.clone(),
         };
         generated.plan.set_branching(&branching);

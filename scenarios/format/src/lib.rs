@@ -10,3 +10,5 @@ mod mutation;
 pub(crate) mod random;
 pub mod situations;
 mod text_file;
+
+pub use generate::Family;

@@ -1,10 +1,12 @@
 //! Situations: hand-written scenarios that reach rare states. They are starting points for `swarm`,
 //! the scenario that generates everything from the seed.
 //!
-//! Each file in `scenarios/format/situations` combines settings, load and faults that matter only
+//! Each file in `scenarios/situations` combines settings, load and faults that matter only
 //! together. If these were sampled independently, they would coincide in one run out of thousands.
 //! Some seeds of `swarm` therefore start from a situation and mutate it slightly. A situation lists
 //! the coverage marks that it targets under `reach`.
+//!
+//! The shares in this module refer to the seeds that do not generate a focused scenario.
 
 use super::format::Scenario;
 use super::mutation;
@@ -63,9 +65,20 @@ pub fn share(situation: &Scenario) -> u32 {
 
 /// Returns the scenario for `seed` if that seed starts from a situation, and otherwise `None`.
 pub fn draw(scenario: &Scenario, seed: u64) -> Option<Scenario> {
+    draw_among(scenario, seed, 1_000)
+}
+
+/// Returns a scenario for `seed` that starts from a situation.
+pub(crate) fn draw_any(scenario: &Scenario, seed: u64) -> Scenario {
+    draw_among(scenario, seed, all().iter().map(share).sum()).expect("the shares cover all seeds")
+}
+
+/// Selects each situation for [`share`] out of `total` seeds, and mutates it. Returns `None` for the
+/// remaining seeds.
+fn draw_among(scenario: &Scenario, seed: u64, total: u32) -> Option<Scenario> {
     let all: Vec<&Scenario> = WITH_RANDOM_LABELS.iter().collect();
     let mut stream = Stream::new(seed, streams::SWARM_SITUATION, 0);
-    let (sample, mut end) = (stream.below(1_000) as u32, 0);
+    let (sample, mut end) = (stream.below(total.into()) as u32, 0);
     let situation = all.iter().find(|one| {
         end += share(one);
         sample < end

@@ -27,6 +27,10 @@ pub const SWARM_RECIPES: &str = "swarm recipes";
 pub const SWARM_CLIENTS: &str = "swarm clients";
 /// Sessions that a `swarm` scenario expires while they are in use.
 pub const SWARM_EXPIRIES: &str = "swarm expiries";
+/// Whether a `swarm` scenario is focused on one workload.
+pub const SWARM_FAMILY: &str = "swarm family";
+/// The settings, workload and faults of a focused `swarm` scenario.
+pub const SWARM_FOCUSED: &str = "swarm focused";
 /// Choice of a corpus entry, and its mutations. A corpus entry is a saved scenario that reached new
 /// coverage.
 pub const CORPUS: &str = "corpus";

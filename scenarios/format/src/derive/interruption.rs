@@ -7,6 +7,7 @@
 
 use super::branch::Branch;
 use crate::format::Scenario;
+use crate::random::logarithmic_us;
 use zabsim_simulator::plan::limits::{Landmark, LandmarkEvent, Process};
 use zabsim_simulator::plan::{
     Action, EventPattern, HostTarget, ProgramFault, Target, Trigger, Unsynced,
@@ -129,7 +130,7 @@ impl Sampler<'_> {
             };
             let delay_us = match self.stream.per_mille(300) {
                 true => 0,
-                false => self.logarithmic_us(overlap_us / 64, overlap_us),
+                false => logarithmic_us(self.stream, overlap_us / 64, overlap_us),
             };
             let label = label.clone();
             let trigger = Trigger::After { label, delay_us };
@@ -287,7 +288,7 @@ impl Sampler<'_> {
         let tick_us = self.branch.tick_us();
         let lasts_us = match self.stream.per_mille(PERMANENT_PER_MILLE) {
             true => self.branch.remaining_us(),
-            false => self.logarithmic_us(tick_us / 10, 16 * tick_us),
+            false => logarithmic_us(self.stream, tick_us / 10, 16 * tick_us),
         };
         (action, Some(lasts_us.max(1)))
     }
@@ -298,7 +299,7 @@ impl Sampler<'_> {
         let tick_us = self.branch.tick_us();
         let session_us = u64::from(self.scenario().plan.session_timeout_ms) * 1_000;
         match self.stream.per_mille(500) {
-            true => self.logarithmic_us(tick_us / 10, session_us),
+            true => logarithmic_us(self.stream, tick_us / 10, session_us),
             false => session_us.saturating_sub(tick_us) + self.stream.range((1, 4 * tick_us)),
         }
     }
@@ -306,15 +307,7 @@ impl Sampler<'_> {
     /// Samples the range of the delay that a slow disk or stage adds to each operation.
     fn slowdown_us(&mut self) -> (u64, u64) {
         let tick_us = self.branch.tick_us();
-        let max_us = self.logarithmic_us(tick_us / 20, 4 * tick_us);
+        let max_us = logarithmic_us(self.stream, tick_us / 20, 4 * tick_us);
         (max_us / 2, max_us)
-    }
-
-    /// Samples a duration from `min_us` to `max_us`, with the same weight for each power of two.
-    fn logarithmic_us(&mut self, min_us: u64, max_us: u64) -> u64 {
-        let (min_us, max_us) = (min_us.max(1), max_us.max(min_us).max(1));
-        let doublings = u64::from((max_us / min_us).ilog2());
-        let from_us = min_us << self.stream.range((0, doublings));
-        self.stream.range((from_us, max_us.min(2 * from_us)))
     }
 }

@@ -15,7 +15,7 @@ mod interruption;
 mod tests;
 
 use super::format::Scenario;
-use super::mutation;
+use super::{mutation, random};
 use branch::Branch;
 use zabsim_simulator::Stream;
 use zabsim_simulator::plan::limits::Landmark;
@@ -117,7 +117,11 @@ impl<'a> Deriver<'a> {
     /// must be fully generated.
     pub fn mutate(&mut self, parent: &Scenario, donor: &Scenario) -> Option<Scenario> {
         let count = mutation::sample_count(&mut self.stream);
-        let start = self.without_branch_points(parent)?;
+        let mut start = self.without_branch_points(parent)?;
+        // No situation uses the wire codec or varied clients by itself.
+        if !start.has_processes() && self.stream.per_mille(500) {
+            random::regenerate_client_options(&mut start, &mut self.stream);
+        }
         let mutated = mutation::mutate(start, &[donor], count, &mut self.stream);
         if_valid(mutation::finish(mutated, self.subject, self.seed))
     }

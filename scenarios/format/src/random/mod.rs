@@ -12,6 +12,7 @@
 //! ensemble can elect a leader, and sessions last several ticks so that clients can finish.
 
 mod ensemble;
+pub(crate) mod focused;
 mod operations;
 mod workloads;
 
@@ -140,6 +141,19 @@ fn sample_client_options(stream: &mut Stream) -> ClientOptions {
     options
 }
 
+/// Samples a duration from `min_us` to `max_us`, with the same weight for each power of two.
+pub(crate) fn logarithmic_us(stream: &mut Stream, min_us: u64, max_us: u64) -> u64 {
+    let (min_us, max_us) = (min_us.max(1), max_us.max(min_us).max(1));
+    let doublings = u64::from((max_us / min_us).ilog2());
+    let from_us = min_us << stream.range((0, doublings));
+    stream.range((from_us, max_us.min(2 * from_us)))
+}
+
+/// Regenerates whether the clients use the wire codec and vary their behavior.
+pub(crate) fn regenerate_client_options(scenario: &mut Scenario, stream: &mut Stream) {
+    (scenario.plan).set_client_options(sample_client_options(stream));
+}
+
 /// Regenerates the link, disk and clock settings.
 pub(crate) fn regenerate_environment(scenario: &mut Scenario, stream: &mut Stream) {
     scenario.plan.climate = sample_environment(stream, &scenario.plan.ensemble);
@@ -153,7 +167,7 @@ pub(crate) fn regenerate_limits(scenario: &mut Scenario, stream: &mut Stream) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{library, situations};
+    use crate::{Family, library};
     use std::collections::BTreeSet;
     use zabsim_workloads::WorkloadKind;
 
@@ -161,11 +175,6 @@ mod tests {
         library::find("swarm")
             .expect("a library scenario")
             .draw(seed)
-    }
-
-    fn is_situation(generated: &Scenario) -> bool {
-        let about = &generated.plan.about;
-        situations::all().iter().any(|one| one.plan.about == *about)
     }
 
     #[test]
@@ -195,13 +204,33 @@ mod tests {
         }
     }
 
+    #[test]
+    fn focused_scenarios_are_short_and_cover_each_workload() {
+        let subject = library::find("swarm").expect("a library scenario");
+        let mut kinds = BTreeSet::new();
+        for seed in 0..300 {
+            let generated = subject.draw_from(Family::Focused, seed);
+            assert_eq!(
+                zabsim_simulator::validate(&generated.plan),
+                Ok(()),
+                "{seed}"
+            );
+            assert!(generated.plan.safety_us <= 7_000_000, "{seed}");
+            assert!(!generated.plan.faults.is_empty(), "{seed}");
+            kinds.extend(generated.workloads.iter().map(|it| it.kind.name()));
+        }
+        let mut expected = WorkloadKind::ALL.to_vec();
+        expected.retain(|kind| !workloads::is_unsurvivable(*kind));
+        expected.retain(|kind| *kind != WorkloadKind::Members);
+        assert_eq!(kinds, expected.iter().map(|kind| kind.name()).collect());
+    }
+
     /// Every feature occurs with some seeds, and most seeds omit most features.
     #[test]
     fn each_feature_occurs_in_its_share_of_seeds() {
-        let generated = (0..)
-            .map(swarm)
-            .filter(|generated| !is_situation(generated));
-        let generated: Vec<Scenario> = generated.take(300).collect();
+        let subject = library::find("swarm").expect("a library scenario");
+        let general = |seed| subject.draw_from(Family::General, seed);
+        let generated: Vec<Scenario> = (0..300).map(general).collect();
         let voters: BTreeSet<u8> = generated.iter().map(|s| s.plan.ensemble.voters).collect();
         assert_eq!(voters, (1..=7).collect());
         let kinds = generated

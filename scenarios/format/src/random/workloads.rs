@@ -73,16 +73,38 @@ pub(super) fn sample_recipes(stream: &mut Stream, clients: u32, tick_us: u64) ->
     stream.shuffle(&mut kinds);
     kinds.truncate(1 + stream.below(3) as usize);
     let mut recipes = configure(stream, kinds, clients, tick_us);
-    let wait_us_max = RECIPE_WAIT_TICKS_MAX * tick_us;
     for recipe in &mut recipes {
-        // Recipes need contention, so all clients run them, on few keys.
-        recipe.clients.clear();
-        recipe.keys = recipe.keys.min(*stream.pick(&[1, 2, 4]));
-        for (min, max) in [&mut recipe.think_us, &mut recipe.hold_us] {
-            (*min, *max) = (wait_us_max.min(*min), wait_us_max.min(*max));
-        }
+        increase_contention(recipe, stream, tick_us);
     }
     recipes
+}
+
+/// Samples the only workload of a focused scenario. It never reconfigures the ensemble.
+pub(super) fn sample_single_workload(stream: &mut Stream, clients: u32, tick_us: u64) -> Workload {
+    let weight = |kind| match kind {
+        WorkloadKind::Members => 0,
+        _ if is_unsurvivable(kind) => 0,
+        // This workload alone exercises most of the client's API.
+        WorkloadKind::Mixed => 6,
+        _ => 1,
+    };
+    let kinds = WorkloadKind::ALL.iter().map(|kind| (weight(*kind), *kind));
+    let kind = stream.pick_weighted(&kinds.collect::<Vec<_>>());
+    let mut workload = configure(stream, vec![kind], clients, tick_us).remove(0);
+    increase_contention(&mut workload, stream, tick_us);
+    // A fault matters only while a request is in flight, so the pauses are short.
+    workload.think_us = *stream.pick(&[(0, 5_000), (0, 40_000), (0, 200_000)]);
+    workload
+}
+
+/// Makes all clients run `workload` on few keys, and limits its pauses and holds.
+fn increase_contention(workload: &mut Workload, stream: &mut Stream, tick_us: u64) {
+    workload.clients.clear();
+    workload.keys = workload.keys.min(*stream.pick(&[1, 2, 4]));
+    let wait_us_max = RECIPE_WAIT_TICKS_MAX * tick_us;
+    for (min, max) in [&mut workload.think_us, &mut workload.hold_us] {
+        (*min, *max) = (wait_us_max.min(*min), wait_us_max.min(*max));
+    }
 }
 
 /// The operations of a read-only client.

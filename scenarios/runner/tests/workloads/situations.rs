@@ -14,12 +14,11 @@ use zabsim_types::{CallId, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId};
 fn assert_reached(name: &str, predicate: impl Fn(&Finished) -> bool) {
     let swarm = library::find(library::GENERATOR).expect("a library scenario");
     let situation = all().iter().find(|one| one.plan.name == name).expect(name);
-    let starts_from_it = |seed: &u64| {
-        draw(&swarm, *seed).is_some_and(|generated| generated.plan.about == situation.plan.about)
-    };
-    let seeds = (1..).filter(starts_from_it).take(share(situation) as usize);
-    let per_mille = seeds
-        .filter(|seed| predicate(&run_scenario(&swarm, library::GENERATOR, *seed, false)))
+    let per_mille = (1..)
+        .filter_map(|seed| Some((seed, draw(&swarm, seed)?)))
+        .filter(|(_, generated)| generated.plan.about == situation.plan.about)
+        .take(share(situation) as usize)
+        .filter(|(seed, it)| predicate(&run_scenario(it, library::GENERATOR, *seed, false)))
         .count();
     assert!(per_mille >= 20, "{name}: {per_mille} runs of 1,000");
 }
