@@ -239,6 +239,9 @@ fn set_data_op(actor: &mut Actor, path: ZPath, version: i32) -> Op {
 
 /// Samples a multi that involves `path`. Some of these multis require the node to have `version`.
 fn random_multi(actor: &mut Actor, path: ZPath, version: i32) -> Op {
+    if actor.varies(600) {
+        return composed_multi(actor, path);
+    }
     let other = actor.random_path(PLAIN_PREFIX);
     let sequential_prefix = actor.path("/mixed/seq/m-");
     let (value, other_value) = (actor.unique_value(), actor.unique_value());
@@ -258,6 +261,31 @@ fn random_multi(actor: &mut Actor, path: ZPath, version: i32) -> Op {
             .set_data(path, other_value, version),
     };
     multi.into()
+}
+
+/// Samples a multi of up to six independent parts, which start at `path` and often stay there. Each
+/// part must see the effects of the earlier ones, and any part may fail and undo them.
+fn composed_multi(actor: &mut Actor, mut path: ZPath) -> Op {
+    let count = actor.stream.range((2, 6));
+    let part = |_| {
+        if actor.stream.per_mille(400) {
+            path = actor.random_path(PLAIN_PREFIX);
+        }
+        let (path, version) = (path.clone(), random_version(actor));
+        match actor.stream.below(10) {
+            0 => create_op(actor, path, CreateMode::Persistent),
+            1 => create_op(actor, path, CreateMode::Ephemeral),
+            2 | 3 => {
+                let prefix = actor.path("/mixed/seq/m-");
+                create_op(actor, prefix, CreateMode::PersistentSequential)
+            }
+            4 | 5 => Op::Delete { path, version },
+            6 => Op::Check { path, version },
+            _ => set_data_op(actor, path, version),
+        }
+    };
+    let ops = (0..count).map(part).collect();
+    Op::Multi { ops }
 }
 
 /// Samples an operation on containers and TTL nodes, which servers delete automatically.
