@@ -6,6 +6,7 @@
 use super::frontier::Frontier;
 use super::strategy::{Strategy, Yields};
 use std::sync::Arc;
+use zabsim_format::Family;
 use zabsim_format::derive::Deriver;
 use zabsim_format::format::Scenario;
 use zabsim_simulator::Stream;
@@ -50,27 +51,32 @@ impl Planner {
     /// Chooses the run with `seed`.
     pub(super) fn plan(&mut self, seed: u64) -> PlannedRun {
         // Only a fully generated subject (`whole`) leaves its settings for the search to change.
-        let available = match self.subject.whole {
-            true => &Strategy::ALL[..],
-            false => &Strategy::KEEPING_SETTINGS,
+        let mut available = match self.subject.whole {
+            true => Strategy::ALL.to_vec(),
+            false => Strategy::KEEPING_SETTINGS.to_vec(),
         };
-        let strategy = self.yields.choose(available, &mut self.stream);
+        available.retain(|it| *it != Strategy::Focus || self.subject.may_be_focused());
+        let strategy = self.yields.choose(&available, &mut self.stream);
         let (strategy, scenario) = match self.derive(strategy, seed) {
             Some(derived) => (strategy, derived),
-            None => (Strategy::Generate, self.subject.draw(seed)),
+            None => (
+                Strategy::Generate,
+                self.subject.draw_from(Family::General, seed),
+            ),
         };
         let scenario = Arc::new(scenario);
         PlannedRun { strategy, scenario }
     }
 
-    /// Derives a scenario from an earlier run's, using `strategy`. Returns `None` for
-    /// [`Strategy::Generate`], and if the frontier is empty or the strategy finds no valid
-    /// scenario.
+    /// Returns the scenario that `strategy` produces. Returns `None` for [`Strategy::Generate`], and
+    /// if the strategy needs an earlier run's state and finds no valid scenario.
     fn derive(&mut self, strategy: Strategy, seed: u64) -> Option<Scenario> {
         let (frontier, stream) = (&mut self.frontier, &mut self.stream);
         let mut deriver = Deriver::new(&self.subject, seed);
         match strategy {
             Strategy::Generate => None,
+            Strategy::Situation => Some(self.subject.draw_from(Family::Situation, seed)),
+            Strategy::Focus => Some(self.subject.draw_from(Family::Focused, seed)),
             Strategy::Branch => {
                 let start = frontier.select(stream)?;
                 deriver.branch(&start.parent, &start.landmark)

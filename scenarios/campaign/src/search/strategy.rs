@@ -1,4 +1,4 @@
-//! Divides a search's runs among its strategies, in proportion to what each has recently found.
+//! Divides a search's CPU time among its strategies, in proportion to what each has recently found.
 //!
 //! A strategy's *yield* is its new states per simulator event. Cost is measured in events instead
 //! of CPU time, so that the choices do not depend on the machine. Each strategy keeps a minimum
@@ -11,8 +11,11 @@ use zabsim_simulator::Stream;
 /// number divided by 1,000.
 const DECAY_PER_MILLE: u64 = 970;
 
-/// Each available strategy gets at least the highest weight divided by this number.
-const WEIGHT_RATIO_MAX: u64 = 4;
+/// Each available strategy gets at least the largest share divided by this number.
+const SHARE_RATIO_MAX: u128 = 4;
+
+/// The cost of deriving, starting and checking a run, expressed in simulator events.
+const RUN_OVERHEAD_EVENTS: u64 = 2_000;
 
 /// The factor by which the totals are scaled, so that integer arithmetic keeps their precision.
 const SCALE: u64 = 1 << 10;
@@ -22,8 +25,12 @@ const SCALE: u64 = 1 << 10;
 #[serde(into = "&'static str")]
 #[non_exhaustive]
 pub enum Strategy {
-    /// Generate it from the seed, as a campaign does.
+    /// Generate it from the seed, independently of earlier runs.
     Generate,
+    /// Start from a hand-written situation.
+    Situation,
+    /// Generate a short run of one workload with many client faults.
+    Focus,
     /// Continue from a rare state with a new seed and new random faults.
     Branch,
     /// Inject faults exactly at a rare state.
@@ -38,8 +45,10 @@ pub enum Strategy {
 
 impl Strategy {
     /// All strategies, in the order of their declaration.
-    pub(super) const ALL: [Strategy; 6] = [
+    pub(super) const ALL: [Strategy; 8] = [
         Self::Generate,
+        Self::Situation,
+        Self::Focus,
         Self::Branch,
         Self::Interrupt,
         Self::Crash,
@@ -55,6 +64,8 @@ impl Strategy {
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Generate => "generate",
+            Self::Situation => "situation",
+            Self::Focus => "focus",
             Self::Branch => "branch",
             Self::Interrupt => "interrupt",
             Self::Crash => "crash",
@@ -73,8 +84,22 @@ impl From<Strategy> for &'static str {
 /// The scaled and decaying totals of one strategy's runs.
 #[derive(Clone, Copy, Default)]
 struct RecentRuns {
+    runs: u64,
     new_states: u64,
     events: u64,
+}
+
+impl RecentRuns {
+    /// Returns the new states per event, as a fixed-point number with 32 fractional bits. It is
+    /// `None` without runs.
+    fn yield_rate(self) -> Option<u128> {
+        (u128::from(self.new_states) << 32).checked_div(self.events.into())
+    }
+
+    /// Returns the mean events of a run, or `None` without runs.
+    fn mean_cost(self) -> Option<u128> {
+        u128::from(self.events).checked_div(self.runs.into())
+    }
 }
 
 /// The recent yields of all strategies.
@@ -85,25 +110,32 @@ impl Yields {
     /// Counts a run of `strategy`.
     pub(super) fn record(&mut self, strategy: Strategy, new_states: u64, events: u64) {
         let recent = &mut self.0[strategy as usize];
-        recent.new_states = recent.new_states * DECAY_PER_MILLE / 1_000 + new_states * SCALE;
-        recent.events = recent.events * DECAY_PER_MILLE / 1_000 + events.max(1) * SCALE;
+        let add = |total: &mut u64, value: u64| {
+            *total = *total * DECAY_PER_MILLE / 1_000 + value * SCALE;
+        };
+        add(&mut recent.runs, 1);
+        add(&mut recent.new_states, new_states);
+        add(&mut recent.events, events + RUN_OVERHEAD_EVENTS);
     }
 
-    /// Samples one of `available`, which must not be empty. A strategy without runs has the highest
-    /// weight.
+    /// Samples one of `available`, which must not be empty. A strategy without runs is assumed to be
+    /// the best and cheapest.
     pub(super) fn choose(&self, available: &[Strategy], stream: &mut Stream) -> Strategy {
-        // The yield is a fixed-point number with 32 fractional bits, or `None` without runs.
-        let yield_of = |strategy: &Strategy| {
-            let RecentRuns { new_states, events } = self.0[*strategy as usize];
-            (u128::from(new_states) << 32).checked_div(u128::from(events))
+        let recent = || available.iter().map(|it| (*it, self.0[*it as usize]));
+        let best_yield = recent().filter_map(|(_, it)| it.yield_rate()).max();
+        let best_yield = best_yield.unwrap_or(0).max(1);
+        let lowest_cost = recent().filter_map(|(_, it)| it.mean_cost()).min();
+        let weigh = |(strategy, runs): (Strategy, RecentRuns)| {
+            // States describe a client's recovery code poorly, so they undervalue focused runs.
+            let own_yield = runs.yield_rate().filter(|_| strategy != Strategy::Focus);
+            let share = own_yield
+                .unwrap_or(best_yield)
+                .max(best_yield.div_ceil(SHARE_RATIO_MAX));
+            let cost = runs.mean_cost().or(lowest_cost).unwrap_or(1);
+            let runs_per_time = (share << 48) / best_yield / cost;
+            ((runs_per_time as u64).max(1), strategy)
         };
-        let highest = available.iter().filter_map(yield_of).max().unwrap_or(0) as u64;
-        let weight = |strategy: &Strategy| {
-            let own = yield_of(strategy).map_or(highest, |own| own as u64);
-            own.max(highest / WEIGHT_RATIO_MAX).max(1)
-        };
-        let choices: Vec<_> = available.iter().map(|it| (weight(it), *it)).collect();
-        stream.pick_weighted(&choices)
+        stream.pick_weighted(&recent().map(weigh).collect::<Vec<_>>())
     }
 }
 
@@ -124,9 +156,17 @@ mod tests {
         let mut yields = Yields::default();
         yields.record(Strategy::Generate, 10, 1_000);
         assert!((450..550).contains(&share_of_branch(&yields)), "untried");
-        yields.record(Strategy::Branch, 10, 500);
-        assert!((620..720).contains(&share_of_branch(&yields)), "cheaper");
-        (0..300).for_each(|_| yields.record(Strategy::Branch, 0, 500));
+        yields.record(Strategy::Branch, 20, 1_000);
+        assert!((620..720).contains(&share_of_branch(&yields)), "better");
+        (0..300).for_each(|_| yields.record(Strategy::Branch, 0, 1_000));
         assert!((150..250).contains(&share_of_branch(&yields)), "exhausted");
+    }
+
+    #[test]
+    fn strategies_with_equal_yields_get_equal_cpu_time() {
+        let mut yields = Yields::default();
+        yields.record(Strategy::Generate, 90, 90_000 - RUN_OVERHEAD_EVENTS);
+        yields.record(Strategy::Branch, 10, 10_000 - RUN_OVERHEAD_EVENTS);
+        assert!((870..930).contains(&share_of_branch(&yields)));
     }
 }
