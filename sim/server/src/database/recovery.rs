@@ -13,7 +13,8 @@ use zab::{InjectedBugs, Payload, Zxid};
 /// with `config` as [`Rules::first_configuration`](crate::Rules).
 ///
 /// Returns an error if decoding fails or a zxid is out of order. It is also an error if the log
-/// ends before the last transaction that applied while the snapshot was being written.
+/// ends before the last transaction that applied while the snapshot was being written, or if the
+/// tree's indexes do not match its nodes.
 pub fn digest_of<'a>(
     bugs: InjectedBugs,
     config: Option<&str>,
@@ -48,7 +49,10 @@ pub fn digest_from<'a>(
         db.apply(zxid, &txn, &mut outcome);
     }
     match db.digest() {
-        Some(digest) => Ok((Zxid(db.applied().0), digest)),
+        Some(digest) => {
+            db.tree.verify_indexes()?;
+            Ok((Zxid(db.applied().0), digest))
+        }
         None => Err(format!(
             "the snapshot was written until {} was applied, but the log ends at {}",
             db.exact_from(),

@@ -347,7 +347,13 @@ impl Tree {
     /// Adds a node to the map, the indexes and the digest, but not to its parent's children.
     fn insert(&mut self, path: ZPath, node: Node) {
         self.digest = self.digest.wrapping_add(node.digest);
-        match node.owner {
+        self.index(&path, node.owner);
+        self.nodes.insert(path, node);
+    }
+
+    /// Adds `path` to the index for nodes with this owner, if there is one.
+    fn index(&mut self, path: &ZPath, owner: Owner) {
+        match owner {
             Owner::Nobody => {}
             Owner::Session(session) => {
                 let session_paths = self.ephemerals.entry(session).or_default();
@@ -357,7 +363,6 @@ impl Tree {
                 self.sweep_candidates.insert(path.clone());
             }
         }
-        self.nodes.insert(path, node);
     }
 
     /// Removes a node from the map, the indexes and the digest, but not from its parent's children.
@@ -414,6 +419,27 @@ impl Tree {
         None
     }
 
+    /// Verifies the lists of children and the indexes against the nodes, which the digest does not
+    /// do. Takes O(n log n) time.
+    pub(crate) fn verify_indexes(&self) -> Result<(), &'static str> {
+        let mut rebuilt = Tree::with_capacity(0);
+        let mut at = self.after(None);
+        while let Some((path, node)) = at {
+            at = self.after(Some(&path));
+            rebuilt.index(&path, node.owner);
+            rebuilt.digest = rebuilt.digest.wrapping_add(node.digest);
+        }
+        if rebuilt.digest != self.digest {
+            Err("the lists of children do not match the nodes")
+        } else if rebuilt.ephemerals != self.ephemerals {
+            Err("the index of ephemeral nodes does not match the nodes")
+        } else if rebuilt.sweep_candidates != self.sweep_candidates {
+            Err("the index of containers and TTL nodes does not match the nodes")
+        } else {
+            Ok(())
+        }
+    }
+
     /// The node at `path`, with the shared copy of its path.
     fn entry(&self, path: &str) -> Option<(ZPath, &Node)> {
         self.nodes
@@ -451,6 +477,32 @@ mod tests {
             at = Some(path);
         }
         out
+    }
+
+    #[test]
+    fn a_wrong_list_of_children_or_index_is_detected() {
+        let mut tree = Tree::new();
+        create(&mut tree, "/a", Owner::Container, 1, 1);
+        create(&mut tree, "/a/b", Owner::Session(SessionId(1)), 1, 2);
+        assert_eq!(tree.verify_indexes(), Ok(()));
+        let corruptions: [fn(&mut Tree); 4] = [
+            |tree| tree.nodes.get_mut("/a").unwrap().children.clear(),
+            |tree| {
+                _ = tree
+                    .nodes
+                    .get_mut("/a")
+                    .unwrap()
+                    .children
+                    .insert("a".into())
+            },
+            |tree| tree.ephemerals.clear(),
+            |tree| tree.sweep_candidates.clear(),
+        ];
+        for (index, corrupt) in corruptions.into_iter().enumerate() {
+            let mut corrupted = tree.clone();
+            corrupt(&mut corrupted);
+            assert!(corrupted.verify_indexes().is_err(), "{index}");
+        }
     }
 
     #[test]
