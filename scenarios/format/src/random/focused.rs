@@ -92,7 +92,7 @@ enum Disturbance {
     Crash,
     /// Isolates a server from its peers, while its clients stay connected.
     Isolate,
-    /// Makes a server lag behind the others.
+    /// Slows one stage of a server, so that it lags or its snapshots are fuzzy.
     Lag,
 }
 
@@ -170,7 +170,7 @@ fn sample_action(
         Disturbance::Lag => {
             let slow_stage = Action::SlowStage {
                 target,
-                stage: "apply".to_string(),
+                stage: stream.pick(&["prepare", "apply", "snapshot"]).to_string(),
                 extra_us,
             };
             (slow_stage, lasts_us)
