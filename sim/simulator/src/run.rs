@@ -320,9 +320,12 @@ fn settle(simulator: &mut Simulator) -> Ending {
     }
     // Let in-flight messages arrive and the servers catch up.
     let deadline = deadline.plus(LIVENESS_TICKS * tick_us);
+    // A client that has finished may still be connected, and the checks expect its watch events.
     let settled = run_while(simulator, deadline, tick_us / 2, |simulator| {
+        let mut servers = 0..simulator.servers.len() as u32;
         !simulator.has_settled()
-    });
+            || servers.any(|server| simulator.net.has_notification_in_flight(server))
+    }) || simulator.has_settled();
     if let Some(ending) = ended_early(simulator) {
         return ending;
     }

@@ -516,6 +516,21 @@ impl Net {
         })
     }
 
+    /// Whether `server` has sent a watch notification that has yet to reach a built-in client.
+    pub(crate) fn has_notification_in_flight(&self, server: Node) -> bool {
+        let is_notification = |(_, item): &(Time, Item)| match item {
+            Item::ToClient(frame) => matches!(**frame, ServerFrame::Event { .. }),
+            _ => false,
+        };
+        self.live_at(server).iter().any(|link| {
+            let link = &self.connections.links[*link as usize];
+            let to_client = &link.directions[ACCEPTOR];
+            link.kind == LinkKind::Client
+                && link.ends[INITIATOR].state == EndState::Open
+                && to_client.items.iter().any(is_notification)
+        })
+    }
+
     /// Whether the connection is open at `node`'s end.
     pub(crate) fn is_open(&self, link: u32, node: Node) -> bool {
         let connection = &self.connections.links[link as usize];
