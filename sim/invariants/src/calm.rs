@@ -21,14 +21,18 @@
 //! - When the request arrived, the ensemble was quiet and had no work in flight.
 //! - No disturbance has occurred since then.
 //!
+//! Nor can the model verify `ReconfigInProgress`. That error is a violation if the leader had applied
+//! every proposed configuration when the request arrived, and none has been proposed since.
+//!
 //! Source: ZOOKEEPER-4306, in which a whole ensemble fails without a fault.
 
 use super::CheckId::Calm as ID;
 use super::check_log::CheckLog;
+use super::client_connections::Connection;
 use super::observed_ensemble::ObservedEnsemble;
 use zab::PeerState;
 use zabsim_types::diagnosis;
-use zabsim_types::{Op, ServerId};
+use zabsim_types::{ClientFrame, ErrorCode, Op, ServerFrame, ServerId, Xid};
 
 pub(super) const NAME: &str = "calm";
 pub(super) const ABOUT: &str =
@@ -75,6 +79,50 @@ pub(super) fn reconfig_has_quorum(ensemble: &ObservedEnsemble, op: &Op) -> bool 
     let texts = [joining, new_members].into_iter().flatten();
     let mut lines = texts.flat_map(|text| text.split(','));
     lines.all(|line| line.bytes().all(|byte| byte.is_ascii_graphic()) && keeps_quorum(line))
+}
+
+/// Returns the value for [`Connection::unopposed_reconfig`] if `frame` is a reconfig, and the leader
+/// of `server` has applied every proposed configuration.
+pub(super) fn unopposed_reconfig(
+    ensemble: &ObservedEnsemble,
+    server: ServerId,
+    frame: &ClientFrame,
+) -> Option<(Xid, usize)> {
+    let ClientFrame::Request {
+        xid,
+        op: Op::Reconfig { .. },
+    } = frame
+    else {
+        return None;
+    };
+    let leader = ensemble.server(ServerId(ensemble.server(server).role?.leader?.0));
+    let configs = || ensemble.transactions.configs();
+    let is_unopposed = leader.leads() && configs().all(|it| it.version() <= leader.applied);
+    is_unopposed.then(|| (*xid, configs().count()))
+}
+
+/// Checks that a `ReconfigInProgress` error in `frame` has a reconfiguration to blame.
+pub(super) fn on_server_frame(
+    ensemble: &ObservedEnsemble,
+    check_log: &mut CheckLog,
+    (server, connection): (ServerId, &Connection),
+    frame: &ServerFrame,
+) {
+    if let ServerFrame::Reply {
+        xid,
+        result: Err(ErrorCode::ReconfigInProgress),
+        ..
+    } = frame
+    {
+        let unchanged = (*xid, ensemble.transactions.configs().count());
+        check_log.require(ID, connection.unopposed_reconfig != Some(unchanged), || {
+            diagnosis!(
+                "no-reconfig-in-progress",
+                "{server} rejects a reconfiguration with ReconfigInProgress, although the leader \
+                 had applied all earlier ones when the request arrived"
+            )
+        });
+    }
 }
 
 /// Checks a disruptive action. `quiet` means that no recent event justifies it.

@@ -43,6 +43,9 @@ pub(super) struct Connection {
     /// new voters were leading or following when it arrived. Holds the request's xid and the start
     /// of the period without faults. If a later fault ends that period, a refusal is allowed.
     pub(super) reconfig_with_quorum: Option<(Xid, Time)>,
+    /// The last reconfig that arrived while no other was in progress. Holds the request's xid and
+    /// the number of configurations that had been proposed by then.
+    pub(super) unopposed_reconfig: Option<(Xid, usize)>,
     /// Pending requests, oldest first.
     pub(super) pending: VecDeque<PendingRequest>,
     /// The number of pings awaiting a reply.
@@ -107,6 +110,7 @@ impl ClientConnections {
                 is_read_only: false,
                 may_close: has_concurrent_reattach,
                 reconfig_with_quorum: None,
+                unopposed_reconfig: None,
                 pending: VecDeque::new(),
                 pings: 0,
             });

@@ -64,11 +64,17 @@ impl Checks {
                     timeout.on_frame(ensemble, server, (conn, connection), frame);
                 }
                 let session = connection.and_then(|connection| connection.session);
+                if let Some(reconfig) = calm::unopposed_reconfig(ensemble, server, frame)
+                    && let Some(connection) = self.connections.get_mut(conn)
+                {
+                    connection.unopposed_reconfig = Some(reconfig);
+                }
                 self.on_session_frame(server, session, frame);
             }
             ClientEvent::Answers(conn, frame) => {
                 if let Some(connection) = self.connections.get(conn) {
                     answers_in_order::on_server_frame(check_log, server, connection, frame);
+                    calm::on_server_frame(ensemble, check_log, (server, connection), frame);
                     timeout.on_server_frame(server, connection, frame);
                     if let ServerFrame::Connected(reply) = frame {
                         let admission = &mut self.session_admission;

@@ -344,6 +344,35 @@ fn a_sync_may_stay_pending_until_the_ensemble_is_quiet() {
     ensemble.assert_violates("nothing-forgotten", "s2 has not replied to request 1");
 }
 
+#[test]
+fn detects_reconfig_in_progress_without_another_reconfig() {
+    for has_rival in [true, false] {
+        let mut ensemble = TestEnsemble::serving();
+        attach(&mut ensemble, S2, 7);
+        let (xid, zxid) = (Xid(1), zabsim_types::Zxid::ZERO);
+        let op = Op::Reconfig {
+            joining: None,
+            leaving: Some("3".into()),
+            new_members: None,
+            from_config: -1,
+        };
+        let request = ClientFrame::Request { xid, op };
+        observe_client(&mut ensemble, S2, ClientEvent::Asks(CONN, &request));
+        if has_rival {
+            let quorum = initial_membership().active().quorum().clone();
+            let rival = zab::Configuration::new(z(1, 9), quorum);
+            (ensemble.checks.ensemble.transactions).add_config(rival.into());
+        }
+        let result = Err(zabsim_types::ErrorCode::ReconfigInProgress);
+        let reply = ServerFrame::Reply { xid, zxid, result };
+        observe_client(&mut ensemble, S2, ClientEvent::Answers(CONN, &reply));
+        match has_rival {
+            true => ensemble.assert_no_violation(),
+            false => ensemble.assert_violates("calm", "with ReconfigInProgress"),
+        }
+    }
+}
+
 /// Each case has the new members, the time of the last disturbance, and whether the refusal is
 /// justified. The ensemble has no server 9.
 #[test]
