@@ -1,6 +1,6 @@
 //! Data workloads: registers, a watched configuration, queues, counters and transactions.
 
-use super::{ANY_VERSION, Actor, SessionOver};
+use super::{ANY_VERSION, Actor, SessionOver, unless_session_over};
 use std::time::Duration;
 use zabsim_client::recipes::commitment::Transaction;
 use zabsim_client::recipes::counter::Counter;
@@ -8,7 +8,7 @@ use zabsim_client::recipes::locking_queue::LockingQueue;
 use zabsim_client::recipes::numbers::Numbers;
 use zabsim_client::recipes::priority_queue::PriorityQueue;
 use zabsim_client::recipes::queue::Queue;
-use zabsim_client::{Either, select};
+use zabsim_client::{Client, ClientError, Either, select};
 use zabsim_types::{CreateMode, ZPath};
 
 /// Reads and writes a few nodes that all clients share.
@@ -110,6 +110,37 @@ pub(super) async fn queue(actor: &mut Actor) -> Result<(), SessionOver> {
         }
         actor.think().await;
     }
+    if actor.varies(500) {
+        let path = actor.random_path("/queues/q");
+        let queue = Queue::new(&actor.client, path.clone());
+        await_consumption(&actor.client, path, || queue.take()).await?;
+    }
+    Ok(())
+}
+
+/// How long a client's last attempts to consume an element wait. It is short, because another client
+/// may have emptied the queue.
+const LAST_TAKE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Calls `consume` until some element has left the queue at `path`. Call it
+/// after the stop signal. The workloads give up all other attempts, so only this one exposes a recipe that
+/// never delivers, as a stuck run.
+async fn await_consumption<T, Consumed: Future<Output = Result<T, ClientError>>>(
+    client: &Client,
+    path: ZPath,
+    consume: impl Fn() -> Consumed,
+) -> Result<(), SessionOver> {
+    let mut first_listing = None;
+    while let Some(elements) = unless_session_over(client.get_children(path.clone()).await)? {
+        let initial = first_listing.get_or_insert_with(|| elements.clone());
+        if initial.is_empty() || initial.iter().any(|name| !elements.contains(name)) {
+            break;
+        }
+        let timeout = client.sleep(LAST_TAKE_TIMEOUT);
+        if let Either::First(outcome) = select(consume(), timeout).await {
+            unless_session_over(outcome)?;
+        }
+    }
     Ok(())
 }
 
@@ -137,6 +168,14 @@ pub(super) async fn locking_queue(actor: &mut Actor) -> Result<(), SessionOver> 
             }
         }
         actor.think().await;
+    }
+    if actor.varies(500) {
+        let path = actor.random_path("/locking-queues/q");
+        let queue = LockingQueue::new(&actor.client, path.clone());
+        await_consumption(&actor.client, path, || async {
+            queue.claim().await?.done().await
+        })
+        .await?;
     }
     Ok(())
 }
@@ -178,6 +217,11 @@ pub(super) async fn priority_queue(actor: &mut Actor) -> Result<(), SessionOver>
             }
         }
         actor.think().await;
+    }
+    if actor.varies(500) {
+        let path = actor.random_path("/priority-queues/q");
+        let queue = PriorityQueue::new(&actor.client, path.clone());
+        await_consumption(&actor.client, path, || queue.take()).await?;
     }
     Ok(())
 }
