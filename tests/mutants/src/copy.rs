@@ -38,6 +38,9 @@ const UNUSED_IN_SIMULATION: [&str; 7] = [
     "sim/wire/src/txn.rs",
 ];
 
+/// The names of the files with tests, and with the state of injected bugs.
+const SKIPPED_FILE_NAMES: [&str; 3] = ["tests.rs", "test_support.rs", "bugs.rs"];
+
 /// Source of the function that tests whether a mutant is active, which each mutated crate gets. With
 /// `ZABSIM_MUTANT=0`, no mutant is active, and the function records coverage by creating a file for
 /// each mutant that a run reaches.
@@ -223,7 +226,7 @@ pub fn drop_broken(to: &Path, target: &Path, mutants: &mut Vec<Mutant>) -> Resul
     }
 }
 
-/// Returns the Rust files under `directory`, sorted, except for test modules.
+/// Returns the Rust files under `directory`, sorted, except for tests and injected bugs.
 fn rust_files(directory: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
@@ -231,7 +234,7 @@ fn rust_files(directory: &Path) -> Vec<PathBuf> {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         if path.is_dir() && name != "tests" {
             files.extend(rust_files(&path));
-        } else if name.ends_with(".rs") && !["tests.rs", "test_support.rs"].contains(&&*name) {
+        } else if name.ends_with(".rs") && !SKIPPED_FILE_NAMES.contains(&&*name) {
             files.push(path);
         }
     }

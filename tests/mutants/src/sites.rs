@@ -2,7 +2,8 @@
 //! and `||`, swaps `+ 1` and `- 1`, or deletes a statement.
 //!
 //! Tests, formatting code and injected bugs are skipped. Statements that emit a *note* or a
-//! *coverage mark* are skipped too, because they only report an event to the simulator.
+//! *coverage mark* are skipped too, with their conditions, because they only report an event to the
+//! simulator.
 
 use proc_macro2::Span;
 use std::ops::Range;
@@ -85,6 +86,11 @@ impl Finder<'_> {
         NOTES.iter().any(|start| source.starts_with(start))
     }
 
+    fn has_only_notes(&self, block: &syn::Block) -> bool {
+        let mut statements = block.stmts.iter();
+        !block.stmts.is_empty() && statements.all(|statement| self.is_note(statement.span()))
+    }
+
     fn add(&mut self, span: Span, change: Change) {
         if !self.mentions_injected_bug(span) {
             self.sites.push(Site {
@@ -147,6 +153,9 @@ impl<'ast> Visit<'ast> for Finder<'_> {
     fn visit_type(&mut self, _: &'ast syn::Type) {}
 
     fn visit_expr_if(&mut self, expr: &'ast syn::ExprIf) {
+        if expr.else_branch.is_none() && self.has_only_notes(&expr.then_branch) {
+            return;
+        }
         // Skip the branch of an injected bug, because mutation testing runs with no bugs injected.
         match self.mentions_injected_bug(expr.cond.span()) {
             true => {
