@@ -162,7 +162,14 @@ impl Checks {
             self.session_expiry.on_frame(server, request.session);
         } else if let Some(session) = session {
             self.session_expiry.on_frame(server, session);
-            if let (ClientFrame::Request { op, .. }, Some(service)) = (frame, &self.service) {
+            let ClientFrame::Request { op, .. } = frame else {
+                return;
+            };
+            // A leader that can no longer propose may prepare this close without proposing it.
+            if matches!(op, Op::CloseSession) {
+                self.session_admission.on_closing(session);
+            }
+            if let Some(service) = &self.service {
                 self.session_upgrades.on_request(service, session, op);
             }
         }

@@ -6,9 +6,9 @@
 //!
 //! A server's response is compared with the transactions that were committed when the connect
 //! request arrived. Transactions of an epoch after the server's own are ignored, because a deposed
-//! leader cannot know them. Once any leader has begun to close the session, a server may either
-//! accept it or report it as expired. A read-only server cannot know whether a session is alive, so
-//! it checks only the password.
+//! leader cannot know them. Once the client or any leader has begun to close the session, a server
+//! may either accept it or report it as expired. A read-only server cannot know whether a session is
+//! alive, so it checks only the password.
 //!
 //! Source: ZooKeeper's guarantee on sessions; `ZooKeeperServer.reopenSession`,
 //! `LearnerHandler` (REVALIDATE), `SessionTrackerImpl.checkSession`.
@@ -40,7 +40,7 @@ struct Lifetime {
 #[derive(Clone, Default)]
 pub(super) struct SessionAdmission {
     lifetimes: Lookup<SessionId, Lifetime>,
-    /// The sessions that a leader has declared expired or has proposed to close.
+    /// The sessions that a leader has declared expired, or whose close was requested or proposed.
     closing: LookupSet<SessionId>,
     /// The password that each session's client received.
     passwords: Lookup<SessionId, [u8; 16]>,
@@ -55,7 +55,7 @@ impl SessionAdmission {
         }
     }
 
-    /// Records that a leader has begun to close `session`.
+    /// Records that the client or a leader has begun to close `session`.
     pub(super) fn on_closing(&mut self, session: SessionId) {
         self.closing.insert(session);
     }

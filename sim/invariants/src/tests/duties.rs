@@ -284,6 +284,18 @@ fn a_live_session_resumes_if_and_only_if_the_password_is_right() {
 }
 
 #[test]
+fn a_session_may_be_reported_as_expired_once_its_client_has_requested_a_close() {
+    for (op, violation) in [(Op::CloseSession, None), (Op::WhoAmI, Some("as expired"))] {
+        let mut ensemble = ensemble_with_session();
+        let request = ClientFrame::Request { xid: Xid(1), op };
+        observe_client(&mut ensemble, S2, ClientEvent::Asks(CONN, &request));
+        send_connect_request(&mut ensemble, S2, [0; 16]);
+        respond(&mut ensemble, S2, Admission::Expired);
+        assert_verdict(&ensemble, "session-admission", violation);
+    }
+}
+
+#[test]
 fn a_session_may_resume_only_if_the_request_races_with_its_close() {
     for (is_race, admission, violation) in [
         (true, Admission::Accepted, None),
