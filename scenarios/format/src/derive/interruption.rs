@@ -24,6 +24,9 @@ const FOLLOW_UP_COUNTS: [u32; 5] = [0, 1, 1, 1, 2];
 /// The number of lasting faults per 1,000 that stay active until all faults end.
 const PERMANENT_PER_MILLE: u32 = 150;
 
+/// The number of crashes of one server per 1,000 that a takeover follows instead of random faults.
+const TAKEOVER_PER_MILLE: u32 = 500;
+
 /// Adds an interruption whose first fault is of a random kind. Returns `None` if the landmark's
 /// process is protected from faults.
 pub(super) fn add_any(branch: &mut Branch, landmark: &Landmark, stream: &mut Stream) -> Option<()> {
@@ -123,18 +126,55 @@ impl Sampler<'_> {
         // Start the later faults while the first is active, because overlapping faults find more
         // bugs than the same faults in sequence.
         let overlap_us = first.1.unwrap_or(4 * self.branch.tick_us());
+        let crashes_one_server = matches!(
+            first.0,
+            Action::Crash {
+                target: Target::Server(_),
+                ..
+            }
+        );
+        let has_other_quorum = crashes_one_server && self.scenario().plan.ensemble.voters >= 3;
         let label = self.branch.add_fault("interrupt", trigger, first);
+        if has_other_quorum && self.stream.per_mille(TAKEOVER_PER_MILLE) {
+            return self.add_takeover(label, overlap_us);
+        }
         for number in 1..=*self.stream.pick(&FOLLOW_UP_COUNTS) {
             let Some(step) = self.follow_up(landmark) else {
                 return;
             };
-            let delay_us = match self.stream.per_mille(300) {
-                true => 0,
-                false => logarithmic_us(self.stream, overlap_us / 64, overlap_us),
-            };
+            let delay_us = self.follow_up_delay_us(overlap_us);
             let label = label.clone();
             let trigger = Trigger::After { label, delay_us };
             (self.branch).add_fault(&format!("follow-up-{number}"), trigger, step);
+        }
+    }
+
+    /// Adds a *takeover* within `downtime_us` of the crash with this label. Every server that is
+    /// down starts, and the leader crashes until all faults end. The next leader must then come from
+    /// a quorum that relies on the crashed server's disk, before the old leader can repair it.
+    fn add_takeover(&mut self, label: String, downtime_us: u64) {
+        let delay_us = self.follow_up_delay_us(downtime_us);
+        let restart = (
+            Action::Restart {
+                target: Target::All,
+            },
+            None,
+        );
+        let trigger = Trigger::After { label, delay_us };
+        let label = self.branch.add_fault("takeover", trigger, restart);
+        let crash = (
+            self.crash(Target::Leader).0,
+            Some(self.branch.remaining_us()),
+        );
+        let trigger = Trigger::After { label, delay_us: 0 };
+        self.branch.add_fault("takeover-crash", trigger, crash);
+    }
+
+    /// Samples the delay after a fault that lasts `overlap_us`, for a fault that overlaps with it.
+    fn follow_up_delay_us(&mut self, overlap_us: u64) -> u64 {
+        match self.stream.per_mille(300) {
+            true => 0,
+            false => logarithmic_us(self.stream, overlap_us / 64, overlap_us),
         }
     }
 

@@ -104,6 +104,26 @@ fn a_crash_fires_at_its_disk_step() {
 }
 
 #[test]
+fn a_takeover_elects_a_leader_from_the_servers_that_were_down() {
+    let subject = subject(WORKLOAD);
+    let mut parent = subject.draw(1);
+    parent.plan.faults.clear();
+    let follower = landmark_of(Process::Server(zabsim_types::ServerId(1)), 2_000_000);
+    let is_takeover = |child: &Scenario| {
+        let mut labels = child.plan.faults.iter().map(|it| &it.label);
+        labels.any(|label| label.contains("takeover"))
+    };
+    let crash = |seed| Deriver::new(&subject, seed).crash(&parent, &follower, CrashPoint::Kill);
+    let takeovers: Vec<_> = (2..14).filter_map(crash).filter(is_takeover).collect();
+    assert!(takeovers.len() >= 3, "{} of 12", takeovers.len());
+    for child in takeovers {
+        let report = simulate(&child).report;
+        assert!(report.violation.is_none(), "{:?}", report.violation);
+        assert!(report.elections >= 2, "{}", child.to_toml());
+    }
+}
+
+#[test]
 fn the_script_and_duration_of_a_subject_stay() {
     let subject = subject("[[fault]]\nlabel = \"late\"\nat = \"14s\"\ndo = { pause = \"s1\" }");
     let (parent, landmark) = (subject.draw(1), landmark_of(Process::Client(1), 1_000));
