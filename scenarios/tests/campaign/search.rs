@@ -49,7 +49,8 @@ fn a_search_finds_a_bug_that_a_campaign_misses_and_its_files_reproduce_it() {
     assert_ne!(failure["found_by"], "generate");
     assert_eq!(failure["found_after_runs"], summary["runs"]);
     let path = |key: &str| failure[key].as_str().expect("a path");
-    for file in [path("scenario"), path("minimal")] {
+    let first_run = format!("found/failed-runs/{}-1.toml", path("fingerprint"));
+    for file in [path("scenario"), path("minimal"), &first_run] {
         let output = test_dir.assert_exit(1, &format!("run {file} --json"));
         let report: Value = serde_json::from_slice(&output.stdout).expect("a report");
         assert_eq!(report["violation"]["check"], failure["check"], "{file}");

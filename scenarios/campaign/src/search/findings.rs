@@ -2,6 +2,9 @@
 //!
 //! A failure's scenario is written as soon as it is found, so that a killed search loses nothing.
 //! The saved run and the shrunk scenario follow at the end.
+//!
+//! One fingerprint can have several causes, and a seed alone cannot reproduce a derived run. The
+//! scenarios of a failure's first runs are therefore all kept, in a subdirectory.
 
 use super::planner::PlannedRun;
 use super::summary::{SearchFailure, SearchSummary};
@@ -11,6 +14,7 @@ use crate::journal::{FailureLine, RunLine};
 use crate::seeds::Item;
 use crate::worker_process::WorkerConfig;
 use crate::{CampaignScenario, MINIMAL, Stop, pool};
+use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -19,6 +23,12 @@ use zabsim_format::format::Scenario;
 use zabsim_support::atomic_file::replace;
 use zabsim_support::clock;
 use zabsim_types::run::Verdict;
+
+/// The subdirectory with the scenarios of each failure's first runs.
+const FAILED_RUNS: &str = "failed-runs";
+
+/// The maximum number of scenarios in [`FAILED_RUNS`] for one fingerprint.
+const FAILED_RUNS_MAX: u64 = 50;
 
 /// The representative runs of a search's failures.
 pub(super) struct Findings {
@@ -45,6 +55,19 @@ impl Findings {
         (run, line): (&PlannedRun, &RunLine),
         failure: &FailureLine,
     ) -> Result<(), String> {
+        let is_same = |known: &&SearchFailure| known.fingerprint == failure.fingerprint;
+        let number = 1 + summary
+            .failures
+            .iter()
+            .find(is_same)
+            .map_or(0, |it| it.runs);
+        if number <= FAILED_RUNS_MAX {
+            let dir = self.dir.join(FAILED_RUNS);
+            fs::create_dir_all(&dir)
+                .map_err(|error| format!("cannot create {}: {error}", dir.display()))?;
+            let file = dir.join(format!("{}-{number}.toml", failure.fingerprint));
+            replace(&file, &run.scenario.to_toml())?;
+        }
         let mut found = SearchFailure {
             fingerprint: failure.fingerprint.clone(),
             check: failure.check.clone(),
