@@ -53,8 +53,8 @@ pub struct Step {
 }
 
 impl Step {
-    /// Returns the recorded notifications of the connection `name` in this step, including those
-    /// that arrived between the replies of a `Together` step.
+    /// Returns the recorded notifications of the connection `name` in this step, except for
+    /// `events_before_reply`. Includes those that arrived between the replies of a `Together` step.
     pub fn events_of(&self, name: &str) -> Vec<Value> {
         let events = self.events.get(name).into_iter().flatten();
         let among_replies = match self.action {

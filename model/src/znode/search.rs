@@ -36,7 +36,7 @@ use zabsim_types::{OpResult, SessionId, Xid, ZPath, Zxid};
 pub enum SearchResult {
     /// The log explains every update and every read.
     Whole,
-    /// No log explains the observations at some transaction.
+    /// No log explains the history.
     Torn {
         /// The zxid at which the furthest attempt failed.
         zxid: Zxid,
@@ -86,8 +86,8 @@ enum Move {
     ExtendEpoch,
 }
 
-/// The point in a search step at which a state is memoized. It is part of the memoization key, so
-/// that one state at two such points does not count as a repeated visit.
+/// The point in a search step at which a state is memoized. One step can reach the same state at
+/// two of these points, so the memoization key includes the point.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 enum MemoPoint {
     /// Before replaying an update that has a reply.

@@ -195,7 +195,7 @@ fn a_missing_log_is_reported_as_a_gap() {
 }
 
 #[test]
-fn logs_are_found_inside_the_data_directory_and_missed_if_absent() {
+fn logs_in_a_subdirectory_are_found_and_missing_logs_are_reported() {
     let copy = copy_of("3.8.0-plain");
     let (logs, expected) = (copy.path().join("txlog/version-2"), load(copy.path()));
     fs::create_dir_all(&logs).expect("a writable directory");

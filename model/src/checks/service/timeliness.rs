@@ -70,7 +70,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     call.zxid
                 )
             });
-            // Lower the bound to this response's zxid, so that later responses do not repeat this
+            // Lower `required` to this response's zxid, so that later responses do not repeat this
             // violation.
             required = call.zxid;
         }

@@ -6,7 +6,8 @@
 //!   client that loses the race reads again.
 //! - **No duplicate updates.** Each write stores a new GUID along with the value. After a lost
 //!   reply, the client reads the node again. If the node is one version ahead and has that GUID,
-//!   the update took effect. Otherwise the client retries.
+//!   the update took effect. If it is unchanged, or one version ahead with another GUID, the client
+//!   retries.
 //! - **Unknown outcomes are reported.** If the node is more than one version ahead after a lost
 //!   reply, [`DistributedAtomicLong::add`] fails with [`ClientError::ConnectionLoss`]. The update
 //!   then took effect once or not at all.

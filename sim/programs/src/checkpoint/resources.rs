@@ -186,7 +186,8 @@ impl Resources {
     }
 
     /// Returns how a branch maps the snapshot's file at `path`. A mapping keeps its open file
-    /// description alive, and so keeps an `flock` on it after the last descriptor is closed.
+    /// description alive, and so keeps an `flock` on it after the last descriptor is closed. The
+    /// branch therefore maps the description that holds the file's lock, if there is one.
     fn mapped_source(&self, path: &Path) -> io::Result<Source> {
         let is_of_file = |it: &Description| matches!(&it.source, Source::Path(own) if own == path);
         let mut descriptions = self.descriptions.iter().filter(|(_, it)| is_of_file(it));
@@ -228,8 +229,8 @@ impl Resources {
         Ok(Some(Source::Nameless(id)))
     }
 
-    /// Creates the files of one branch. Adds the copies of deleted files on the snapshot's file
-    /// system to `copies`.
+    /// Creates the files of one branch. For each open, deleted file on the snapshot's file system,
+    /// records the inodes of the original and its copy in `copies`.
     pub fn reopen(&self, copies: &mut Copies) -> io::Result<BranchFiles<'_>> {
         let mut files = BranchFiles {
             segments: &self.segments,

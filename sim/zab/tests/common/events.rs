@@ -8,7 +8,7 @@ use zab::{Input, LinkId, Notification, PeerId, SnapshotId, Time, Timer};
 /// A scheduled event. An `incarnation` identifies one start of a server. An event that has one is
 /// ignored if its server has restarted since.
 pub(super) enum Event {
-    /// Something arrives at the end of `link` with the index `end`.
+    /// `arrival` reaches one end of `link`. `end` is 0 for the learner and 1 for the leader.
     AtLink {
         link: LinkId,
         end: usize,

@@ -45,7 +45,7 @@ os.fsync({synced}); time.sleep(99)"
 }
 
 #[test]
-fn machine_faults_reach_a_host_whose_process_is_killed() {
+fn host_faults_apply_while_the_process_is_killed() {
     let script =
         "echo $(date +%H:%S) $(cat log); echo synced >log; sync log; echo cached >>log; sleep 99";
     let killed =
@@ -175,7 +175,7 @@ fn a_rename_from_tmp_is_undone_by_a_kill_at_an_earlier_virtual_time() {
 }
 
 #[test]
-fn files_can_be_renamed_and_linked_to_and_from_the_machine() {
+fn files_can_be_renamed_and_linked_to_and_from_the_real_file_system() {
     let temp = tempfile::tempdir().unwrap();
     let script = format!(
         "os.chdir('/tmp'); out = {:?}; open('t', 'w').close()

@@ -15,7 +15,7 @@
 //! millisecond, which is also madsim's shortest sleep, until a timer has woken a task.
 
 use super::run_queue::{RunQueue, TaskWaker};
-use super::{BoxFuture, Executor, Host};
+use super::{BoxFuture, Executor, SimulatorView};
 use crate::environment::panics;
 use madsim::runtime::{NodeHandle, Runtime};
 use madsim::time::TimeHandle;
@@ -161,9 +161,9 @@ impl Madsim {
     /// their wake-ups, so it runs all ready tasks after each step of the clock.
     ///
     /// All steps share one `block_on`, because each call of it leaks 168 bytes until the run ends.
-    fn advance_unmanaged(&mut self, limit: Time, host: &dyn Host) -> Option<Time> {
+    fn advance_unmanaged(&mut self, limit: Time, simulator: &dyn SimulatorView) -> Option<Time> {
         let (clock, run_queue) = (self.clock.clone(), self.run_queue.clone());
-        let has_work = || host.has_work() || run_queue.len() > 0;
+        let has_work = || simulator.has_work() || run_queue.len() > 0;
         let steps = async {
             loop {
                 // Round up by 2 µs, so that the virtual time that a task reads is never earlier
@@ -172,7 +172,7 @@ impl Madsim {
                 if next >= limit {
                     return None;
                 }
-                host.set_time(next);
+                simulator.set_time(next);
                 clock.sleep(Duration::from_micros(STEP_US)).await;
                 if has_work() {
                     return Some(next);
@@ -181,7 +181,7 @@ impl Madsim {
         };
         let stopped = self.block_on(limit, steps).flatten();
         let time = stopped.unwrap_or(limit).max(self.now);
-        host.set_time(time);
+        simulator.set_time(time);
         self.set_clock(time);
         self.run_all_ready();
         (has_work() || self.panic.is_some()).then_some(time)
@@ -234,11 +234,11 @@ impl Executor for Madsim {
         }
     }
 
-    fn advance(&mut self, limit: Time, host: &dyn Host) -> Option<Time> {
+    fn advance(&mut self, limit: Time, simulator: &dyn SimulatorView) -> Option<Time> {
         if limit <= self.now || self.panic.is_some() {
             None
         } else if self.has_unmanaged_tasks {
-            self.advance_unmanaged(limit, host)
+            self.advance_unmanaged(limit, simulator)
         } else {
             self.advance_managed(limit)
         }

@@ -1,4 +1,5 @@
-//! Executors for client programs.
+//! Executors for async client code. In this module, a *program* is the future of a workload or test,
+//! not an unmodified `[[program]]`.
 //!
 //! The simulator is synchronous. When an event concerns a program (a reply or a timer), the
 //! simulator delivers it to the program's *port*, the channel between a program and the simulator.
@@ -46,7 +47,7 @@ pub(crate) trait Executor {
     ///
     /// Stops early if a timer wakes a task or creates work for the simulator, and returns the time
     /// of that stop. Otherwise returns `None`.
-    fn advance(&mut self, _limit: Time, _host: &dyn Host) -> Option<Time> {
+    fn advance(&mut self, _limit: Time, _simulator: &dyn SimulatorView) -> Option<Time> {
         None
     }
 
@@ -73,7 +74,7 @@ pub(crate) fn for_test(seed: u64) -> Box<dyn Executor> {
     not(feature = "madsim"),
     allow(dead_code, reason = "only madsim has a clock")
 )]
-pub(crate) trait Host {
+pub(crate) trait SimulatorView {
     /// Sets the virtual time that programs read.
     fn set_time(&self, now: Time);
 

@@ -5,14 +5,14 @@
 //! therefore identical to the same run on the `Bare` executor.
 
 use crate::environment::client_process::ClientProcess;
-use crate::environment::executor::{Host, StepCounter};
+use crate::environment::executor::{SimulatorView, StepCounter};
 use crate::simulator::Simulator;
 use crate::simulator::test_requests::TestChannel;
 use zabsim_client::ReadyList;
 use zabsim_types::Time;
 
 /// The parts of the simulator that tasks interact with.
-struct TaskHost<'a> {
+struct TaskView<'a> {
     clients: &'a [ClientProcess],
     /// The clients whose programs have issued commands.
     clients_with_commands: &'a ReadyList,
@@ -21,7 +21,7 @@ struct TaskHost<'a> {
     step_counter: &'a StepCounter,
 }
 
-impl Host for TaskHost<'_> {
+impl SimulatorView for TaskView<'_> {
     fn set_time(&self, now: Time) {
         self.step_counter.next_step();
         for client in self.clients {
@@ -45,13 +45,13 @@ impl Simulator {
     /// If a timer wakes a task before then, stops at that time, runs the tasks and returns `true`.
     pub(super) fn fire_executor_timers(&mut self, until: Time) -> bool {
         let limit = self.queue.next_at().map_or(until, |next| next.min(until));
-        let host = TaskHost {
+        let view = TaskView {
             clients: &self.clients,
             clients_with_commands: &self.clients_with_commands,
             test: self.test_driver.as_ref().map(|driver| &driver.channel),
             step_counter: &self.step_counter,
         };
-        let Some(at) = self.executor.advance(limit, &host) else {
+        let Some(at) = self.executor.advance(limit, &view) else {
             return false;
         };
         self.now = self.now.max(at);

@@ -56,7 +56,7 @@ impl Task {
             CLOCK_PROCESS_CPUTIME_ID => Clock::ProcessCpu(self.pid),
             CLOCK_THREAD_CPUTIME_ID => Clock::ThreadCpu(self.tid),
             // A negative ID encodes the CPU clock of a specific process or thread. The bits above
-            // the lowest three are the complement of that ID, and 0 means the caller.
+            // the lowest three are the complement of its PID or TID, where 0 means the caller.
             _ => match (!(id as i32 >> 3), id & PER_THREAD != 0) {
                 (0, true) => Clock::ThreadCpu(self.tid),
                 (0, false) => Clock::ProcessCpu(self.pid),
