@@ -55,7 +55,7 @@ static WITH_RANDOM_LABELS: LazyLock<Vec<Scenario>> = LazyLock::new(|| {
     all
 });
 
-/// Returns how many of 1,000 generated scenarios start with `situation`.
+/// Returns how many of 1,000 seeds that are not focused start with `situation`.
 pub fn share(situation: &Scenario) -> u32 {
     match situation.expect.reach.is_empty() {
         true => SHARE_PER_MILLE,
@@ -101,7 +101,7 @@ mod tests {
 
     /// Seeds without a situation are needed to find the states that no situation anticipates.
     #[test]
-    fn at_least_a_fifth_of_the_seeds_have_no_situation() {
+    fn situations_leave_at_least_a_fifth_to_general_scenarios() {
         assert!(all().iter().map(share).sum::<u32>() <= 800);
     }
 

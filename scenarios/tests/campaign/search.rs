@@ -59,8 +59,9 @@ fn a_search_finds_a_bug_that_a_campaign_misses_and_its_files_reproduce_it() {
     test_dir.assert_rejected("search small.toml --out found", "is not empty");
 }
 
+/// The scripted create at 1 s expects success, so derived runs must not inject a fault that early.
 #[test]
-fn a_search_spares_the_start_on_which_a_script_relies() {
+fn a_search_keeps_the_initial_fault_free_period_of_a_scripted_scenario() {
     let test_dir = TestDir::new();
     let op = "[[op]]\nclient = 1\nat = \"1s\"\ndo = { create = \"/a\" }\nexpect = \"ok\"\n";
     let text = SMALL.replace("\"2s\"", "\"5s\"") + op;

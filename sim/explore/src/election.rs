@@ -1,9 +1,9 @@
 //! Runs `zab`'s election among a group of servers as a single step.
 //!
 //! The looking members resend their votes. Notifications within the group arrive in order, and all
-//! others are lost. The finalize waits then end, and each new follower connects to its leader.
-//! `zab` relies on elections only for liveness, so the model varies who takes part and when, but
-//! not the order of notifications.
+//! others are lost. Then each member's `finalizeWait` timer fires, and each new follower connects
+//! to its leader. `zab` relies on elections only for liveness, so the model varies who takes part
+//! and when, but not the order of notifications.
 
 use crate::hashing::Shared;
 use crate::monitor::Violation;
@@ -14,8 +14,8 @@ use std::rc::Rc;
 
 /// Runs an election among the servers in `group`. `handle` must compute the outcome of an event.
 ///
-/// Returns the outcomes in order, or `None` if a member is still looking afterward. Such an attempt
-/// is not a step, which is equivalent to losing all of its notifications.
+/// Returns the outcomes in order, or `None` if a member is still looking afterward. The model then
+/// discards the attempt, as if all of its notifications had been lost.
 pub(crate) fn elect(
     nodes: &[Shared<Node>; 3],
     group: &[u8],

@@ -14,7 +14,7 @@ use zab::InjectedBugs;
 use zabsim_bugs::Component;
 use zabsim_collections::LookupSet;
 
-/// The number of servers' outcomes that the model caches. Each takes a few kilobytes.
+/// The maximum number of event outcomes that the model caches. Each takes a few kilobytes.
 const CACHE_CAPACITY: usize = 1 << 16;
 
 /// The number of new states between two progress reports.
@@ -51,7 +51,8 @@ impl Options {
 }
 
 /// Explores every execution within the bounds. Calls `progress` with the number of states after
-/// each million. Fails if the bounds are invalid, or if a bug is not in the protocol.
+/// each million. Fails if the bounds are invalid, or if an injected bug belongs to a component
+/// other than ZAB.
 pub fn explore(options: &Options, progress: &mut dyn FnMut(u64)) -> Result<Report, String> {
     options.bounds.validate()?;
     for bug in options.bugs.iter() {

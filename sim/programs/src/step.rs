@@ -19,14 +19,15 @@ pub enum End {
         /// The thread's call stack, innermost function first. Empty if the stack cannot be read.
         stack: String,
     },
-    /// The program exceeded the virtual time limit without blocking.
+    /// The program ran for too long in virtual time without blocking.
     Busy {
         /// The name of the running thread.
         thread: String,
         /// The thread's call stack, innermost function first. Empty if the stack cannot be read.
         stack: String,
     },
-    /// The program blocked in a system call that the shim passed to Linux.
+    /// The program blocked in a system call that the shim passed to Linux. The text identifies the
+    /// call.
     Blocked(String),
     /// The program exceeded the output limit.
     Flooded,

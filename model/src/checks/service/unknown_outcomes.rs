@@ -177,8 +177,8 @@ fn unanswered_updates(history: &History<'_>, session_index: u32, group_start: u3
 /// Whether `txns` can result from executing a prefix of each connection's `calls`, one connection
 /// after another. A call whose connection is unknown counts as a separate connection.
 ///
-/// A transaction that records a session or reconfiguration error needs no matching call. Its request
-/// may have received the error as a reply, in which case it is not among the unanswered `calls`.
+/// A transaction that records a session or reconfiguration error needs no matching call. Its
+/// request may have received the error as a reply, and is then not among the unanswered `calls`.
 fn prefixes_explain_txns(
     calls: &[u32],
     conns: &Lookup<u32, u32>,

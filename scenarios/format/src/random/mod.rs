@@ -24,7 +24,8 @@ use zabsim_simulator::{RANDOM_PREFIX, Stream};
 use zabsim_support::streams;
 use zabsim_types::Time;
 
-/// The number of clients that barriers, atomic commitment and the caches' writer need.
+/// The minimum number of clients in a scenario with recipes. For example, a double barrier and an
+/// atomic commitment each need three participants.
 const RECIPE_CLIENTS_MIN: u32 = 3;
 
 /// Generates the ensemble, environment, clients and workloads for `seed`. Everything else, such as
@@ -80,7 +81,7 @@ pub(super) fn generate_scenario(scenario: &Scenario, seed: u64) -> Scenario {
         whole: false,
         ..scenario.clone()
     };
-    // Real servers have no quorum sync, on which several recipes and reactions rely.
+    // Real servers have no quorum sync. Several recipes use it, and so do varied clients.
     if generated.plan.ensemble.foreign.is_none() {
         add_recipes(&mut generated, &mut part(streams::SWARM_RECIPES));
         if scenario

@@ -1,5 +1,5 @@
-//! Executors for async client code. In this module, a *program* is the future of a workload or test,
-//! not an unmodified `[[program]]`.
+//! Executors for async client code. In this module, a *program* is the future of a workload or
+//! test, not an unmodified `[[program]]`.
 //!
 //! The simulator is synchronous. When an event concerns a program (a reply or a timer), the
 //! simulator delivers it to the program's *port*, the channel between a program and the simulator.

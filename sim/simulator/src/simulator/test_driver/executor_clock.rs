@@ -55,7 +55,7 @@ impl Simulator {
             return false;
         };
         self.now = self.now.max(at);
-        host.set_time(self.now);
+        view.set_time(self.now);
         self.events_at_instant = 0;
         self.has_runnable_tasks = true;
         self.run_programs();
