@@ -220,6 +220,8 @@ impl Folding<'_> {
             Ok(HirKind::Class(Class::Unicode(set))) => {
                 set.ranges().iter().map(|range| range.len() as u64).sum()
             }
+            // The parser represents an empty class, such as `\P{Any}`, as a class of bytes.
+            Ok(HirKind::Class(Class::Bytes(_))) => 0,
             _ => ALL_CODE_POINTS,
         };
         self.total += match class.is_negated() {
@@ -287,6 +289,7 @@ mod tests {
     fn every_way_to_write_a_wide_class_counts_as_case_folding() {
         for class in [
             r"\p{Any}",
+            r"\P{Any}",
             r"[\x00-\x{10FFFF}]",
             r"[\S]",
             r"[a[^b]]",
