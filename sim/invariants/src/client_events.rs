@@ -165,9 +165,8 @@ impl Checks {
             let ClientFrame::Request { op, .. } = frame else {
                 return;
             };
-            // A leader that can no longer propose may prepare this close without proposing it.
             if matches!(op, Op::CloseSession) {
-                self.session_admission.on_closing(session);
+                self.session_admission.on_close_request(session);
             }
             if let Some(service) = &self.service {
                 self.session_upgrades.on_request(service, session, op);

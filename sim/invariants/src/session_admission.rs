@@ -40,8 +40,11 @@ struct Lifetime {
 #[derive(Clone, Default)]
 pub(super) struct SessionAdmission {
     lifetimes: Lookup<SessionId, Lifetime>,
-    /// The sessions that a leader has declared expired, or whose close was requested or proposed.
+    /// The sessions that a leader has declared expired, or has proposed to close.
     closing: LookupSet<SessionId>,
+    /// The sessions whose clients have sent a close. A leader that can no longer propose may prepare
+    /// such a close, and then refuse to resume the session.
+    close_requested: LookupSet<SessionId>,
     /// The password that each session's client received.
     passwords: Lookup<SessionId, [u8; 16]>,
 }
@@ -55,9 +58,14 @@ impl SessionAdmission {
         }
     }
 
-    /// Records that the client or a leader has begun to close `session`.
+    /// Records that a leader has begun to close `session`.
     pub(super) fn on_closing(&mut self, session: SessionId) {
         self.closing.insert(session);
+    }
+
+    /// Records that a server has received a request to close `session`.
+    pub(super) fn on_close_request(&mut self, session: SessionId) {
+        self.close_requested.insert(session);
     }
 
     /// Checks and tracks a newly committed transaction.
@@ -130,7 +138,9 @@ impl SessionAdmission {
                 )
             });
         } else if has_password == Some(true) && is_known(lifetime.created) {
-            check_log.require(ID, self.closing.contains(&session), || {
+            let is_closing =
+                self.closing.contains(&session) || self.close_requested.contains(&session);
+            check_log.require(ID, is_closing, || {
                 diagnosis!(
                     "live-session-refused",
                     "{server} reports session {session} as expired, although no leader has begun \
