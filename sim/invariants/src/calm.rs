@@ -21,8 +21,10 @@
 //! - When the request arrived, the ensemble was quiet and had no work in flight.
 //! - No disturbance has occurred since then.
 //!
-//! Nor can the model verify `ReconfigInProgress`. That error is a violation if the leader had applied
-//! every proposed configuration when the request arrived, and none has been proposed since.
+//! Nor can the model verify `ReconfigInProgress`. That error is a violation if the leader had
+//! applied every proposed configuration when the request arrived, and none has been proposed since.
+//! The rule is off with local sessions, because a leader rejects its queued reconfigs when a session
+//! moves during its upgrade.
 //!
 //! Source: ZOOKEEPER-4306, in which a whole ensemble fails without a fault.
 

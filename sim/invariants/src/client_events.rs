@@ -65,6 +65,7 @@ impl Checks {
                 }
                 let session = connection.and_then(|connection| connection.session);
                 if let Some(reconfig) = calm::unopposed_reconfig(ensemble, server, frame)
+                    && !self.service.as_ref().is_some_and(|it| it.local_sessions)
                     && let Some(connection) = self.connections.get_mut(conn)
                 {
                     connection.unopposed_reconfig = Some(reconfig);
