@@ -118,27 +118,28 @@ pub(super) async fn queue(actor: &mut Actor) -> Result<(), SessionOver> {
     Ok(())
 }
 
-/// How long a client's last attempts to consume an element wait. It is short, because another client
-/// may have emptied the queue.
-const LAST_TAKE_TIMEOUT: Duration = Duration::from_secs(1);
+/// The first timeout in [`await_consumption`]. It is short, because another client may have emptied
+/// the queue. It doubles with each attempt, so that a slow network cannot cancel all of them.
+const FIRST_CONSUME_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Calls `consume` until some element has left the queue at `path`. Call it
-/// after the stop signal. The workloads give up all other attempts, so only this one exposes a recipe that
-/// never delivers, as a stuck run.
+/// Calls `consume` until some element has left the queue at `path`, or the service rejects a call.
+/// The workloads give up all other attempts after a timeout, so only this wait exposes a recipe that
+/// never delivers, as a stuck run. Call it after the stop signal.
 async fn await_consumption<T, Consumed: Future<Output = Result<T, ClientError>>>(
     client: &Client,
     path: ZPath,
     consume: impl Fn() -> Consumed,
 ) -> Result<(), SessionOver> {
-    let mut first_listing = None;
+    let (mut first_listing, mut timeout) = (None, FIRST_CONSUME_TIMEOUT);
     while let Some(elements) = unless_session_over(client.get_children(path.clone()).await)? {
         let initial = first_listing.get_or_insert_with(|| elements.clone());
         if initial.is_empty() || initial.iter().any(|name| !elements.contains(name)) {
             break;
         }
-        let timeout = client.sleep(LAST_TAKE_TIMEOUT);
-        if let Either::First(outcome) = select(consume(), timeout).await {
-            unless_session_over(outcome)?;
+        match select(consume(), client.sleep(timeout)).await {
+            Either::First(Err(ClientError::Service(_))) => break,
+            Either::First(outcome) => drop(unless_session_over(outcome)?),
+            Either::Second(()) => timeout *= 2,
         }
     }
     Ok(())
