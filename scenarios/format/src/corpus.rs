@@ -144,8 +144,12 @@ impl Corpus {
     /// corpus is used only if `scenario` is fully generated.
     pub fn draw(&self, scenario: &Scenario, seed: u64) -> Scenario {
         let mut stream = Stream::new(seed, streams::CORPUS, 0);
-        if !scenario.whole || self.entries.is_empty() || stream.per_mille(FROM_SCRATCH_PER_MILLE) {
+        if !scenario.whole || self.entries.is_empty() {
             return scenario.draw(seed);
+        }
+        // Without focused scenarios, a released corpus keeps the families of its seeds.
+        if stream.per_mille(FROM_SCRATCH_PER_MILLE) {
+            return scenario.draw_unfocused(seed);
         }
         let all: Vec<&Scenario> = self.entries.iter().map(|entry| &entry.scenario).collect();
         let base = *stream.pick(&all);

@@ -38,10 +38,18 @@ impl Scenario {
             let mut stream = Stream::new(seed, streams::SWARM_FAMILY, 0);
             match self.may_be_focused() && stream.per_mille(FOCUSED_PER_MILLE) {
                 true => random::focused::generate(self, seed),
-                false => situations::draw(self, seed)
-                    .unwrap_or_else(|| random::generate_scenario(self, seed)),
+                false => self.generate_unfocused(seed),
             }
         })
+    }
+
+    /// Like [`draw`](Scenario::draw), but the result is never focused.
+    pub(crate) fn draw_unfocused(&self, seed: u64) -> Scenario {
+        self.draw_with(seed, |seed| self.generate_unfocused(seed))
+    }
+
+    fn generate_unfocused(&self, seed: u64) -> Scenario {
+        situations::draw(self, seed).unwrap_or_else(|| random::generate_scenario(self, seed))
     }
 
     /// Like [`draw`](Scenario::draw), but the caller chooses the family of a fully generated
