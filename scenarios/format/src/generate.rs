@@ -69,8 +69,8 @@ impl Scenario {
         self.whole && has_faults && !self.has_processes()
     }
 
-    /// Implements [`draw`](Scenario::draw). `generate_whole` returns the fully generated scenario of
-    /// a seed, without the faults of its profile.
+    /// Implements [`draw`](Scenario::draw). `generate_whole` returns the fully generated scenario
+    /// of a seed, without the faults of its profile.
     fn draw_with(&self, seed: u64, generate_whole: impl FnOnce(u64) -> Scenario) -> Scenario {
         let branching = self.plan.branching().for_seed(seed);
         let first_seed = (branching.points.first()).map_or(seed, |point| point.parent_seed);

@@ -73,8 +73,8 @@ pub(crate) fn draw_any(scenario: &Scenario, seed: u64) -> Scenario {
     draw_among(scenario, seed, all().iter().map(share).sum()).expect("the shares cover all seeds")
 }
 
-/// Selects each situation for [`share`] out of `total` seeds, and mutates it. Returns `None` for the
-/// remaining seeds.
+/// Selects each situation for [`share`] out of `total` seeds, and mutates it. Returns `None` for
+/// the remaining seeds.
 fn draw_among(scenario: &Scenario, seed: u64, total: u32) -> Option<Scenario> {
     let all: Vec<&Scenario> = WITH_RANDOM_LABELS.iter().collect();
     let mut stream = Stream::new(seed, streams::SWARM_SITUATION, 0);

@@ -123,8 +123,8 @@ pub(super) async fn queue(actor: &mut Actor) -> Result<(), SessionOver> {
 const FIRST_CONSUME_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Calls `consume` until some element has left the queue at `path`, or the service rejects a call.
-/// The workloads give up all other attempts after a timeout, so only this wait exposes a recipe that
-/// never delivers, as a stuck run. Call it after the stop signal.
+/// The workloads give up all other attempts after a timeout, so only this wait exposes a recipe
+/// that never delivers, as a stuck run. Call it after the stop signal.
 async fn await_consumption<T, Consumed: Future<Output = Result<T, ClientError>>>(
     client: &Client,
     path: ZPath,

@@ -23,8 +23,8 @@
 //!
 //! Nor can the model verify `ReconfigInProgress`. That error is a violation if the leader had
 //! applied every proposed configuration when the request arrived, and none has been proposed since.
-//! The rule is off with local sessions, because a leader rejects its queued reconfigs when a session
-//! moves during its upgrade.
+//! The rule is off with local sessions, because a leader rejects its queued reconfigs when a
+//! session moves during its upgrade.
 //!
 //! Source: ZOOKEEPER-4306, in which a whole ensemble fails without a fault.
 
@@ -83,8 +83,8 @@ pub(super) fn reconfig_has_quorum(ensemble: &ObservedEnsemble, op: &Op) -> bool 
     lines.all(|line| line.bytes().all(|byte| byte.is_ascii_graphic()) && keeps_quorum(line))
 }
 
-/// Returns the value for [`Connection::unopposed_reconfig`] if `frame` is a reconfig, and the leader
-/// of `server` has applied every proposed configuration.
+/// Returns the value for [`Connection::unopposed_reconfig`] if `frame` is a reconfig, and the
+/// leader of `server` has applied every proposed configuration.
 pub(super) fn unopposed_reconfig(
     ensemble: &ObservedEnsemble,
     server: ServerId,

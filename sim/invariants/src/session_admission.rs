@@ -7,8 +7,8 @@
 //! A server's response is compared with the transactions that were committed when the connect
 //! request arrived. Transactions of an epoch after the server's own are ignored, because a deposed
 //! leader cannot know them. Once the client or any leader has begun to close the session, a server
-//! may either accept it or report it as expired. A read-only server cannot know whether a session is
-//! alive, so it checks only the password.
+//! may either accept it or report it as expired. A read-only server cannot know whether a session
+//! is alive, so it checks only the password.
 //!
 //! Source: ZooKeeper's guarantee on sessions; `ZooKeeperServer.reopenSession`,
 //! `LearnerHandler` (REVALIDATE), `SessionTrackerImpl.checkSession`.
@@ -42,8 +42,8 @@ pub(super) struct SessionAdmission {
     lifetimes: Lookup<SessionId, Lifetime>,
     /// The sessions that a leader has declared expired, or has proposed to close.
     closing: LookupSet<SessionId>,
-    /// The sessions whose clients have sent a close. A leader that can no longer propose may prepare
-    /// such a close, and then refuse to resume the session.
+    /// The sessions whose clients have sent a close. A leader that can no longer propose may
+    /// prepare such a close, and then refuse to resume the session.
     close_requested: LookupSet<SessionId>,
     /// The password that each session's client received.
     passwords: Lookup<SessionId, [u8; 16]>,

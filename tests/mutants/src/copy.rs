@@ -41,9 +41,9 @@ const UNUSED_IN_SIMULATION: [&str; 7] = [
 /// The names of the files with tests, and with the state of injected bugs.
 const SKIPPED_FILE_NAMES: [&str; 3] = ["tests.rs", "test_support.rs", "bugs.rs"];
 
-/// Source of the function that tests whether a mutant is active, which each mutated crate gets. With
-/// `ZABSIM_MUTANT=0`, no mutant is active, and the function records coverage by creating a file for
-/// each mutant that a run reaches.
+/// Source of the function that tests whether a mutant is active, which each mutated crate gets.
+/// With `ZABSIM_MUTANT=0`, no mutant is active, and the function records coverage by creating a
+/// file for each mutant that a run reaches.
 const SWITCH_SOURCE: &str = r#"
 /// Whether the mutant with this number is active.
 pub(crate) fn mutant(number: u32) -> bool {

@@ -68,8 +68,8 @@ impl Planner {
         PlannedRun { strategy, scenario }
     }
 
-    /// Returns the scenario that `strategy` produces. Returns `None` for [`Strategy::Generate`], and
-    /// if the strategy needs an earlier run's state and finds no valid scenario.
+    /// Returns the scenario that `strategy` produces. Returns `None` for [`Strategy::Generate`],
+    /// and if the strategy needs an earlier run's state and finds no valid scenario.
     fn derive(&mut self, strategy: Strategy, seed: u64) -> Option<Scenario> {
         let (frontier, stream) = (&mut self.frontier, &mut self.stream);
         let mut deriver = Deriver::new(&self.subject, seed);

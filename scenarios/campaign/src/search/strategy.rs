@@ -118,8 +118,8 @@ impl Yields {
         add(&mut recent.events, events + RUN_OVERHEAD_EVENTS);
     }
 
-    /// Samples one of `available`, which must not be empty. A strategy without runs is assumed to be
-    /// the best and cheapest.
+    /// Samples one of `available`, which must not be empty. A strategy without runs is assumed to
+    /// be the best and cheapest.
     pub(super) fn choose(&self, available: &[Strategy], stream: &mut Stream) -> Strategy {
         let recent = || available.iter().map(|it| (*it, self.0[*it as usize]));
         let best_yield = recent().filter_map(|(_, it)| it.yield_rate()).max();

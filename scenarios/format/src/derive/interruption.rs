@@ -150,8 +150,8 @@ impl Sampler<'_> {
     }
 
     /// Adds a *takeover* within `downtime_us` of the crash with this label. Every server that is
-    /// down starts, and the leader crashes until all faults end. The next leader must then come from
-    /// a quorum that relies on the crashed server's disk, before the old leader can repair it.
+    /// down starts, and the leader crashes until all faults end. The next leader must then come
+    /// from a quorum that relies on the crashed server's disk, before the old leader can repair it.
     fn add_takeover(&mut self, label: String, downtime_us: u64) {
         let delay_us = self.follow_up_delay_us(downtime_us);
         let restart = (

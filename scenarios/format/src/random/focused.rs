@@ -108,8 +108,8 @@ const OPTIONAL_DISTURBANCES: [(u64, Disturbance); 8] = [
     (2, Disturbance::Lag),
 ];
 
-/// Samples a series of faults. Most follow the previous one closely and hit the same client, so that
-/// they interrupt its recovery.
+/// Samples a series of faults. Most follow the previous one closely and hit the same client, so
+/// that they interrupt its recovery.
 fn sample_faults(plan: &Plan, stream: &mut Stream) -> Vec<Fault> {
     let mut enabled = vec![(12, Disturbance::Move)];
     enabled.extend(
