@@ -65,8 +65,12 @@ impl Scenario {
     /// Whether seeds may generate focused scenarios, which need built-in servers and clients, and
     /// always have faults.
     pub fn may_be_focused(&self) -> bool {
-        let has_faults = self.random.as_deref().is_some_and(|it| it != "calm");
-        self.whole && has_faults && !self.has_processes()
+        self.whole && self.has_random_faults() && !self.has_processes()
+    }
+
+    /// Whether the scenario has a fault profile other than `calm`.
+    pub fn has_random_faults(&self) -> bool {
+        self.random.as_deref().is_some_and(|it| it != "calm")
     }
 
     /// Implements [`draw`](Scenario::draw). `generate_whole` returns the fully generated scenario

@@ -159,7 +159,7 @@ const NO_STATES: &str = "no run reached a state at which the search could inject
 
 /// Verifies that the scenario with this name can be searched.
 fn check_subject(name: &str, subject: &Scenario) -> Result<(), String> {
-    if matches!(subject.random.as_deref(), None | Some("calm")) {
+    if !subject.has_random_faults() {
         return Err(format!(
             "{name} has no random faults, but a search adds faults to its runs\n\
              hint: add `[random]` with `profile = \"standard\"`, or use `zabsim campaign`"

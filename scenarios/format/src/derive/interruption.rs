@@ -162,12 +162,16 @@ impl Sampler<'_> {
         );
         let trigger = Trigger::After { label, delay_us };
         let label = self.branch.add_fault("takeover", trigger, restart);
-        let crash = (
-            self.crash(Target::Leader).0,
-            Some(self.branch.remaining_us()),
-        );
+        let crash = self.crash_leader_until_the_end();
         let trigger = Trigger::After { label, delay_us: 0 };
         self.branch.add_fault("takeover-crash", trigger, crash);
+    }
+
+    fn crash_leader_until_the_end(&mut self) -> Step {
+        (
+            self.crash(Target::Leader).0,
+            Some(self.branch.remaining_us()),
+        )
     }
 
     /// Samples the delay after a fault that lasts `overlap_us`, for a fault that overlaps with it.
@@ -187,7 +191,7 @@ impl Sampler<'_> {
         };
         let until_the_end = Some(self.branch.remaining_us());
         match self.stream.below(10) {
-            0..=2 if servers > 0 => Some((self.crash(Target::Leader).0, until_the_end)),
+            0..=2 if servers > 0 => Some(self.crash_leader_until_the_end()),
             3 | 4 if servers > 1 => Some((self.isolate(Target::Leader).0, until_the_end)),
             5 if servers > 0 => Some(self.crash(Target::All)),
             6 if servers > 1 => {

@@ -84,11 +84,7 @@ pub(super) fn generate_scenario(scenario: &Scenario, seed: u64) -> Scenario {
     // Real servers have no quorum sync. Several recipes use it, and so do varied clients.
     if generated.plan.ensemble.foreign.is_none() {
         add_recipes(&mut generated, &mut part(streams::SWARM_RECIPES));
-        if scenario
-            .random
-            .as_deref()
-            .is_some_and(|profile| profile != "calm")
-        {
+        if scenario.has_random_faults() {
             add_expiries(&mut generated.plan, &mut part(streams::SWARM_EXPIRIES));
         }
         let options = sample_client_options(&mut part(streams::SWARM_CLIENTS));
