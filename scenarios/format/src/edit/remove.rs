@@ -15,24 +15,25 @@ use zabsim_types::{ServerId, Time};
 /// Returns the scenario without the faults at these indices.
 pub fn without_faults(scenario: &Scenario, indices: Range<usize>) -> Scenario {
     let mut out = scenario.clone();
-    for _ in indices.clone() {
-        remove_fault(&mut out, indices.start);
+    let selected = scenario.plan.faults.iter().take(indices.end);
+    for fault in selected.skip(indices.start) {
+        remove_fault(&mut out, &fault.label);
     }
     out
 }
 
-/// Removes the fault at index `at`. Also removes the *orphans*: the faults and operations that
-/// waited for the removed fault and cannot inherit its trigger.
-fn remove_fault(scenario: &mut Scenario, at: usize) {
-    if at >= scenario.plan.faults.len() {
+/// Removes the fault with this label, if any. Also removes the *orphans*: the faults and operations
+/// that waited for the removed fault and cannot inherit its trigger.
+fn remove_fault(scenario: &mut Scenario, label: &str) {
+    let Some(at) = (scenario.plan.faults.iter()).position(|it| it.label == label) else {
         return;
-    }
+    };
     let removed = scenario.plan.faults.remove(at);
     scenario.expect.faults.remove(&removed.label);
     let mut orphans = Vec::new();
-    for (index, fault) in scenario.plan.faults.iter_mut().enumerate() {
+    for fault in &mut scenario.plan.faults {
         if !inherit_trigger(&mut fault.trigger, &removed) {
-            orphans.push(index);
+            orphans.push(fault.label.clone());
         }
     }
     let ops = scenario.plan.ops.iter_mut();
@@ -41,7 +42,7 @@ fn remove_fault(scenario: &mut Scenario, at: usize) {
         .collect();
     scenario.retain_ops(|place, _| is_kept[place]);
     while let Some(orphan) = orphans.pop() {
-        remove_fault(scenario, orphan);
+        remove_fault(scenario, &orphan);
     }
 }
 
@@ -154,17 +155,17 @@ pub fn without_clients(scenario: &Scenario, indices: Range<usize>) -> Scenario {
         out.workloads.clear();
     }
     let mut orphans = Vec::new();
-    for (index, fault) in out.plan.faults.iter_mut().enumerate() {
+    for fault in &mut out.plan.faults {
         each_client_list(&mut fault.action, &mut |clients| {
             let before = clients.clone();
             remove_and_renumber(clients);
             if is_orphan(&before, clients) {
-                orphans.push(index);
+                orphans.push(fault.label.clone());
             }
         });
     }
     for orphan in orphans.into_iter().rev() {
-        remove_fault(&mut out, orphan);
+        remove_fault(&mut out, &orphan);
     }
     out
 }
@@ -237,17 +238,17 @@ pub fn with_fewer_copies(scenario: &Scenario, at: usize) -> Option<Option<Scenar
         .filter(|name| kept.contains(name));
     let names: Vec<(String, String)> = before.zip(out.programs[at / 3].names()).collect();
     let mut orphans = Vec::new();
-    for (index, fault) in out.plan.faults.iter_mut().enumerate() {
+    for fault in &mut out.plan.faults {
         let rename = |name: &str| match names.iter().find(|(before, _)| before == name) {
             Some((_, after)) => Some(after.clone()),
             None => (name == program.name || !program.matches_name(name)).then(|| name.to_string()),
         };
         if !rename_hosts(&mut fault.action, &rename) {
-            orphans.push(index);
+            orphans.push(fault.label.clone());
         }
     }
     for orphan in orphans.into_iter().rev() {
-        remove_fault(&mut out, orphan);
+        remove_fault(&mut out, &orphan);
     }
     Some(Some(out))
 }

@@ -108,6 +108,15 @@ fn dependents_inherit_the_trigger_of_a_removed_fault() {
     );
 }
 
+/// Removing `c` also removes its orphan `d`, which is in the range.
+#[test]
+fn a_fault_after_the_removed_range_stays() {
+    let mut scenario = scenario();
+    scenario.plan.faults.rotate_left(2);
+    let remaining = remove::without_faults(&scenario, 0..2);
+    assert_eq!(values_of(&remaining, "label"), [r#""a""#, r#""b""#]);
+}
+
 /// A claim moves with its operation, and removing the claim also removes references to it.
 #[test]
 fn claims_stay_with_their_operations() {
