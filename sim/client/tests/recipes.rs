@@ -12,7 +12,7 @@ use zabsim_client::recipes::election::Election;
 use zabsim_client::recipes::fenced::FencedResource;
 use zabsim_client::recipes::lock::{Guard, Lock};
 use zabsim_client::{Client, ClientError, Command, Outcome, Port, join_all};
-use zabsim_types::{Op, RecipeStep, Reply, SessionId, Xid, ZPath, Zxid};
+use zabsim_types::{ErrorCode, Op, RecipeStep, Reply, SessionId, Xid, ZPath, Zxid};
 
 const LOCK: &str = "/locks/a";
 
@@ -318,6 +318,25 @@ fn an_abandoned_acquisition_leaves_nothing_behind() {
             assert!(lab.children(LOCK).is_empty());
         }
     }
+}
+
+#[test]
+fn cleanup_retries_a_listing_that_fails_because_the_session_moved() {
+    let mut lab = Lab::new();
+    lab.service.set_next_sequence("/locks", 0);
+    lab.service.set_next_sequence(LOCK, 0);
+    let client = lab.client();
+    lab.inject_fault(1, "create", 0, Fault::LoseReply);
+    lab.inject_fault(1, "list", 0, Fault::Reject(ErrorCode::SessionMoved));
+    lab.spawn(async move {
+        client.open().await;
+        let lock = Lock::new(&client, LOCK);
+        assert!(lock.acquire_within(ms(1)).await?.is_none());
+        Ok::<(), ClientError>(())
+    });
+    lab.run();
+    assert_eq!(lab.unfired_faults(), 0);
+    assert!(lab.children(LOCK).is_empty());
 }
 
 /// The create's reply has arrived, but the future is dropped before it is polled again.

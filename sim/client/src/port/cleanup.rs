@@ -179,16 +179,22 @@ impl Inner {
                     None => self.finish_cleanup(abandoned, Ok(true)),
                 }
             }
-            (Step::List, _) => self.finish_cleanup(abandoned, Ok(true)),
+            (Step::List, Ok(_) | Err(ErrorCode::NoNode)) => {
+                self.finish_cleanup(abandoned, Ok(true))
+            }
             (Step::Delete { .. }, Ok(_) | Err(ErrorCode::NoNode)) => {
                 self.delete_next_or_finish(abandoned)
             }
-            (Step::Delete { .. }, Err(ErrorCode::SessionExpired)) => {
+            (Step::List | Step::Delete { .. }, Err(ErrorCode::SessionExpired)) => {
                 self.finish_cleanup(abandoned, Ok(false))
             }
             // The session has moved to a newer connection. Treat this as a connection loss.
             (Step::Delete { .. }, Err(ErrorCode::SessionMoved)) => self.retry_delete(abandoned),
-            (Step::Delete { .. }, Err(code)) => {
+            (Step::List, Err(ErrorCode::SessionMoved)) => {
+                self.sync_for_abandoned(abandoned);
+                None
+            }
+            (Step::List | Step::Delete { .. }, Err(code)) => {
                 self.finish_cleanup(abandoned, Err(ClientError::Service(code)))
             }
         }

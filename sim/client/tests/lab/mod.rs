@@ -17,7 +17,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 use zabsim_client::{Client, Command, Outcome, Port};
 use zabsim_types::{
-    CallId, ErrorCode, Op, RecipeStep, ServerId, SessionChange, SessionId, Time, Xid,
+    CallId, ErrorCode, Op, RecipeStep, ServerId, SessionChange, SessionId, Time, Xid, Zxid,
 };
 
 /// A fault to inject into a request.
@@ -39,6 +39,8 @@ pub enum Fault {
     AfterDeletingOwn,
     /// The request reads the state from this many transactions ago.
     Lag(usize),
+    /// The server rejects the request with this error.
+    Reject(ErrorCode),
 }
 
 /// A scripted fault that has not fired yet.
@@ -426,7 +428,10 @@ impl Lab {
             _ => {}
         }
         let session = self.mocks[client].session;
-        let (zxid, result) = self.service.execute(client, session, &op, lag);
+        let (zxid, result) = match fault {
+            Some(Fault::Reject(error)) => (Zxid(0), Err(error)),
+            _ => self.service.execute(client, session, &op, lag),
+        };
         let port = self.mocks[client].port.clone();
         match fault {
             Some(Fault::LoseReply) => {
