@@ -55,12 +55,9 @@ impl Findings {
         (run, line): (&PlannedRun, &RunLine),
         failure: &FailureLine,
     ) -> Result<(), String> {
-        let is_same = |known: &&SearchFailure| known.fingerprint == failure.fingerprint;
-        let number = 1 + summary
-            .failures
-            .iter()
-            .find(is_same)
-            .map_or(0, |it| it.runs);
+        let mut known = summary.failures.iter_mut().zip(&mut self.runs);
+        let known = known.find(|(known, _)| known.fingerprint == failure.fingerprint);
+        let number = known.as_ref().map_or(1, |(known, _)| known.runs + 1);
         if number <= FAILED_RUNS_MAX {
             let dir = self.dir.join(FAILED_RUNS);
             fs::create_dir_all(&dir)
@@ -85,8 +82,7 @@ impl Findings {
             found.scenario.clone(),
             (Arc::clone(&run.scenario), line.seed),
         );
-        let mut known = summary.failures.iter_mut().zip(&mut self.runs);
-        match known.find(|(known, _)| known.fingerprint == found.fingerprint) {
+        match known {
             Some((known, known_run)) => {
                 known.runs += 1;
                 if known.events <= found.events {

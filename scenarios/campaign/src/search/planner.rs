@@ -24,6 +24,8 @@ pub(super) struct PlannedRun {
 pub(super) struct Planner {
     /// The scenario that the user asked to search.
     subject: Scenario,
+    /// The strategies that apply to `subject`.
+    strategies: Vec<Strategy>,
     /// The states that earlier runs have reached.
     pub(super) frontier: Frontier,
     /// The rate at which each strategy has recently found new states.
@@ -40,41 +42,42 @@ impl Planner {
             warm_up.seed.get_or_insert(first_seed / SEEDS_PER_WARM_UP);
         }
         subject.plan.set_branching(&branching);
+        // Only a fully generated subject (`whole`) leaves its settings for the search to change.
+        let mut strategies = match subject.whole {
+            true => Strategy::ALL.to_vec(),
+            false => Strategy::KEEPING_SETTINGS.to_vec(),
+        };
+        strategies.retain(|it| *it != Strategy::Focus || subject.may_be_focused());
         Planner {
             subject,
+            strategies,
             frontier: Frontier::default(),
             yields: Yields::default(),
             stream: Stream::new(first_seed, streams::SEARCH_PLANNER, 0),
         }
     }
 
-    /// Chooses the run with `seed`.
+    /// Chooses the run with `seed`. If a strategy produces no scenario, chooses among the others.
+    /// [`Strategy::Generate`] always produces one.
     pub(super) fn plan(&mut self, seed: u64) -> PlannedRun {
-        // Only a fully generated subject (`whole`) leaves its settings for the search to change.
-        let mut available = match self.subject.whole {
-            true => Strategy::ALL.to_vec(),
-            false => Strategy::KEEPING_SETTINGS.to_vec(),
-        };
-        available.retain(|it| *it != Strategy::Focus || self.subject.may_be_focused());
-        let strategy = self.yields.choose(&available, &mut self.stream);
-        let (strategy, scenario) = match self.derive(strategy, seed) {
-            Some(derived) => (strategy, derived),
-            None => (
-                Strategy::Generate,
-                self.subject.draw_from(Family::General, seed),
-            ),
-        };
-        let scenario = Arc::new(scenario);
-        PlannedRun { strategy, scenario }
+        let mut untried = self.strategies.clone();
+        loop {
+            let strategy = self.yields.choose(&untried, &mut self.stream);
+            if let Some(scenario) = self.derive(strategy, seed) {
+                let scenario = Arc::new(scenario);
+                return PlannedRun { strategy, scenario };
+            }
+            untried.retain(|it| *it != strategy);
+        }
     }
 
-    /// Returns the scenario that `strategy` produces. Returns `None` for [`Strategy::Generate`],
-    /// and if the strategy needs an earlier run's state and finds no valid scenario.
+    /// Returns the scenario that `strategy` produces. Returns `None` if the strategy needs an
+    /// earlier run's state and finds no valid scenario.
     fn derive(&mut self, strategy: Strategy, seed: u64) -> Option<Scenario> {
         let (frontier, stream) = (&mut self.frontier, &mut self.stream);
         let mut deriver = Deriver::new(&self.subject, seed);
         match strategy {
-            Strategy::Generate => None,
+            Strategy::Generate => Some(self.subject.draw_from(Family::General, seed)),
             Strategy::Situation => Some(self.subject.draw_from(Family::Situation, seed)),
             Strategy::Focus => Some(self.subject.draw_from(Family::Focused, seed)),
             Strategy::Branch => {
