@@ -26,7 +26,7 @@ pub(crate) mod seed;
 pub mod settings;
 pub(crate) mod streams;
 
-pub use actions::{Action, ProgramFault};
+pub use actions::{Action, ProgramFault, STAGES};
 pub use branching::{BranchPoint, Branching, SEEDS_PER_COLD_RUN, SEEDS_PER_WARM_UP, WarmUp};
 pub use client_options::ClientOptions;
 pub use hints::{Hint, HintLevel};

@@ -1,5 +1,5 @@
-//! Generates an *interruption*: a fault that fires exactly at a landmark, and up to two that follow
-//! it. A [`Landmark`] is an event of the parent's run. Most of the faults target the landmark's
+//! Generates an *interruption*: a fault that fires exactly at a landmark, and a few that follow it.
+//! A [`Landmark`] is an event of the parent's run. Most of the faults target the landmark's
 //! process, its peer or the leader.
 //!
 //! Delays and durations are sampled on a logarithmic scale, because the window of a race can be one
@@ -10,7 +10,7 @@ use crate::format::Scenario;
 use crate::random::logarithmic_us;
 use zabsim_simulator::plan::limits::{Landmark, LandmarkEvent, Process};
 use zabsim_simulator::plan::{
-    Action, EventPattern, HostTarget, ProgramFault, Target, Trigger, Unsynced,
+    Action, EventPattern, HostTarget, ProgramFault, STAGES, Target, Trigger, Unsynced,
 };
 use zabsim_simulator::{ProgramSpec, Stream};
 use zabsim_types::{ServerId, Time};
@@ -26,6 +26,9 @@ const PERMANENT_PER_MILLE: u32 = 150;
 
 /// The number of crashes of one server per 1,000 that a takeover follows instead of random faults.
 const TAKEOVER_PER_MILLE: u32 = 500;
+
+/// The number of takeovers per 1,000 in which the server crashes again at the same kind of event.
+const RECURRENCE_PER_MILLE: u32 = 500;
 
 /// Adds an interruption whose first fault is of a random kind. Returns `None` if the landmark's
 /// process is protected from faults.
@@ -67,12 +70,26 @@ pub(super) fn add_crash(
 /// Returns the trigger that fires at the landmark's event, or directly after it if no pattern
 /// matches the event.
 fn trigger_at(landmark: &Landmark) -> Trigger {
+    match pattern_of(landmark, landmark.peer) {
+        Some(event) => Trigger::On {
+            event,
+            nth: landmark.nth,
+            not_before: Time(landmark.at_us),
+            after: None,
+        },
+        None => Trigger::At(Time(landmark.at_us + 1)),
+    }
+}
+
+/// Returns the pattern of the landmark's event, or `None` if no pattern matches it. A packet's
+/// other end must be `peer`, or can be any server if `peer` is `None`.
+fn pattern_of(landmark: &Landmark, peer: Option<ServerId>) -> Option<EventPattern> {
     let own = match landmark.process {
         Process::Server(id) => Some(Target::Server(id)),
         Process::Client(_) | Process::Program(_) => None,
     };
-    let peer = landmark.peer.map(Target::Server);
-    let event = match landmark.event.clone() {
+    let peer = peer.map(Target::Server);
+    Some(match landmark.event.clone() {
         LandmarkEvent::Send(message) => EventPattern::Send {
             message,
             from: own,
@@ -85,16 +102,8 @@ fn trigger_at(landmark: &Landmark) -> Trigger {
         },
         LandmarkEvent::Disk { op, file } => EventPattern::Disk { op, file, at: own },
         LandmarkEvent::Note(note) => EventPattern::Note { note, at: own },
-        LandmarkEvent::ProgramDisk | LandmarkEvent::Other => {
-            return Trigger::At(Time(landmark.at_us + 1));
-        }
-    };
-    Trigger::On {
-        event,
-        nth: landmark.nth,
-        not_before: Time(landmark.at_us),
-        after: None,
-    }
+        LandmarkEvent::ProgramDisk | LandmarkEvent::Other => return None,
+    })
 }
 
 /// Returns the name of the program copy with this index, or `None` if it is protected from faults.
@@ -118,11 +127,6 @@ impl Sampler<'_> {
 
     /// Adds `first` at `delay_us` after the landmark, and then the faults that follow it.
     fn add(&mut self, landmark: &Landmark, delay_us: u64, first: Step) {
-        let mut trigger = trigger_at(landmark);
-        if delay_us > 0 {
-            let label = (self.branch).add_fault("landmark", trigger, (Action::Mark, None));
-            trigger = Trigger::After { label, delay_us };
-        }
         // Start the later faults while the first is active, because overlapping faults find more
         // bugs than the same faults in sequence.
         let overlap_us = first.1.unwrap_or(4 * self.branch.tick_us());
@@ -134,9 +138,23 @@ impl Sampler<'_> {
             }
         );
         let has_other_quorum = crashes_one_server && self.scenario().plan.ensemble.voters >= 3;
-        let label = self.branch.add_fault("interrupt", trigger, first);
+        let label = self.add_delayed("interrupt", trigger_at(landmark), delay_us, first.clone());
         if has_other_quorum && self.stream.per_mille(TAKEOVER_PER_MILLE) {
-            return self.add_takeover(label, overlap_us);
+            let takeover = self.add_takeover("takeover", label, overlap_us);
+            // The server's next recovery differs from the first, because the quorum now needs it.
+            if let Some(event) = pattern_of(landmark, None)
+                && self.stream.per_mille(RECURRENCE_PER_MILLE)
+            {
+                let trigger = Trigger::On {
+                    event,
+                    nth: landmark.nth,
+                    not_before: Time(landmark.at_us),
+                    after: Some(takeover),
+                };
+                let label = self.add_delayed("recurrence", trigger, delay_us, first);
+                self.add_takeover("second-takeover", label, overlap_us);
+            }
+            return;
         }
         for number in 1..=*self.stream.pick(&FOLLOW_UP_COUNTS) {
             let Some(step) = self.follow_up(landmark) else {
@@ -149,10 +167,21 @@ impl Sampler<'_> {
         }
     }
 
+    /// Adds `step` at `delay_us` after `trigger`, and returns its label, which contains `name`.
+    fn add_delayed(&mut self, name: &str, trigger: Trigger, delay_us: u64, step: Step) -> String {
+        if delay_us == 0 {
+            return self.branch.add_fault(name, trigger, step);
+        }
+        let mark = (Action::Mark, None);
+        let label = (self.branch).add_fault(&format!("before-{name}"), trigger, mark);
+        (self.branch).add_fault(name, Trigger::After { label, delay_us }, step)
+    }
+
     /// Adds a *takeover* within `downtime_us` of the crash with this label. Every server that is
     /// down starts, and the leader crashes until all faults end. The next leader must then come
     /// from a quorum that relies on the crashed server's disk, before the old leader can repair it.
-    fn add_takeover(&mut self, label: String, downtime_us: u64) {
+    /// Returns the label of the leader's crash, which contains `name`.
+    fn add_takeover(&mut self, name: &str, label: String, downtime_us: u64) -> String {
         let delay_us = self.follow_up_delay_us(downtime_us);
         let restart = (
             Action::Restart {
@@ -161,10 +190,10 @@ impl Sampler<'_> {
             None,
         );
         let trigger = Trigger::After { label, delay_us };
-        let label = self.branch.add_fault("takeover", trigger, restart);
+        let label = self.branch.add_fault(name, trigger, restart);
         let crash = self.crash_leader_until_the_end();
         let trigger = Trigger::After { label, delay_us: 0 };
-        self.branch.add_fault("takeover-crash", trigger, crash);
+        (self.branch).add_fault(&format!("{name}-crash"), trigger, crash)
     }
 
     fn crash_leader_until_the_end(&mut self) -> Step {
@@ -250,10 +279,7 @@ impl Sampler<'_> {
                 self.lasting(Action::SlowDisk { target, extra_us })
             }
             10 if is_built_in => {
-                let stage = self
-                    .stream
-                    .pick(&["prepare", "apply", "snapshot"])
-                    .to_string();
+                let stage = self.stream.pick(&STAGES).to_string();
                 let extra_us = self.slowdown_us();
                 self.lasting(Action::SlowStage {
                     target,

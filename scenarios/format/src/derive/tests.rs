@@ -5,6 +5,7 @@ use crate::library;
 use zabsim_simulator::plan::Trigger;
 use zabsim_simulator::plan::limits::{Capture, LandmarkEvent, Process};
 use zabsim_simulator::{RANDOM_PREFIX, RunOptions, RunOutcome};
+use zabsim_types::run::Topic;
 
 /// Runs a concrete scenario with its own seed.
 fn simulate(scenario: &Scenario) -> RunOutcome {
@@ -95,32 +96,57 @@ fn a_crash_fires_at_its_disk_step() {
         let Process::Server(server) = step.process else {
             panic!("only servers have disks: {step:?}");
         };
-        let mut crashes = timeline
-            .iter()
-            .filter(|it| it.topic == zabsim_types::run::Topic::Death);
+        let mut crashes = timeline.iter().filter(|it| it.topic == Topic::Death);
         let is_at_step = crashes.any(|it| it.at.0 == step.at_us && it.who == server.to_string());
         assert!(is_at_step, "{step:?}");
     }
 }
 
-#[test]
-fn a_takeover_elects_a_leader_from_the_servers_that_were_down() {
-    let subject = subject(WORKLOAD);
+/// Returns the runs that crash the follower s1 when it acknowledges NEWLEADER after a restart, and
+/// have a fault whose label contains `name`.
+fn crashes_with(name: &str) -> Vec<RunOutcome> {
+    let restart = "[[fault]]\nat = \"2s\"\ndo = { crash = \"s1\" }\nfor = \"2s\"";
+    let subject = subject(&format!("{WORKLOAD}\n{restart}"));
     let mut parent = subject.draw(1);
-    parent.plan.faults.clear();
-    let follower = landmark_of(Process::Server(zabsim_types::ServerId(1)), 2_000_000);
-    let is_takeover = |child: &Scenario| {
-        let mut labels = child.plan.faults.iter().map(|it| &it.label);
-        labels.any(|label| label.contains("takeover"))
+    parent.plan.faults.clone_from(&subject.plan.faults);
+    let landmark = Landmark {
+        event: LandmarkEvent::Send("ACKNEWLEADER".into()),
+        ..landmark_of(Process::Server(zabsim_types::ServerId(1)), 4_000_000)
     };
-    let crash = |seed| Deriver::new(&subject, seed).crash(&parent, &follower, CrashPoint::Kill);
-    let takeovers: Vec<_> = (2..14).filter_map(crash).filter(is_takeover).collect();
-    assert!(takeovers.len() >= 3, "{} of 12", takeovers.len());
-    for child in takeovers {
-        let report = simulate(&child).report;
-        assert!(report.violation.is_none(), "{:?}", report.violation);
-        assert!(report.elections >= 2, "{}", child.to_toml());
-    }
+    let crash = |seed| Deriver::new(&subject, seed).crash(&parent, &landmark, CrashPoint::Kill);
+    let mut children: Vec<_> = (2..34).filter_map(crash).collect();
+    children.retain(|child| child.plan.faults.iter().any(|it| it.label.contains(name)));
+    assert!(children.len() >= 4, "{} of 32", children.len());
+    children.iter().map(simulate).collect()
+}
+
+/// Returns the servers that crashed in a run that passed, in order.
+fn crashed_servers(outcome: &RunOutcome) -> Vec<&str> {
+    let report = &outcome.report;
+    assert!(report.violation.is_none(), "{:?}", report.violation);
+    let crashes = report.timeline.iter().filter(|it| it.topic == Topic::Death);
+    crashes.map(|it| it.who.as_str()).collect()
+}
+
+#[test]
+fn a_takeover_crashes_the_leader_after_the_follower() {
+    let outcomes = crashes_with("takeover");
+    let is_takeover = |it: &&RunOutcome| match crashed_servers(it)[..] {
+        ["s1", "s1", leader, ..] => leader != "s1" && it.report.elections >= 2,
+        _ => false,
+    };
+    // The other takeovers were due after the end of all faults.
+    assert!(2 * outcomes.iter().filter(is_takeover).count() > outcomes.len());
+}
+
+#[test]
+fn a_recurrence_crashes_the_follower_again_under_the_next_leader() {
+    let outcomes = crashes_with("recurrence");
+    let is_recurrence = |it: &&RunOutcome| match crashed_servers(it)[..] {
+        ["s1", "s1", first_leader, "s1", second_leader] => first_leader != second_leader,
+        _ => false,
+    };
+    assert!(2 * outcomes.iter().filter(is_recurrence).count() > outcomes.len());
 }
 
 #[test]

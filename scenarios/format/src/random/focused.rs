@@ -11,7 +11,7 @@ use super::workloads::sample_single_workload;
 use super::{RECIPE_CLIENTS_MIN, logarithmic_us};
 use crate::format::{Expect, Scenario};
 use zabsim_simulator::plan::{
-    Action, ClientOptions, Ensemble, Fault, Plan, Target, Trigger, Unsynced,
+    Action, ClientOptions, Ensemble, Fault, Plan, STAGES, Target, Trigger, Unsynced,
 };
 use zabsim_simulator::{RANDOM_PREFIX, Stream};
 use zabsim_support::streams;
@@ -170,7 +170,7 @@ fn sample_action(
         Disturbance::Lag => {
             let slow_stage = Action::SlowStage {
                 target,
-                stage: stream.pick(&["prepare", "apply", "snapshot"]).to_string(),
+                stage: stream.pick(&STAGES).to_string(),
                 extra_us,
             };
             (slow_stage, lasts_us)

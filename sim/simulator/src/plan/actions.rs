@@ -23,6 +23,9 @@ use super::action_table::{Blank, KeyedField, LASTS, ONCE, Presence, Row, table};
 use super::fields::{Field, Unnamed};
 use super::{Target, Unsynced};
 
+/// The stages of a server's request pipeline that [`Action::SlowStage`] can delay.
+pub const STAGES: [&str; 3] = ["prepare", "apply", "snapshot"];
+
 table! {
     /// The effect of a fault. A lasting fault is reverted after `Fault::lasts_us`. Durations are in
     /// microseconds.
@@ -266,7 +269,7 @@ table! {
         /// The target servers.
         target: Target = Required "slow_stage" Servers,
         /// The stage: prepare, apply or snapshot.
-        stage: String = Required "stage" Word(&["prepare", "apply", "snapshot"]),
+        stage: String = Required "stage" Word(&STAGES),
         /// The range from which each added delay is sampled.
         extra_us: (u64, u64) = Required "extra" Range,
     } [
