@@ -169,8 +169,8 @@ impl Backend for ClientBackend {
         xid
     }
 
-    /// Waits for the oldest call. The interpreter asks for replies in the order of the requests, or
-    /// for any reply.
+    /// Waits for the reply to the oldest in-flight call. The xid can be ignored, because
+    /// `run_steps` asks either for the replies in request order or for any reply.
     async fn receive(
         &mut self,
         step: &Step,
@@ -191,8 +191,9 @@ impl Backend for ClientBackend {
         }
     }
 
-    /// A reply wakes this task before any later frame arrives, so the events that this method
-    /// returns right after a reply preceded that reply.
+    /// Returns the notifications that `conn` has received since the last call. A reply wakes this
+    /// task before any later frame arrives. Right after a reply, the result therefore has only
+    /// notifications that preceded that reply.
     fn take_events(&mut self, conn: &str) -> Vec<(Option<Zxid>, WatchEvent)> {
         let conn = self.conns.get_mut(conn);
         conn.expect("the case opened this connection").take_events()

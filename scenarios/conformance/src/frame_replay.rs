@@ -208,9 +208,10 @@ impl<P: Transport> Backend for FrameBackend<P> {
 
     /// Retries until the server is serving.
     async fn connect(&mut self, step: &Step, connect: &Connect) -> Result<(), Mismatch> {
-        // Reconnect to the server of the previous connection. Like the recorded standalone server,
-        // that server immediately notices that the session has moved to a new connection. After a
-        // move to a different server, it would notice only later.
+        // When reconnecting, use the same server as the previous connection. That server then
+        // notices immediately that the session has left the old connection, as the recorded
+        // standalone server did. If the session moved to another server, the old server would
+        // notice only later.
         let before = match &connect.resume {
             Some(Resume::Of { conn, .. }) => self.conns.get(conn),
             _ => self.conns.get(&step.conn),
@@ -358,8 +359,8 @@ impl<P: Transport> Backend for FrameBackend<P> {
             conn.drain();
             let mut recorded = step.events_of(name);
             if name == &step.conn {
-                // A pipelined step records a closed connection among its replies instead of its
-                // events.
+                // For a step with pipelined requests, the recording lists a closed connection among
+                // the replies and not among the events, so look there too.
                 let stream = step.stream(name).iter();
                 recorded.extend(stream.filter(|item| item["kind"] == "closed").cloned());
             }

@@ -16,7 +16,8 @@ pub(super) fn needs_frames(case: &Case) -> bool {
         Request::Op(op) => frame_len(op) > Settings::MAX_FRAME,
     };
     // A client library restores its identities and watches when it reconnects, whereas the recorded
-    // client did not.
+    // client did not. A case with such a request therefore needs frames if it also drops a
+    // connection.
     let is_restored_on_reconnect = |request: &Request| match request {
         Request::Op(Op::AddWatch { .. } | Op::AddAuth { .. }) => true,
         Request::Op(

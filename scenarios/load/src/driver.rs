@@ -32,7 +32,8 @@ pub(super) struct Driver {
     /// results.
     pub(super) port: Port,
     session: Session,
-    /// The session ID before the current step, for events that follow the end of the session.
+    /// The session ID before the current step. If the step ends the session, the step's history
+    /// events are recorded with this ID.
     session_before: SessionId,
     /// The client's program. `None` before it starts and after it finishes.
     task: Option<BoxFuture>,

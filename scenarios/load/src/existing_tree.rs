@@ -126,8 +126,9 @@ fn unreadable(path: &str) -> String {
     )
 }
 
-/// Returns the servers' last committed zxid. Without local sessions, that transaction creates the
-/// session that this function opens.
+/// Returns the servers' last committed zxid. This function opens a session to find it. Unless the
+/// servers use local sessions, opening the session is itself a transaction, which the result
+/// includes.
 pub fn last_zxid(
     servers: &[SocketAddr],
     secure: Secure<'_>,

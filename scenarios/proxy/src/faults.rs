@@ -25,7 +25,7 @@ pub struct Command {
     duration: Duration,
 }
 
-/// What a command does to the connections of the affected servers.
+/// The effect of a command on the connections of the affected servers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum FaultKind {
     /// Blocks all traffic.

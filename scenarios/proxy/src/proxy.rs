@@ -202,7 +202,8 @@ impl<W: Write + Send> Proxy<W> {
         locked(&self.open).remove(&id);
     }
 
-    /// Reports `error` if a certificate or the TLS protocol caused it, unless it was just reported.
+    /// Queues a warning if a certificate or the TLS protocol caused `error`. Skips the warning if
+    /// it equals the previous TLS warning.
     fn warn_about_tls(&self, error: &io::Error) {
         let message = error.to_string();
         if error.kind() == io::ErrorKind::InvalidData

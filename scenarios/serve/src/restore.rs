@@ -14,8 +14,8 @@ use zabsim_model::{InitialTree, Life};
 use zabsim_simulator::{ExternalOutput, Live};
 use zabsim_types::{Acl, CONFIG_NODE, CreateMode, Op, Perms, ServerId, ZPath, parent_of};
 
-/// The path prefix of quota nodes. The servers update their data, so a restore always deletes and
-/// recreates them.
+/// The path prefix of quota nodes. The servers themselves update the data of these nodes, so a
+/// restore always deletes and recreates the nodes.
 const QUOTA_PREFIX: &str = "/zookeeper/quota/";
 
 /// Maximum size of a batch of creates, in bytes. Creates are batched because servers snapshot the
@@ -124,8 +124,8 @@ pub(crate) fn requests(live: &Live<'_>, server: ServerId, wanted: &Nodes) -> Vec
                 version,
             });
         }
-        // Setting `rewind_acl` resets the node's versions and ACL, and sets its sequence counter to
-        // the initial number of children.
+        // The ACL from `rewind_acl` is a zabsim extension. A `setACL` with it resets the node's
+        // versions and ACL, and sets the node's sequence counter to `initial_count`.
         if !is_unchanged {
             acls.push(Op::SetAcl {
                 path,

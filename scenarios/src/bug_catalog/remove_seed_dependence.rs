@@ -2,8 +2,9 @@
 //!
 //! A shrunk run may depend on what its seed chose: the order of two messages, a client's server, or
 //! the loss of unsynced data. A *draft* is a copy of the scenario in which these choices are
-//! sampled once and written in. The scripted times then determine the interleaving, so a draft also
-//! jitters them. If a draft fails with one seed, it fails with nearly all.
+//! sampled once and stored as fixed values. The interleaving then depends on the times of the
+//! scripted events, so each draft also shifts those times to try a different interleaving. If a
+//! draft fails with one seed, it fails with nearly all.
 
 use zabsim_format::format::Scenario;
 use zabsim_simulator::Stream;

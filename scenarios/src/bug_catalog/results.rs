@@ -106,7 +106,7 @@ impl Measurement {
     }
 
     /// Returns this entry updated with the result of a hunt that had `seeds` seeds per range.
-    /// `catches` has up to five detections, in ascending order of the seeds that they took.
+    /// `catches` has up to five detections, sorted by the number of seeds that each needed.
     pub(crate) fn measured(&self, seeds: u64, catches: Vec<Catch>) -> Measurement {
         let caught = catches.len() >= MAJORITY;
         // With five detections, the last one is the fifth fastest of the nine ranges, which is the

@@ -212,7 +212,7 @@ fn describe_session_change(change: &SessionChange) -> Option<&'static str> {
     })
 }
 
-/// What clients observed on the simulated servers and on the real ones.
+/// The clients' observations on each side of the comparison: simulated servers and real servers.
 #[derive(Default)]
 struct Sides {
     simulated: Observations,

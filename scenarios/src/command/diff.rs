@@ -84,7 +84,8 @@ fn rerun(runs: &[SavedRun; 2], end: u64) -> [(Reopened, Captured); 2] {
             keep_trace: true,
             ..RunSettings::default()
         };
-        // Both traces must start at the same event, even if one ends before `end`.
+        // Both traces must begin at the event `start`, so keep fewer lines of a run that ends
+        // before `end`.
         let lines = run.report.events.min(end).saturating_sub(start);
         let capture = Capture::default().trace_lines(lines as usize, end);
         capture.during(|| run.reopen(options))

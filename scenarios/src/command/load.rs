@@ -51,7 +51,8 @@ pub(super) fn load(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
     let seed = parse_seed(&arguments.seed)?;
     let duration = options::duration("--for", &arguments.duration)?;
     let mut generated = scenario.draw(seed);
-    // A seed may choose varied clients, but some of their requests assume the built-in servers.
+    // Generating the plan may have enabled the client option `varied`, with which some requests
+    // assume the built-in servers. Restore the scenario's own client options.
     (generated.plan).set_client_options(scenario.plan.client_options());
     generated.take_tree_source();
     generated.plan = workload::allowed(&generated.workloads, generated.plan);

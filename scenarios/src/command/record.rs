@@ -196,7 +196,8 @@ fn existing_tree(
     let recovered = Directory::open(path).and_then(|directory| recover(&directory));
     let recovered = recovered.map_err(|error| error.to_string())?;
     recovered.warnings.iter().for_each(|it| output.warning(it));
-    // The comparison is optional, because the servers may reject an anonymous session.
+    // Warn if the copied directory is behind the servers. Skip this check if `last_zxid` fails,
+    // because the servers may reject an anonymous session.
     let copied = recovered.tree.zxid();
     if let Ok(current) = zabsim_load::last_zxid(servers, &secure, &|| stop.is_set())
         && current.0 > copied.0 + 1

@@ -124,8 +124,8 @@ fn run_one(
             "{reason}\nhint: choose another directory with --out, or pass --force"
         ));
     }
-    // The verbose timeline needs only roles and states from the recording, so keep the minimum of
-    // one step.
+    // The verbose timeline needs only the servers' roles and states from the recording, and none of
+    // their individual steps. Keep one step, which is the minimum.
     let capture = super::saved_run::excerpt::trace_file().steps(1, zabsim_types::Time::ZERO);
     let (finished, captured) = match arguments.out {
         Some(_) => divergence::record(capture.host_directories(), || run(seed)),
@@ -309,7 +309,8 @@ fn run_several(
         return Ok(first_failure_code);
     }
     let is_failure = runs > 1 && missed.len() > 0;
-    // The text output has already listed the faults.
+    // Report the parts that no run exercised. Skip faults unless the output is JSON, because the
+    // text output above has already listed them.
     for subject in missed.filter(|subject| arguments.json || subject.fault().is_none()) {
         match is_failure {
             true => output.error(&format!(

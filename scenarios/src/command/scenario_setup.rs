@@ -88,8 +88,9 @@ pub(super) fn remarks(scenario: &Scenario) -> impl Iterator<Item = String> {
     all.into_iter().flatten().chain(tree_warnings)
 }
 
-/// Warns if the last branch point is at or after the end of `duration`. The run's own seed applies
-/// only from that point, so the seed then changes neither faults nor workloads.
+/// Warns if the last branch point (`[[branch]]`) is at or after the end of `duration`. A run
+/// switches to its own seed only at that point, so the seed would change neither faults nor
+/// workloads.
 fn late_branch_warning(scenario: &Scenario) -> Option<String> {
     let last = scenario.plan.branching().points.pop()?;
     (last.at_us >= scenario.plan.safety_us).then(|| {

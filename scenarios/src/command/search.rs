@@ -77,7 +77,8 @@ pub(super) fn search(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     };
     let result = search::search(&options, &mut output.log());
     if arguments.out.is_none() {
-        // These calls remove only empty directories.
+        // Remove the default directories if the search saved nothing. `remove_dir` leaves a
+        // non-empty directory in place.
         let _ = fs::remove_dir(&options.out).and_then(|()| fs::remove_dir(DEFAULT_PARENT));
     }
     let (summary, remarks) = result?;

@@ -38,7 +38,8 @@ fn a_search_with_one_worker_is_deterministic_and_each_strategy_finds_states() {
     assert!(!test_dir.path("searches").exists(), "nothing failed");
 }
 
-/// The scenario is too short for a random fault, so only a derived run can fail.
+/// The scenario is too short for a random fault, so a campaign passes. Only a run that the search
+/// derives from an earlier one, by adding a fault, can fail.
 #[test]
 fn a_search_finds_a_bug_that_a_campaign_misses_and_its_files_reproduce_it() {
     let (test_dir, subject) = (TestDir::new(), "small.toml --bug ZOOKEEPER-2355");

@@ -105,7 +105,8 @@ fn an_interrupted_shrink_reports_its_best_and_keeps_a_smaller_file() {
     );
 }
 
-/// `shrink` finds programs in the current `PATH`, so the run can fail differently than it was saved.
+/// `shrink` looks up programs in the current `PATH`, so its run can fail in a different way than
+/// the saved run did. `shrink` must then report an error.
 #[cfg(target_os = "linux")]
 #[test]
 fn a_different_failure_is_not_shrunk_in_place_of_the_saved_one() {

@@ -316,7 +316,6 @@ fn a_campaign_survives_the_replacement_of_its_binary() {
     );
 }
 
-/// The summary states that the campaign is incomplete.
 #[test]
 fn the_summary_marks_an_incomplete_campaign() {
     let test_dir = TestDir::new();

@@ -241,7 +241,8 @@ fn replaced(text: &str, (from, to): (&str, &str)) -> String {
     text.replace(from, to)
 }
 
-/// The check `calm` applies only while no fault is active. The injected bug violates it.
+/// The injected bug violates the check `calm`, which applies only while no fault is active. The bug
+/// is therefore detected only if the fault `client_duplicate` ends when its connection closes.
 #[test]
 fn a_duplicate_connection_suspends_checks_only_until_it_closes() {
     let test_dir = TestDir::new();

@@ -90,7 +90,7 @@ impl Hunt {
         }
     }
 
-    /// Returns a line with the budget of each mutant.
+    /// Returns a line with the baseline's number of runs and its duration.
     pub fn describe_baseline(&self) -> String {
         let (runs, seconds) = (self.runs, self.baseline.wall_ms / 1_000);
         format!("Without a mutant, {runs} runs pass in {seconds} s on one core.")

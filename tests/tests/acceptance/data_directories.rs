@@ -93,7 +93,8 @@ fn a_loaded_tree_equals_the_one_that_the_real_server_reported() {
         let expected = expected.as_object().expect("an object of nodes");
         let tree = load(&sample_dir(name)).expect(name);
         assert_eq!(tree.nodes().len(), expected.len(), "{name}");
-        // The stat of /zookeeper counts the configuration node, which is not loaded.
+        // Skip /zookeeper. Its expected stat counts the configuration node as a child, but `load`
+        // omits that node.
         for node in tree.nodes().iter().filter(|it| &*it.path != "/zookeeper") {
             let path = &*node.path;
             assert_eq!(describe(&tree, node), expected[path], "{name} {path}");
@@ -190,7 +191,7 @@ fn a_missing_log_is_reported_as_a_gap() {
     fs::remove_file(copy.path().join("log.13")).expect("the log exists");
     let ran = inspect(&[copy.path()], &[]);
     assert_eq!(ran.code, 1, "{ran:?}");
-    // A snapshot contains the missing log's transactions up to 0x21.
+    // A snapshot contains the missing log's transactions up to 0x21, so the gap starts at 0x22.
     assert!(ran.out.contains("lacks zxid 0x22;"), "{}", ran.out);
 }
 

@@ -150,8 +150,8 @@ fn many_hosts_and_long_logs_are_paged() {
     assert_eq!(count(&mut browser, "#log li:last-child[aria-selected]"), 1);
     assert_eq!(count(&mut browser, "#log-later:disabled"), 1);
 
-    // The search covers all pages, and visiting a match shows the page of hosts that includes its
-    // host.
+    // The search covers all pages of the log. Visiting a match also turns the host list to the page
+    // with the host that printed the line.
     browser.press("Home");
     search(&mut browser, "node-10 line 77");
     assert_eq!(browser.text("#log .text"), "node-10 line 77");

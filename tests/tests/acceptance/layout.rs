@@ -228,7 +228,7 @@ fn cycles(used: &Uses<'_>) -> Vec<String> {
     found.into_iter().collect()
 }
 
-/// What a path in the source refers to.
+/// The module or item that a path in the source refers to.
 #[derive(Clone, Copy)]
 enum Resolved<'a> {
     /// This module itself.

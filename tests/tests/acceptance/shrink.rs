@@ -223,7 +223,7 @@ fn a_saved_run_is_shrunk_in_place_and_adopted() {
     );
     assert!(fingerprint(&scenario, scenario.seed.expect("the regression has a seed")).is_some());
 
-    // A different regression with the same name does not replace it.
+    // Adopting a different scenario under the same name does not replace the existing regression.
     let ran = test_dir.call("shrink loss.toml --seed 5 --budget 5 --out other.toml");
     assert_eq!(ran.code, 0, "{ran:?}");
     let ran = test_dir.call("adopt other.toml --name wiped --into ./regressions");

@@ -1,4 +1,4 @@
-//! What a program did in the trial run of `zabsim init`, which has no faults.
+//! Collects facts about a program from the trial run of `zabsim init`, which has no faults.
 
 use std::collections::BTreeSet;
 use zabsim_model::TxnKind;

@@ -178,8 +178,10 @@ fn row_of_line(
     })
 }
 
-/// Returns the name and count of each coverage mark in a journal line, as the run's own report
-/// lists them. `marks` has indexes into `names`, and `assertions` has the marks of programs.
+/// Returns the name and count of each coverage mark in a journal line. The database calls these
+/// marks *probes*. `marks` has pairs of an index into `names` and a count, and `assertions` has the
+/// marks of programs. Omits the journal's `not-exercised-N` pseudo marks, which the run's own
+/// report does not list.
 fn probe_rows(
     marks: &[(u16, u64)],
     names: &[impl AsRef<str>],

@@ -96,6 +96,8 @@ fn equal_values_may_be_spelled_differently() {
     }
 }
 
+/// If every cell is quoted, quotes cannot distinguish nil from a string. A read has no argument, so
+/// the text in its invocation's `value` cell shows how the file spells nil.
 #[test]
 fn read_arguments_reveal_the_null_marker_of_a_fully_quoted_file() {
     let table = |argument: &str| {

@@ -319,7 +319,7 @@ fn aborted_and_intermediate_reads_are_violations() {
             &[explanation],
         );
     }
-    // The read is legal if 9 may be the register's initial value.
+    // Reading the aborted value 9 is legal if 9 may also be the register's initial value.
     let (reader, note) = (read("x", "9"), "assumed to be initial values (\"x\" = 9)");
     assert_output(
         &check(edn(&[aborted, &reader]), &["--initial", "{:x 9}"]),

@@ -43,7 +43,8 @@ fn only_a_failed_run_keeps_the_files_of_its_hosts() {
     assert_eq!((ran.code, ran.err.as_str()), (0, ""), "{}", ran.out);
     assert!(!hosts.exists(), "the earlier run's files are removed");
 
-    // A file of the user is in the way, which does not affect the run or its exit code.
+    // If the user has a file where the hosts' directory belongs, zabsim warns and keeps that file.
+    // The run's exit code is unchanged.
     fs::write(&hosts, "mine").expect("the directory is writable");
     let ran = run(temp.path(), &writer(1), &out);
     assert_eq!(ran.code, 5, "{ran:?}");

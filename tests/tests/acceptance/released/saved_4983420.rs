@@ -113,7 +113,8 @@ fn saved_runs_are_reported_and_explained() {
     }
 }
 
-/// Replaying a run with programs starts the programs again, so its result depends on the machine.
+/// Runs with programs are excluded, because a replay starts the programs again and its result then
+/// depends on the machine.
 #[test]
 fn runs_without_programs_reproduce() {
     for SavedRun { dir, .. } in RUNS_WITHOUT_PROGRAMS {

@@ -82,8 +82,8 @@ impl History {
         }
     }
 
-    /// Formats one note for each entry of `left`, which describes a queue with elements that were
-    /// never dequeued.
+    /// Formats one note for each entry of `left`. Each entry lists the elements of one queue that
+    /// were never dequeued.
     pub(super) fn format_never_dequeued(&self, left: &[Left]) -> String {
         const SHOWN: usize = 8;
         let mut text = String::new();
@@ -151,8 +151,9 @@ impl History {
             ),
         };
         let _ = write!(text, "  {core}");
-        // Omit the longest linearizable prefix if the explanation concerns a different violation
-        // than the one that ends the prefix.
+        // `next` is the operation that ends the longest linearizable prefix. If the explanation is
+        // specific (`is_plain`) and does not involve `next`, it concerns a different violation, so
+        // omit the prefix.
         let next = reason.prefix.next;
         if reason.is_plain && !reason.calls.contains(&next) && !reason.named.contains(&next) {
             return text;

@@ -27,8 +27,9 @@ impl Stdin {
         Stdin { channel, lines }
     }
 
-    /// Passes a line or the end of the input to the program, and returns whether it passed either.
-    /// Blocks until the user enters a line if the reading thread waits for no other file.
+    /// Passes the next line or the end of the input to the program, and returns whether it passed
+    /// either. If a thread of the program waits only for this channel, blocks until the user enters
+    /// a line.
     pub(super) fn supply(
         &mut self,
         inspector: &mut Inspector<'_>,

@@ -89,8 +89,8 @@ impl Gdb {
     }
 }
 
-/// Whether a tracer has attached to the process with the machine's ID `native_id`, and has not
-/// stopped it.
+/// Whether a tracer such as gdb has attached to a process and lets it run. `native_id` is the
+/// process ID on the real machine, not the simulated one.
 fn is_traced_and_running(native_id: i32) -> bool {
     let status = fs::read_to_string(format!("/proc/{native_id}/status")).unwrap_or_default();
     !status.contains("\nTracerPid:\t0\n") && !status.contains("\nState:\tt")

@@ -104,7 +104,8 @@ impl Suspensions {
             (SUSPEND_THREAD, _) | (EVENTS, Some(&POLICY_THREAD)) => self.threads += 1,
             (RESUME_ALL, _) => (self.all, self.threads) = (self.all.saturating_sub(1), 0),
             (RESUME_THREAD, _) if self.threads > 0 => self.threads -= 1,
-            // One thread of a suspended JVM now runs, and it may need time to pass.
+            // The debugger resumed one thread of a fully suspended JVM. That thread may need
+            // virtual time to advance, so stop treating the JVM as suspended.
             (RESUME_THREAD, _) => self.all = 0,
             _ => {}
         }
@@ -267,7 +268,8 @@ impl Bridge {
                     connections.suspensions.observe(&packet);
                     inspector.write(connections.jvm, &packet.0)?;
                 }
-                // The agent may wait for buffer space in the middle of a large packet.
+                // The agent may be blocked on a full buffer in the middle of a large packet. The
+                // read above has made room, so let the host run again.
                 Err(TryRecvError::Empty) if !bytes.is_empty() => {}
                 Err(TryRecvError::Empty) => return Ok(true),
                 Err(TryRecvError::Disconnected) => break,

@@ -9,8 +9,8 @@ use zabsim_simulator::debugging::programs::{Inspector, Process};
 use zabsim_simulator::debugging::{Debugger, HostState, StoppedRun};
 use zabsim_types::Time;
 
-/// How far the default stop may move back, in microseconds. It exceeds the longest time by which a
-/// host can run ahead of virtual time.
+/// The maximum time by which [`survey`] moves the default stop back, in microseconds. It exceeds
+/// the longest time by which a host can run ahead of virtual time.
 const LOOKBACK_US: u64 = 250_000;
 
 /// The point at which the second execution stops.

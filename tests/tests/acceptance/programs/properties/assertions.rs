@@ -11,7 +11,7 @@ fn write_record(record: &str) -> String {
     format!("echo '{record}' >>$ANTITHESIS_SDK_LOCAL_OUTPUT; ")
 }
 
-/// What the record of an assertion reports.
+/// The event that an assertion record reports.
 enum Event {
     /// The program declared the assertion, but has not reached it.
     Declared,

@@ -1,5 +1,5 @@
 //! Tests counted, shared, reentrant, fenced and polled claims. A program makes a claim by printing
-//! a line that shows that it holds a resource.
+//! a line that shows that it holds a resource. `docs/guides/properties.md` defines the kinds.
 //!
 //! An expected `Ok(count)` means that the check passes after examining `count` items. `Err(code)`
 //! means that it fails with this violation code.
