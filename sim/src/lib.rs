@@ -36,7 +36,8 @@ pub use zabsim_simulator::{PROFILES, Rules, RunOutcome};
 
 pub use zabsim_client::recipes;
 
-// In each of the following modules, the named exports take precedence over the hidden glob.
+// Each of the following modules exports its documented items by name. A hidden glob import also
+// keeps the paths of earlier releases working. The named exports take precedence over it.
 
 /// The asynchronous ZooKeeper client that [`Sim::connect`] returns.
 pub mod client {

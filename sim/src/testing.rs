@@ -214,7 +214,8 @@ impl Setup {
     {
         let this = &self;
         let reporter = Reporter::of_this_test(|_, line| match line.topic {
-            // Of the entries about holding a resource, show only the claims.
+            // `Topic::Turn` entries record that a client acquired a resource. Show them only for
+            // claims.
             Topic::Turn => line.is_claim(),
             // Omit recovery and synchronization from a failure's timeline, because they are
             // routine.
@@ -433,8 +434,8 @@ mod tests {
         );
     }
 
-    /// A paused client cannot know that its session has expired. The overlap is excused and
-    /// reported.
+    /// A paused client cannot know that it has lost its resource. The run therefore passes although
+    /// two claims overlap, and the timeline reports the overlap as excused.
     #[test]
     fn a_paused_holder_is_excused() {
         let outcome = ensemble(3).outcome(7, |sim| async move {

@@ -24,7 +24,8 @@ const STARTS: u32 = 50;
 
 fn main() {
     let mode = std::env::args().nth(1).unwrap_or_default();
-    // `cargo test --benches` passes no `--bench` and only checks that this runs.
+    // `cargo test --benches` passes no `--bench`, so it skips the measurements and only checks that
+    // this executable runs.
     if mode == "--bench" {
         measure();
     } else {

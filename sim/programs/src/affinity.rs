@@ -1,8 +1,9 @@
 //! Keeps the simulator and its programs on one CPU.
 //!
-//! They hand control to each other thousands of times per virtual second. A switch between two CPUs
-//! needs an interrupt and refills the caches. That costs more than the work between two switches.
-//! Programs do not see this setting, because the shim emulates their affinity.
+//! The simulator and its programs hand control to each other thousands of times per virtual second.
+//! A handoff between two CPUs needs an interrupt and refills the caches, which costs more than the
+//! work between two handoffs. Programs do not see the restriction, because the shim emulates their
+//! CPU affinity.
 
 use rustix::process::Pid;
 use rustix::thread::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity};

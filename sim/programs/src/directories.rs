@@ -66,8 +66,8 @@ pub fn mounts(launch: &Launch, options: &Options, executable: &Path) -> io::Resu
             working_directory,
         ];
         let paths = paths.iter().chain(&options.shared_directories);
-        // The texts that may name an entry of a real temporary directory, which must then stay
-        // visible.
+        // Collect the strings that may contain a path in a real temporary directory. Such a path
+        // must stay visible to the program.
         let mut texts: Vec<&str> = paths.filter_map(|path| path.to_str()).collect();
         texts.extend(launch.command.iter().map(String::as_str));
         texts.extend(launch.environment.iter().map(|(_, value)| value.as_str()));
@@ -101,7 +101,8 @@ fn named_entries(text: &str, directory: &str) -> Vec<PathBuf> {
     let prefix = format!("{directory}/");
     let mut entries = Vec::new();
     for rest in text.split(&prefix).skip(1) {
-        // The text may be a plain path, a list of paths or a script.
+        // The text may be a plain path, a list of paths or a script. Try the whole path component
+        // first, and then its part before the first separator or quote.
         let component = rest.split('/').next().unwrap_or_default();
         let word = component
             .split(|c: char| c.is_whitespace() || ":;,'\")".contains(c))

@@ -17,7 +17,7 @@ pub struct Descriptor {
     pub flags: OFlags,
     /// The file offset, in bytes.
     pub position: u64,
-    /// The instructions that take the file's locks again.
+    /// The instructions with which a branch of a checkpoint takes the file's locks again.
     pub locks: Vec<Restore>,
 }
 

@@ -112,9 +112,9 @@ impl Watchdog {
         })
     }
 
-    /// Handles the end of a native process other than the first. If that process was the scheduled
-    /// one, all remaining threads are parked and cannot notice its end. The watchdog then asks the
-    /// first process to clean up.
+    /// Handles the end of a native process other than the first. If that process had the running
+    /// thread, all remaining threads are waiting to be scheduled and cannot notice its end. The
+    /// watchdog then asks the first process to clean up.
     pub fn process_ended(&self, process: i32, status: i32) {
         if self.read(PROCESS) == Some(process) && self.write(LOST, status + 1).is_some() {
             signal(self.first_pid, Signal::WINCH);
@@ -132,7 +132,8 @@ impl Watchdog {
         }
         let (process, thread) = (self.read(PROCESS)?, self.read(THREAD)?);
         let file = |name| fs::read_to_string(format!("/proc/{process}/task/{thread}/{name}")).ok();
-        // A debugger slows the thread down, and would intercept the traps that probe it.
+        // Ignore stalls while a debugger is attached. The debugger slows the thread down, and would
+        // intercept the traps with which the shim single-steps it.
         if !file("status")?.contains("\nTracerPid:\t0\n") {
             self.stall = None;
             return None;
@@ -169,8 +170,8 @@ impl Watchdog {
         }
         stall.blocked_checks = 0;
         let stalled = used.saturating_sub(stall.start);
-        // The shim normally reports a hang itself. Do so here only if it has failed to for a
-        // further `limit`, or for one second if that is longer.
+        // The shim normally reports a hang itself once the stall exceeds `limit`. Report the hang
+        // here only after a further `limit` of CPU time, or one second if that is longer.
         if stalled > limit.saturating_add(limit.max(Duration::from_secs(1))) {
             return Some(End::Hung {
                 thread: file("comm")?.trim_end().to_owned(),
@@ -179,7 +180,8 @@ impl Watchdog {
         }
         if stalled > stall.next_interrupt.min(limit) {
             stall.next_interrupt = stalled * 5 / 4;
-            // The shim looks for a spin loop, or reports the stack if the limit is exceeded.
+            // Interrupt the thread. The shim then looks for a spin loop, or reports a hang with the
+            // thread's stack if `limit` is exceeded.
             self.write(HUNG, i32::from(stalled > limit))?;
             self.write(STALLED_MS, stalled.as_millis() as i32)?;
             self.write(STALLED_AT, calls)?;

@@ -45,15 +45,15 @@ fn sasl_hint(problem: &SaslProblem) -> String {
 pub struct Connection {
     /// The codec for the plaintext.
     pub codec: ServerConnection,
-    /// The TLS settings, or `None` if the port has no certificates. The first received byte
-    /// consumes them.
+    /// The TLS settings. `None` if the port has no certificates, or once the first byte has
+    /// arrived.
     config: Option<Arc<ServerConfig>>,
     requires_tls: bool,
     /// Whether a client certificate has yet to be passed to the codec.
     reports_certificate: bool,
     /// Whether the first byte has arrived. That byte selects TLS or plaintext.
     has_received: bool,
-    /// The TLS session, or `None` unless the client has started one.
+    /// The TLS session, or `None` if the client has not started one.
     tls: Option<Box<rustls::ServerConnection>>,
     /// Whether the TLS session failed, or the client used plaintext although TLS is required.
     has_failed: bool,

@@ -13,9 +13,9 @@ const FILE_BYTES_MAX: u64 = 4 << 20;
 #[error("{problem}\nhint: {hint}")]
 #[non_exhaustive]
 pub struct Error {
-    /// What is wrong, and in which file.
+    /// A description of the problem, with the name of the affected file if there is one.
     pub problem: String,
-    /// What the user can do about it.
+    /// Advice on how to fix the problem.
     pub hint: &'static str,
 }
 

@@ -15,7 +15,7 @@ use std::time::Duration;
 use zabsim_wire::sasl::{Accounts, Sasl};
 use zabsim_wire::{Limits, ServerConnection};
 
-/// Something that every client must use.
+/// A security mechanism that every client must use.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Requirement {
@@ -44,7 +44,7 @@ pub struct Settings {
     pub jaas: Option<String>,
     /// The directory with `ca.pem` and `server.pem`, or `None` for no TLS.
     pub tls: Option<String>,
-    /// What every client must use.
+    /// The mechanisms that every client must use.
     pub require: Vec<Requirement>,
 }
 
@@ -123,7 +123,8 @@ impl Security {
         self.accept_with(limits, self.sasl(nonce))
     }
 
-    /// Returns the SASL mode that verifies logins against the accounts, if there are any.
+    /// Returns the SASL mode that verifies logins against the accounts, or [`Sasl::Off`] if there
+    /// are no accounts. `nonce` is the random part of the challenge.
     pub fn sasl(&self, nonce: u128) -> Sasl {
         self.accounts
             .clone()

@@ -63,7 +63,8 @@ impl Read for &Stream {
             let read = locked(session).reader().read(buffer);
             match read {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {}
-                // Many clients close without `close_notify`. Length prefixes reveal any truncation.
+                // Many clients close without `close_notify`, so treat that as a normal end of file.
+                // The frames' length prefixes still reveal any truncation.
                 Err(error) if error.kind() == ErrorKind::UnexpectedEof => return Ok(0),
                 read => return read,
             }

@@ -284,8 +284,8 @@ impl Programs {
     /// [`claims`](Self::claims) never matches or a property never examines anything.
     #[track_caller]
     pub fn run(self) {
-        // A child process runs the test from its start. It must skip this run in order to reach the
-        // later `processes` call that started it.
+        // A child process executes the test from the start. If it gets here, a later `processes`
+        // call started it, so it must skip this run to reach that call.
         if env_var(PROCESS).is_some() {
             return;
         }

@@ -32,8 +32,8 @@ pub(super) struct Reporter {
     has_warned: AtomicBool,
     /// The hints (warnings about questionable uses of ZooKeeper) that have been printed.
     hinted: Mutex<BTreeSet<Hint>>,
-    /// What the programs did in each failed run that has not been saved yet, by seed. It is saved
-    /// with the run, so that a later run can be compared with it.
+    /// The inputs and effects of the programs in each failed run that has not been saved yet, by
+    /// seed. They are saved with the run, so that a later run can be compared with them.
     unsaved_activity: Mutex<BTreeMap<u64, HostActivity>>,
 }
 
@@ -264,7 +264,8 @@ impl Reporter {
         let _ = writeln!(io::stderr(), "zabsim: {}: {warning}", self.name());
     }
 
-    /// Describes what a passing run should have checked but did not.
+    /// Returns a warning if a passing run used what looks like a lock without claiming it, or
+    /// checked nothing about its clients.
     fn unchecked(&self, outcome: &RunOutcome) -> Option<String> {
         if let Some(lock) = unchecked_lock(&outcome.report, &outcome.history) {
             return Some(format!(
@@ -354,7 +355,8 @@ mod tests {
         }
     }
 
-    /// Two clients create a node in turn. The first claims it if `claims` is set.
+    /// Two clients create the same node, one after the other. If `claims` is set, the first client
+    /// makes a claim while it owns the node.
     async fn contend_for_node(sim: Sim, mode: CreateMode, claims: bool) {
         let (one, two) = (sim.connect().await, sim.connect().await);
         create_with_retry(&one, mode).await;

@@ -52,12 +52,12 @@ pub(super) fn search<'a>(
                         .unwrap_or_else(PoisonError::into_inner)
                         .recv();
                     let Ok((seed, job)) = next else { return };
-                    // Run before locking, or the runs would be serialized.
+                    // Run the job before locking `results`, or the runs would be serialized.
                     let outcome = job();
                     let mut results = results.lock().unwrap_or_else(PoisonError::into_inner);
                     results.add_run(seed, &outcome, reporter);
-                    // Free the record of what the run's programs did. The record remains only if
-                    // the run repeated a known failure and so was not saved.
+                    // Free the programs' activity that the reporter kept for a failed run. Saving a
+                    // run already frees it, but a repeat of a known failure may not be saved.
                     reporter.take_activity(seed);
                 }
             });

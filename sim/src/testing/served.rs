@@ -40,7 +40,8 @@ pub fn serve_with(options: &[&str]) -> Served {
         .arg("--out")
         .arg(&dir)
         .args(options)
-        // The pipe closes when this process exits, even if no destructor runs.
+        // `zabsim serve` stops when this pipe closes. That happens when this process exits, even if
+        // no destructor runs.
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn();

@@ -518,7 +518,8 @@ fn a_requested_fault_is_part_of_the_run() {
     assert_eq!(outcome.report.elections, 2);
 }
 
-/// The cost of checking one test of a suite does not depend on the tests before it.
+/// Once its session has closed, a client's history is not checked again. The cost of checking one
+/// test of a suite therefore does not depend on the tests before it.
 #[test]
 fn finished_sessions_are_not_checked_again() {
     let outcome = run_and_replay(|clients| {
@@ -547,8 +548,8 @@ fn finished_sessions_are_not_checked_again() {
     assert_passes(&outcome);
 }
 
-/// The simulator identifies a reconnecting client by its session ID, before the connect request
-/// reaches a server.
+/// A stall, which withholds a client's responses, also applies to the client's next connection. The
+/// simulator recognizes the client by its session ID, before the connect request reaches a server.
 #[test]
 fn a_stall_survives_a_reconnect() {
     let outcome = run_and_replay(|clients| {
@@ -575,8 +576,9 @@ fn a_stall_survives_a_reconnect() {
     assert_passes(&outcome);
 }
 
-/// The simulator keeps each client in a slot, and a reconnect frees one. A fault must treat the
-/// next client in that slot as a new client.
+/// The simulator assigns a placeholder client to each new connection. A reconnect leaves its
+/// placeholder unused, and a later connection reuses it. A fault on all clients must affect that
+/// later connection too.
 #[test]
 fn a_fault_on_all_clients_also_affects_new_clients() {
     let outcome = run_and_replay(|clients| {

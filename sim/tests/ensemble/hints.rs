@@ -1,6 +1,6 @@
-//! Tests hints, which warn about questionable uses of ZooKeeper. Each test covers a misuse and
-//! correct sequences of similar requests. The tests send the programs' requests themselves, so they
-//! need no processes.
+//! Tests hints, which warn about questionable uses of ZooKeeper. Each test checks that a misuse
+//! raises a hint, and that similar but correct requests do not. The tests send the programs'
+//! requests themselves, so they need no processes.
 
 use zabsim_simulator::plan::{Hint, HintLevel, Plan};
 use zabsim_simulator::{
@@ -15,7 +15,8 @@ use zabsim_types::{
     Time, Xid, Zxid,
 };
 
-/// The number of program copies: one lock holder, and the eight contenders of the smallest herd.
+/// The number of program copies: one lock holder and eight contenders, which is the fewest that
+/// raise `Hint::Herd`.
 const HOSTS: u32 = 9;
 
 /// The copies of one program, each with a session. Hosts are numbered from 0.

@@ -422,7 +422,8 @@ fn a_script_waits_for_a_protocol_event() {
     );
 }
 
-/// Servers that stay unavailable after fault injection ends must not block the others.
+/// With `leave_broken`, a crashed leader stays down after fault injection ends. The other servers
+/// must elect a new leader, and the run must pass.
 #[test]
 fn a_leader_that_stays_down_does_not_block_the_others() {
     let mut plan = plan(3, 2);
@@ -486,7 +487,8 @@ fn timeline_contains(outcome: &RunOutcome, phrase: &str) -> bool {
     timeline.any(|line| line.text().contains(phrase))
 }
 
-/// Damage that no protocol could tolerate is skipped with a reason, and is not counted.
+/// Wiping two of three disks would destroy more data than any protocol could tolerate. The second
+/// wipe is skipped with a reason, and is not counted as applied.
 #[test]
 fn skipped_damage_does_not_count_as_applied() {
     let mut plan = plan(3, 1);
@@ -516,7 +518,8 @@ fn skipped_damage_does_not_count_as_applied() {
     ));
 }
 
-/// A fault without a target reports when it was due, and counts as untriggered.
+/// If a fault has no target when it is due, the timeline reports its due time. A fault that never
+/// finds a target counts as untriggered.
 #[test]
 fn a_fault_without_a_target_is_reported() {
     let mut plan = plan(3, 1);

@@ -65,7 +65,8 @@ fn raw_frames_are_sent_and_received() {
     });
 }
 
-/// Raw frames create transactions that no client in the history requested.
+/// Raw frames create transactions that no client in the history requested, so the history checks
+/// are skipped. The server invariants are still checked.
 #[test]
 fn a_raw_connection_disables_the_history_checks() {
     let outcome = ensemble(3).outcome(1, |sim| async move {

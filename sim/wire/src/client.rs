@@ -59,7 +59,7 @@ impl ClientConnection {
     /// Decodes the next frame, or returns `None` if it has not fully arrived. The connection is
     /// unusable after an error.
     pub fn poll_frame(&mut self) -> Result<Option<ServerFrame>, DecodeError> {
-        // Replies may exceed the server's limit for requests.
+        // Accept any length, because a reply may exceed the server's size limit for requests.
         let most = i32::MAX as usize;
         let frame = self.input.next(most).map_err(|length| DecodeError {
             record: "frame",

@@ -31,8 +31,9 @@ pub(crate) fn read_request(frame: &[u8]) -> Result<(ConnectRequest, bool), Decod
     Ok((request, has_read_only))
 }
 
-/// Converts a password to 16 bytes. A password of the wrong length must never match. Zero padding
-/// could turn a truncated password into the correct one, so its bytes are inverted instead.
+/// Converts a password to 16 bytes. A password of the wrong length must never match, but zero
+/// padding could turn a truncated password into the correct one. The bytes of such a password are
+/// therefore inverted.
 fn fixed_size_password(bytes: &[u8]) -> [u8; 16] {
     bytes.try_into().unwrap_or_else(|_| {
         let mut password = [0xff; 16];

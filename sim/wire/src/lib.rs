@@ -89,7 +89,8 @@ mod error;
 mod four_letter_word;
 mod frames;
 mod handshake;
-// zabsim-datadir uses these two modules, because files have the same encoding.
+// These two modules are public for zabsim-datadir, because ZooKeeper's snapshots and logs use the
+// same encoding as its wire protocol.
 #[doc(hidden)]
 pub mod jute;
 #[doc(hidden)]

@@ -335,7 +335,7 @@ fn read_body(mut r: Reader<'_>, opcode: i32) -> Result<Reply, DecodeError> {
                 Ok(Id { scheme, id })
             })?,
         },
-        // `ping` and `setWatches` have no body, and the caller ignores this value for them.
+        // Replies to `ping` and `setWatches` have no body. The caller ignores this placeholder.
         _ => Reply::Closed,
     })
 }

@@ -103,7 +103,7 @@ enum Stage {
     Complete,
 }
 
-/// What the connection must do with a client's token.
+/// The action that the connection must take for a client's token.
 pub(crate) enum Step {
     /// Respond with this token, where `None` is the null token.
     Respond(Option<Vec<u8>>),
@@ -111,7 +111,7 @@ pub(crate) enum Step {
     Accept(Op, Vec<u8>),
     /// Respond with this error, and close the connection.
     Deny(ErrorCode),
-    /// Send this request to the server, and respond with its token.
+    /// Send this request to the server, and respond with the token in the server's reply.
     Relay(Op),
 }
 

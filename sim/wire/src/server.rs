@@ -192,12 +192,12 @@ enum Expected {
     WatchesSet,
     Pong,
     // For the variants below, the request reaches the server as a ping, and the codec replaces the
-    // pong with the real reply. This keeps the replies in order, gives them the last applied zxid,
-    // and keeps the session alive.
+    // pong with the real reply. This keeps the replies in order and the session alive. The pong
+    // also supplies the last applied zxid for the reply to a malformed request.
     /// A SASL token for the client, where `None` is the null token.
     Sasl(Option<Vec<u8>>),
-    /// The rejection of a failed SASL login (`is_sasl`), or of another request that precedes a
-    /// required login.
+    /// The rejection of a failed SASL login if `is_sasl` is set. Otherwise, the rejection of a
+    /// request that arrived before a required login.
     Denied {
         error: ErrorCode,
         is_sasl: bool,
@@ -286,7 +286,8 @@ impl ServerConnection {
     pub fn wants_bytes(&self) -> bool {
         match self.phase {
             Phase::AwaitingPrefix | Phase::Handshake => true,
-            // Process buffered frames first, or a client that does not read could grow the buffer.
+            // Do not read while a complete frame is buffered. Otherwise, a client that never reads
+            // its replies could grow the input buffer without limit.
             Phase::Open => !self.is_throttled() && !self.input.has_frame(self.limits.frame_bytes),
             Phase::Word | Phase::AwaitingSession { .. } | Phase::Rejecting | Phase::Ended => false,
         }
@@ -565,8 +566,8 @@ impl ServerConnection {
         Unsent::Header(Header { xid, zxid, error })
     }
 
-    /// Removes the oldest pending request that matches. Servers reply in order, so this is the
-    /// first one unless a bug is injected.
+    /// Removes the oldest pending request that satisfies `predicate`. Servers reply in order, so
+    /// that request is at the front of the queue unless a bug is injected.
     fn take_pending(&mut self, predicate: impl Fn(&PendingRequest) -> bool) -> PendingRequest {
         let at = self.pending.iter().position(predicate);
         let pending = at.and_then(|at| self.pending.remove(at));

@@ -15,8 +15,8 @@ use std::os::unix::net::UnixStream;
 use std::time::Duration;
 use zabsim_shim::protocol::{Field, frame};
 
-/// The timeout for each read and write. If the machine kills one process, the socket stays open,
-/// because the program's other processes share it.
+/// The timeout for each read and write. Without it, a read could block forever if a process is
+/// killed from outside, because the program's other processes keep the socket open.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A socket to a shim.
@@ -44,7 +44,8 @@ impl<'a> Channel<'a> {
         T::take(&mut bytes.as_slice()).ok_or(ErrorKind::InvalidData.into())
     }
 
-    /// Receives a number, and fails if it is a negated error number.
+    /// Receives a *status*, a frame with one integer. Fails if the integer is a negated error
+    /// number.
     pub fn receive_status(&self) -> io::Result<i32> {
         match self.receive()? {
             error @ ..0 => Err(io::Error::from_raw_os_error(-error)),

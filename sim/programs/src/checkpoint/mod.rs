@@ -99,8 +99,8 @@ impl Program {
 
 impl Checkpoint {
     /// Starts a program that continues exactly as the frozen one would have. `copies` is the result
-    /// of restoring the snapshot that the checkpoint was taken with. This method adds the copies of
-    /// the program's deleted open files to it.
+    /// of restoring the snapshot that the checkpoint was taken with. If the program has deleted
+    /// files open, this method copies them and adds them to `copies`.
     pub fn branch(&self, copies: &mut Copies) -> io::Result<Program> {
         let heap = self.heap.to_memory_file()?;
         let files = self.resources.reopen(copies)?;

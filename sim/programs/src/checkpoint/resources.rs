@@ -89,14 +89,15 @@ impl Resources {
         Ok(())
     }
 
-    /// Records the shared resources of the frozen `processes`, and returns each process's own.
+    /// Records the resources that the frozen `processes` share, and returns the private resources
+    /// of each process.
     pub fn inspect(
         &mut self,
         processes: &[FrozenProcess],
         files: &Snapshot,
     ) -> io::Result<Vec<ProcessResources>> {
-        // Descriptors come first, because they give access to the whole of a file that another
-        // process maps only in part.
+        // Inspect the descriptors of all processes before any mappings. A descriptor gives access
+        // to a whole file, while a mapping may cover only a part.
         let all = processes
             .iter()
             .map(|it| self.inspect_descriptors(it, files));
@@ -259,8 +260,8 @@ impl Resources {
 }
 
 impl Nameless {
-    /// Creates a copy on the file system of `directory`, where the program can later link it, or in
-    /// memory for `None`.
+    /// Creates a nameless copy on the file system of `directory`, so that the program can later
+    /// link the copy there. If `directory` is `None`, creates the copy in memory.
     fn copy(&self, directory: Option<&PathBuf>) -> io::Result<File> {
         let flags = OFlags::TMPFILE | OFlags::RDWR | OFlags::CLOEXEC;
         let copy = match directory.map(|path| rustix::fs::open(path, flags, Mode::RWXU)) {
@@ -317,8 +318,8 @@ impl BranchFiles<'_> {
         })
     }
 
-    /// Restores the System V segments and the files' identities. All processes share them, so call
-    /// it for only one process.
+    /// Restores the System V segments, and tells the shim which copy replaces each original file.
+    /// All processes share this state, so call this method for only one process.
     pub fn restore_shared(&self, link: &Channel<'_>) -> io::Result<()> {
         for (ticket, source) in self.segments {
             link.send(&Restore::Segment {})?;

@@ -160,7 +160,8 @@ impl Snapshot {
                 }
             }
         }
-        // Finish a directory after its entries, because it may become read-only.
+        // Set the metadata in reverse order, so that a directory becomes read-only only after its
+        // entries are finished.
         let entries = self.entries.iter().rev();
         let moves = entries.filter(|entry| !matches!(entry.kind, Kind::HardLink(_)));
         Ok(Copies {

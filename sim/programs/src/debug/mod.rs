@@ -17,7 +17,7 @@ use std::io;
 use std::net::Ipv4Addr;
 use zabsim_shim::protocol::inspection::{Reply, Request};
 
-/// Returns the contents of the shim's shared library, or nothing on an unsupported platform.
+/// Returns the contents of the shim's shared library, or an empty slice on an unsupported platform.
 pub fn shim() -> &'static [u8] {
     zabsim_shim::library().unwrap_or_default()
 }
@@ -35,7 +35,7 @@ pub struct Spawned {
     pub stdout: Channel,
     /// The command's standard error.
     pub stderr: Channel,
-    /// Receives the command's exit code as a decimal line, and then ends.
+    /// Delivers the command's exit code as a line of decimal text, and then closes.
     pub status: Channel,
 }
 
@@ -77,7 +77,7 @@ impl Inspector<'_> {
         Ok(channels.map(Channel))
     }
 
-    /// Sends a request that returns data. The flag is set if no more data will follow.
+    /// Sends a request that returns data. Returns the data, and whether no more will follow.
     fn data(&mut self, request: Request) -> io::Result<(Vec<u8>, bool)> {
         match self.request(request)? {
             Reply::Data { bytes, is_last } => Ok((bytes, is_last)),
@@ -139,7 +139,7 @@ impl Inspector<'_> {
         Ok(channel)
     }
 
-    /// Takes the data that has arrived on a channel. The flag is set if the other end is closed.
+    /// Takes the data that has arrived on a channel. Also returns whether the other end is closed.
     pub fn read(&mut self, Channel(channel): Channel) -> io::Result<(Vec<u8>, bool)> {
         self.data(Request::Read { channel })
     }

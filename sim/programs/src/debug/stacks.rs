@@ -52,8 +52,8 @@ pub fn stacks(program: &mut Program) -> io::Result<String> {
 /// runtime, or if it does not respond.
 fn runtime_stacks(inspector: &mut Inspector<'_>, process: &Process) -> io::Result<String> {
     let pid = process.pid;
-    // Python writes its stacks to a channel. The other runtimes have none, and print their stacks
-    // as ordinary output.
+    // Python writes its stacks to a channel. The JVM and Go print theirs as ordinary output, so
+    // `channel` is `None` for them.
     let channel = match process.language {
         Language::Native => return Ok(String::new()),
         Language::Python => Some(inspector.run_python(pid, include_str!("stacks.py"))?[1]),
@@ -64,7 +64,8 @@ fn runtime_stacks(inspector: &mut Inspector<'_>, process: &Process) -> io::Resul
     let dump_stream = 1 + u32::from(process.language == Language::Go);
     let (mut text, mut until) = (Vec::new(), 0);
     for _ in 0..STEPS_MAX {
-        // The program's clock never goes backward, so the first step stays at its current time.
+        // The first iteration passes time 0. The program's clock never goes backward, so that step
+        // runs at the program's current time.
         let step = inspector.0.step(until, until.saturating_add(1), &[]);
         let step = step.map_err(io::Error::other)?;
         let is_idle = step.wake.is_none_or(|wake| wake > step.now + STEP_NS);

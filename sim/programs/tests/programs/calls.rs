@@ -55,7 +55,8 @@ fn assert_matches_linux(name: &str, linkages: &Linkages) {
     }
 }
 
-/// Records the native results. The programs synchronize by sleeping, so use an idle machine.
+/// Runs the program `name` without the shim, and saves its results as the expected ones. The
+/// programs synchronize by sleeping, so use an idle machine.
 fn record_native(name: &str) {
     let directory = tempfile::tempdir().expect("a temporary directory can be created");
     let output = Command::new(compiled(name))
@@ -70,8 +71,8 @@ fn record_native(name: &str) {
     std::fs::write(recording_path(name), lines).expect("the file is writable");
 }
 
-/// Runs the programs that work with musl. The others depend on glibc's signal numbers, structures
-/// or `makecontext`.
+/// Compares the programs that work with musl against their recordings. The other programs depend on
+/// glibc's signal numbers, structures or `makecontext`.
 #[test]
 #[ignore = "needs musl-gcc"]
 fn musl() {
@@ -80,7 +81,8 @@ fn musl() {
     }
 }
 
-/// Defines a test for each named program, and the ignored test `record`, which runs them natively.
+/// Defines a test for each named program. Also defines the ignored test `record`, which updates the
+/// recordings by running the programs natively.
 macro_rules! programs {
     ($($name:ident)*) => {
         $(#[test]

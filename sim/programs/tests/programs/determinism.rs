@@ -89,8 +89,8 @@ fn single_stepping_is_invisible_in_the_cpu_flags() {
 #[test]
 fn uninitialized_stack_memory_is_reproducible() {
     for program in ["residue", "residue.static"].map(compiled) {
-        // Use two working directories, because the length of that path changes the layout of the
-        // shim's heap.
+        // Compare runs in two working directories. The length of the directory's path changes the
+        // layout of the shim's heap, which must not show on the program's stack.
         let [first, second] = ["/", env!("CARGO_TARGET_TMPDIR")].map(|directory| {
             let launch = Launch {
                 switches: 20,

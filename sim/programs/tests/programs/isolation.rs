@@ -164,7 +164,8 @@ fn shared_files_belong_to_the_simulated_user() {
 
 #[test]
 fn write_access_is_checked_for_the_simulated_user() {
-    // Root can really write to all three paths, and other users to none.
+    // Natively, root can write to all three paths, and other users to none. The mixed result can
+    // therefore come only from the shim's check.
     let mut host = Host::new();
     host.options.shared_directories = vec!["/usr/share".into()];
     let script = "touch own; chmod 444 own

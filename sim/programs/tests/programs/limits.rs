@@ -300,6 +300,6 @@ fn logging_changes_neither_timing_nor_scheduling() {
         lines.collect::<Vec<_>>()
     };
     assert_eq!(times("quiet", 100), times("much.", 100));
-    // A logger also reads the clock and files.
+    // The mode `logs.` also reads the clock and a file for each line, as a real logger does.
     assert_eq!(times("quiet", 0), times("logs.", 0));
 }

@@ -13,9 +13,9 @@ impl Programs {
         self.host(|host| host.expectations.push(expectation))
     }
 
-    /// Checks the program's operations against `model`, which is a model of `zabsim check` such as
-    /// `register`. The program must append its operations to the file that the environment variable
-    /// `ZABSIM_HISTORY` names.
+    /// Checks the program's operations against `model`, such as `register`. The models are those of
+    /// the command `zabsim check`. The program must append its operations to the file that the
+    /// environment variable `ZABSIM_HISTORY` names.
     pub fn history(self, model: &str) -> Programs {
         self.history_with(HistorySpec::new(model))
     }
@@ -41,7 +41,8 @@ impl Programs {
         self.host(|host| host.ready = Some(Readiness::Sdk))
     }
 
-    /// Makes the last claim counted, shared, reentrant or fenced.
+    /// Changes the [`ClaimOptions`] of the last claim, for example to allow several holders or to
+    /// require increasing fencing tokens.
     ///
     /// # Panics
     /// If the program has no claim.
@@ -57,7 +58,8 @@ impl Programs {
         })
     }
 
-    /// Declares that the program holds `what` while the results of `poll` match `pattern`.
+    /// Declares that the program holds the resource `what` while the results of the periodic query
+    /// `poll` match `pattern`.
     ///
     /// # Panics
     /// Under the same conditions as [`claims`](Self::claims).

@@ -1,4 +1,5 @@
-//! Tests claims that external clients make through control commands.
+//! Tests claims that external clients make through control commands. A *claim* is a client's
+//! statement that it holds a resource exclusively.
 
 use super::*;
 

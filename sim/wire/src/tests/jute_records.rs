@@ -434,7 +434,8 @@ fn every_accepted_opcode_has_a_sample() {
 #[test]
 fn every_accepted_part_of_a_multi_has_a_sample() {
     let is_accepted = |part: &i32| {
-        // The request ends after the part's header, so only an unknown type fails differently.
+        // The request ends after the part's header, so decoding fails for every type. Only an
+        // unaccepted type fails with `Cause::Unknown`.
         let header = [XID.0, opcode::MULTI, *part].map(i32::to_be_bytes).concat();
         let decoded = request::decode(&[&header[..], &[0; 5]].concat()).decoded;
         !matches!(decoded, RequestBody::Refused(_, Some(error))
@@ -505,7 +506,7 @@ fn every_transaction_matches_and_has_a_sample() {
 fn every_quorum_packet_matches_and_has_a_sample() {
     for (prefix, data) in [("packet.", DATA), ("null-packet.", &[])] {
         for (name, bytes) in samples(prefix) {
-            // The second packet is readable only if the decoder found the end of the first.
+            // Put a PING before the sample, to check that the decoder finds the end of a packet.
             let mut stream = QuorumStream::default();
             stream.receive(&[sample(&format!("{prefix}PING")), bytes].concat());
             for name in ["PING", name] {

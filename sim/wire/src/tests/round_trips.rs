@@ -64,8 +64,7 @@ fn stat() -> impl Strategy<Value = Stat> {
     })
 }
 
-/// Generates the create modes that the protocol can encode. Outside a multi, a container always
-/// uses the opcode that returns a `Stat`.
+/// Generates the create modes that the protocol can encode.
 fn mode() -> impl Strategy<Value = CreateMode> {
     let ttl = any::<i64>();
     prop_oneof![
@@ -89,6 +88,8 @@ fn mode() -> impl Strategy<Value = CreateMode> {
     ]
 }
 
+/// Generates a create request. Outside a multi, some modes, such as containers, always use an
+/// opcode that returns a `Stat`, so `with_stat` is forced on for them.
 fn create() -> impl Strategy<Value = Op> {
     (text(), data(), mode(), any::<bool>(), acl()).prop_map(|(path, data, mode, with_stat, acl)| {
         Op::Create {
