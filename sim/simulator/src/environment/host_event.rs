@@ -25,7 +25,8 @@ pub enum HostEvent {
         program: String,
         /// Whether only network faults apply to this host.
         protected: bool,
-        /// Whether fault injection waits for this host, and so starts at [`HostEvent::AllReady`].
+        /// Whether faults must wait for this host to be ready. If so, they begin at
+        /// [`HostEvent::AllReady`].
         delays_faults: bool,
     },
     /// The levels that the scenario sets for hints (reports of suspicious client behavior) about
@@ -43,8 +44,8 @@ pub enum HostEvent {
     Terminating,
     /// The host connected to this `host:port` for the first time.
     Connected(String),
-    /// A period of the host's connections to another host began or was completed. Only reports use
-    /// this event, so it is not part of the trace.
+    /// A period of this host's connections to another host (see `PeerPeriod`) began or ended. Only
+    /// reports use this event, so it is not part of the trace.
     PeerConnections(PeerPeriod),
     /// The host accepted its first connection, or received its first datagram.
     Contacted,

@@ -34,7 +34,9 @@ impl MembershipHistory {
         match note {
             Note::ConfigurationPending(config) => {
                 let known = self.pending.as_ref().unwrap_or(self.active());
-                // A server that was down may still have a proposal that the others have truncated.
+                // Ignore a proposal whose epoch is older than that of the latest commit. A server
+                // that was down may still report such a proposal after the others have truncated
+                // it.
                 let may_commit = config.version().epoch() >= self.committed;
                 let is_newer = may_commit && config.version() > known.version();
                 if is_newer {

@@ -184,8 +184,8 @@ impl Nemesis {
         self.clients += 1;
     }
 
-    /// Registers a test's client by its one-based number. Only faults that are added during the run
-    /// select such a client by default.
+    /// Registers a test's client by its one-based number. A fault that names no client can select a
+    /// test's client only if the fault was added during the run.
     pub(crate) fn add_test_client(&mut self, number: u32) {
         self.test_clients.push(number);
     }

@@ -123,7 +123,8 @@ impl Resolver {
                 all_servers(view).into_iter().filter(free).collect(),
                 view,
             ),
-            // A `Several` can encode a `HostTarget`. Of those, only `Servers` selects any server.
+            // A `Several` can encode a `HostTarget`. `HostTarget::Servers` selects all servers, and
+            // the other host targets select none.
             Target::Several(_) if target.as_hosts() == Some(HostTarget::Servers) => {
                 all_servers(view)
             }

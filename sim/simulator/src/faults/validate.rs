@@ -263,8 +263,9 @@ impl Scope<'_> {
     fn check_fault(&self, fault: &Fault) -> Result<(), (Part, String)> {
         self.check_trigger(&fault.trigger)
             .map_err(in_part(Part::Trigger))?;
-        // Every event has a sender, which may be just the server where it occurred. Only messages
-        // and notes (server events) can have a receiver.
+        // Decide whether the fault may use the targets `Sender` and `Receiver`. Every event has a
+        // sender, which may be just the server where it occurred. Only messages and notes (server
+        // events) can have a receiver.
         let (sender, receiver) = match &fault.trigger {
             Trigger::On { event, .. } => (
                 true,

@@ -1,9 +1,9 @@
 //! Collects the file reads and actions of a host. They help to explain why a replay differs from
 //! the saved run. A *host* is the simulated machine of a program or real server.
 //!
-//! Collecting must not change the run. The shim therefore reports reads whether or not they are
-//! collected. The *shim* is the library that intercepts the program's system calls. Its reports
-//! never become simulator events.
+//! The file reads come from the *shim*, the library that intercepts the program's system calls.
+//! Collecting must not change the run, so the shim reports the reads whether or not they are
+//! collected. These reports never become simulator events.
 
 use super::shared_files::SharedFiles;
 use crate::plan::limits::{Capture, HOST_ACTIONS_MAX, HostAction};

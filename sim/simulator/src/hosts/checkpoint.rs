@@ -124,9 +124,9 @@ impl Hosts {
 }
 
 impl Host {
-    /// Adds the contents of the host's directory to its tape. Call it after the simulator has
-    /// filled that directory, so that a run with other configuration files cannot use the
-    /// checkpoint.
+    /// Adds the contents of the host's directory to its tape, so that a run with other
+    /// configuration files cannot use the checkpoint. Call it after the simulator has filled that
+    /// directory.
     pub(crate) fn add_files_to_tape(&mut self) {
         if !matches!(self.guest.tape, Tape::Off) {
             let files = Snapshot::take(&self.launch.folder).ok();

@@ -129,8 +129,8 @@ fn home(user: u32) -> PathBuf {
 }
 
 /// Removes the directories of this process's runs and checkpoints. Call this only directly before
-/// the process exits or replaces its image, because a thread that later locks or releases a
-/// directory blocks forever.
+/// the process exits or calls `exec`. This function never unlocks the list of directories, so a
+/// thread that later takes or releases a directory blocks forever.
 ///
 /// A run that is still executing may recreate a part of its directory. Call
 /// [`remove_abandoned_run_directories`] once its threads have ended.

@@ -1,9 +1,10 @@
 //! Skips the part of a restart that is the same every time.
 //!
-//! A server that restarts after a warm-up first runs *alone* (outside the simulation, without
-//! input), from time 0 and with a fixed seed, until it is about to access its data. The simulator
-//! treats all of that work as happening at the moment of the restart. The process only sees its
-//! clock jump, as after a pause.
+//! A *warm-up* is a fault-free beginning that many runs share. A server that restarts after the
+//! warm-up first runs *alone*: outside the simulation, without input, from time 0 and with a fixed
+//! seed. It pauses when it is about to access its data. The simulator treats all of that work as
+//! happening at the moment of the restart. The process only sees its clock jump, as after a pause
+//! fault.
 //!
 //! The paused process is a function of its settings and of its files other than the data. A
 //! *restart image* is a checkpoint of that process. It is valid while the settings and files stay

@@ -1,10 +1,10 @@
 //! Records how a host's real processes and files responded to the simulator, and plays that back.
 //!
-//! The simulator holds futures, so a checkpoint cannot copy it. A run that uses a checkpoint
-//! instead executes the simulator from the start, with the hosts' responses from their tapes. A
-//! tape also holds a digest of each request, and of the files that the simulator placed on the
-//! host. If a run sends a host anything other than what was recorded, the tape therefore detects
-//! the difference without comparing the two plans.
+//! A checkpoint cannot copy the simulator, because the simulator holds futures. A run that uses a
+//! checkpoint instead executes the simulator from the start, and takes each host's responses from a
+//! recording, the host's *tape*. A tape also holds a digest of each request, and of the files that
+//! the simulator placed on the host. If a run sends a host anything other than what was recorded,
+//! the tape therefore detects the difference without comparing the two runs' plans.
 
 use std::any::Any;
 use std::fmt::Debug;

@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 /// The number of consecutive seeds that share a warm-up, unless the plan sets its seed.
 pub const SEEDS_PER_WARM_UP: u64 = 256;
 
-/// The distance between the seeds of *cold runs*, which have no warm-up, so that faults also occur
-/// during startup. It does not apply if the plan sets the warm-up's seed. The number is prime, so
+/// One seed in this many gets a *cold run*, which has no warm-up, so that faults also occur during
+/// startup. This rule does not apply if the plan sets the warm-up's seed. The number is prime, so
 /// cold runs are spread over all shards of a campaign.
 pub const SEEDS_PER_COLD_RUN: u64 = 31;
 
@@ -78,9 +78,9 @@ impl WarmUp {
     /// Returns the time until the warm-up ends, in microseconds. It counts from when all programs
     /// are ready, or from the start of a run without programs.
     pub(crate) fn delay_us(&self, has_programs: bool) -> u64 {
-        // With programs, a warm-up lasts at least one microsecond. If it ended at the instant of
-        // its start, the programs' other events at that instant would come before the end in the
-        // original run, but after the end in a replay.
+        // With programs, a warm-up lasts at least one microsecond. Otherwise `Event::EndWarmUp`
+        // would share its time with other events of the programs. Those events would precede
+        // `EndWarmUp` in the original run, but follow it in a replay.
         self.length_us(has_programs).max(u64::from(has_programs))
     }
 }

@@ -63,8 +63,8 @@ impl Hint {
         })
     }
 
-    /// Returns what the hint's check counts. A report uses this text as the check's detail unless
-    /// the hint was raised.
+    /// Describes the items that the hint's check examines. A report uses this text as the check's
+    /// detail unless the hint was raised.
     pub(crate) const fn unit(self) -> &'static str {
         match self {
             Hint::RetriedCreate => "sequential creates that succeeded without a reply",

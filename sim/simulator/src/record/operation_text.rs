@@ -61,7 +61,7 @@ pub(crate) fn describe_reply(reply: &Reply) -> String {
         Reply::Checked => "as expected".to_string(),
         Reply::Multi { .. } => "committed".to_string(),
         Reply::MultiFailed { errors } => {
-            // The other parts report Ok (0) or RuntimeInconsistency (-2).
+            // Find the part that failed. The others report Ok (0) or RuntimeInconsistency (-2).
             let first_error = errors
                 .iter()
                 .find(|error| error.code() != 0 && error.code() != -2);

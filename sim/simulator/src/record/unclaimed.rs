@@ -25,9 +25,9 @@ impl Unclaimed {
 
     /// Marks the patterns that made a claim in `history` as matched.
     ///
-    /// A claim that is released at the time it was made does not count if its resource has several
-    /// claimants. A program that buffers its output prints each claim together with its release, so
-    /// no overlap between holders could be detected.
+    /// If a resource has several claimants, a claim that is made and released at the same instant
+    /// does not count. A program that buffers its output produces such claims, because it prints
+    /// each claim together with its release. They cannot reveal an overlap between holders.
     pub fn see(&mut self, history: &[HistoryEvent]) {
         let claims = history.iter().filter_map(|event| match &event.kind {
             HistoryKind::Claim(claim) => Some((event, claim)),

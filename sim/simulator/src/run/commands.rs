@@ -98,8 +98,9 @@ impl ResolvedCommands {
         Ok(ResolvedCommands::default())
     }
 
-    /// Adds the saved `environment` to each program and to the servers, unless they already set
-    /// `PATH`. They then inherit nothing from the current shell.
+    /// Adds the saved `environment` to each program and to the servers, so that they inherit
+    /// nothing from the current shell. Skips any of them that already sets `PATH`, because such a
+    /// process inherits nothing anyway.
     pub fn pin(&self, programs: &mut [ProgramSpec], servers: Option<&mut RealServerSettings>) {
         let of_programs = programs.iter_mut().map(|program| &mut program.environment);
         for explicit in of_programs.chain(servers.map(|servers| &mut servers.environment)) {

@@ -88,7 +88,8 @@ fn run_phases(live: &mut Live<'_>, programs: Vec<ProgramSpec>, recovery_us: u64)
         });
     }
     live.simulator.start_unblocked_programs();
-    // A warm-up waits for the programs, but checks start only at the end.
+    // A warm-up waits until the programs are ready, but programs of the kind `check` start only at
+    // the end of the run. If there are no other programs, report readiness now.
     if has_only_checks && live.simulator.faults_begin().is_none() {
         let ready = HostEvent::AllReady.into();
         live.input(live.now(), ExternalInput::Program(ProgramId(1), ready));

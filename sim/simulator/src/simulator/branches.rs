@@ -37,7 +37,7 @@ pub(crate) struct Branches {
     next_at: Time,
     /// The cache of checkpoints that the run uses, if any.
     pub(super) checkpoints: Option<Checkpoints>,
-    /// Whether the run has yet to take or restore a checkpoint.
+    /// Whether the run has yet to take a checkpoint, has yet to restore one, or neither.
     pub(super) checkpoint_use: CheckpointUse,
 }
 

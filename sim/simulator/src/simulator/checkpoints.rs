@@ -140,7 +140,8 @@ impl Checkpoints {
                 return CheckpointUse::Restore(Arc::clone(checkpoint));
             }
         }
-        // Make room now, so that the run's processes do not add to a full cache.
+        // If the cache is full, evict a checkpoint now, so that this run's processes do not take
+        // memory in addition to a full cache.
         cache.entries.truncate(cache.capacity - 1);
         CheckpointUse::Take
     }

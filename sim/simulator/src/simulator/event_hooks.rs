@@ -329,8 +329,9 @@ impl Simulator {
     }
 
     /// Clears a server's damaged flag after a leader has synchronized it. The leader may be
-    /// reporting a synchronization from before the damage, so the flag is cleared only if the disk
-    /// also has the `Initialized` file, which allows the server to vote, and has no flipped bit.
+    /// reporting a synchronization from before the damage, so the disk must also meet two
+    /// conditions. It must have the `Initialized` file, which allows the server to vote, and it
+    /// must have no flipped bit.
     pub(super) fn mark_resynchronized(&mut self, server: usize) {
         let process = &mut self.servers[server];
         let marked = process

@@ -43,8 +43,8 @@ pub(crate) struct Landmarks {
     events_at_instant: Vec<u64>,
 }
 
-/// The earlier events of one process that are the context of its later ones, as hashes. 0 means
-/// that there is none.
+/// Hashes of one process's earlier events, which are the context of its later ones. A hash of 0
+/// means that no such event has occurred.
 #[derive(Default)]
 struct Past {
     /// The latest disk operation.
@@ -75,7 +75,8 @@ impl Past {
             EventKind::Receive("PROPOSAL") if self.synchronization != 0 => {
                 self.synchronization |= 1;
             }
-            // A real server's role does not change between its election and UPTODATE.
+            // With these packets, the server contacts its next leader. The role cannot reveal that
+            // step for a real server, whose role stays the same from its election until UPTODATE.
             EventKind::Send("FOLLOWERINFO" | "OBSERVERINFO") => self.synchronization = 0,
             _ if server.serves() || server.role.state == PeerState::Leading => {
                 self.synchronization = 0;
@@ -331,9 +332,9 @@ fn landmark_event(kind: EventKind<'_>) -> LandmarkEvent {
 }
 
 /// Summarizes the servers other than `server` as a bit set. Bits 0 to 6 are conditions, such as
-/// down or leading, and each is set if any other server is in that condition. The higher bits
-/// specify whether any other server has a newer epoch and, unless `server` is serving, whether any
-/// has applied more or fewer transactions.
+/// down or leading, and each is set if any other server is in that condition. One higher bit is set
+/// if any other server has a newer epoch. Three more apply only while `server` is not serving. They
+/// are set if another server's last applied zxid is higher, is lower, or has a newer epoch.
 fn ensemble_context(servers: &[ServerProcess], server: usize) -> u64 {
     let own = &servers[server];
     let others = servers.iter().filter(|other| other.id != own.id);

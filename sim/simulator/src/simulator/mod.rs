@@ -112,8 +112,8 @@ const RECONNECT_US: u64 = 100_000;
 /// A simulated ensemble with its clients.
 pub(crate) struct Simulator {
     pub(crate) plan: Plan,
-    /// The seed with which the run started. It stays the same if the run changes its seed, because
-    /// each random stream then rekeys itself (see `plan/random.rs`).
+    /// The seed with which the run started. This field is not updated when the run changes its
+    /// seed, because each random stream then rekeys itself (see `plan/random.rs`).
     pub(crate) seed: u64,
     /// The progress through the run's warm-up and its changes of seed.
     pub(crate) branches: Branches,

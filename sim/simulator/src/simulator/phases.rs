@@ -94,8 +94,8 @@ impl Simulator {
                 !broken.contains(&index) && !self.damage_budget.is_damaged(*id)
             });
             // `can_elect` also requires a quorum of the previous configuration. The remaining
-            // servers may still use it, if only the leader knew that a reconfiguration had
-            // completed.
+            // servers may still use that configuration, because the leader may be the only server
+            // that knew of a completed reconfiguration.
             if !self.memberships.can_elect(rest) {
                 broken.pop();
             }

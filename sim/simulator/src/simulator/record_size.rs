@@ -41,7 +41,8 @@ pub(super) fn of_frame(frame: &ClientFrame) -> u64 {
 
 /// Estimates the size of a program event, which is saved as an input and in the timeline.
 pub(super) fn of_program(event: &ProgramEvent) -> u64 {
-    // These events have their own limit. Counting them would change when a run ends.
+    // Skip `PeerConnections` events, which have their own limit. Only reports use them, so they
+    // must not make a run end earlier.
     if matches!(HostEvent::of(event), Some(HostEvent::PeerConnections(_))) {
         return 0;
     }

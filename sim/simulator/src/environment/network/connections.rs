@@ -115,7 +115,7 @@ pub(crate) struct Arrival {
     pub(crate) item: Item,
 }
 
-/// How the end of a process appears on the network.
+/// How a process's crash or exit appears to its peers on the network.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Termination {
     /// The machine survives and resets the connections. In-flight data may be lost.

@@ -425,7 +425,8 @@ impl Network {
     ) -> Option<Input> {
         let (host, port) = (self.end(socket).host, self.flow_of(socket).port);
         let end = self.end(socket);
-        // After an orderly close, the kernel finishes the shutdown for the process.
+        // After an orderly close, the kernel finishes the shutdown for the process. The peer's
+        // remaining window updates, FIN or SYN-ACK therefore cause no reset.
         let is_closing = end.has_sent_fin;
         match *segment {
             Segment::Syn(from) if self.is_listening(host, port) => {

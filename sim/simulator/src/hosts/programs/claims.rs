@@ -44,9 +44,9 @@ struct Rule {
 }
 
 impl ClaimReader {
-    /// Compiles a program's claim rules. `overlapping` lists the resources that any program's rules
-    /// allow to have several holders at a time. A `None` entry represents a resource whose name a
-    /// pattern captures, and so matches any resource.
+    /// Compiles a program's claim rules. `overlapping` lists the resources that may have several
+    /// holders at a time, according to the rules of any program. A `None` entry comes from a rule
+    /// whose patterns capture the resource's name, so that entry stands for every resource.
     pub(crate) fn new(
         specs: &[ClaimSpec],
         host: &HostOptions,
@@ -119,7 +119,8 @@ impl ClaimReader {
             return events;
         }
         let plain = without_escapes(line);
-        // A pattern that spells out the escape sequences matches only the raw line.
+        // Try the raw line too, because a pattern that spells out escape sequences cannot match the
+        // plain one.
         let forms = [plain.trim_end_matches('\r'), line];
         let forms = &forms[..if forms[0] == line { 1 } else { 2 }];
         for index in 0..self.rules.len() {

@@ -1,8 +1,9 @@
 //! Summarizes the TCP connections that programs open to other hosts, for reports.
 //!
-//! The connections from one host to one port form *periods*. A period lasts while any of them is
-//! open, and a connection that opens shortly after an orderly close continues it. A client with one
-//! connection for each request therefore has few periods. Refused attempts form their own periods.
+//! The connections from one host to one port form *periods*. A period lasts while any of its
+//! connections is open. After an orderly close, the period continues if another connection opens
+//! soon. A client with one connection for each request therefore has few periods. Refused attempts
+//! form their own periods.
 //!
 //! Each period produces an update when it begins and another when it is complete, so a run that
 //! halts early still has its open periods. Nothing here affects the run.

@@ -176,9 +176,11 @@ fn command_of(
     }
 }
 
-/// The JVM option for a short life, in which compiling most code would cost more than it saves.
+/// The JVM option that delays JIT compilation. In a short-lived JVM, compiling most code would cost
+/// more than it saves.
 const COMPILE_LATE: &str = "-XX:CompileThresholdScaling=20";
-/// The JVM option for a warm-up, whose compiled code many runs share.
+/// The JVM option that restores the normal JIT thresholds during a *warm-up*, the fault-free
+/// beginning that many runs share. All of those runs reuse the compiled code.
 const COMPILE_EARLY: &str = "-XX:CompileThresholdScaling=1";
 
 /// Selects when the JVM compiles code, in a command that `java_command` has built.

@@ -21,7 +21,7 @@ const ELECTION_PORT: u16 = 3888;
 /// The `zoo.cfg` key that names the dynamic configuration file.
 pub(super) const FILE_KEY: &str = "dynamicConfigFile";
 /// The name of a non-member's dynamic file. ZooKeeper takes a configuration's version from the file
-/// name. This name has none, so any member's configuration is newer.
+/// name. This name contains no version, so any member's configuration is newer.
 const JOINER_FILE: &str = "zoo.cfg.joining";
 
 /// Returns the name of the initial dynamic file. ZooKeeper takes the configuration's version from

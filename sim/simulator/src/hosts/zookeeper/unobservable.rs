@@ -3,7 +3,7 @@
 
 use crate::plan::RealServerSettings;
 
-/// Each setting's name and value, and what it prevents.
+/// The rejected settings, as (name, value, what the setting prevents zabsim from doing).
 const UNOBSERVABLE: [(&str, &str, &str); 3] = [
     ("sslQuorum", "true", "decode the packets between servers"),
     (
@@ -14,7 +14,8 @@ const UNOBSERVABLE: [(&str, &str, &str); 3] = [
     ("forceSync", "no", "see when a transaction is logged"),
 ];
 
-/// Fails if `configuration`, or a Java system property in the environment, has such a setting.
+/// Fails if the servers use ZAB and have a setting from `UNOBSERVABLE`, either in their
+/// `configuration` or as a Java system property in their environment.
 pub(super) fn check_settings(servers: &RealServerSettings) -> Result<(), String> {
     let is_set = |name: &str, value: &str| {
         let configured = servers.configuration.get(name);

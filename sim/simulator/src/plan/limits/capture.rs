@@ -110,8 +110,8 @@ impl Capture {
         self
     }
 
-    /// Also collects [`Captured::landmarks`], starting at `from_us`. That time is counted like the
-    /// time of a fault.
+    /// Also collects [`Captured::landmarks`], starting `from_us` microseconds after the faults
+    /// begin.
     pub fn landmarks(mut self, from_us: u64) -> Capture {
         self.landmarks_from_us = Some(from_us);
         self

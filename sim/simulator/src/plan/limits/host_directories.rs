@@ -18,7 +18,8 @@ pub struct HostDirectories {
 }
 
 impl HostDirectories {
-    /// `owner` must keep `root` in existence until `owner` is dropped.
+    /// Creates a handle to the directories `names` in `root`. `owner` must keep `root` in existence
+    /// until `owner` is dropped.
     pub(crate) fn new(
         root: PathBuf,
         names: Vec<String>,

@@ -28,8 +28,8 @@ impl Create<'_, '_> {
 pub(super) fn detect<'a>(activity: &Activity<'a>) -> Findings<'a> {
     let mut findings = Findings::default();
     for creates in group_identical_creates(activity) {
-        // If the program also repeats a create whose reply it received, it wants identical nodes,
-        // for example to generate IDs.
+        // If the program also repeats a create whose reply it received, the repetition is
+        // intentional, for example to generate IDs.
         let repeats_on_purpose = creates
             .iter()
             .rev()

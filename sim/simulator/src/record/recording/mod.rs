@@ -576,7 +576,8 @@ impl Recorder {
         // bound the cuts. They need their own limit.
         let max = self.window.capture.steps_max.max(CUTS_KEPT_MIN);
         if self.recording.cuts.len() >= max {
-            // After the focus time, drop the new cuts. Until then, drop the oldest ones.
+            // Until the focus time, make room by dropping the oldest cuts. Afterward, record an
+            // ending cut only if it began by the focus time.
             if at > self.window.capture.focus {
                 before.retain(|_, since| *since <= self.window.capture.focus);
             } else {

@@ -154,8 +154,9 @@ impl<T: Encode, E: Encode> Encode for Result<T, E> {
     }
 }
 
-// Implements `Encode` for structs, as the listed fields in order. The macro avoids method call
-// syntax, because a type that dereferences to `str` would then silently be hashed as text.
+// Implements `Encode` for structs, as the listed fields in order. The macro calls
+// `Encode::encode(&field)` instead of `field.encode()`. With the latter, a field that dereferences
+// to `str` and lacks its own encoding would silently be hashed as text.
 macro_rules! structs {
     ($($t:ty { $($field:tt),* })*) => {
         $(impl Encode for $t {

@@ -25,8 +25,9 @@ use zabsim_types::{
 use zabsim_wire::sasl;
 
 impl Simulator {
-    /// Opens a connection to `server`. Its placeholder client is a reused one without a session, or
-    /// else a new one. `program` is the program that owns the connection, if any.
+    /// Opens a connection to `server`. As its placeholder client, the connection reuses a client
+    /// that has no session, or else gets a new one. `program` is the program that owns the
+    /// connection, if any.
     pub(super) fn open_external(&mut self, server: ServerId, program: Option<ProgramId>) {
         let clients = &self.clients;
         let is_owned = |client: &usize| {

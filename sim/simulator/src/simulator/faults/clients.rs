@@ -287,8 +287,9 @@ impl Simulator {
         self.net.send(&mut self.queue, self.now, link, node, item);
     }
 
-    /// Closes the second connection `link` at its scheduled time. Ends the fault that opened it if
-    /// the fault has no other active effect, so that the checks of a quiet ensemble apply again.
+    /// Closes the second connection `link` at its scheduled time. Also ends the fault that opened
+    /// the connection, unless that fault has another active effect. Some invariant checks apply
+    /// only while no fault is active, so the fault must not outlast its effects.
     pub(in crate::simulator) fn expire_duplicate(&mut self, link: u32) {
         self.close_duplicate(link);
         let closes_link = |undo: &Undo| matches!(undo, Undo::CloseDuplicate(l) if *l == link);

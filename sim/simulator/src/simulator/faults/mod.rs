@@ -42,7 +42,8 @@ pub(crate) struct Injection {
     flap: Option<Flap>,
     /// The clients whose paths this injection affects.
     disrupted: Vec<usize>,
-    /// The processes that the handlers have targeted so far. They then move to the outcome.
+    /// The processes that the fault's handlers have targeted so far. `apply_fault` moves them to
+    /// `FaultOutcome::targets` when the handlers have returned.
     targets: Vec<Lane>,
     is_undone: bool,
     /// A description of what the fault did, for the timeline entry of its end.

@@ -62,9 +62,9 @@ impl Simulator {
     ) {
         let lasts_us = self.plan.faults[context.fault].lasts_us;
         let restart = self.downtime_us(server, lasts_us);
-        // If the server is in the middle of handling an input, the crash must wait for an effect
-        // boundary. Otherwise `after_effects` counts the effects of its next input, such as
-        // NEWLEADER.
+        // A server that is handling an input can crash only between two effects, so defer the
+        // crash. Also defer it if `after_effects` is positive. For a server that is between inputs,
+        // `after_effects` counts the effects of its next input, such as NEWLEADER.
         if self.stepping_server == Some(server) || after_effects > 0 {
             let crash = PendingCrash {
                 after_effects,

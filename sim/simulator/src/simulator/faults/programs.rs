@@ -107,8 +107,8 @@ impl Simulator {
                 return !open.is_empty();
             }
             ProgramFault::Expire => {
-                // Expire every session that the program has had if the servers do not use ZAB,
-                // because there is then no committed log that shows which sessions are open.
+                // If the servers do not use ZAB, no committed log shows which sessions are open. In
+                // that case, expire every session that the program has had.
                 let sessions = match self.plan.ensemble.is_opaque() {
                     true => self.all_sessions_of(index),
                     false => self.sessions_of(index),

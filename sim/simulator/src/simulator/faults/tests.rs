@@ -113,8 +113,8 @@ fn overlapping_faults_are_undone_independently() {
     }
 }
 
-/// Also verifies that a fault that has already ended is not undone again. `heal` itself asserts
-/// that no effects remain.
+/// The heal leaves no effect of any fault, and does not undo a fault that has already ended. `heal`
+/// itself also asserts that no effects remain.
 #[test]
 fn healing_undoes_every_fault() {
     for action in lasting_actions() {

@@ -23,7 +23,7 @@ fn is_check(unit: &Unit) -> bool {
     unit.options.kind == Some(ProgramKind::Check)
 }
 
-/// Whether `bytes` does not end in the middle of a UTF-8 sequence.
+/// Returns `false` if `bytes` is valid UTF-8 except for an incomplete character at its end.
 fn ends_with_whole_character(bytes: &[u8]) -> bool {
     !str::from_utf8(bytes).is_err_and(|error| error.error_len().is_none())
 }
@@ -53,8 +53,8 @@ impl Simulator {
         }
     }
 
-    /// Handles a program's exit. Its unfinished lines count as complete, unless a fault caused the
-    /// exit.
+    /// Handles a program's exit. Its unfinished lines count as complete, unless a `restart` fault
+    /// was stopping the program.
     pub(super) fn flush_output_and_exit(&mut self, host: HostId, end: ProgramEnd) {
         if !matches!(self.unit(host).phase, Phase::Stopping(_)) {
             for (stream, written_at, bytes) in self.unit(host).line_buffers.take_unfinished() {

@@ -23,9 +23,9 @@ const DURABILITY_CHECK: &str = "committed-durability";
 impl Simulator {
     /// Records a real server's inferred role as if a built-in server had reported it.
     pub(super) fn observe_role(&mut self, server: usize, role: Role) {
-        // `observe_serving` makes a server's initial files durable. A standalone server opens its
-        // port before it has written those files, so `read_standalone_log` makes that call at the
-        // server's first transaction instead.
+        // Skip a standalone server, because it opens its port before it has written the initial
+        // files that `observe_serving` makes durable. For such a server, `read_standalone_log`
+        // calls `observe_serving` at the first transaction.
         if role.phase == Phase::Broadcast && self.servers.len() > 1 {
             self.observe_serving(server);
         }
@@ -206,10 +206,10 @@ impl Simulator {
         }
     }
 
-    /// Marks a leader as established when it starts to broadcast. `observe_leader_receive` can miss
-    /// that moment, because it also waits for acknowledgments from a quorum of the pending
-    /// configuration. A leader that is unaware of that configuration starts without those
-    /// acknowledgments.
+    /// Marks a leader as established when it starts to broadcast. This is a fallback for
+    /// `observe_leader_receive`, which also waits for acknowledgments from a quorum of the pending
+    /// configuration. A leader that is unaware of the pending configuration starts to broadcast
+    /// without those acknowledgments.
     fn observe_broadcast(&mut self, server: usize, packet: &QuorumPacket) {
         let epoch = self.servers[server].role.epoch;
         let serves = match packet.kind {
