@@ -41,8 +41,8 @@ fn clients_can_be_served_after_the_recording_is_full() {
         let replies = clients.receive(id);
         assert_eq!(replies.len(), 3_999, "every request gets a reply");
         assert!(!clients.live.is_recorded());
-        // The simulator may reuse the index of a client that has ended. Each new client must still get
-        // its own session.
+        // The simulator may reuse the index of a client that has ended. Each new client must still
+        // get its own session.
         let mut sessions = std::collections::BTreeSet::new();
         for _ in 0..5 {
             let (other, reply) = clients.connect(2, None);
@@ -53,7 +53,6 @@ fn clients_can_be_served_after_the_recording_is_full() {
         }
         assert_eq!(sessions.len(), 5);
         // A new client must not inherit a stall (withheld responses) from a client that has ended.
-        // reuses.
         let (id, old_client) = clients.connect(2, None);
         let stalled = vec![
             clients
