@@ -23,7 +23,7 @@ pub struct Bounds {
 }
 
 impl Bounds {
-    /// The largest value of each number. It limits the depth of the search's recursion.
+    /// The maximum of each numeric bound. It limits the depth of the search's recursion.
     pub const MAX: u8 = 9;
 
     /// Returns bounds that allow each server one election, and one more for each fault.
@@ -43,7 +43,7 @@ impl Bounds {
         }
     }
 
-    /// Returns each number with the singular and plural name of what it counts.
+    /// Returns each numeric bound with the singular and plural name of what it counts.
     fn numbers(&self) -> [(u8, &'static str, &'static str); 4] {
         [
             (self.transactions, "transaction", "transactions"),
@@ -57,7 +57,7 @@ impl Bounds {
         ]
     }
 
-    /// Fails if a number exceeds [`Bounds::MAX`], or if no election is allowed.
+    /// Fails if a numeric bound exceeds [`Bounds::MAX`], or if no election is allowed.
     pub(crate) fn validate(&self) -> Result<(), String> {
         let too_large = |(number, ..): &(u8, _, _)| *number > Bounds::MAX;
         if let Some((number, _, plural)) = self.numbers().into_iter().find(too_large) {

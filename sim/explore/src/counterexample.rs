@@ -46,8 +46,9 @@ pub struct Counterexample {
 }
 
 impl Counterexample {
-    /// Shrinks `path`, whose last step violates a check, until no single step can be removed
-    /// together with the steps that it enables.
+    /// Shrinks `path`, whose last step violates a check. Tries removing one step at a time, skips
+    /// the later steps that become impossible, and keeps the shorter path if it still breaks the
+    /// same rule. Stops when no step can be removed.
     pub(crate) fn new(bounds: Bounds, bugs: InjectedBugs, path: &[Step]) -> Counterexample {
         let run = |steps: &[Step]| Execution::of(bounds, bugs, steps, OnImpossible::Skip);
         let Execution {
@@ -155,7 +156,7 @@ fn write_steps(
     }
 }
 
-/// Writes the bounds and the injected bugs, with which each result starts.
+/// Writes the opening lines of a printed result: the bounds and the injected bugs.
 pub(crate) fn write_setup(
     f: &mut fmt::Formatter<'_>,
     bounds: &Bounds,
@@ -176,8 +177,8 @@ pub struct Replay {
 }
 
 impl Replay {
-    /// Returns the exit code of `zabsim explore --replay`: that of the search if the violation was
-    /// reproduced, and 4 otherwise.
+    /// Returns the exit code of `zabsim explore --replay`: the violation's exit code if the
+    /// violation was reproduced, and 4 otherwise.
     pub fn exit_code(&self) -> u8 {
         (self.reproduced()).map_or(Verdict::Diverged.exit_code(), Violation::exit_code)
     }

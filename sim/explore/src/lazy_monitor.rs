@@ -1,8 +1,8 @@
 //! Avoids running the checks again on observations that they have already accepted.
 //!
-//! Many ensemble states share one state of the checks, which is large and slow to copy. A table
-//! therefore maps the hash of such a state and some observations to the hash of the next state.
-//! The next state itself is computed only if a later lookup misses.
+//! Many ensemble states share one [`Monitor`], the state of the checks, which is large and slow to
+//! copy. A table therefore maps the hash of a monitor and one step's observations to the hash of
+//! the next monitor. The next monitor itself is computed only if a later lookup misses.
 
 use crate::hashing::{Shared, hash_of};
 use crate::monitor::{Monitor, Observation, Violation};
@@ -16,7 +16,7 @@ use std::rc::Rc;
 pub(crate) struct Observed {
     /// The observations in order, each batch with its server's ID.
     pub(crate) batches: Vec<(u8, Shared<Vec<Observation>>)>,
-    /// For each server, whether it has an open link to each other server afterward.
+    /// For each server, whether it has an open link to each other server after the step.
     pub(crate) is_open: [[bool; 3]; 3],
 }
 
@@ -48,6 +48,7 @@ impl LazyMonitor {
         })
     }
 
+    /// Returns the state of the checks, and computes it from `origin` on first use.
     fn force(&self) -> &Monitor {
         self.monitor.get_or_init(|| {
             let (previous, observed) = self.origin.as_ref().expect("the state has an origin");

@@ -202,7 +202,8 @@ impl Model {
     }
 
     /// Removes from `state` the message or budget that an enabled `step` consumes, and returns what
-    /// the servers do. Returns `None` for an election or a timeout that does not end a role.
+    /// the servers do. Returns `None` if an election leaves a server looking, or if a leader keeps
+    /// leading after its timeout.
     fn run(
         &mut self,
         state: &mut State,
@@ -243,7 +244,8 @@ impl Model {
             }
         };
         let outcome = self.handle(&state.nodes[index(server)], &event)?;
-        // A leader that ignored its timeout would make the clock, and so the states, unbounded.
+        // Discard a timeout that the leader ignores. Each timeout advances the clock, so repeating
+        // it would create an unbounded number of states.
         let is_ignored = matches!(event, Event::Timeout) && outcome.node.is_leading();
         Ok((!is_ignored).then(|| vec![outcome]))
     }

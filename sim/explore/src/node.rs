@@ -23,7 +23,7 @@ use zabsim_invariants::panics;
 pub(crate) enum Event {
     /// The server starts for the first time.
     Boot,
-    /// The server crashes and restarts.
+    /// The server crashes and restarts. `keeps_unsynced` is whether its unsynced appends survive.
     Crash { keeps_unsynced: bool },
     /// The election timer fires.
     ElectionTimer,
@@ -86,7 +86,8 @@ impl Node {
     pub(crate) fn new(id: u8, bounds: &Bounds, bugs: InjectedBugs) -> Node {
         let mut config = Config::new(PeerId(id), quorum());
         config.bugs = bugs;
-        // The election timer is then always due, although the clock does not advance.
+        // The clock does not advance during an election, so use zero delays to make the election
+        // timer always due.
         config.finalize_wait_us = 0;
         config.notify_us = (0, 0);
         if bounds.snapshots {
@@ -201,7 +202,8 @@ impl Driver {
                 let config = self.node.peer.config();
                 let ticks = config.init_limit + config.sync_limit + 1;
                 self.node.now.0 += config.tick_us * u64::from(ticks);
-                // An established leader checks its quorum only at every second timer.
+                // Fire the timer twice, because an established leader checks its quorum only on
+                // every other firing.
                 self.step(Input::Timer(Timer::Tick));
                 self.step(Input::Timer(Timer::Tick));
             }
@@ -238,7 +240,8 @@ impl Driver {
         }
     }
 
-    /// Does all work that is not a step of its own.
+    /// Runs the pending inputs, deliveries and disk operations that the model does not schedule as
+    /// separate steps.
     fn settle(&mut self) {
         loop {
             let node = &self.node;
@@ -348,7 +351,8 @@ impl Driver {
 }
 
 /// Returns the ID of the link that `follower` opens to `leader` after its latest election. The ID
-/// does not depend on other servers' steps, so it does not distinguish their interleavings.
+/// does not depend on other servers' steps, so different orders of those steps can still reach
+/// equal states.
 pub(crate) fn new_link(follower: &Node, leader: u8) -> LinkId {
     let bytes = [follower.id(), leader, follower.elections, 0, 0, 0, 0, 0];
     LinkId(u64::from_le_bytes(bytes))

@@ -9,13 +9,14 @@
 //! 2. Each of its steps commutes with the other servers' steps ([`commutes`]). If the checks accept
 //!    such a step now, they also accept it later, because they read only the follower's own state,
 //!    what its leader has already sent, and the leader's log and commits, which only grow.
-//! 3. No other server's check or election can detect that it received the message
+//! 3. No other server's check or election can detect that the follower received the message
 //!    ([`is_invisible`]).
 //!
-//! Take any execution from such a state to a violation. If the follower acts in it, its first step
-//! can move to the front by 1 and 2. Otherwise, receiving the message can be prepended by 3. Either
-//! way a violation remains reachable, as does every final state. No step is postponed forever,
-//! because the follower's queue drains.
+//! To see that no violation is lost, take any execution from such a state to a violation. If the
+//! follower acts in that execution, conditions 1 and 2 allow moving the follower's first step to
+//! the front. Otherwise, condition 3 allows inserting the receipt of the message at the front.
+//! Either way a violation remains reachable, as does every final state. No step is postponed
+//! forever, because the follower's queue drains.
 //!
 //! Conditions 2 and 3 depend on what [`zabsim_invariants`] reads. Review them when a check starts
 //! to read more of another server's state.
@@ -26,7 +27,8 @@ use crate::node::{Event, Outcome};
 use crate::step::{SERVERS, others};
 use zab::{Message, Note, Phase};
 
-/// Returns the follower whose steps suffice in `state`, or `None` if all steps must be taken.
+/// Returns a follower whose steps are the only ones that the search needs to take in `state`, or
+/// `None` if the search must take every server's steps.
 pub(crate) fn goes_first(model: &mut Model, state: &State) -> Option<u8> {
     if state.allows_faults() {
         return None;
@@ -56,13 +58,14 @@ fn may_go_first(model: &mut Model, state: &State, follower: u8) -> Option<()> {
     Some(())
 }
 
-/// Whether `leader` will never close its link to `follower`, given that no fault is left and that
-/// it has sent a message that the follower has not received.
+/// Whether `leader` will never close its link to `follower`. Assumes that the bounds allow no more
+/// faults, and that a message from `leader` to `follower` is in flight.
 ///
 /// In this model, a leader with such a link ends its role only if a server with a higher
-/// acceptedEpoch connects. The third server has none, and can get one only from another leader. It
-/// cannot elect that leader alone. A leader also drops a follower in response to ACKEPOCH, but no
-/// message to that follower is in flight then.
+/// acceptedEpoch connects. This function checks that the third server's acceptedEpoch is not
+/// higher. Only another leader could raise that epoch, and the third server cannot elect a leader
+/// alone. A leader also drops a follower in response to ACKEPOCH, but no message to that follower
+/// is in flight then.
 fn is_link_permanent(state: &State, follower: u8, leader: u8) -> bool {
     let epoch = state.node(leader).peer.role().epoch;
     let is_harmless = |third| {
@@ -74,8 +77,9 @@ fn is_link_permanent(state: &State, follower: u8, leader: u8) -> bool {
         && others(follower).filter(|it| *it != leader).all(is_harmless)
 }
 
-/// Whether a follower's step leaves the same state before and after any step of another server.
-/// Ending a role does not. Neither does removing data, whose check reads the other servers' disks.
+/// Whether a follower's step with this `outcome` can be swapped with any step of another server
+/// without changing the result. A step that ends a role does not commute. Nor does a step that
+/// removes data from the disk, because the check of that step reads the other servers' disks.
 fn commutes(outcome: &Outcome) -> bool {
     outcome
         .observations

@@ -37,7 +37,7 @@ pub(crate) enum Step {
     Disconnect { server: u8, from: u8 },
     /// The leader `server`, which has no links, times out.
     Timeout { server: u8 },
-    /// `server` crashes and restarts.
+    /// `server` crashes and restarts. `keeps_unsynced` is whether its unsynced appends survive.
     Crash { server: u8, keeps_unsynced: bool },
 }
 

@@ -105,8 +105,8 @@ fn bugs_are_found_with_and_without_the_reduction() {
     }
 }
 
-/// A cache substitutes one state for another with the same hash, so this fails if a hash omits a
-/// field that matters.
+/// A search gives the same result with and without caches. A cache treats states with equal hashes
+/// as equal, so this test fails if a hash omits a field that affects a later step.
 #[test]
 fn the_caches_do_not_change_the_search() {
     let options = options(Bounds::new(1, 0, 0), &[]);

@@ -45,9 +45,9 @@ pub enum Timer {
 /// An event that the driver passes to [`Server::step`](crate::Server::step).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Input {
-    /// An input for the ZAB peer: boot, disk, election, link or message. The driver must not pass
-    /// the peer's timers this way (use `Timer`), nor proposals and other application inputs, which
-    /// only the server generates.
+    /// An input for the ZAB peer: boot, disk, election, link or message. The driver must pass the
+    /// peer's timers as `Input::Timer` instead. It must never pass proposals or other application
+    /// inputs, because only the server generates them.
     Zab(zab::Input),
     /// A timer fired.
     Timer(Timer),

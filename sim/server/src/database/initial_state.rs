@@ -32,7 +32,8 @@ impl InitialState {
     ///
     /// # Panics
     ///
-    /// Panics if the node's parent has not been added, or if the node has already been added.
+    /// Panics if the node's parent has not been added, if the node has already been added, or if
+    /// `path` is `/zookeeper/config`, which the servers write.
     pub fn add(
         &mut self,
         path: &ZPath,

@@ -351,7 +351,8 @@ impl Tree {
         self.nodes.insert(path, node);
     }
 
-    /// Adds `path` to the index for nodes with this owner, if there is one.
+    /// Adds `path` to `ephemerals` or `sweep_candidates`, depending on `owner`. Persistent nodes
+    /// are not indexed.
     fn index(&mut self, path: &ZPath, owner: Owner) {
         match owner {
             Owner::Nobody => {}
@@ -419,8 +420,8 @@ impl Tree {
         None
     }
 
-    /// Verifies the lists of children and the indexes against the nodes, which the digest does not
-    /// do. Takes O(n log n) time.
+    /// Verifies that the lists of children and the indexes match the nodes. The digest covers
+    /// neither. Takes O(n log n) time.
     pub(crate) fn verify_indexes(&self) -> Result<(), &'static str> {
         let mut rebuilt = Tree::with_capacity(0);
         let mut at = self.after(None);

@@ -14,7 +14,7 @@ pub struct DecodeError {
     pub reading: &'static str,
     /// The byte offset at which decoding failed.
     pub at: usize,
-    /// What was found there, and what was allowed.
+    /// A description of the value found at that offset, and of the allowed values.
     pub problem: String,
 }
 

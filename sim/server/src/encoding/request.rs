@@ -33,7 +33,7 @@ pub(crate) struct Request {
     pub(crate) kind: RequestKind,
 }
 
-/// What a [`Request`] asks the leader to do.
+/// The action that a [`Request`] asks the leader to perform.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum RequestKind {
     CreateSession {
@@ -232,8 +232,8 @@ fn decode_op(r: &mut Reader<'_>, place: Place) -> Result<Op, DecodeError> {
     })
 }
 
-/// Writes ZooKeeper's create flags, followed by the TTL if there is one. The additional tags 7 and
-/// 8 denote an invalid mode and a sequential container.
+/// Writes ZooKeeper's create flags, followed by the TTL if there is one. Two values are zabsim's
+/// own: 7 denotes an invalid mode, and 8 a sequential container.
 fn encode_mode(w: &mut Writer, mode: CreateMode) {
     match mode {
         CreateMode::Persistent => w.u8(0),

@@ -43,7 +43,8 @@ pub struct Txn {
     pub counts: Vec<(ZPath, Data)>,
 }
 
-/// What determines a node's lifetime. It is fixed at creation.
+/// A node's type (persistent, ephemeral, container or TTL), which determines its lifetime. The type
+/// is fixed at creation.
 ///
 /// ZooKeeper packs this information into `ephemeralOwner`: the sign bit marks a container, and a
 /// top byte of 0xff marks a 40-bit TTL. An enum avoids collisions between those patterns and
@@ -131,7 +132,7 @@ pub enum TxnBody {
         data: Data,
         /// The node's ACL: validated, deduplicated and with `auth:` entries expanded.
         acl: Acl,
-        /// What determines the node's lifetime.
+        /// The node's type, which determines its lifetime.
         owner: Owner,
         /// The number of children ever created under the parent, this one included.
         parent_creates: i32,

@@ -159,7 +159,7 @@ impl Leader {
     }
 
     /// Handles a client's request to reattach `session` on `conn`, and makes `conn` the owner if
-    /// the session is alive.
+    /// the session is alive. `local` is whether only the client's server tracks the session.
     pub(crate) fn revalidate(
         &mut self,
         session: SessionId,

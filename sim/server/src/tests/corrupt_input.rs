@@ -144,8 +144,8 @@ fn corrupt_snapshots_fail_or_change_the_state() {
     let mut refused = 0;
     for bytes in damaged(&whole) {
         match restore(&[bytes.into()]) {
-            // Checksums protect a snapshot on disk and in transit. Without them, a corrupted number
-            // must at least change the digest or a zxid.
+            // The snapshot's own encoding has no checksum, so a corrupted number can still decode.
+            // The corruption must then change the digest or a zxid.
             Ok(read) => assert!(
                 read.digest() != db.digest()
                     || read.applied() != db.applied()

@@ -313,8 +313,8 @@ fn a_read_after_a_sync_sees_writes_delivered_during_the_sync() {
     assert_eq!(received[1..], ["exists @3"]);
 }
 
-/// Other sessions write during a quorum sync's round trip. A write sent after the sync must wait,
-/// so that its reply does not carry a lower zxid.
+/// Another session writes while a sync is pending. A write sent after the sync must wait for the
+/// sync, so that the write's reply does not carry a lower zxid than the sync's reply.
 #[test]
 fn a_write_waits_for_the_sync_before_it() {
     let mut e = Ensemble::new(2);

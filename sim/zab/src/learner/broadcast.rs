@@ -93,8 +93,8 @@ impl Learner {
     }
 
     /// Ends the role if an activated configuration changes the leader, or changes this peer from
-    /// follower to observer or back. The latter change waits for UPTODATE, because the commit is
-    /// not certain before then.
+    /// follower to observer or back. A change between follower and observer waits for UPTODATE,
+    /// because the reconfiguration is not known to be committed before then.
     pub(super) fn on_activation(
         &mut self,
         core: &Core,

@@ -30,14 +30,14 @@ pub(super) fn config() -> Config {
     }
 }
 
-/// What happens to unsynced bytes in a crash.
+/// A model of which unsynced bytes a crash loses.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Loss {
     /// All unsynced bytes are lost.
     All,
     /// No bytes are lost.
     Nothing,
-    /// Keeps this many bytes of each file's last append, and everything before it.
+    /// Keeps everything before each file's last append, and this many bytes of that append.
     TornAt(usize),
     /// Keeps or zeroes each 16-byte sector at random, with this seed.
     Sectors(u64),

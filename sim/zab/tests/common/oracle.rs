@@ -94,8 +94,9 @@ impl Oracle {
             Note::Established { epoch, history } => {
                 let before = self.established.insert(*epoch, id);
                 assert_eq!(before, None, "two leaders of {epoch}: {id} is the second");
-                // The initial history must contain everything committed in earlier epochs. A later
-                // epoch may already be established by the time this leader learns of its quorum.
+                // The initial history must contain everything committed in earlier epochs. Ignore
+                // later epochs, because one may already be established by the time this leader
+                // learns of its quorum.
                 self.commit(id, *history);
                 let earlier = self.committed.iter().rfind(|txn| txn.zxid.epoch() < *epoch);
                 let earlier = earlier.map_or(Zxid::ZERO, |txn| txn.zxid);
@@ -184,8 +185,8 @@ impl Oracle {
     /// Checks a delivery. `state` is the application's state up to the transaction just applied.
     pub fn on_applied(&mut self, id: PeerId, state: &[Arc<Txn>], delivery: Delivery) {
         if delivery == Delivery::Replayed {
-            // Check nothing, because a replayed transaction may still be truncated. The
-            // application's state is then restored.
+            // Check nothing, because a replayed transaction may still be truncated. After a
+            // truncation, the application reloads its state from disk.
             return;
         }
         let zxid = state.last().expect("a transaction was just applied").zxid;
@@ -256,8 +257,8 @@ impl Oracle {
                 disks_with_config.insert(node.id);
             }
         }
-        // Every quorum of the previous configuration must include a server that has logged the
-        // latest configuration.
+        // A quorum of the previous configuration must have the latest reconfiguration on disk, so
+        // that every quorum of the previous configuration includes a server that knows of it.
         if let Some(before) = configs.next() {
             assert!(
                 before.is_quorum(disks_with_config),
