@@ -321,8 +321,7 @@ impl HistoryBuilder {
         Reply::Data { data, stat }
     }
 
-    /// Commits a `setData` of the node with index `node`, and returns the reply. `client_and_xid`
-    /// is the request's client and xid.
+    /// Commits a `setData` of the node with index `node`, and returns the reply.
     fn set(&mut self, node: usize, value: u32, zxid: Zxid, client_and_xid: (u32, Xid)) -> Reply {
         let (node_data, stat) = &mut self.nodes[node];
         *node_data = data(value);

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use zabsim_model::znode::{self, CheckedHistory, Settings};
 use zabsim_types::run::Verdict;
 
+/// The recorded conformance cases, one JSON object per line.
 const FILES: [&str; 3] = [
     include_str!("../../tests/data/conformance/cases.jsonl"),
     include_str!("../../tests/data/conformance/random.jsonl"),

@@ -207,8 +207,8 @@ fn intern_values(generated: &[Generated], keys: u32, values: u32) -> ParsedHisto
     read
 }
 
-/// Runs `row` on a history of `operations` operations. Returns the nanoseconds and the bytes per
-/// operation.
+/// Runs `row` on a history of `operations` operations. Returns the CPU time in nanoseconds and the
+/// peak memory in bytes, both per operation.
 fn measure(row: &Row, operations: usize) -> (f64, usize) {
     let shape = Shape {
         operations,

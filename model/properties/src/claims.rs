@@ -5,8 +5,8 @@
 //! claim is detected by querying the program periodically.
 //!
 //! The `one-holder` check covers plain exclusive claims, and this module covers the rest. Neither
-//! counts a holder while that holder cannot know that it has lost its claim, for example during a
-//! pause.
+//! check counts a holder while that holder cannot know that it has lost its claim, for example
+//! during a pause.
 
 use crate::evaluation::{Evaluation, excerpt};
 use crate::spec::ClaimOptions;
@@ -124,8 +124,8 @@ impl<'a> Claims<'a> {
         for (index, period) in self.periods.iter().enumerate() {
             let mut excluded = period.holder.unaware_periods(unaware);
             excluded.push((Time::ZERO, period.from));
-            // The spans in which the claim counts: the time up to its end, minus the excluded
-            // spans.
+            // `calm` returns the gaps between the `excluded` spans, up to the claim's end. The
+            // claim counts only in those gaps.
             let counted = calm(
                 &excluded,
                 period.until.min(period.confirmed.unwrap_or(period.until)),

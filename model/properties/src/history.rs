@@ -182,9 +182,10 @@ fn count_operations(calls: &Calls) -> Evaluation {
     }
 }
 
-/// Finds a queue that lost elements: its last drain missed more acknowledged elements than
-/// operations with unknown outcome could have removed. A dequeue with unknown outcome removes at
-/// most one element, and a drain with unknown outcome may remove any number.
+/// Finds a queue that lost elements. An element is missing if its enqueue was acknowledged before
+/// the last drain, but no call returned it. A dequeue with unknown outcome can explain one missing
+/// element, and a drain with unknown outcome can explain any number. The queue lost elements if
+/// some are left unexplained.
 fn find_lost_elements(calls: &Calls, object: Object) -> Result<Option<Diagnosis>, Fault> {
     if !matches!(object, Object::Queue | Object::UnorderedQueue) {
         return Ok(None);

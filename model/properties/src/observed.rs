@@ -12,8 +12,8 @@ use zabsim_types::{Time, Zxid};
 /// this many microseconds.
 pub const LINE_IDLE_US: u64 = 1_000_000;
 
-/// Characters that might have followed a cut line. A pattern matches such a line only if appending
-/// any one of them does not change the match.
+/// Sample characters that might have followed a cut line. A pattern matches a cut line only if it
+/// still matches with each of these characters appended.
 const CONTINUATIONS: [char; 4] = ['0', 'a', ' ', '\0'];
 
 /// The observations of one run. Each list of events is in the order of virtual time.
@@ -61,8 +61,8 @@ pub struct Instance {
     pub running_since: Option<Time>,
     /// When the copy exited, or `None` if it is running or will start.
     pub exited_at: Option<Time>,
-    /// Which of the copy's processes were ended by a fault or a failure. Each is identified by the
-    /// number of its start, counted from 1.
+    /// The copy's processes that a fault or a failure ended. The copy's first process has the
+    /// number 1, and each restart adds one.
     pub interrupted_starts: BTreeSet<u32>,
     /// Whether the copy writes a history and a fault changed its clock.
     pub has_clock_fault: bool,

@@ -168,7 +168,8 @@ pub struct ClaimOptions {
 }
 
 impl ClaimOptions {
-    /// Whether claims can overlap in the run's history without violating the property.
+    /// Whether two claims on one resource may overlap in the run's history without a violation.
+    /// That is the case if `holders`, `shared` or `poll` is set.
     pub fn allows_overlap(&self) -> bool {
         self.holders.is_some() || self.shared || self.poll.is_some()
     }

@@ -152,8 +152,8 @@ pub(crate) fn check_exists(
         return Evaluation::new(0, NO_LOG);
     };
     let first_deadline = healed.plus(within_us);
-    // A program copy may remove its node when it exits. If the copy exits at or after the first
-    // deadline, its node is therefore required only until that deadline.
+    // A program copy may remove its node when it exits. If the copy exits at or after
+    // `first_deadline`, require its node only until that deadline.
     let mut required_until = BTreeMap::new();
     for ((_, copy), number) in run.copies_of(program).zip(1..) {
         let until = required_until
@@ -186,7 +186,7 @@ pub(crate) fn check_exists(
         }
         (!node.exists_with(children)).then(|| {
             let mut found = describe_missing(&node, children, &when).about_path(path);
-            // A path that all copies share concerns none of them in particular.
+            // Name the copy whose node is missing, unless all copies share one path.
             let mut copies = run.copies_of(program).zip(1..);
             let owner = copies
                 .find(|((_, copy), number)| expand_path(template, &copy.name, *number) == *path);

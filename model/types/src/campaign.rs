@@ -13,7 +13,8 @@ use std::collections::BTreeMap;
 /// fields of violations.
 pub const CAMPAIGN_SCHEMA: u32 = 3;
 
-/// The number of runs with the fewest events that each failure lists. See [`Failure::seeds`].
+/// The number of shortest runs that each failure lists, where length is counted in events. See
+/// [`Failure::seeds`].
 pub const SEEDS_KEPT: usize = 4;
 
 /// The number of slowest runs that a summary lists.
@@ -73,8 +74,9 @@ pub struct Summary {
     /// loss of a leader, and ends when a leader is established.
     #[serde(default)]
     pub election_ms: Spread,
-    /// For each kind of fault, the milliseconds from the fault until a write invoked after it was
-    /// acknowledged. A fault is omitted if the run ended first.
+    /// The recovery times in milliseconds, by kind of fault. A recovery starts with the fault, and
+    /// ends at the first acknowledged write. Only writes invoked after the fault count. A fault is
+    /// omitted if the run ended before its recovery.
     #[serde(default)]
     pub recovery_ms: BTreeMap<String, Spread>,
     /// The runs that took longest by the wall clock, the slowest first.

@@ -31,7 +31,7 @@ macro_rules! diagnosis {
     };
 }
 
-/// What a check found, independent of the wording of its message.
+/// A machine-readable description of a violation, independent of the wording of its message.
 ///
 /// It displays as `[code field="value"]`, followed by the context after a `|` if there is any.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]

@@ -45,8 +45,8 @@ pub struct ClaimEvent {
 pub const GRACE_US: u64 = 100_000;
 
 /// The value of `grace_us` that exempts a claim from the check `one-holder`. It is used for claims
-/// that allow several holders or whose holder polls. The check `holders` verifies those claims,
-/// with their real grace period.
+/// that allow several holders, and for claims that zabsim detects by polling the holder. The check
+/// `holders` verifies those claims, with their real grace period.
 pub const UNLIMITED_GRACE_US: u64 = u64::MAX;
 
 /// When a claim ends if its holder does not release it first.

@@ -43,12 +43,12 @@ pub struct HistoryEvent {
     pub process: ProcessId,
     /// The client's current session, or `NONE` before its first.
     pub session: SessionId,
-    /// What happened.
+    /// The event's type and details.
     #[serde(flatten)]
     pub kind: HistoryKind,
 }
 
-/// What happened at a client.
+/// The type and details of an event that a client observed.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", tag = "type")]
 pub enum HistoryKind {
@@ -174,8 +174,8 @@ pub enum SessionChange {
     },
     /// An external client listed the watches to register on its connection.
     ///
-    /// This event with empty lists directly after `Connected` resets the client's earlier watches
-    /// and identities. Each later `SetWatches` request produces one more event.
+    /// Directly after `Connected`, this event occurs with empty lists, which resets the client's
+    /// earlier watches and identities. Each later `SetWatches` request produces one more event.
     WatchesNamed(Box<NamedWatches>),
     /// The connection broke.
     Disconnected,

@@ -57,7 +57,7 @@ pub use watch::{AddWatchMode, WatcherType};
 pub use {recording as picture, text as spell};
 
 /// Whether this crate was built with debug assertions. Some other crates always disable debug
-/// assertions, to avoid the cost of the standard library's checks. They test this constant to
-/// enable their own assertions.
+/// assertions, to avoid the cost of the standard library's checks. Those crates test this constant
+/// to enable their own assertions.
 #[doc(hidden)]
 pub const DEBUG_ASSERTIONS: bool = cfg!(debug_assertions);

@@ -420,8 +420,8 @@ pub enum Reply {
     },
     /// The reply to a failed multi, which changed nothing.
     MultiFailed {
-        /// One code per operation: `Ok` before the failing one, its error, and
-        /// `RuntimeInconsistency` after it.
+        /// One code per operation. The operation that failed has its own error. Earlier operations
+        /// have `Ok`, and later ones have `RuntimeInconsistency`.
         errors: Vec<ErrorCode>,
     },
     /// The reply to closeSession.

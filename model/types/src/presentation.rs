@@ -7,7 +7,7 @@ use crate::{ServerId, Time, Zxid};
 /// The prefix of the context keys that this module owns.
 const PREFIX: &str = "report-";
 
-/// How to present a violation.
+/// The details that a report shows about a violation.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct Presentation {
@@ -17,7 +17,7 @@ pub struct Presentation {
     pub condensed: Option<String>,
     /// The clients that are waiting at the end of a stuck run.
     pub waiting: Vec<WaitingClient>,
-    /// Whether the run reached the deadline that follows its last fault.
+    /// Whether the run did not finish within the time that it is allowed after all faults end.
     pub timed_out: bool,
     /// Whether the verdict differs from the one that the scenario expects. If so, reports omit the
     /// first entry of `RunReport::unmet`, because that entry only restates the verdict.

@@ -208,7 +208,8 @@ steps! {
         /// The number obtained.
         number: i64,
     } => format!("receives ID {number} from");
-    /// The participant at the object's path votes on its transaction.
+    /// A participant in a two-phase commit votes on the transaction. The object is the
+    /// participant's node.
     25 VoteCast {
         /// Whether the participant votes to commit.
         yes: bool,

@@ -223,7 +223,8 @@ pub struct TimelineEntry {
 
 impl TimelineEntry {
     /// Whether the entry records a claim: the application under test reported that it holds a
-    /// resource. The other entries with the topic `Turn` come from built-in recipes.
+    /// resource. The topic `Turn` alone does not identify a claim, because built-in recipes also
+    /// use that topic.
     pub fn is_claim(&self) -> bool {
         self.topic == Topic::Turn
             && matches!(
@@ -354,7 +355,7 @@ pub struct Violation {
     pub check: String,
     /// When the violation was detected, in milliseconds of virtual time.
     pub at_ms: u64,
-    /// What was found and what was allowed.
+    /// A description of the observed and the allowed behavior.
     pub message: String,
 }
 

@@ -17,16 +17,18 @@ pub struct Stat {
     pub mtime: i64,
     /// The number of data changes, wrapping on overflow.
     pub version: i32,
-    /// Number of creations and deletions of children (shown as `2 × creates − numChildren`).
+    /// The number of creations and deletions of children. Servers count only the creations, and
+    /// compute this field as `2 × creates − numChildren`.
     pub cversion: i32,
     /// The number of ACL changes.
     pub aversion: i32,
-    /// The owning session of an ephemeral node; zero otherwise, also for container and TTL nodes.
+    /// The session that owns an ephemeral node. Zero for all other nodes, including container and
+    /// TTL nodes.
     pub ephemeral_owner: SessionId,
     /// The length of the data, in bytes.
     pub data_length: i32,
     /// Number of children.
     pub num_children: i32,
-    /// The transaction that last created or deleted a child; at first the node's own creation.
+    /// The transaction that last created or deleted a child. It is initially `czxid`.
     pub pzxid: Zxid,
 }

@@ -1,6 +1,9 @@
-//! Removes what varies between runs from free text: numbers, zxids, paths, times, data, and the
-//! names of servers and clients. It is applied to the text of panics and of lower-layer errors, and
-//! to the message of a violation that has no cause. Stored fingerprints depend on every rule here.
+//! Normalizes free text for a *fingerprint*, the seed-independent identity of a failure. Removes
+//! the parts that vary between runs: numbers, zxids, paths, times, data, and the names of servers
+//! and clients.
+//!
+//! The normalization applies to the text of panics and of lower-layer errors, and to the message of
+//! a violation that has no `Cause`. Stored fingerprints depend on every rule here.
 
 /// The part of a fingerprint that comes from the message of `check`: the first clause, with
 /// placeholders for its variable parts. For a stuck run, the per-server details after the colon are

@@ -46,8 +46,8 @@ pub(super) struct Violation<'a> {
     initial: &'a Value,
 }
 
-/// The maximum number of calls for which explanations also look for patterns outside the core,
-/// because that takes quadratic time.
+/// The maximum number of calls to search for a pattern outside the core. The number is limited
+/// because such a search takes quadratic time.
 const PATTERN_SEARCH_CALLS_MAX: usize = 2_000;
 
 /// The explanation of a violation.

@@ -121,8 +121,8 @@ fn explain(calls: &Calls, part: Refuted, lock: Option<CountingLock>) -> Countere
         core_indexes.dedup();
         core_indexes
     };
-    // Look for a core cheaply first. Spend the full effort only if that core is not minimal and the
-    // explanation does not replace it.
+    // Look for a core cheaply first. Keep that core if it is minimal, or if the explanation
+    // supplies a replacement. Otherwise retry with the full effort.
     let first_effort = Effort(
         (effort.0 / FIRST_ATTEMPT_DIVISOR)
             .max(FIRST_ATTEMPT_EFFORT_PER_CALL * call_of_action.len() as u64)

@@ -141,7 +141,7 @@ fn register_action(
     match call.f.as_str() {
         "read" => {
             // If the register has an initial value, a nil result means that the read returned no
-            // data.
+            // data. Such a read observed nothing, so drop it.
             let is_ok =
                 call.fate == CallOutcome::Ok && !(has_initial_value && call.result.is_null());
             Ok(is_ok.then(|| (RegisterAction::Read(names.of(call.result)), true)))
@@ -151,7 +151,8 @@ fn register_action(
             RegisterAction::Write(names.of(argument)),
         )),
         _ => {
-            // A failed operation may have an error message in place of its argument.
+            // Drop a failed compare-and-set before parsing its argument, which may have been
+            // replaced by an error message.
             if call.fate == CallOutcome::Refused && !call.is_cas_mismatch() {
                 return Ok(None);
             }

@@ -294,7 +294,7 @@ impl Calls {
             }
         }
         self.calls.compact_sort_by_key(|call| call.call);
-        /// The number of steps into which `single_entry_times` divides the history's time unit.
+        /// One unit of the history's time, in the billionths that `single_entry_times` uses.
         const UNIT: i128 = 1_000_000_000;
         let times = || {
             single_entry_times

@@ -9,9 +9,9 @@
 //! | `[1 2]`, `{"a": 1}`, `:a` | a JSON or EDN value |
 //! | anything else | a string |
 //!
-//! A quoted cell is a string, with two exceptions. A quoted list or map is parsed, because its
-//! quotes only protect its commas. Quotes are also ignored if the exporting program quotes every
-//! cell.
+//! A quoted cell is a string, with two exceptions. First, a quoted list or map is parsed, because
+//! its quotes only protect its commas. Second, quotes are ignored if the exporting program quotes
+//! every cell.
 
 use super::csv::Cell;
 use super::edn::{Reader, foreign_literal};

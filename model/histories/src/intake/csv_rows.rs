@@ -100,8 +100,9 @@ impl Header {
             let name = |cell| keyword_text(cell).to_lowercase().replace(' ', "_");
             let columns: Vec<String> = cells.iter().map(name).collect();
             let has = |names: &[&[&str]]| columns.iter().any(|name| is_one_of(names, name));
-            // One column cannot hold both the operation and the entry type, so two are needed. The
-            // exception is a table of transactions, whose value column identifies the operation.
+            // A name such as `type` can mean either the operation or the entry type, so require two
+            // such columns. One is enough if there is a value column, because the value of a
+            // transaction identifies its operation.
             let type_or_operation = columns
                 .iter()
                 .filter(|name| is_one_of(&[TYPE_COLUMNS, OPERATION, OPERATION_COLUMNS], name));
@@ -233,7 +234,7 @@ impl Header {
                 Value::Null if is_store && !cell.text.is_empty() => cell.text.as_str().into(),
                 key => key,
             },
-            // No other column holds the end time, so `return` holds the end time and not a result.
+            // Without another column for the end time, `return` holds that time and not a result.
             "return" if is_single_entry && !self.has_other_end() => {
                 cell_values::unquoted(cell.trimmed())
             }

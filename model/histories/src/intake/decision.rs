@@ -220,6 +220,7 @@ fn decide_parts<S: Spec + 'static>(
 /// Whether the search finds a linearization of each part within `effort`. Supports counters, FIFO
 /// queues and banks, and returns false for other models.
 pub fn is_legal(bound: Bound, effort: Effort) -> bool {
+    /// Whether the search finds a linearization of every part.
     fn all<S: Spec>(parts: Vec<Part<S>>, effort: Effort) -> bool {
         let parts = parts.into_iter().map(|part| (part.spec, part.history));
         check_parts(&mut parts.collect::<Vec<_>>(), effort).is_none()

@@ -230,7 +230,7 @@ impl<'s, 'a> Entries<'s, 'a> {
                 self.begin_maps()?;
                 return self.next_entry();
             }
-            // In a log, a lone carriage return is part of a value.
+            // A lone carriage return ends a CSV row, but in a log it is part of a value.
             let bytes = match self.has_entry && self.header.is_none() {
                 true => self.source.take_raw_line()?,
                 false => self.source.take_csv_line()?,

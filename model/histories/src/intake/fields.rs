@@ -42,8 +42,8 @@ pub(super) const END: &[&str] = &[
 pub(super) const INPUT: &[&str] = &["input", "argument", "arg", "args", "arguments"];
 /// Fields that hold the operation's result.
 pub(super) const OUTPUT: &[&str] = &["output", "result", "response"];
-/// Fields that usually hold a result. They do not if the entry has a start time and no other field
-/// holds its end time.
+/// Fields that usually hold a result. In an entry with a start time, such a field counts as the
+/// result only if another field holds the end time.
 pub(super) const RETURNED: &[&str] = &["ret", "return"];
 /// Fields that hold the entry type or the outcome.
 pub(super) const KIND: &[&str] = &["type", "status", "outcome"];

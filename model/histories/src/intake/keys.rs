@@ -47,8 +47,8 @@ impl CallInput<'_> {
         self.f == "cas" && self.raw.fate == CallOutcome::Ok && status::is_false(self.result)
     }
 
-    /// Whether the call completed with a result that means "no effect". `is_data` returns true if a
-    /// dequeued value such as `false` may be a real queue element.
+    /// Whether the call completed with a result that means "no effect". `is_data` is called only
+    /// for a dequeue, and returns whether a result such as `false` may be a real queue element.
     fn is_rejected(&self, object: Object, is_data: impl FnOnce() -> bool) -> bool {
         let may_be_rejection = matches!(
             self.result,

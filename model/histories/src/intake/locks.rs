@@ -69,8 +69,8 @@ impl CountingLock {
         }
     }
 
-    /// The process whose acquisitions `call` adds to or releases. `None` for an ownerless
-    /// semaphore, which keeps one count for all processes.
+    /// The process whose count of acquisitions `call` changes. `None` for an ownerless semaphore,
+    /// which keeps one count for all processes.
     pub fn owner(self, call: &CallInput<'_>) -> Option<i64> {
         (!matches!(self, CountingLock::OwnerlessSemaphore(_))).then_some(call.process)
     }

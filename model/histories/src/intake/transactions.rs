@@ -195,8 +195,8 @@ fn translate_component(
     Ok(part(name, spec, actions))
 }
 
-/// Returns each register whose inferred initial value is also written by a transaction, with that
-/// value. The inference is doubtful for these registers, because the read that suggested the
+/// Returns the register and the value for each inferred initial value that a transaction also
+/// writes. The inference is doubtful for these registers, because the read that suggested the
 /// initial value could instead have seen a future write.
 pub fn doubtful_initial_values(calls: &Calls) -> Vec<(String, Value)> {
     let Ok(groups) = keys::by_key(calls, Object::MultiRegister) else {

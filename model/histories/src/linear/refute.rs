@@ -9,8 +9,8 @@
 //!
 //! - A value is observed but never written.
 //! - A value is observed before any write of it is invoked.
-//! - A read is stale. A write of another value started after all writes of the returned value had
-//!   completed, and it completed before the read was invoked.
+//! - A read is stale. A write of another value ran entirely after all writes of the returned value,
+//!   and entirely before the read.
 //! - Two clusters interleave, so neither can precede the other (the zones of Gibbons and Korach,
 //!   "Testing Shared Memories", SIAM J. Comput. 1997, section 4). A compare-and-set belongs to two
 //!   clusters.
@@ -292,7 +292,8 @@ fn find_stale_or_future_read<S: Spec>(
     None
 }
 
-/// For each position, the first successful write to complete among those invoked there or later.
+/// For each position, the index of the successful write that completes first, among the writes
+/// invoked at or after that position. The entry is `NO_CALL` if there is no such write.
 fn first_return_after<S: Spec>(spec: &S, history: &History<S::Action>) -> Vec<u32> {
     let calls = history.calls();
     let mut first = vec![NO_CALL; history.span() as usize];

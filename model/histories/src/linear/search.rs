@@ -3,9 +3,10 @@
 //! The algorithm is Lowe's ("Testing for Linearizability", 2017), based on Wing and Gong's. The
 //! search walks the events (invocations and completions) in order. To *place* an operation is to
 //! append it to the linearization. The search postpones placing an operation until it reaches the
-//! operation's completion. Other in-flight operations may be placed first, which makes that event a
-//! *branch*. A *configuration* consists of the event, the set of placed in-flight operations and
-//! the object's state. A configuration that failed is never entered again.
+//! operation's completion. That completion is a *branch*, because the search may choose to place
+//! other in-flight operations first. A *configuration* consists of the current event, the set of
+//! placed in-flight operations and the object's state. A configuration that failed is never entered
+//! again.
 //!
 //! An operation *needs* a value if it is legal only while the object holds that value, as a read
 //! does. The value that the object holds is *visible*. These rules keep the search nearly linear:
@@ -14,20 +15,22 @@
 //!    value does not count as read-only, because that write may be needed later.
 //! 2. The operation that completes first is tried first. Of two identical operations, only the
 //!    first to complete is tried.
-//! 3. A value is not overwritten if an unplaced operation needs it and no write can restore it. A
-//!    value that is needed later is not written yet if another write must come in between.
+//! 3. A value is not overwritten if an unplaced operation needs it and no write can restore it.
+//!    Likewise, the only write of a value is postponed if another write must take effect before
+//!    that value's last reader.
 //! 4. If a value must stay visible until a later call, its write is placed after the in-flight
 //!    writes that complete before that call.
-//! 5. *Uncertain* operations, whose outcome is unknown, are tried last, and only if an in-flight
-//!    operation needs their value. Of the writes whose values are never needed, only the first is
-//!    tried.
+//! 5. *Uncertain* operations, whose outcome is unknown, are tried only if they can make an
+//!    in-flight operation legal. They are tried last, unless the completing operation needs their
+//!    value. Uncertain writes of values that no operation needs are interchangeable, so only the
+//!    first is tried.
 //! 6. A configuration is skipped if it has already failed with a subset of the uncertain operations
 //!    that are placed now.
 //! 7. Uncertain operations are resolved in advance where other results determine them (`settle`),
 //!    and the specification may fix the order of pairs ([`Spec::comes_before`]).
 //!
 //! Rule 4 and the ordering in rule 2 are heuristics. The other rules prune without losing a
-//! linearization, so both verdicts are exact.
+//! linearization, so the verdict is exact, whether the history is linearizable or not.
 
 mod mask;
 mod memory;

@@ -8,9 +8,10 @@
 //!
 //! A *core* is a set of operations that is illegal even if all others are relaxed. A core is
 //! minimal if relaxing any one of its operations makes it legal. [`Others`] specifies when the
-//! relaxed operations may take effect. Allowing any time makes the core a stronger proof. If values
-//! repeat, however, every earlier write would then have to join the core, so in that case the
-//! relaxed operations keep their intervals.
+//! relaxed operations may take effect. The core is a stronger proof if they may take effect at any
+//! time after their invocation. If values repeat, however, any earlier write could then supply a
+//! value, so every such write would have to join the core. In that case, the relaxed operations
+//! keep their intervals.
 //!
 //! A *prefix* keeps the operations that complete first, relaxes the operations that are still in
 //! flight, and drops the rest. Every prefix of a legal prefix is legal, so bisection finds the
@@ -277,7 +278,8 @@ impl Shrinker<'_> {
             }
         }
         if self.is_illegal(&calls, Others::AtAnyTime, budget) == Some(true) {
-            // Giving the relaxed calls more freedom preserves minimality.
+            // Report the stronger proof. A minimal core stays minimal, because a legal subset stays
+            // legal if the relaxed calls may take effect later.
             others = Others::AtAnyTime;
         }
         calls.sort_unstable();

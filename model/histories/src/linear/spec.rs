@@ -12,7 +12,7 @@ pub type Value = u32;
 /// The absence of a value.
 pub const NONE: Value = Value::MAX;
 
-/// What other results imply about an operation with unknown outcome.
+/// The resolution of an operation with unknown outcome, inferred from the results of other calls.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum InferredOutcome {
     /// The operation is irrelevant: if a linearization exists, one exists without it.

@@ -98,7 +98,7 @@ where
 }
 
 /// A read of an overwritten value is stale only if no other call wrote that value again, so the
-/// core must include all its writers.
+/// core must include all writers of that value.
 #[test]
 fn a_stale_read_is_shown_with_every_writer_of_its_value() {
     use RegisterAction::{Read, Write};
@@ -119,7 +119,7 @@ fn a_stale_read_is_shown_with_every_writer_of_its_value() {
     assert_eq!((found.prefix.returned, found.prefix.next), (3, 3));
 }
 
-/// Dequeuing the next element already proves that an element was lost, so the core needs none of
+/// Element 20 is lost. The dequeue of element 21 already proves the loss, so the core needs none of
 /// the other dequeues.
 #[test]
 fn the_core_of_a_lost_element_omits_unrelated_dequeues() {

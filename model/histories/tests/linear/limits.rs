@@ -57,7 +57,8 @@ fn the_memory_limit_is_enforced_and_reported() {
             limit: Limit::Memory,
         };
         assert_eq!(outcome, unknown);
-        // A configuration takes about 40 bytes, and a table that has just grown is half empty.
+        // The search caches each failed configuration in about 40 bytes, so the memory limit also
+        // bounds the number of steps. This assertion uses a generous bound.
         let steps = Effort::default().0 - budget.left();
         assert!(steps < bytes as u64 * u64::from(ADDITIONS), "{steps}");
     }
@@ -180,7 +181,8 @@ where
             prop_assert_eq!(of, history.span());
             prop_assert!(reached < of);
             prop_assert!(limit == Limit::Memory || budget.left() == 0);
-            // Calls that returned earlier are linearizable. The others are treated as in flight.
+            // The calls that returned before `reached` must be linearizable. Calls that were in
+            // flight at `reached` get an unknown outcome.
             let calls = history.calls().iter().filter(|call| call.call < reached);
             let calls = calls.map(|call| Call {
                 known: call.known && call.ret < reached,

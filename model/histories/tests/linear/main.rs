@@ -23,8 +23,8 @@ fn brute_force<S: Spec>(spec: &mut S, history: &History<S::Action>) -> bool {
         if left.iter().all(|at| !calls[*at].known) {
             return true;
         }
-        // The next call must be invoked before any remaining call returned. Calls with a known
-        // outcome must be ordered, and the others may be.
+        // The next call must be invoked before any remaining call returned. Only calls with a known
+        // outcome count here, because the others may be omitted from the order.
         let first_return = left.iter().filter(|at| calls[**at].known);
         let first_return = first_return
             .map(|at| calls[*at].ret)
@@ -49,8 +49,8 @@ fn brute_force<S: Spec>(spec: &mut S, history: &History<S::Action>) -> bool {
         }
         false
     }
-    // A model may merge states that no call observes. Recompute that information, because it may
-    // still describe an earlier history.
+    // A model may merge the values that no call observes. `foresee` recomputes the observed values,
+    // which may still be those of an earlier history.
     let _ = spec.foresee(history.calls());
     let state = spec.initial();
     let left: Vec<usize> = (0..history.len()).collect();

@@ -95,8 +95,8 @@ fn virtual_intervals(
         }
         intervals.push((line, program, start, end));
     }
-    // A clock truncates the time to its resolution, so extend each operation to the end of its last
-    // tick.
+    // A clock rounds down to its resolution, so an operation may have ended later than recorded.
+    // Move each end time to just before the clock's next tick.
     let widened = intervals.into_iter().map(|(line, program, start, end)| {
         (
             line,

@@ -7,10 +7,12 @@ use std::collections::VecDeque;
 /// Maximum number of lines to keep per stream, not counting stack frames.
 const LINES_MAX: usize = 32;
 
-/// Lines that are at most this old when the program ends are the most likely to contain its error.
+/// The maximum age of the lines to search first, measured at the program's end. Recent lines are
+/// the most likely to contain the error.
 const RECENT_WINDOW_US: u64 = 1_000_000;
 
-/// How long a program may take to shut down after it has printed its error.
+/// The maximum age of the lines to search next. A program may take this long to shut down after it
+/// has printed its error.
 const SHUTDOWN_WINDOW_US: u64 = 10_000_000;
 
 /// Maximum number of characters to keep per line.
@@ -118,7 +120,8 @@ impl Stream {
             let function = text.rsplit_once(", in ").map_or("", |(_, name)| name);
             self.traceback = Some(function.to_owned());
         } else if let Some(frame) = &mut self.traceback {
-            // Python prints the statement below its frame. Keep only its first line.
+            // Python prints the source statement below each frame. Keep only the statement's first
+            // line. A colon in `frame` shows that this line is already there.
             if !frame.contains(':') {
                 *frame = format!("{frame}: {text}");
             }

@@ -16,7 +16,8 @@ use serde::{Deserialize, Serialize};
 /// The suffix of the stored text of [`TimelineEvent::FinalReads`].
 pub const LAST_READS: &str = "for all that it holds";
 
-/// What a timeline entry reports. The subject is the entry's [`who`](TimelineEntry::who).
+/// The event that a timeline entry reports. Its *subject* is the process named in the entry's
+/// [`who`](TimelineEntry::who).
 ///
 /// Fields named `action`, `reason`, `summary` or `disk` hold English text for display only.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -80,7 +81,7 @@ pub enum TimelineEvent {
     },
     /// A server or a client crashes.
     Crashed {
-        /// What happened to a server's unsynced writes.
+        /// A description of the crash's effect on a server's unsynced writes.
         disk: Option<String>,
         /// The number of a client's requests that were in flight.
         in_flight: u32,
@@ -94,9 +95,9 @@ pub enum TimelineEvent {
     },
     /// A program starts or restarts. Runs of earlier releases have a display-only entry instead.
     ProgramStarted,
-    /// A program begins a period in which it has TCP connections to a port of another host, or in
-    /// which that port refuses them. Connections that overlap or follow closely share one period.
-    /// Connections to ZooKeeper's client port appear as sessions instead.
+    /// A program begins a period of TCP connections, or of refused attempts, to one port of another
+    /// host. Connections that overlap or follow each other closely share one period. Connections to
+    /// ZooKeeper's client port appear as sessions instead.
     PeerConnections {
         /// The name of the other host.
         peer: String,
@@ -303,7 +304,8 @@ impl TimelineEntry {
         }
     }
 
-    /// What the entry reports. For a run stored before events had types, it is read from the text.
+    /// The event that the entry reports. For a run stored before events had types, the event is
+    /// parsed from the text.
     pub fn event(&self) -> TimelineEvent {
         let (text, event) = self.split();
         event.unwrap_or_else(|| stored::event(self.topic, text))

@@ -15,8 +15,9 @@ const CANDIDATE_EFFORT: Effort = Effort(200_000);
 const CANDIDATES_MAX: usize = 24;
 
 impl<'a> Violation<'a> {
-    /// Returns the `candidates` that `call` could legally have returned. Calls that completed after
-    /// `call` count as in flight. The result is empty if the actual result is legal too.
+    /// Returns the `candidates` that `call` could legally have returned. The history is cut at the
+    /// completion of `call`, and calls that span the cut get an unknown outcome. The result is
+    /// empty if the actual result is legal too.
     pub(super) fn legal_results(
         &self,
         object: Object,

@@ -179,8 +179,8 @@ impl<'a> Violation<'a> {
             let possible = describe_possible(&legal_results, amount);
             let reason =
                 format!("{by} read {amount}, but the earlier reads and updates allow {possible}");
-            // Show the whole core only if it has few enough calls to sum by hand. Otherwise show
-            // the incorrect read and the latest read before it.
+            // Show all conflicting calls (the core) only if they are few enough to sum by hand.
+            // Otherwise show the incorrect read and the latest read before it.
             let before = known_values.iter().find_map(|baseline| baseline.by);
             let displayed_calls = match self.core.len() {
                 ..=SUMMED_UPDATES_MAX => Vec::new(),

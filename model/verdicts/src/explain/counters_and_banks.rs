@@ -90,9 +90,10 @@ impl<'a> Violation<'a> {
             Some(was_read) => format!("{} had already read {}", caller(was_read), earlier.amount),
             None => String::new(),
         };
-        // Select the fewest updates that rule out the result, largest first. `excess` is the
-        // counter's distance from `read`, and the result is ruled out once that distance is
-        // positive. `away_from_read` signs an amount so that positive amounts increase `excess`.
+        // Select the fewest updates that rule out the result, largest first. If `read` is too low,
+        // `excess` is the counter's lower bound minus `read`. Otherwise it is `read` minus the
+        // upper bound. The result is ruled out once `excess` is positive. `away_from_read` converts
+        // an update's amount to its effect on `excess`.
         let is_low = read < least;
         let away_from_read = |amount: i64| {
             if is_low {

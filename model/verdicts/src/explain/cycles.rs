@@ -465,8 +465,8 @@ impl<'a> Violation<'a> {
             CallOutcome::Ok => external_reads(*call),
             _ => Vec::new(),
         };
-        // Keep a transaction with unknown outcome only if a read observed a value that no other
-        // transaction wrote. Such a read proves that the transaction took effect.
+        // Keep a transaction with unknown outcome only if a read observed a value that this
+        // transaction alone wrote. Such a read proves that the transaction took effect.
         let mut seen: LookupSet<(&'a Value, &'a Value)> = LookupSet::default();
         for one in calls.iter().flat_map(reads) {
             seen.insert((one.register, one.value));
@@ -513,7 +513,8 @@ impl<'a> Violation<'a> {
         }
         // The reader, register and value of each read that is not a list read.
         let mut values: Vec<(usize, &'a Value, &'a Value)> = Vec::new();
-        // Cache whether a register is a list, because deciding that scans the whole history.
+        // Cache whether a register is a list, because `as_list_read` scans the whole history. The
+        // key is the register, whether the read returned a list, and whether it returned nil.
         let mut lists: Lookup<(&'a Value, bool, bool), bool> = Lookup::default();
         for reader in 0..graph.transactions.len() {
             for seen in graph.transactions[reader].reads.clone() {

@@ -235,8 +235,9 @@ impl<'a> Violation<'a> {
     }
 }
 
-/// Picks the two acquires to display, if `all` has two more acquires than `between` has releases.
-/// These are the acquires that complete after the last release starts.
+/// Picks the two acquires to display: those that complete after the last release starts. `all`
+/// holds the acquires, and `between` holds the releases in the same period. Applies only if the
+/// acquires outnumber the releases by two.
 ///
 /// Returns `None` if there are not exactly two such acquires, or if the last release overlaps
 /// another release. Also works with the roles of acquires and releases swapped.

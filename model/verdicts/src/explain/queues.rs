@@ -1,5 +1,9 @@
 //! Explains violations of FIFO and unordered queues: an element that was dequeued too early or too
 //! often, an impossible empty result, or a dequeue out of order.
+//!
+//! The *core* is the set of conflicting calls that the linearizability search found. A *drain* is
+//! one call that dequeues many elements. Each explanation returns `None` if its pattern does not
+//! match.
 
 use super::{
     Explanation, Producer, Violation, caller, format_value, is_before, join_with_or, times,
@@ -148,7 +152,7 @@ impl<'a> Violation<'a> {
     }
 
     /// Explains an empty result of `dequeue` by counting. Applies if the earlier enqueues added
-    /// more elements than all other calls can have removed in time.
+    /// more elements than all other calls can have removed before `dequeue` completed.
     fn explain_remaining_elements(
         &self,
         dequeue: &CallInput<'a>,

@@ -224,8 +224,9 @@ impl<'a> Violation<'a> {
             all.filter(|by| changes.iter().any(|change| could_cause(by, change)))
                 .collect::<Vec<CallInput<'a>>>()
         };
-        // Try the changes between the core's calls on their own, which gives a shorter explanation.
-        // If they have enough writers, add the change that precedes the core.
+        // Look for a set of changes that has fewer possible writers than changes. Start with only
+        // the changes between the core's calls, which gives a shorter explanation. Then also
+        // include the change that precedes the core.
         let later_change_count = missing.iter().filter(|change| change.span.0 > 0).count();
         let parts = [
             (

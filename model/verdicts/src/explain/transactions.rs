@@ -159,8 +159,8 @@ impl<'a> Violation<'a> {
                         writer.place()
                     ));
                 }
-                // No transaction wrote the value, so it can only be the initial value. Accept that
-                // only if the user specified the initial values or another call also read this
+                // No transaction wrote the value, so it can only be the initial value. Accept the
+                // read only if the user specified the initial values or another call also read this
                 // value.
                 let is_seen_by_other_call = |(call, step): &(CallInput<'_>, Step<'_>)| step.value == value && call.call != seen.by.call;
                 let is_known = self.initial.is_object() || steps.iter().any(is_seen_by_other_call);

@@ -27,8 +27,8 @@ pub fn is_step_list(value: &Value) -> bool {
     (value.as_array()).is_some_and(|steps| steps.iter().all(|step| read_step(step).is_some()))
 }
 
-/// Describes a transaction, as in `read x → 1, append y 2`. `result` is `None` unless the
-/// call succeeded. Returns `None` for other operations.
+/// Describes a transaction, as in `read x → 1, append y 2`. Pass the `result` only if the call
+/// succeeded. Returns `None` if the call is not a transaction.
 pub(in crate::intake) fn describe(argument: &Value, result: Option<&Value>) -> Option<String> {
     /// The length at which the description is truncated.
     const CHARS_MAX: usize = 100;

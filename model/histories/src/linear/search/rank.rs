@@ -16,9 +16,9 @@ use super::mask::Mask;
 use super::{EXPIRE, NO_CALL, Search};
 
 impl<S: Spec, M: Mask> Search<'_, S, M> {
-    /// Ranks the operations that can be placed now. Operations that must precede the completing
-    /// call come first (class 0), then that call and the writes of its value (class 1), then the
-    /// rest.
+    /// Ranks the operations that can be placed now. The *completing call* is the call that
+    /// completes at the current event. Operations that must precede it get class 0. The completing
+    /// call and the writes of its value get class 1, and the rest get class 2.
     pub(super) fn rank(&mut self) {
         let event = self.events[self.event as usize];
         let due = event >> 1;
@@ -150,8 +150,9 @@ impl<S: Spec, M: Mask> Search<'_, S, M> {
     pub(super) fn rank_of(&self, at: u32, due: u32, goal: Value) -> (u8, Position) {
         let call = &self.calls[at as usize];
         if at == due {
-            // The completing call normally has class 1. The specification may postpone the call if
-            // no later call depends on it, because such a call is best placed last.
+            // The completing call normally has class 1. Use the specification's rank only if its
+            // tie-breaker is `NEVER`. No later call then depends on this call, so it is best placed
+            // last.
             let rank = self.spec.rank(&call.action);
             return rank.filter(|(_, by)| *by == NEVER).unwrap_or((1, 0));
         }

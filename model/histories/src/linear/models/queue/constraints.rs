@@ -123,7 +123,7 @@ impl QueueConstraints {
 
     /// Computes when each unique element is certainly present, and the deadline for its dequeue.
     /// `has_wildcard_dequeue` is whether a dequeue with unknown outcome may have removed any
-    /// element.
+    /// element. Fails with the index of a dequeue that completed too early.
     fn compute_dequeue_bounds(
         &mut self,
         calls: &[Call<QueueAction>],
@@ -177,8 +177,8 @@ impl QueueConstraints {
         Ok(())
     }
 
-    /// Computes the earliest enqueue position of each unique element. Fails with the index of an
-    /// enqueue that must have taken effect before that position.
+    /// Computes the earliest enqueue position of each unique element. If an element is certainly
+    /// present before that position, fails with the index of its enqueue.
     fn compute_enqueue_bounds(&mut self, calls: &[Call<QueueAction>]) -> Result<(), u32> {
         let mut by_deadline: Vec<(Position, Position)> = (self.unique_elements())
             .map(|element| (element.dequeue_by, calls[element.enqueue as usize].call))
