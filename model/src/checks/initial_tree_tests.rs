@@ -1,5 +1,5 @@
-//! Tests that the checks account for the nodes of an initial tree. Each test has a legal history
-//! and a similar one that must fail.
+//! Tests that the checks account for an *initial tree*: the nodes and sessions that exist before
+//! the history starts. Each test has a legal history and a similar one that must fail.
 
 use super::diagnose_from;
 use super::testing::{TestEnsemble, create, delete, ephemeral, list, set};

@@ -70,8 +70,8 @@ pub struct Options {
     pub leader_may_lag: bool,
     /// Whether a session's reads after a reconnect must reflect its earlier writes that took effect
     /// but got no reply. Real ZooKeeper guarantees only that the session's next write follows them.
-    /// Also requires the built-in servers' other stronger guarantee: a write is checked against the
-    /// latest ACL, even if that ACL is still in flight.
+    /// If this is true, a write must also be checked against the latest ACL, even if that ACL is
+    /// still in flight. The built-in servers give both of these stronger guarantees.
     pub own_writes_first: bool,
     /// The periods in which a claim's holder could not observe events, for example because its
     /// process was paused. Sorted by start time.
@@ -215,7 +215,7 @@ pub fn check_all(
 #[derive(Clone, PartialEq, Debug)]
 #[non_exhaustive]
 pub struct Diagnosed {
-    /// What the check found.
+    /// The result of the check.
     pub report: Report,
     /// The code and fields of the report's violation; `None` if it has no violation.
     pub cause: Option<Cause>,
@@ -437,7 +437,7 @@ fn find_unordered_zxids(witness: &CommittedLog) -> Option<(Zxid, Zxid)> {
 struct Finding {
     /// The number of items examined so far.
     examined: u64,
-    /// What `examined` counts, or why the check was skipped.
+    /// A description of the items that `examined` counts, or the reason why the check was skipped.
     detail: String,
     /// The number of violations so far.
     violations: u64,

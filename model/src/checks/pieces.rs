@@ -9,7 +9,8 @@
 //! piece is never examined again. A piece may end when no session is open, no request is in flight
 //! and all servers have applied the same zxid. Later events then depend only on the piece's final
 //! tree. The history does not show such points, so the caller must identify them. The log does show
-//! the open sessions, so a piece continues while one that it created is open.
+//! the open sessions, so the checker itself refuses to end a piece while a session created in that
+//! piece is open.
 
 use super::service::well_formed;
 use super::{ALL, Evidence, Options, Report};
@@ -94,7 +95,8 @@ impl Pieces {
         let replay = evidence
             .replay
             .filter(|replay| replay.wrong_write.is_none());
-        // The next piece would not know the locks, waits and watches of an open session.
+        // Do not end the piece while a session that it created is open. Only the tree carries over,
+        // so the next piece would not know that session's locks, waits and watches.
         let tree = replay.map(|replay| replay.tree);
         let tree = tree.filter(|tree| ends && !tree.has_new_sessions());
         let has_ended = tree.is_some();

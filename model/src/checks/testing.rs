@@ -513,6 +513,8 @@ impl TestEnsemble {
         self.deliver_all(client);
     }
 
+    /// Opens a connection to `replica`, and queues the client's `Connected` event. `reattached` is
+    /// whether the client resumes an existing session.
     fn connect(&mut self, client: u32, replica: usize, reattached: bool) {
         let own = self.client_mut(client);
         own.replica = replica;

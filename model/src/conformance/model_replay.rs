@@ -52,7 +52,7 @@ impl Race {
 
 /// The digest of `super:test`, the super user of the recorded servers.
 const SUPER_DIGEST: &str = "super:D/InIHSb7yEEbrWz8b9l71RjZJU=";
-/// The session timeout bounds: 2 and 20 of the recorded servers' 250 ms ticks.
+/// The minimum and maximum session timeout of the recorded servers: 2 and 20 ticks of 250 ms.
 const TIMEOUTS_MS: (i64, i64) = (500, 5_000);
 
 /// Executes `case` on the reference model and compares every reply. A racy case passes if any

@@ -121,7 +121,7 @@ impl fmt::Display for Step {
     }
 }
 
-/// What a step does.
+/// The action that a step performs.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Action {
     /// Opens the connection, with a new or resumed session.

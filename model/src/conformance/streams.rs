@@ -9,7 +9,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use zabsim_types::{WatchEvent, Zxid};
 
-/// What one connection receives in a step, other than its reply.
+/// The watch events and the close, if any, that one connection receives in a step.
 #[derive(Default)]
 pub(super) struct Received {
     /// The watch events, each with its zxid. Events that `setWatches` sends have no zxid.
@@ -18,7 +18,7 @@ pub(super) struct Received {
     pub closed: bool,
 }
 
-/// What each connection has received in the current step, by connection name.
+/// The watch events and closes of the current step, by connection name.
 pub(super) type Inbox = BTreeMap<String, Received>;
 
 /// The recorded streams of a pipelined step, by connection.
@@ -80,7 +80,8 @@ impl<'a> Stream<'a> {
         self.take()
     }
 
-    /// Takes one item for each watch event in `events`, and compares the two.
+    /// Compares each watch event in `events` with the next recorded message, and takes that
+    /// message.
     pub fn compare_events(
         &mut self,
         comparison: &mut Comparison,

@@ -124,8 +124,9 @@ fn corrupted_histories_are_refused() {
     assert!(tallies.values().map(|tally| tally.rejected).sum::<u64>() >= 80);
 }
 
-/// Run with `cargo test --release -p zabsim-model -- --ignored two_thousand --nocapture`. Each
-/// sample yields 120 histories.
+/// Like `corrupted_histories_are_refused`, with 20 samples of up to 120 histories each. At most 1%
+/// of the verdicts may be undecided. Run with
+/// `cargo test --release -p zabsim-model -- --ignored two_thousand --nocapture`.
 #[test]
 #[ignore = "minutes"]
 fn two_thousand_corrupted_histories_are_refused() {

@@ -61,8 +61,9 @@ fn has_provider(scheme: &str, ids: &[Id]) -> bool {
     !(ids.iter()).any(|id| (&*id.scheme, &*id.id) == (MISSING_PROVIDER, scheme))
 }
 
-/// Returns the optional providers (`sasl`, `x509`) that `acl` needs. Returns an empty list if even
-/// a server with those providers could reject the ACL.
+/// Returns the optional providers (`sasl`, `x509`) that `acl` needs. Returns an empty list if any
+/// entry fails `is_valid`, because a server could then reject the ACL even if it has those
+/// providers.
 pub(crate) fn needed_providers(acl: &Acl) -> Vec<&'static str> {
     let ids = || acl.entries().iter().map(|entry| &entry.id);
     let is_needed = |scheme: &&str| ids().all(is_valid) && ids().any(|id| *id.scheme == **scheme);

@@ -523,7 +523,8 @@ fn prefix_before_last_slash(path: &str) -> Result<&str, ErrorCode> {
     }
 }
 
-/// Like `prefix_before_last_slash`, but rejects the initial nodes, which cannot be deleted.
+/// Like `prefix_before_last_slash`, but rejects the root and ZooKeeper's own nodes, which cannot be
+/// deleted.
 fn parent_of_deletable(path: &str) -> Result<&str, ErrorCode> {
     let parent = prefix_before_last_slash(path)?;
     let is_initial = matches!(path, "/" | "/zookeeper" | "/zookeeper/quota" | CONFIG_NODE);

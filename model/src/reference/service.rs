@@ -180,8 +180,8 @@ impl Service {
         }
     }
 
-    /// Rejects a malformed request. Set `takes_zxid` if a real server assigns a zxid before it
-    /// fails.
+    /// Rejects a malformed request. Set `takes_zxid` if a real server assigns the request a zxid
+    /// before rejecting it.
     pub fn cannot_read(&mut self, session: SessionId, takes_zxid: bool) -> Served {
         if takes_zxid {
             self.model.skip(self.stamp(session));

@@ -91,9 +91,9 @@ impl Node {
             ctime: self.ctime,
             mtime: self.mtime,
             version: self.version,
-            // The number of child creates plus deletes, computed as in ZooKeeper. The initial
-            // nodes' children were never counted as creates, so those nodes' cversion starts below
-            // zero.
+            // The number of child creates plus deletes, computed as in ZooKeeper. `/` and
+            // `/zookeeper` start with children that were never counted as creates, so their
+            // cversion starts below zero.
             cversion: self.creates.wrapping_mul(2).wrapping_sub(num_children),
             aversion: self.aversion,
             ephemeral_owner: self.owner,

@@ -63,7 +63,7 @@ pub(super) struct UnansweredUpdate {
     pub lifetime_index: Option<u32>,
 }
 
-/// What one response or notification shows about when transactions were committed.
+/// Bounds on when transactions were committed, derived from one response or notification.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct CommitBound {
     /// The zxid in the response or notification.
@@ -341,7 +341,7 @@ impl Constraints {
                 if call.zxid == Zxid::NO_STATE {
                     continue;
                 }
-                // Only an update proves that the session was created before its zxid. A lagging
+                // Only an update's zxid gives a deadline for the session's creation. A lagging
                 // server may serve a session's reads before it applies the session's creation.
                 if call.is_update() {
                     lifetime.created_by = lifetime.created_by.min(preceding(call.zxid));

@@ -156,8 +156,9 @@ impl<'s> SearchOptions<'s> {
     }
 }
 
-/// The stages of the search. In each pair, the main search runs until its total effort exceeds the
-/// first number. The suspect subtrees are then searched, each with the second number as its limit.
+/// The stages of the search, each as `(until, effort_per_subtree)`. In a stage, the main search
+/// runs until its total effort exceeds `until`. The subtrees of the nodes at which the main search
+/// failed are then searched, each with the effort limit `effort_per_subtree`.
 const STAGES: [(u64, u64); 3] = [(0, 20_000), (20_000, 100_000), (200_000, 400_000)];
 
 /// The maximum number of nodes whose subtrees one stage searches.
@@ -321,8 +322,8 @@ impl SubtreeSearch<'_, '_> {
     }
 }
 
-/// Whether `check` fails in every log of some subtree that contains one of `nodes`. `limit` bounds
-/// the number of transactions replayed.
+/// Whether `check` fails in every log of some subtree that contains one of `nodes`. The search of
+/// each subtree may replay an eighth of `limit` transactions.
 pub(super) fn fails_in_every_subtree_log(
     history: &History<'_>,
     (check, options): (&str, &Options),

@@ -2,7 +2,7 @@
 //!
 //! 1. `read` parses the file into events. The first line identifies the format.
 //! 2. [`mod@fill`] reconstructs the committed log from the zxids in the replies, unless the history
-//!    includes its log. That module also explains when the absence of a log proves a violation.
+//!    includes its log. That module also explains when failing to find a log proves a violation.
 //! 3. All [`checks`](crate::checks) replay the log. If they accept it, the log's order proves that
 //!    the history satisfies ZooKeeper's guarantees.
 //!

@@ -191,7 +191,7 @@ impl ConflictContext<'_, '_> {
     }
 }
 
-/// What a client has observed on its current connection.
+/// The newest reply and watch events that a client has received on its current connection.
 #[derive(Clone, Default)]
 struct Observed<'a> {
     /// The highest zxid in a reply, and that reply's position in the history.

@@ -91,8 +91,8 @@ impl WholeHistory<'_, '_> {
         check: Option<(&str, &Options)>,
     ) -> (SubtreeResult, u64) {
         // Two cases rule out a projection. With quotas, writes depend on nodes outside the subtree.
-        // With an initial tree, the history does not create all nodes, which the projection
-        // assumes.
+        // With an initial tree, some nodes exist before the history, but the projection assumes
+        // that the history creates every node.
         let subtree = match self.settings.enforce_quota || self.history.initial.is_some() {
             true => None,
             false => Subtree::of(self.history, root),
@@ -496,9 +496,8 @@ pub(super) fn is_within(path: &str, above: &str) -> bool {
 }
 
 impl Constraints {
-    /// Copies the constraints of the whole history into these constraints of `subtree`, because the
-    /// whole history gives tighter bounds. `whole` was derived from `history_of_whole`, and `self`
-    /// from the projected `history`.
+    /// Tightens the constraints of `subtree` with the bounds from the whole history. `self` was
+    /// derived from the projected `history`, and `whole` from `history_of_whole`.
     fn narrow(
         &mut self,
         whole: &Constraints,

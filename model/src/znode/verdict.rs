@@ -51,8 +51,8 @@ impl Case<'_, '_> {
     pub fn check_with_search(&self) -> CheckedHistory {
         let (context, options) = (self.context, self.options);
         let events = &context.recording.events;
-        // Run the cheap checks that need no log now. `has_response_conflict` runs the expensive
-        // ones, and is called only if the first attempt finds no legal log.
+        // Some checks need no log. Run the cheap ones now. `has_response_conflict` runs the
+        // expensive ones, and is called only if the first attempt finds no legal log.
         let response_conflict: OnceCell<Option<DiagnosedConflict>> =
             match context.find_conflict_without_log() {
                 Some(conflict) => OnceCell::from(Some(conflict)),
@@ -221,8 +221,8 @@ fn involved_nodes(events: &[HistoryEvent], report: &Report) -> Vec<ZPath> {
 /// The name of the report on the log itself.
 pub(super) const WRITE_ORDER: &str = "write-order";
 
-/// Describes the log and how it was found. The report never has a violation, because the absence of
-/// a log is reported as a conflict instead.
+/// Describes the log and how it was found. The report never has a violation, because a history that
+/// no log explains is reported as a `Conflict` instead.
 fn write_order_report(filled: &ReconstructedLog) -> Report {
     let detail = match &filled.fill {
         SearchResult::Whole if filled.is_given => format!(

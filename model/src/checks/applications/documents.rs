@@ -8,8 +8,8 @@
 //! the document's path, which is a child of the queue's path. The zxid that created the element is
 //! the document's new version.
 //!
-//! Queue elements that precede the log are not required to be stored, because the history does not
-//! show whether a client had already stored them.
+//! A queue element may exist before the log's first transaction. Its change need not be stored,
+//! because the history does not show whether a client had already stored that change.
 //!
 //! Source: Elasticsearch's resiliency page, on deleted documents that return and on lost updates;
 //! its external versioning.

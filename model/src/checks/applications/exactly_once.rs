@@ -6,8 +6,9 @@
 //! checkpoint, in order and once each. If the run ended with a fault-free period
 //! (`Options::quiet_end`), the checkpoint must be past all elements.
 //!
-//! A pipeline that precedes the log is checked only if the log writes one of its elements, results
-//! or checkpoints. Otherwise, the log does not show that any client runs the pipeline.
+//! A pipeline may exist before the log's first transaction. Such a pipeline is checked only if the
+//! log writes one of its elements, results or checkpoints. Otherwise, the log does not show that
+//! any client runs the pipeline.
 //!
 //! Source: Akidau et al., "The dataflow model" (VLDB 2015), and "MillWheel" (VLDB 2013) on
 //! checkpoints and exactly-once delivery.
@@ -188,7 +189,8 @@ impl Pipeline {
 mod tests {
     use crate::checks::testing::{Run, TestEnsemble, create, report, set};
 
-    /// Checks a pipeline of three elements in 100 ms windows, after writing `sets` in order.
+    /// Checks a pipeline of three elements in 100 ms windows, after writing `sets` (node name and
+    /// data) in order. Returns whether the check passes, and the report's detail.
     fn run_check(sets: &[(&str, &str)]) -> (bool, String) {
         let mut ensemble = TestEnsemble::new(1, 1);
         for node in ["/beam", "/beam/source", "/beam/window-0", "/beam/window-1"] {

@@ -4,9 +4,9 @@
 //! A *workflow run* is one scheduled execution of a workflow. A scheduler *plans* the run by
 //! creating a child of the workflow's node. The child's data is the configuration version to use.
 //!
-//! Definitions and plans that precede the log are left out, because the history does not show which
-//! of their tasks have already taken effect. A run that the log plans is also left out, unless the
-//! log has written its workflow's definition before. The workflow checks do not examine such runs.
+//! The workflow checks examine a run only if the log contains the workflow's definition and, after
+//! that, the run's plan. Definitions and plans that existed before the log's first transaction are
+//! left out, because the history does not show which of their tasks have already taken effect.
 
 use crate::checks::replay::history::{At, RecipeRecord};
 use crate::checks::{Evidence, NO_COMMITTED_LOG};

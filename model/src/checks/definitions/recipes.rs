@@ -147,8 +147,9 @@ fn ends_with_the_connection(input: &Input<'_>, claim: &Claim<'_>) -> bool {
 }
 
 /// Whether each lock claim is first in line and ends with its connection, and no two claims
-/// conflict. Claims conflict if two sessions use one token, or if they overlap in time and the
-/// older claim's node was deleted explicitly rather than by the end of its session.
+/// conflict. Claims conflict if two sessions use one token, or if they overlap in time and a client
+/// explicitly deleted the older claim's node. An overlap is legal if that node was deleted because
+/// its session ended.
 pub(super) fn mutual_exclusion(input: &Input<'_>) -> bool {
     let claims = claims(
         input,

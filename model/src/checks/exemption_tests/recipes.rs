@@ -76,7 +76,7 @@ fn a_leader_may_repeat_its_term_but_not_return_to_an_earlier_one() {
     }
     assert_verdict(&ensemble.clone().finish(), "one-leader-per-term", true);
     ensemble.step(1, "/vote", RecipeStep::LeaderElected { term: first });
-    // The earlier term's node is deleted, which is a violation of its own.
+    // Expect two violations: the term decreased, and the earlier term's node no longer exists.
     let detail = report(&ensemble.finish(), "one-leader-per-term").detail;
     assert!(detail.ends_with("(2 violations)"), "{detail}");
 }

@@ -37,7 +37,7 @@ fn an_xid_may_decrease_only_by_wrapping_around() {
 
 /// An external client's library does not count the zxids of watch events when it reconnects.
 #[test]
-fn an_external_client_may_go_back_behind_an_event_but_not_behind_a_reply() {
+fn an_external_client_may_read_a_state_older_than_an_event_but_not_than_a_reply() {
     for (reads_change, is_legal) in [(false, true), (true, false)] {
         let mut ensemble = TestEnsemble::new(2, 2);
         ensemble.execute(1, create("/a"));

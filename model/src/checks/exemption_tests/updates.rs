@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// What happens between a change and a request that ignores it.
+/// The delay between a change and a later request that the leader checks against the old state.
 #[derive(Clone, Copy, Debug)]
 enum Delay {
     /// This many other transactions commit.
@@ -21,7 +21,8 @@ impl Delay {
     }
 }
 
-/// The delays around the limit of a leader's lag, each with whether the leader may lag that far.
+/// Delays just within and just beyond the maximum by which a leader may lag in applying
+/// transactions. The flag is true if the leader may still use the old state after that delay.
 const LAGS: [(Delay, bool); 3] = [
     (Delay::Zxids(4_094), true),
     (Delay::Zxids(4_095), false),

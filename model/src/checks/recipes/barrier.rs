@@ -4,12 +4,13 @@
 //! A client arrives by creating an ephemeral node. It may enter only if the required number of
 //! nodes existed at a single zxid. That zxid must be between the creation of the client's node and
 //! the newest zxid that its session has seen. A *round* is one use of the barrier, and nodes left
-//! over from earlier rounds do not count. A client reports its round when it enters. The owner of a
-//! node that precedes the log reports nothing, so that node's round comes from the barrier's data.
+//! over from earlier rounds do not count. A client reports its round when it enters. A node may
+//! exist before the log's first transaction. The owner of such a node reports nothing, so the
+//! node's round comes from the barrier's data.
 //!
 //! A client may leave only if every client in its round has finished. A client finishes when it
-//! reports that it is done. It also counts as finished once the leaving client has seen a state in
-//! which its session has ended.
+//! reports that it is done. A client whose session has ended also counts as finished, once the
+//! leaving client has seen a state that includes the end of that session.
 //!
 //! Source: the double barrier in ZooKeeper's recipes; Jordan, "A special purpose architecture for
 //! finite element analysis" (ICPP 1978), which named the barrier; CURATOR-233 and Curator #1290.
@@ -137,8 +138,8 @@ fn barrier_entry<'a>(evidence: &Evidence<'a>, hold: Hold<'a>) -> Option<Entry<'a
 }
 
 /// The highest round that a barrier's data ever lists for each child, by the child's path. Covers
-/// only barriers with a child that precedes the log. `nodes` has the children of each barrier, by
-/// the barrier's object index.
+/// only barriers with a child that existed before the log. `nodes` has the children of each
+/// barrier, by the barrier's object index.
 fn listed_rounds(
     evidence: &Evidence<'_>,
     replay: &Replay<'_>,

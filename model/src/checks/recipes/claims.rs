@@ -124,7 +124,7 @@ struct OpenClaim {
     disconnected: Option<At>,
 }
 
-/// What a session has seen up to the current position in the history.
+/// The newest zxid that a session has seen, up to the current position in the history.
 #[derive(Clone, Copy, Default)]
 struct SessionProgress {
     newest_seen: Zxid,
@@ -176,7 +176,8 @@ pub(crate) fn collect_holds<'a>(evidence: &Evidence<'a>, recipe: Recipe) -> Vec<
                 let calls = answered.iter().map(|call| &history.calls[*call as usize]);
                 for call in calls.take_while(|call| call.done < record.at) {
                     progress.responses_examined += 1;
-                    // A client may leave a barrier because a read of another's node has failed.
+                    // For a barrier exit, the zxids of error responses count too. A failed read may
+                    // be how the client learned that another participant's node is gone.
                     if call.is_ok() || recipe == Recipe::BarrierExit {
                         progress.newest_seen = progress.newest_seen.max(call.zxid);
                     }

@@ -10,9 +10,10 @@
 //! - A view that reports itself fresh is at least as new as its *refresh point*.
 //!
 //! The refresh point is the newest zxid that any client had seen when the view was last asked to
-//! refresh. It is at least the newest version of the nodes that precede the log. A fresh view must
-//! not cache a version that was already replaced or deleted at that point. It must also contain
-//! every node that has existed continuously since then.
+//! refresh. If nodes existed before the log's first transaction, the refresh point is at least
+//! their newest version. A fresh view must not cache a version that was already replaced or deleted
+//! at the refresh point. The view must also contain every node that has existed continuously since
+//! then.
 //!
 //! Source: Terry et al., "Session guarantees for weakly consistent replicated data" (PDIS'94),
 //! monotonic reads; Shapiro et al., "Conflict-free replicated data types" (SSS'11), eventual

@@ -27,7 +27,8 @@ pub(crate) enum ChangeKind<'a> {
 }
 
 /// Calls `visit` with each creation and deletion of an element, in log order. `queues` selects the
-/// queues by their index in the history's objects. The elements that precede the log come first.
+/// queues by their index in the history's objects. Elements that existed before the log's first
+/// transaction come first.
 pub(crate) fn each_change<'a>(
     evidence: &'a Evidence<'a>,
     replay: &'a Replay<'a>,

@@ -25,8 +25,8 @@ pub(crate) const CHECK: Check = Check {
 /// The start of a visit.
 struct Arrival {
     position: At,
-    /// The newest zxid that any client had seen by then, or that of the initial tree if it is
-    /// newer.
+    /// The newest zxid that any client had seen at the arrival. If the servers started from an
+    /// existing tree, this is at least the highest `mzxid` in that tree.
     newest_seen: Zxid,
 }
 

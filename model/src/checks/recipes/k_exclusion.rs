@@ -124,7 +124,7 @@ fn holder_limit(evidence: &Evidence<'_>, hold: &Hold<'_>) -> Option<u32> {
 
 /// Finds a state in which the last claim in `open` is active and the active claims exceed a limit.
 /// Returns that state, the active claims and the limit. The number of active claims grows only when
-/// a claim becomes active, so it suffices to examine those states.
+/// a claim becomes active, so it suffices to examine the state in which each claim becomes active.
 fn find_excess_holders<'c, 'a>(open: &'c [Claim<'a>]) -> Option<(Zxid, Vec<&'c Claim<'a>>, u32)> {
     let newest = open.last()?;
     let states = open.iter().map(|claim| claim.hold.newest_seen);

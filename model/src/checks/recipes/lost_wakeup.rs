@@ -102,8 +102,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         };
         let owner = owners.get(&oldest.owner);
         let state = owner.and_then(|owner| states.get(owner));
-        // The owner of a node in the initial tree is gone, or may have held the lock from the
-        // start, unless it has resumed its session and reported a step.
+        // Skip a node that existed before the log if its owner has reported no step for this
+        // object. That owner may be gone, or may have held the lock from the start.
         if state.is_none() && replay.starting.precedes_log(oldest.created) {
             continue;
         }

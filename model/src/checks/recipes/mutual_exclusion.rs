@@ -12,8 +12,9 @@
 //! - A claim ends when the client is notified of a disconnect. It may resume if the session
 //!   reattaches.
 //! - Different sessions never claim the same token.
-//! - If two claims overlap in real time, the older node must have been deleted by the end of its
-//!   *session*. An explicit delete means that the holder released the lock while still using it.
+//! - If two claims overlap in real time, the older node must have been deleted because its
+//!   *session* ended. An explicit delete means that the holder released the lock while still using
+//!   it.
 //!
 //! Source: ZooKeeper's lock recipe and Curator's tech note on session loss; CURATOR-498,
 //! ZOOKEEPER-2931; Burrows, "The Chubby lock service" (OSDI'06).

@@ -105,8 +105,8 @@ struct Overlap<'s, 'a> {
     /// The first time at which neither holder is excused, or `None` if the whole overlap is
     /// excused.
     unexcused_at: Option<Time>,
-    /// Like `unexcused_at`, but ignoring times before the checked period. The overlap is a
-    /// violation if this is `Some`.
+    /// Like `unexcused_at`, but ignoring times before `since` (see `each_overlap`). The overlap is
+    /// a violation if this is `Some`.
     violation_at: Option<Time>,
 }
 

@@ -36,7 +36,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let mut leaders = Lookup::new();
     // The last term of each election and client.
     let mut last_terms = Lookup::new();
-    // The highest term of each election so far, and the number of claims on a lower one.
+    // The highest term of each election so far. `late_claims` counts the claims on a lower term.
     let mut highest_terms = Lookup::new();
     let mut late_claims = 0;
     for hold in collect_holds(evidence, Recipe::Election) {

@@ -1,6 +1,6 @@
 //! Lists each node's creations, data changes and deletions from the committed log, for checks that
-//! need a node's state at a past zxid. A node that precedes the log starts with its last data
-//! change.
+//! need a node's state at a past zxid. If a node existed before the log's first transaction, its
+//! list starts with its last data change before the log.
 
 use super::Replay;
 use crate::committed_log::TxnKind;

@@ -48,9 +48,9 @@ pub(crate) fn result_kinds(
     (kind(expected.as_ref().err().copied()), kind(observed.err()))
 }
 
-/// Applies the leader's removal of a container or TTL node, and checks that the tree allows it. A
-/// real leader may remove a TTL node that was just updated, so only the server invariant `sweeps`
-/// checks TTLs.
+/// Applies the leader's removal of a container or TTL node, and checks that the tree allows it.
+/// Does not check that a TTL has expired, because a real leader may remove a TTL node that was just
+/// updated. The server invariant `sweeps` checks TTLs instead.
 pub(crate) fn sweep(model: &mut Model, path: &ZPath, stamp: Stamp) -> Result<(), Mismatch> {
     let life = model.life_of_node(path);
     let creates = model.creates(path).map_or(0, |(_, creates)| creates);

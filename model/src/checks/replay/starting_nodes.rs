@@ -1,6 +1,7 @@
-//! The nodes that exist before the first transaction of the replayed log. They come from an initial
-//! tree or from an earlier piece of the history. A check that derives a node's state from the log
-//! must start from them.
+//! The nodes that exist before the first transaction of the replayed log. They come from the
+//! servers' initial tree or, if the history is checked incrementally, from an earlier *piece* of
+//! the history (see `pieces.rs`). A check that derives a node's state from the log must start from
+//! these nodes.
 //!
 //! An ephemeral node among them belongs to a session of the initial tree, because a piece ends only
 //! when all other sessions have ended.
@@ -24,7 +25,8 @@ pub(crate) struct StartingNode {
 /// The nodes before the first transaction of the log, except those that an empty database has too.
 #[derive(Debug)]
 pub(crate) struct StartingNodes {
-    /// Unsorted, because a tree can have millions of nodes and most checks need few or none.
+    /// The nodes. They are unsorted, because a tree can have millions of nodes and most checks need
+    /// few or none.
     nodes: Vec<StartingNode>,
     /// The highest `mzxid` of the nodes, or zero if there are none. Every state that a client can
     /// observe includes this transaction.
@@ -51,7 +53,7 @@ impl StartingNodes {
         }
     }
 
-    /// Whether the node that the transaction `created` created existed before the log.
+    /// Whether a node with the creation zxid `created` existed before the log.
     pub fn precedes_log(&self, created: Zxid) -> bool {
         created <= self.newest_zxid
     }

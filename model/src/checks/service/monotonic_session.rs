@@ -50,7 +50,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let mut finding = evidence.finding();
     let mut seen_by_session: BySession<Seen> = BySession::new(history);
     // Each client's current session, if that session was created in read-only mode. The client's
-    // next session inherits the zxid that it has seen.
+    // next session inherits the newest zxid that the read-only session has seen.
     let mut read_only_sessions: Lookup<ProcessId, SessionId> = Lookup::new();
     for (at, step) in history.steps() {
         let (reply_kind, action, seen, zxid) = match step {

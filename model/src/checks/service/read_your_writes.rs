@@ -5,9 +5,9 @@
 //! response in the session must carry at least the lost write's zxid. A client that reads after
 //! reconnecting thus learns the write's final outcome.
 //!
-//! Two kinds of responses are exempt, because their server cannot know of the write. A response
-//! from an epoch before the write's comes from a deposed leader or one of its followers. A response
-//! from a read-only server comes from a server without a leader.
+//! Two kinds of responses are exempt, because their server cannot know of the write. If a response
+//! has an earlier epoch than the write, its server is a deposed leader or one of that leader's
+//! followers. A response from a read-only server comes from a server without a leader.
 //!
 //! Differs from ZooKeeper: ZooKeeper orders a lost write only before the session's next *write*, so
 //! a read in between may miss the lost write. zabsim's built-in servers delay a session's reconnect

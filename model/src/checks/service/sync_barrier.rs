@@ -8,10 +8,11 @@
 //! respond from an epoch before `Z`'s (ZOOKEEPER-1675).
 //!
 //! ZooKeeper 3.9.5 can also miss `Z` within an epoch. A sync on the leader is a local read, and a
-//! follower may already have served a commit that the leader has not applied. A recorded history
-//! shows this just after an election. [`Options::leader_may_lag`](crate::checks::Options) allows
-//! such a lag on one server per epoch, because an epoch has only one leader. zabsim's built-in
-//! leader does not lag, because it queues its own clients' syncs after its commits.
+//! follower may already have served a commit that the leader has not applied. One history from real
+//! servers shows such a miss just after an election.
+//! [`Options::leader_may_lag`](crate::checks::Options) allows such a lag on one server per epoch,
+//! because an epoch has only one leader. zabsim's built-in leader does not lag, because it queues
+//! its own clients' syncs after its commits.
 //!
 //! Source: ZooKeeper's documentation of `sync`, and its internals page; `Leader.processSync`.
 

@@ -30,7 +30,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     let read_only = history.read_only_connections();
-    // Trails the main loop by the bound.
+    // A second pass over the responses, which stays `bound_ms` behind the main loop.
     let mut trailing_responses = history
         .answered
         .iter()

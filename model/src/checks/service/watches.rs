@@ -150,8 +150,9 @@ struct Scan<'r, 'a> {
     since: Time,
     /// The call indexes of the reads whose responses contradict the model.
     wrong_reads: LookupSet<u32>,
-    /// The growing sets of identities of each client's current connection, if it has authenticated.
-    /// Each set is paired with the zxid of the first reply for which it was in effect.
+    /// For each client that has authenticated, the successive identity sets of its current
+    /// connection. Each set is larger than the previous set, and is paired with the zxid of the
+    /// first reply for which the set was in effect.
     credentials: Lookup<ProcessId, Vec<(Zxid, &'r [Id])>>,
 }
 

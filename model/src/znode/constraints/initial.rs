@@ -1,5 +1,6 @@
-//! Finds the part of the initial tree that the history can observe. The search that reconstructs
-//! the transaction log ignores the rest.
+//! Finds the part of the initial tree that the history can observe. The *initial tree* consists of
+//! the nodes and sessions that exist before the history starts. The search that reconstructs the
+//! transaction log ignores the unobservable part.
 //!
 //! Any zxid that no reply explains could be the end of an initial session or the removal of an
 //! initial container. A production tree has thousands of both, and the search would have to try
@@ -66,7 +67,8 @@ impl Reach {
     /// Removing a node may empty a container above it, which the leader then removes too. A removal
     /// therefore counts as observable if a request uses any of the node's ancestors. The root is
     /// the exception, because it cannot be removed. A request on the root observes only the root's
-    /// children, and the descendants of those children that the leader may remove.
+    /// children. If such a child is a container or TTL node, the request also observes the child's
+    /// descendants.
     pub fn contains(&self, path: &str) -> bool {
         let is_used = |path: &str| self.requested.contains(path) || self.ancestors.contains(path);
         let affects_root = || {

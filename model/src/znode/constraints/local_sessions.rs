@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::{Op, SessionId, Zxid};
 
-/// What the history shows about a session's lifetime.
+/// The bounds on a session's lifetime that follow from the history.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SessionLifetime {
     pub session: SessionId,
@@ -70,9 +70,9 @@ fn requires_upgrade(call: &Call<'_>) -> bool {
 }
 
 /// Marks the session closes that were not transactions, because their session was still local. A
-/// local close repeats the server's current zxid instead of taking a new one. If it is uncertain
-/// whether a session was upgraded, its close therefore counts as a transaction only if no other
-/// response has the same zxid.
+/// local close repeats the server's current zxid instead of taking a new one. The history may not
+/// show whether a session was upgraded. In that case, the session's close counts as a transaction
+/// only if no other response has the same zxid.
 pub(crate) fn mark_closes(history: &mut History<'_>) {
     let upgrades = upgrade_deadlines(history);
     let answered = history

@@ -1,4 +1,5 @@
-//! Reads and writes the initial tree of a history: one `tree` line, then one `node` line per znode.
+//! Reads and writes the *initial tree*: the nodes and sessions that exist before a history starts.
+//! The format is one `tree` line, then one `node` line per znode.
 
 use crate::intake::json_error_message;
 use crate::reference::{InitialNode, InitialTree, Life};

@@ -52,8 +52,8 @@ impl Priority {
     }
 }
 
-/// The maximum number of transactions between the leader finding a container empty and its removal
-/// failing because of a concurrent change.
+/// The maximum number of transactions that may commit after the leader finds a container empty and
+/// before its attempt to remove the container fails because of a concurrent change.
 pub(super) const SWEEP_RACE: u64 = 64;
 
 impl<'h, 'a> Search<'h, 'a> {
@@ -171,8 +171,9 @@ impl<'h, 'a> Search<'h, 'a> {
             .collect()
     }
 
-    /// Whether the current gap must create a session. This is the case if some session's creation
-    /// deadline leaves no more gaps than there are sessions to create by then.
+    /// Whether the current gap must create a session. Each session must be created by a deadline.
+    /// If the sessions that are due by some deadline need all remaining gaps up to that deadline,
+    /// no gap is left for any other candidate.
     fn is_session_creation_urgent(&self, state: &State) -> bool {
         let upto = |zxid: Zxid| {
             self.constraints
@@ -196,7 +197,8 @@ impl<'h, 'a> Search<'h, 'a> {
         })
     }
 
-    /// Whether some client had no session when transaction `at` was committed.
+    /// Whether transaction `at` may have created a session that no client learned of. This requires
+    /// that some client had no session when `at` could have been committed.
     fn may_be_unobserved_session(&self, at: Zxid) -> bool {
         let commit = self.constraints.commit_interval(at);
         let mut intervals = self.constraints.sessionless_intervals.iter();

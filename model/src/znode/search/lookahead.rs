@@ -48,7 +48,7 @@ struct Count {
     count: i32,
 }
 
-/// What the responses reveal about each path, indexed by zxid.
+/// An index of the responses' observations of each path: its existence, version and child count.
 pub(crate) struct Lookahead {
     by_path: Lookup<ZPath, PathObservations>,
     /// The sequence number of a node's first sequential child.

@@ -196,6 +196,8 @@ impl UnchangedSpans {
         }
     }
 
+    /// Handles the reply to `call`: advances the client's highest seen zxid, and sets or removes
+    /// the watches that the request specifies.
     fn on_reply<'a>(&mut self, client: &mut Client<'a>, call: &Call<'a>) {
         if client.detached {
             // The watches were not re-registered, so the new connection has none.

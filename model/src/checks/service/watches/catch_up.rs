@@ -77,7 +77,8 @@ impl<'a> Scan<'_, 'a> {
     ) {
         for (key, watch, kind) in std::mem::take(&mut client.catch_up_events) {
             let expected = self.expected_catch_up(key, &watch, relative_zxid, server_zxid);
-            // Re-registering a watch on a node that never existed yields a delete event.
+            // An external client's `SetWatches` request may list a node that never existed. The
+            // server then sends a delete event.
             let never_existed = || {
                 let (_, triggers) = &self.replay.triggers[key.1 as usize];
                 let first = triggers.of(WatchList::Data).first();
