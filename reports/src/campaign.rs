@@ -108,7 +108,8 @@ pub fn render_campaign(summary: &Summary) -> String {
     }
     for (index, failure) in summary.failures.iter().enumerate() {
         let new = summary.new_failures.as_ref();
-        // If all failures are new, the line above already reports that.
+        // Mark a failure as new only if some others are not. If all are new, the heading of the
+        // list already says so.
         let is_new = new.is_some_and(|new| {
             new.len() < summary.failures.len() && new.contains(&failure.fingerprint)
         });

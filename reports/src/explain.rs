@@ -140,7 +140,7 @@ fn list_faults(recording: &Recording, out: &mut String) {
     if !faults.is_empty() {
         push_line(out, "\nInjected faults:");
     }
-    // Never replace a single fault with an "and 1 more" line.
+    // If the faults do not fit, reserve the last line for the count of the omitted ones.
     let shown = match faults.len() {
         few if few <= LINES_MAX => few,
         _ => LINES_MAX - 1,
@@ -247,8 +247,8 @@ fn describe_context(
     let at = Time::from_ms(violation.at_ms + 1);
     push_line(out, "");
     if recording.roles.is_empty() {
-        // Roles are recorded by executing a saved run again. If that execution did not reproduce
-        // the run, there are no roles, so use the stored timeline.
+        // zabsim records the roles by executing a saved run again. They are missing if that
+        // execution diverged from the original, so fall back to the stored timeline.
         list_preceding_events(report, at, out);
     } else {
         let mut cursor = StateCursor::new(recording);

@@ -91,7 +91,7 @@ pub fn overwrite_error(dir: &Path, scenario: &str, seed: &str) -> Option<String>
 struct EarlierRun {
     scenario: String,
     seed: String,
-    /// If this is set, the scenario alone cannot reproduce the run.
+    /// Whether external clients took part. If so, the scenario alone cannot reproduce the run.
     has_external_clients: bool,
 }
 

@@ -66,7 +66,8 @@ pub fn shiviz(recording: &Recording) -> String {
             .iter()
             .map(|(lane, time)| format!("\"{lane}\":{time}"))
             .collect();
-        // A description never starts with untrusted text, so it cannot be mistaken for a clock.
+        // Start the description with the time, never with untrusted text, so that ShiViz cannot
+        // mistake the line for a vector clock.
         let _ = writeln!(out, "{} {}", event.at, event.what);
         let _ = writeln!(out, "{} {{{}}}", event.lane, times.join(","));
     }

@@ -372,8 +372,8 @@ impl Builder {
             return self.lines.push(new);
         }
         self.drop_misleading_duration(&mut new);
-        // Merging moves an event up to an earlier line. Never move it past a fault, phase change or
-        // new leader, which may have caused it, or past another event of the same process.
+        // Merging moves an event up to an earlier line. Never move the event past another event of
+        // the same process, or past a possible cause: a fault, a phase change or a new leader.
         let recent = self.lines.iter_mut().rev();
         let mut recent = recent.take_while(|line| {
             !matches!(line.topic, Topic::Fault | Topic::Phase | Topic::Leader)

@@ -151,7 +151,7 @@ fn failure_entry(failure: &Failure, page: &CampaignPage<'_>) -> Markup {
         n => format!("{} runs", grouped(n)),
     };
     let other_runs = failure.seeds.iter().skip(1);
-    // Collapse the scenarios if there are many failures.
+    // Show the shrunk scenario expanded only if there are few failures.
     let is_open = page.summary.failures.len() <= 2;
     html! {
         section class={ "failure " (verdict_class(&failure.verdict)) } {

@@ -103,7 +103,8 @@ pub(crate) fn embedded_diagram(operations: &[ShownOperation]) -> Option<(String,
         include_str!("page.css"),
         "}"
     );
-    // Within one instant, operations appear in the order of their invocation.
+    // Divide each microsecond into two slots per operation, for its start and its end. Operations
+    // with the same time then appear in the order of their invocation.
     let slots = 2 * operations.len() as u64;
     let position = |at: Time, slot: u64| at.0.saturating_mul(slots).saturating_add(slot);
     let bar = |(index, operation): (u64, &ShownOperation)| Bar {

@@ -1,9 +1,12 @@
-//! Selects the period on which the host view opens: from the likely cause of the violation to the
-//! violation itself, or the whole run if it passed.
+//! Selects the period that the *host view* shows first. The host view is the part of the HTML
+//! report that has one row per host. The period extends from the likely cause of the violation to
+//! the violation itself, or covers the whole run if the run passed.
 //!
-//! The cause is a heuristic. It goes back from the violation to the claims, operations or process
-//! that the violation concerns, from there to the expiry or lost connection that disrupted their
-//! host, and from there to the preceding fault.
+//! A heuristic finds the cause by going back in time from the violation, in three steps:
+//!
+//! 1. To the claims, operations or process that the violation concerns.
+//! 2. To the session expiry or lost connection that disrupted the affected host.
+//! 3. To the preceding fault.
 
 use super::lanes::{Claim, Host, Period};
 use crate::violation::cause;
@@ -19,20 +22,21 @@ pub(crate) const AFTERMATH_US: u64 = 10_000_000;
 /// The minimum margin on each side of the period, in microseconds.
 const MARGIN_MIN_US: u64 = 500_000;
 
-/// The period, claims and hosts that a violation concerns. The host view opens on them.
+/// The period, claims and hosts that a violation concerns. The host view shows them first.
 #[derive(Debug, Serialize)]
 pub(crate) struct Focus {
-    /// The initial window.
+    /// The period that the host view shows first.
     pub(crate) window: Period,
     /// The resource that the violation concerns, if it concerns one.
     pub(crate) object: Option<String>,
     /// The claims on `object` at the violation, each as the indexes of its host and of the claim.
     pub(crate) claims: Vec<(usize, usize)>,
-    /// The claims that best explain the violation: `claims`, or the last claim on `object` if it is
-    /// vacant.
+    /// The claims that best explain the violation: `claims` or, if no host holds `object`, the last
+    /// claim on it.
     #[serde(skip)]
     pub(crate) leads: Vec<(usize, usize)>,
-    /// The period in which all of `claims` were held, or `None` if there are fewer than two.
+    /// The period in which all of `claims` were held. `None` if there are fewer than two, or if the
+    /// end of one is unknown.
     pub(crate) overlap: Option<Period>,
     /// The indexes of the hosts that the violation concerns.
     pub(crate) hosts: Vec<usize>,
@@ -91,11 +95,13 @@ impl Focus {
         });
         let start = match fault {
             Some(fault) => fault.since,
-            // Without a lead or a fault, the cause can be anywhere before the violation.
+            // No earlier event or fault was found, so the cause can be anywhere before the
+            // violation.
             None if start == at => Time::ZERO,
             None => start,
         };
-        // Include the end of the overlap, unless the cause would get less than half of the window.
+        // Extend the window toward the end of the overlap, but keep at least half of the window
+        // before the violation.
         let end_max = at.plus(at.since(start));
         let end = (focus.overlap).map_or(at, |overlap| overlap.until.clamp(at, end_max));
         let margin_us = (end.since(start) / 10).max(MARGIN_MIN_US);
@@ -136,8 +142,8 @@ fn held_claims(hosts: &[Host], object: &str, from: Time, to: Time) -> Vec<(usize
     let mut held: Vec<_> = claims
         .filter(|(_, claim)| claim.since <= to && claim.until >= from)
         .collect();
-    // An unreleased lease may have expired. It is certain to be part of a conflict only if the
-    // conflict has no other candidates.
+    // An unreleased lease may have expired. A conflict needs two claims, so keep such a lease only
+    // if exactly two claims remain.
     if held.len() != 2 {
         held.retain(|(_, claim)| !claim.is_open_lease);
     }

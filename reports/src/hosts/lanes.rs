@@ -182,7 +182,8 @@ fn add_sessions(
     }
     for ((host, id), connections) in sessions {
         let noticed = noticed.get(&id).copied();
-        // If the session reconnected after its expiry and never saw it, the expiry did not commit.
+        // Ignore an expiry that did not commit. That is the case if the session reconnected
+        // afterward and the program was never notified of an expiry.
         let took_effect =
             |at: &Time| noticed.is_some() || connections.iter().all(|open| open.since <= *at);
         let expired = expired.get(&id).copied().filter(took_effect);
@@ -246,7 +247,8 @@ fn add_cuts(hosts: &mut [Host], owners: &BTreeMap<ProcessId, usize>, recording: 
     }
     for ((host, since, until), servers) in cuts {
         let cuts = &mut hosts[host].cuts;
-        // A client that the program creates during a cut gets a shorter copy of that cut.
+        // A client that the program creates during a cut gets a shorter copy of that cut. Skip such
+        // copies.
         let is_copy = |last: &ServerCut| until <= last.until && servers.is_subset(&last.servers);
         if !cuts.last().is_some_and(is_copy) {
             cuts.push(ServerCut {
@@ -264,8 +266,8 @@ fn add_downtime(hosts: &mut [Host], report: &RunReport, end: Time) {
     let mut failed_at: Vec<Option<Time>> = vec![None; hosts.len()];
     let entries = report.timeline.iter();
     let entries = entries.filter(|entry| entry.topic == Topic::Process);
-    // Earlier releases stored the start of a program as an untyped entry. If the run has no typed
-    // start, any untyped entry therefore counts as one.
+    // Earlier releases stored the start of a program as an untyped entry. If the run has no
+    // `ProgramStarted` event, treat every untyped process entry as a start.
     let mut events = entries.clone().map(|entry| entry.event());
     let start = events.find(|event| *event == TimelineEvent::ProgramStarted);
     let start = start.unwrap_or(TimelineEvent::Other);

@@ -17,7 +17,8 @@ const CHARS_MAX: usize = 280;
 /// The importance of an event. If there are too many events, those of a later rank are omitted.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Rank {
-    /// An event that changed who holds or sees what, or the fault that preceded it.
+    /// An event that changed which client holds a resource or which data a client sees, or the
+    /// fault that preceded such an event.
     Key,
     /// Another event of a host that the violation concerns.
     Related,
@@ -51,7 +52,7 @@ impl Facts {
         }
     }
 
-    /// Adds an event. Events with the same time appear in the order of the calls.
+    /// Adds an event. Events with the same time appear in the order in which they were added.
     pub(super) fn event(&mut self, rank: Rank, at: Time, text: String) {
         let order = self.events.len() + 1;
         self.push(Event {

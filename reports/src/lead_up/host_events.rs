@@ -1,5 +1,8 @@
 //! Selects the events of each program that a violation concerns: its claim, session expiry, lost
-//! connection, faults, crash and last output. Also selects the failover closest to them.
+//! connection, faults, crash and last output. Also selects the failover closest to those events.
+//!
+//! Such a program is a [`Subject`]. Its *pivot* is the time around which its events are selected,
+//! usually the time of the violation.
 
 use super::facts::{Facts, Rank};
 use super::run::{Run, distance, program_lane};
@@ -57,7 +60,8 @@ fn add_claim(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
 }
 
 /// Adds the expiry that is closest to the subject's pivot, with the znodes that it deleted. Returns
-/// the time at which that session lost its last connection, or the expiry if that came first.
+/// the time of that expiry or of the end of the session's last connection, whichever is earlier.
+/// Returns `None` if there is no such expiry.
 fn add_expiry(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) -> Option<Time> {
     let (name, sessions) = (subject.name, &run.hosts[subject.host].sessions);
     let expiries = sessions.iter().filter_map(|session| {
@@ -65,7 +69,8 @@ fn add_expiry(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) -> Option
             .expired
             .filter(|at| (subject.earliest()..=run.at).contains(at))?;
         let last = session.connections.last()?;
-        // A session that the program abandoned earlier matters only through its znodes.
+        // If the session's last connection ended before `subject.since`, its expiry matters only if
+        // it deleted znodes.
         let matters = last.until >= subject.since || !deleted_nodes(run, &session.id).is_empty();
         matters.then_some((session, last, expired))
     });
@@ -106,7 +111,8 @@ pub(super) fn add_session_end(run: &Run<'_>, name: &str, id: &str, at: Time, fac
     );
 }
 
-/// Names the znodes that ended with the session `id`, as a clause. It is empty if there are none.
+/// Returns a clause that names the znodes deleted with the session `id`, or an empty string if
+/// there are none.
 fn deleted_nodes(run: &Run<'_>, id: &str) -> String {
     let nodes = run.recording.znodes.iter().filter(|node| {
         let txn = node.deleted.and_then(|zxid| run.history.txn(zxid));
@@ -137,14 +143,14 @@ fn add_lost_connection(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) 
     Some(lost.at)
 }
 
-/// Adds the fault that targets the process `lane` and is closest to `time`, among those that
-/// began by then and ended recently.
+/// Like [`add_fault_during`], for the [`AFTERMATH_US`] microseconds up to `time`.
 pub(super) fn add_fault(run: &Run<'_>, lane: Lane, time: Time, rank: Rank, facts: &mut Facts) {
     let since = Time(time.0.saturating_sub(AFTERMATH_US));
     add_fault_during(run, lane, since..=time, rank, facts);
 }
 
-/// Adds the fault that targets `lane` and was active last in `period`.
+/// Adds the last fault that was active on the process `lane` during `period`. If there is a tie,
+/// adds two faults.
 fn add_fault_during(
     run: &Run<'_>,
     lane: Lane,
@@ -194,7 +200,7 @@ fn add_failover(run: &Run<'_>, time: Time, facts: &mut Facts) {
     }
 }
 
-/// Adds the subject's failure that is closest to its pivot, unless that is the violation itself.
+/// Adds the subject's failure that is closest to its pivot, among those before the violation.
 fn add_crash(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
     let failures = entries_of(run, subject).filter(|entry| {
         entry.at >= subject.since
@@ -208,7 +214,7 @@ fn add_crash(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
 
 /// Adds the subject's last error message and its last line of output.
 fn add_output(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
-    // The explanation of a failed program already has its output.
+    // If the violation is this program's failure, `explain` already prints the output.
     let process = run.cause.context.get("process");
     if run.violation.check == PROGRAM && process.is_some_and(|name| name == subject.name) {
         return;
@@ -222,7 +228,8 @@ fn add_output(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
     let last = lines(&[Topic::Output])
         .next()
         .or_else(|| lines(both).next());
-    // A line that began or ended a claim adds nothing to the claim's own event.
+    // Skip a last line that was printed as the claim began or ended, because the claim is already
+    // listed.
     let is_claim = |at| {
         subject
             .claim

@@ -86,8 +86,8 @@ fn add_creation(run: &Run<'_>, node: &Znode, facts: &mut Facts) {
     }
 }
 
-/// Adds the creation of the newest ephemeral znodes that the subject had when its claim began. A
-/// claim usually rests on one of them.
+/// Adds the creation of the newest ephemeral znodes that the subject had when its claim began. One
+/// of them is usually the lock or election node that the claim relies on.
 fn add_nodes_of_claim(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
     let Some(claim) = subject.claim else {
         return;
@@ -197,7 +197,8 @@ fn add_waiters(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
         .filter_map(|(host, _)| run.calls_of(host).rfind(|call| call.path().is_some()))
         .collect();
     if run.recording.programs.is_empty() {
-        // The violation describes what a built-in client waits for, but not who holds a znode.
+        // All clients are built in. The violation already states what they wait for, so add only
+        // the requests that set a watch, to show who holds the watched znode.
         for waiting in &run.shown.waiting {
             let last = run
                 .calls

@@ -25,10 +25,14 @@ pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
     add_missing_write(run, facts);
 }
 
-/// Adds the last related read that missed a write which was acknowledged before the read began.
+/// Adds the last stale read that is related to the violation. A read is *stale* if it missed a
+/// write that was acknowledged before the read began.
 ///
-/// A read is *related* if the violation cites it, if its host issued it during one of the
-/// violation's conflicting operations, or if it is a recent read of a subject.
+/// A read is *related* in any of these cases:
+///
+/// - The violation cites the read.
+/// - A host issued the read during its own operation that the violation marks as conflicting.
+/// - One of `subjects` issued the read at most [`RECENT_US`] before the violation.
 fn add_stale_read(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
     let is_related = |call: &&Call<'_>| {
         let name = run.name(call.client);
@@ -71,7 +75,8 @@ fn add_stale_read(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
     add_fault(run, Lane::Server(server), at, Rank::Key, facts);
 }
 
-/// Returns the first write that `read` did not see, if it was acknowledged before `read` began.
+/// Returns the first write that `read` missed although the write was acknowledged before `read`
+/// began. Returns `None` if there is none.
 fn missed_write<'a>(run: &'a Run<'a>, read: &Call<'_>) -> Option<&'a Call<'a>> {
     let (path, seen) = (read.path(), read.zxid?);
     let is_listing = read.request.kind() == OpKind::GetChildren;

@@ -57,7 +57,8 @@ impl<'a> Run<'a> {
     ) -> Run<'a> {
         let at = Time::from_ms(violation.at_ms).plus(999);
         let calls = history.calls(at);
-        // A write that a server rejects locally carries the zxid of another client's transaction.
+        // Compare the sessions too. If a server rejects a write without forwarding it to the
+        // leader, the response carries the zxid of another client's transaction.
         let is_request_of = |call: &Call<'_>, zxid| {
             let txn = history.txn(zxid);
             call.request.is_update() && txn.is_some_and(|txn| txn.session == call.session)

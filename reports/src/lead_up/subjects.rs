@@ -1,5 +1,6 @@
 //! Selects the programs that a violation concerns, and for each the time around which its events
-//! matter. It extends the host view's [`Focus`] with the hosts of failed application properties.
+//! matter. The selection starts with the hosts in [`Focus`], which the HTML report highlights, and
+//! adds others, such as the hosts of a failed application property.
 
 use super::run::Run;
 use crate::hosts::focus::{AFTERMATH_US, Focus};
@@ -18,8 +19,9 @@ pub(super) struct Subject<'a> {
     /// The index in [`Run::hosts`].
     pub(super) host: usize,
     pub(super) name: &'a str,
-    /// The events that are closest to this time are listed. It is the violation, unless something
-    /// is overdue. In that case, it is the last time at which the program made progress.
+    /// The time around which the program's events are selected. Usually this is the time of the
+    /// violation. If the violation is a missed deadline, it is the last time at which the program
+    /// made progress.
     pub(super) pivot: Time,
     /// The earliest time of a relevant fault, crash or lost connection: shortly before the
     /// program's claim began, or else `recent`.
@@ -90,7 +92,8 @@ fn involved_hosts(run: &Run<'_>, focus: &Focus) -> Vec<usize> {
         hosts.extend(all().filter(|host| is_checked(&programs[*host].name)));
     }
     if !hosts.is_empty() {
-        // The program that notices a failure may not be the one that lost its session.
+        // Also add the programs whose session expired recently, because the program that notices a
+        // failure may not be the one that lost its session.
         let is_recent = |at: Time| at <= run.at && run.at.since(at) <= AFTERMATH_US;
         hosts.extend(all().filter(|host| {
             let mut sessions = run.hosts[*host].sessions.iter();

@@ -14,8 +14,8 @@ pub fn trim_recording(recording: &mut Recording, window: &RangeInclusive<Time>) 
         .holds
         .retain(|hold| overlaps(hold.since, hold.until));
     trim_states(recording, from, to);
-    // Keep the znode values that some server could have had during the window: those up to the
-    // newest applied zxid, starting with the value that was current at the oldest applied zxid.
+    // Keep the znode values that some server could have had during the window. They range from the
+    // value at the oldest applied zxid to the value at the newest applied zxid.
     let applied = recording.states.iter().map(|change| change.state.applied);
     let (Some(oldest), Some(newest)) = (applied.clone().min(), applied.max()) else {
         return;

@@ -26,7 +26,8 @@ pub(crate) fn waits(message: &str) -> Vec<String> {
     {
         output.extend(explanation);
         lines.remove(0);
-        // The client's other details add nothing to this explanation.
+        // If the next clause is about the same client, drop the remaining general clauses. The
+        // deadlock already explains the wait.
         if lines
             .first()
             .is_some_and(|line| line.starts_with(&format!("{client}{NOT_DONE}")))
@@ -143,7 +144,8 @@ fn split_clauses(message: &str) -> Clauses {
     for part in what.replacen(": it has ", ": \nit has ", 1).split('\n') {
         lines.extend(part.split("; ").map(|part| part.trim_end().to_string()));
     }
-    // A test's message lists clients after servers, but the clients are more informative.
+    // In a test's message, the clauses about clients follow those about servers. Move them before
+    // the servers, because they are more informative.
     let (clients, servers): (Vec<&str>, Vec<&str>) = servers
         .into_iter()
         .partition(|clause| split_client(clause).is_some());

@@ -17,7 +17,8 @@ const CHARS_MAX: usize = 200;
 /// them.
 pub fn timeline_excerpt(report: &RunReport, entries: &[TimelineEntry]) -> Vec<String> {
     let mut items = rank_entries(entries);
-    // An excerpt has room for the topics that the short timeline always hides.
+    // Also rank the entries that the short timeline always hides, because an excerpt has room for
+    // them.
     for item in &mut items {
         item.rank = item.rank.or(Some(topic_rank(item.entry.topic)));
     }

@@ -2,10 +2,10 @@
 //! a learner, closes a client's connection or refuses a reconfiguration for lack of a quorum.
 //!
 //! A service that fails and recovers every few seconds satisfies all safety properties. This check
-//! therefore requires a cause for each disruption, within the failure detection timeout before it.
-//! A cause is the start or end of a fault, a crash or restart, or a change of role or
-//! configuration. If there was no recent cause and all servers are serving, the ensemble is
-//! *quiet*. The simulator determines this in `simulator/quiescence.rs`.
+//! therefore requires that each disruption follows a cause within the failure detection timeout. A
+//! cause is the start or end of a fault, a crash or restart, or a change of role or configuration.
+//! If there was no recent cause and all servers are serving, the ensemble is *quiet*. The simulator
+//! determines this in `simulator/quiescence.rs`.
 //!
 //! A server may always close a client's connection if:
 //!
@@ -19,12 +19,12 @@
 //!
 //! - All old and new voters are leading or following.
 //! - When the request arrived, the ensemble was quiet and had no work in flight.
-//! - No disturbance has occurred since then.
+//! - None of the causes above has occurred since then.
 //!
 //! Nor can the model verify `ReconfigInProgress`. That error is a violation if the leader had
 //! applied every proposed configuration when the request arrived, and none has been proposed since.
-//! The rule is off with local sessions, because a leader rejects its queued reconfigs when a
-//! session moves during its upgrade.
+//! This rule does not apply if local sessions are enabled, because a leader also rejects its queued
+//! reconfigs when a session moves while it is being upgraded to a global session.
 //!
 //! Source: ZOOKEEPER-4306, in which a whole ensemble fails without a fault.
 
@@ -103,7 +103,8 @@ pub(super) fn unopposed_reconfig(
     is_unopposed.then(|| (*xid, configs().count()))
 }
 
-/// Checks that a `ReconfigInProgress` error in `frame` has a reconfiguration to blame.
+/// If `frame` is a `ReconfigInProgress` error, checks that another reconfiguration may have been in
+/// progress.
 pub(super) fn on_server_frame(
     ensemble: &ObservedEnsemble,
     check_log: &mut CheckLog,

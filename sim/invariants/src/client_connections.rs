@@ -89,7 +89,7 @@ impl ClientConnections {
     ) -> Option<&Connection> {
         if let ClientFrame::Connect(request) = frame {
             // If two connections reattach one session concurrently, either may reach the leader
-            // last.
+            // last and take over the session. The servers may therefore close either connection.
             let mut has_concurrent_reattach = false;
             for older in self.connections.values_mut() {
                 let is_concurrent_reattach = older.session.is_none()

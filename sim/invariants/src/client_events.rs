@@ -6,7 +6,8 @@ use zabsim_server::{ConnId, Timer};
 use zabsim_types::{ClientFrame, Op, ProcessId, ServerFrame, ServerId, SessionId, Time, Xid};
 
 /// An event that concerns a server's clients. The ensemble is *idle* if it has no work in flight,
-/// and *quiet* if there was no recent fault, restart or change of role or configuration.
+/// and *quiet* if there was no recent *disturbance*: a fault, a restart, or a change of role or
+/// configuration.
 #[derive(Clone, Copy, Debug)]
 pub enum ClientEvent<'a> {
     /// A client's frame reaches the server.

@@ -64,8 +64,8 @@ pub(super) fn read_records(bytes: &[u8], into: &mut Vec<Record>) -> usize {
             RECORD_MAGIC | RECONFIGURATION_MAGIC => Some(Zxid(u64_at(frame, 8, 8))),
             _ => None,
         };
-        // A header torn at a sector boundary continues with zeros and looks like an empty
-        // transaction of epoch 0.
+        // Stop at a header that was torn at a sector boundary. Such a header ends in zeros, so it
+        // looks like an empty transaction of epoch 0.
         if zxid.is_some_and(|zxid| zxid.epoch() == Epoch(0)) {
             break;
         }

@@ -14,10 +14,10 @@
 //! - Every record has the bytes that were appended.
 //! - The log continues from every retained snapshot, including the oldest, which is the fallback if
 //!   newer ones are corrupt.
-//! - Snapshot and log alone determine the latest configuration, because the configuration file is
-//!   written later.
-//! - No snapshot is beyond the tail, as after truncating below a snapshot (ZOOKEEPER-4837) or
-//!   taking a snapshot of uncommitted state (ZOOKEEPER-1558).
+//! - The snapshot and the log must yield the latest configuration without the configuration file,
+//!   because a server writes that file later.
+//! - No snapshot is beyond the tail. A server breaks this rule if it truncates below a snapshot
+//!   (ZOOKEEPER-4837) or takes a snapshot of uncommitted state (ZOOKEEPER-1558).
 //! - A server in an election has applied exactly its durable log. No server applies transactions
 //!   beyond its durable log, except for a received snapshot that is not yet installed on disk.
 //!
@@ -294,7 +294,8 @@ impl DiskOnlyRecovery {
                 .count();
             self.scratch.truncate(valid_count);
             if damaged {
-                // Recovery never reads corrupt records below its starting snapshot.
+                // Recovery never reads the records up to its starting snapshot, so it can succeed
+                // even if they are corrupt. Keep only the intact records after the snapshot.
                 self.scratch.retain(|r| r.zxid > snapshot && known(r));
             }
             let kept_all = self.scratch.len() == record_count;

@@ -46,8 +46,8 @@ pub(super) struct EpochPromisedOnce {
 }
 
 impl EpochPromisedOnce {
-    /// Hashes the state that later checks read. Only a violation's message names a promise's
-    /// recipient.
+    /// Hashes the state that later checks read. Omits each promise's recipient, which is used only
+    /// in a violation's message.
     pub(super) fn hash_state(&self, ensemble: &ObservedEnsemble, state: &mut impl Hasher) {
         let EpochPromisedOnce { promised } = self;
         for server in ensemble.servers() {

@@ -1,19 +1,22 @@
 //! Lets a state-space explorer recognize equivalent states of the checks.
 //!
-//! The checks remember earlier events, so two executions that reach the same servers' states can
-//! still differ in what they may do next. An explorer must therefore hash the checks too. This
-//! module covers only the checks of ZAB. It is not valid if the servers have clients, or if their
-//! transactions are those of the ZooKeeper service.
+//! The checks remember earlier events, so two executions can have identical server states and still
+//! differ in which later events violate a check. An explorer must therefore hash the checks too.
+//! This module covers only the checks of ZAB. It is not valid if the servers have clients, or if
+//! their transactions are those of the ZooKeeper service.
 
 use super::Checks;
 use std::hash::{Hash, Hasher};
 use zabsim_types::ServerId;
 
 impl Checks {
-    /// Discards state that would distinguish equivalent executions: the details of
-    /// synchronizations that have finished or whose link is closed at both ends, and the offsets up
-    /// to which log files were compared. `are_connected` returns whether either of two servers has
-    /// an open link to the other.
+    /// Discards state that would distinguish equivalent executions:
+    ///
+    /// - The details of each synchronization that has finished, or whose link is closed at both
+    ///   ends.
+    /// - The offsets up to which log files were compared.
+    ///
+    /// `are_connected` returns whether either of two servers has an open link to the other.
     pub fn prune(&mut self, are_connected: impl Fn(ServerId, ServerId) -> bool) {
         self.ensemble.prune_learners(are_connected);
         self.disk_only_recovery = Default::default();

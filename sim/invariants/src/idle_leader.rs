@@ -36,7 +36,8 @@ impl IdleLeader {
         self.idle_step = Some((server, ensemble.server(server).steps));
     }
 
-    /// Records a session timer of `server`, and returns it if it is an idle tick.
+    /// Records that the session timer of `server` fired. Returns the idle tick, or `None` if the
+    /// ensemble is not idle or `server` is not an established leader.
     pub(super) fn on_session_timer(
         &mut self,
         ensemble: &ObservedEnsemble,

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use zab::{Configuration, Epoch, Txn, Zxid};
 use zabsim_types::ServerId;
 
-/// What is known of one transaction.
+/// The observed facts about one transaction.
 #[derive(Clone, Debug)]
 pub(super) struct KnownTxn {
     /// Hash of its whole record.
@@ -29,7 +29,8 @@ pub(super) struct KnownTxn {
     pub(super) digest: Option<(u64, ServerId)>,
 }
 
-/// Omits the servers that only a violation's message names, and `txn`, which `hash` identifies.
+/// Omits `seen_at` and the server in `digest`, which are used only in a violation's message. Also
+/// omits `txn`, because the field `hash` identifies it.
 impl Hash for KnownTxn {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let KnownTxn {

@@ -52,7 +52,7 @@ struct Acks {
 }
 
 impl Leadership {
-    /// Hashes the state that later checks read. The acknowledgments of an ended term are not read.
+    /// Hashes the state that later checks read. Omits the acknowledgments of ended terms.
     pub(super) fn hash_state(&self, ensemble: &ObservedEnsemble, state: &mut impl Hasher) {
         let Leadership { claims, acks } = self;
         claims.in_order().as_slice().hash(state);

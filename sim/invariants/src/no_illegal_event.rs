@@ -2,9 +2,9 @@
 //! without an external cause, and none continues after a failed disk operation.
 //!
 //! No fault can legitimately cause an illegal message. Links are FIFO and lossless until they
-//! break, each has its own handshake, and messages on a link from an ended role are ignored. A
-//! damaged disk only makes a server refuse to start or vote. Election notifications are datagrams
-//! and are always legal. An illegal message is therefore always a bug.
+//! break, and each has its own handshake. A server ignores messages on the links of its earlier
+//! roles. A damaged disk only makes a server refuse to start or vote. Election notifications are
+//! datagrams and are always legal. An illegal message is therefore always a bug.
 //!
 //! Both ends are checked. The receiver reports illegal messages itself, and the sender's role and
 //! phase must allow the message to that recipient. A learner may acknowledge NEWLEADER only if the

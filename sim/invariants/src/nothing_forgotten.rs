@@ -1,6 +1,6 @@
-//! **Nothing forgotten**: an idle ensemble has replied to every request that reached a server. It
-//! is *idle* if all servers serve under one leader, and no message, disk operation or stage is
-//! pending.
+//! **Nothing forgotten**: an idle ensemble has replied to every request that reached a server. The
+//! ensemble is *idle* if all servers serve under one leader, and no message, disk operation or
+//! stage is pending.
 //!
 //! A dropped request may not show in any history, because a later request unblocks it or the client
 //! retries elsewhere. The check therefore runs whenever a server timer fires. It measures no time,
@@ -8,9 +8,10 @@
 //! `simulator/quiescence.rs`.
 //!
 //! Some work legitimately waits for a timer. A `sync` may need the leader's next ping if learners
-//! rejoined after the last one, so it is checked only when the ensemble is also quiet. If the
-//! leader is no longer a voter, or a voter is observing or absent, the ensemble may be waiting for
-//! a tick to end the epoch. It does not count as idle then.
+//! rejoined after the last one, so it is checked only when the ensemble is also *quiet*, with no
+//! recent fault, restart or change of role or configuration. If the leader is no longer a voter, or
+//! a voter is observing or absent, the ensemble may be waiting for a tick to end the epoch. Such an
+//! ensemble does not count as idle.
 //!
 //! `prompt-reads` checks the same property for reads on a busy server.
 

@@ -37,7 +37,7 @@ impl Pending {
     }
 }
 
-/// What the completion of a disk operation changed.
+/// The change to the disk model that a completed operation causes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum DiskChange {
     /// More of the log is durable.

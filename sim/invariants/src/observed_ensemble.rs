@@ -53,7 +53,7 @@ struct RecentLinks {
     previous: Option<LinkId>,
 }
 
-/// What a disk held durably when it was damaged.
+/// The durable contents of a disk just before it was damaged.
 #[derive(Clone, Hash)]
 pub(super) struct StateBeforeDamage {
     pub(super) history: History,
@@ -158,7 +158,7 @@ impl Hash for Server {
             .hash(state);
         (established, committed, applied, delivered).hash(state);
         (acked_epoch, snap_in_memory).hash(state);
-        // A default entry is equivalent to a missing one.
+        // Skip default entries, because they are equivalent to missing ones.
         for learner in learners.iter().enumerate() {
             if *learner.1 != LearnerProgress::default() {
                 learner.hash(state);
@@ -352,8 +352,9 @@ impl ObservedEnsemble {
         self.servers.iter().flatten()
     }
 
-    /// Discards what no later check needs of each leader's synchronization progress: the zxids if
-    /// the learner is serving, and everything if the two servers are not connected.
+    /// Discards the parts of each [`LearnerProgress`] that no later check needs. If the leader and
+    /// the learner are not connected, discards all of it. If the learner is serving, discards only
+    /// the zxids.
     pub(super) fn prune_learners(&mut self, are_connected: impl Fn(ServerId, ServerId) -> bool) {
         for leader in 0..self.servers.len() {
             let count = self.servers[leader]
@@ -434,7 +435,8 @@ impl ObservedEnsemble {
         server.reset_volatile_state();
         if std::mem::take(&mut server.up) && server.damaged_since_boot {
             // The server kept running on a damaged disk, which happens only in scenarios that allow
-            // data loss. The damage also destroys the data that the server wrote afterward.
+            // data loss. The damage also destroys the data that the server wrote afterward, so save
+            // the durable state again.
             let mut history = server.disk.history.clone();
             history.drop_unsynced();
             let current = server.disk.current;

@@ -42,8 +42,8 @@ pub(super) struct SessionAdmission {
     lifetimes: Lookup<SessionId, Lifetime>,
     /// The sessions that a leader has declared expired, or has proposed to close.
     closing: LookupSet<SessionId>,
-    /// The sessions whose clients have sent a close. A leader that can no longer propose may
-    /// prepare such a close, and then refuse to resume the session.
+    /// The sessions whose clients have sent a close. These may be reported as expired even without
+    /// a proposal, because a leader can prepare the close and then be unable to propose it.
     close_requested: LookupSet<SessionId>,
     /// The password that each session's client received.
     passwords: Lookup<SessionId, [u8; 16]>,

@@ -1,11 +1,11 @@
 //! **Session expiry**: a leader closes every global session whose client has been silent for its
-//! timeout plus one tick. The check `session-timeout` covers the opposite direction, and local
-//! sessions.
+//! timeout plus one tick. The `session-timeout` check verifies that no session expires early, and
+//! also covers local sessions.
 //!
 //! A session that never expires keeps its locks and other ephemeral nodes, but every response is
 //! still legal. Slow disks and links can delay an expiry without limit, so the check runs only
-//! while the ensemble is idle. It measures a silence on the leader's clock from the first
-//! [`IdleTick`] after the last contact.
+//! while the ensemble is *idle*, with no work in flight. It measures a silence on the leader's
+//! clock from the first [`IdleTick`] after the last contact.
 //!
 //! Learners report their active sessions to the leader, and such a report counts as contact. A
 //! learner therefore must not report a session whose client has sent it nothing since an earlier
@@ -39,9 +39,9 @@ struct Session {
 /// The progress of a client's latest frame on a server.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Frame {
-    /// The frame may still be unread because of throttling, so a report may not cover it.
+    /// The frame may still be unread because of throttling, so it justifies any number of reports.
     Arrived,
-    /// The server has read the frame, so the next report covers it.
+    /// The server has read the frame, so it justifies only one more report.
     Read,
 }
 
@@ -70,7 +70,8 @@ impl SessionExpiry {
     /// Adds the sessions of an initial tree.
     pub(super) fn add_initial(&mut self, initial: &InitialState) {
         for (session, timeout_ms) in initial.session_timeouts_ms() {
-            // A server raises a resumed session's timeout to its minimum, two ticks by default.
+            // When a client resumes a session, the server raises the timeout to at least the
+            // minimum session timeout, which is two ticks by default.
             let min_ms = u32::try_from(2 * self.tick_us / 1_000).unwrap_or(u32::MAX);
             self.open(session, timeout_ms.max(min_ms));
         }

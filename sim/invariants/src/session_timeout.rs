@@ -11,8 +11,8 @@
 //!   session expires while a learner has withheld its activity for a full tick.
 //! - A *local session* is known to only one server, which counts its timeout. Learners' reports do
 //!   not count, because other servers refuse the client. A local session must expire within two
-//!   ticks after its timeout. Its expiry has no transaction, so the check watches its connection
-//!   close.
+//!   ticks after its timeout. Its expiry has no transaction, so the check observes the closing of
+//!   the session's connection instead.
 //!
 //! A server does not count a frame as activity if the frame is too long, or authentication has
 //! failed. Sessions that sent such a frame are exempt, as are sessions that a client or operator
@@ -91,6 +91,7 @@ struct Term {
 /// The timeout of each session, and the client activity that each server has seen.
 #[derive(Clone)]
 pub(super) struct SessionTimeout {
+    /// The length of a server tick, in microseconds.
     tick_us: u64,
     sessions: Lookup<SessionId, NegotiatedTimeouts>,
     /// The sessions for which a leader has proposed a createSession.
@@ -215,7 +216,8 @@ impl SessionTimeout {
             && let Some(term) = self.terms.get_mut(&connection.server)
             && let Some(activity) = term.activity.get_mut(&session)
         {
-            // The server could neither count nor report the frames before it read them.
+            // Treat the throttled frames as arriving now, because the server could not count or
+            // report them while they were unread.
             let clock = ensemble.server(connection.server).clock;
             activity.last_unthrottled = clock;
             activity.unreported_since = activity.unreported_since.map(|_| clock);

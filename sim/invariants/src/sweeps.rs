@@ -8,9 +8,9 @@
 //! or TTL node.
 //!
 //! Slow disks and links can delay a removal without limit, so the check for a missing removal runs
-//! only while the ensemble is idle. It records the nodes that are due for removal, and requires
-//! that each of them is gone or has changed once the leader's timer has fired a full interval
-//! later.
+//! only while the ensemble is *idle*, with no work in flight. The check records the nodes that are
+//! due for removal. Once the leader's timer has fired a full interval later, each of those nodes
+//! must be gone or have changed.
 //!
 //! Source: ZooKeeper's container and TTL nodes; `ContainerManager`.
 
@@ -120,8 +120,8 @@ impl Sweeps {
                     node.mtime_ms = txn.time_ms;
                 }
             }
-            // Test fixtures reset a node by setting an ACL with this scheme. The node then counts
-            // as never having had a child.
+            // The control API's `reset` rewinds a node by setting an ACL with the scheme
+            // `zabsim-rewind`. The node then counts as never having had a child.
             TxnBody::SetAcl { path, acl, .. } => {
                 let mut entries = acl.entries().iter();
                 if entries.any(|entry| &*entry.id.scheme == "zabsim-rewind")

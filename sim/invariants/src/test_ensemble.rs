@@ -515,7 +515,8 @@ impl TestEnsemble {
         self.ack_new_leader(leader, follower, epoch);
     }
 
-    /// A transaction as `leader` would propose it next.
+    /// Returns a transaction with this `zxid` whose predecessor is the last one in the log of
+    /// `leader`.
     pub(super) fn next_txn(&self, leader: ServerId, zxid: Zxid) -> Arc<Txn> {
         Arc::new(Txn::new(zxid, self.tail(leader), &sample_payload()))
     }

@@ -26,8 +26,9 @@ use zab::{DiskOp, Epoch, FileName, Message, Note, PeerState, Phase, Txn, Zxid};
 use zabsim_server::TxnBody;
 use zabsim_types::SessionId;
 
-/// A correct run with two writes, a crash, a failover and a rejoin, and another in which the
-/// servers act on their own. Every check examines something, and none is violated.
+/// Executes two correct runs. The first has writes, a crash, a failover and a rejoin. In the
+/// second, the servers upgrade a session and remove a TTL node. Every check must be evaluated, and
+/// none may be violated.
 #[test]
 fn a_correct_run_satisfies_every_check() {
     let mut ensemble = TestEnsemble::new();

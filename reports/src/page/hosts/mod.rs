@@ -1,9 +1,9 @@
-//! The data of the host view, on which the HTML report of a run with programs opens. It has each
-//! host's claims, sessions, connections and outages, and the period to show first (see
-//! `crate::hosts`).
+//! The data of the *host view*, which the HTML report shows first if the run has programs. The data
+//! consists of each host's claims, sessions, connections and outages, and the period to show first
+//! (see `crate::hosts`).
 //!
-//! It uses only typed data. The scripts take faults, servers and log lines from the data that all
-//! reports have.
+//! This module reads typed events and never parses messages. It omits faults, servers and log
+//! lines, because the page's scripts take those from the data that every report embeds.
 
 #[cfg(test)]
 mod tests;

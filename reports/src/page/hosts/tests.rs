@@ -310,7 +310,7 @@ fn a_split_brain_opens_on_the_cut_that_expired_the_first_holder() {
     assert_eq!(focus.claims, [(0, 0), (1, 1)]);
     assert_eq!(focus.hosts, [0, 1]);
     assert_eq!(focus.overlap, Some(period(55, 60)));
-    // From the cut to the end of the overlap, with a margin of a tenth.
+    // The window extends from the cut to the end of the overlap, plus 10% on each side.
     assert_eq!(focus.window, period(38, 62));
 }
 

@@ -77,7 +77,8 @@ impl AbandonedNode {
 
 impl Inner {
     /// Starts deleting the node at `path` or, if that is `None`, all children of `parent` with this
-    /// GUID. If `wants_ticket`, returns a ticket for [`Inner::poll_discard`].
+    /// GUID. If `wants_ticket` is set, returns a *ticket*: an ID with which to await the result in
+    /// [`Inner::poll_discard`].
     pub(crate) fn discard(
         &mut self,
         parent: ZPath,

@@ -206,7 +206,8 @@ impl DistributedBarrier {
         }
     }
 
-    /// Records in the history the state that the call with ID `visit` observed or wrote.
+    /// Records in the history whether a call found or left the barrier set (`closed`). `visit`
+    /// identifies that call to `wait`, `set` or `remove`.
     fn record_state(&self, visit: u64, closed: bool) {
         self.client
             .record_step(&self.path, RecipeStep::GateFound { visit, closed });

@@ -1,8 +1,8 @@
 //! An ephemeral node that exists while the program keeps its handle and the session is alive.
 //!
 //! - **A create whose reply is lost may have succeeded.** The name starts with a GUID, so retrying
-//!   is safe: a node that already has this name must be this client's. If the node belongs to an
-//!   expired session, it is about to be deleted, and the creation fails (CURATOR-498).
+//!   is safe: a node that already has this name must be this client's. If an expired session owns
+//!   that node, the creation fails, because the node is about to be deleted (CURATOR-498).
 //! - **Dropping the handle deletes the node,** even while the create is in flight, because the
 //!   delete is ordered after it (CURATOR-80).
 

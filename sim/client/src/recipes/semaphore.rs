@@ -8,9 +8,9 @@
 //!   The node is deleted if the client stops waiting or never learns that the permit was granted
 //!   (CURATOR-315, CURATOR-462).
 //! - **Fairness, without a herd effect.** A client takes a lock before it waits for a permit, so a
-//!   release wakes only one client. The lock serves no other purpose, because the position in the
-//!   queue decides who gets a permit. Counting free permits instead would let two clients take the
-//!   same one (kazoo #213).
+//!   release wakes only one client. The limit does not depend on that lock: a client's position in
+//!   the permit queue decides whether it gets a permit. Deciding by the number of free permits
+//!   would let two clients take the same one (kazoo #213).
 //!
 //! All clients must specify the same number of permits. Tokens show the order of arrival, but are
 //! not fencing tokens, because there are several holders.

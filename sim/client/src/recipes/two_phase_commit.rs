@@ -168,7 +168,8 @@ impl TwoPhaseCommit {
                     changes.push(changed);
                 }
             }
-            // If only the transaction's own watch is in the list, no vote is missing.
+            // `changes` has one watch on the transaction and one per missing vote, so a length of 1
+            // means that all participants have voted.
             if changes.len() == 1 {
                 self.commit().await?;
             } else if let Watched::SessionEnded = select_all(changes).await {

@@ -374,7 +374,7 @@ fn detects_reconfig_in_progress_without_another_reconfig() {
 }
 
 /// Each case has the new members, the time of the last disturbance, and whether the refusal is
-/// justified. The ensemble has no server 9.
+/// justified. Server 9 does not exist, so a configuration in which it votes may be refused.
 #[test]
 fn detects_a_refused_reconfig_whose_voters_are_all_following() {
     let (since, later) = (zabsim_types::Time(5), zabsim_types::Time(6));

@@ -55,7 +55,8 @@ fn commit(ensemble: &mut TestEnsemble, time_ms: i64, session: i64, body: TxnBody
 fn idle_ticks(ensemble: &mut TestEnsemble, leader: ServerId, times_ms: &[u64]) {
     for ms in times_ms {
         set_clock_ms(ensemble, leader, *ms);
-        // Report idleness on a connection that the checks do not know.
+        // An `Idles` event needs a connection. Use an unknown one, so that the event triggers no
+        // check of pending requests.
         observe_client(ensemble, leader, ClientEvent::Idles(ConnId(99), false));
         observe_client(ensemble, leader, SESSION_TIMER);
     }
@@ -189,7 +190,8 @@ fn detects_a_learner_that_keeps_reporting_a_silent_client() {
         S2,
         ClientEvent::Asks(CONN, &ClientFrame::Ping),
     );
-    // The frame may have been throttled, so it justifies reports until the ensemble is idle.
+    // The frame may have been throttled, so it justifies any number of reports until the ensemble
+    // is idle, and one more after that.
     report_activity(&mut ensemble);
     idle_ticks(&mut ensemble, S1, &[1_000]);
     report_activity(&mut ensemble);
@@ -315,7 +317,8 @@ fn a_session_may_resume_only_if_the_request_races_with_its_close() {
     }
 }
 
-/// s1 and s2 move to epoch 2 and create a session there, while s3 still follows in epoch 1.
+/// s1 and s2 move to epoch 2 and create a session there, while s3 still follows in epoch 1. s3
+/// cannot know the session and may report it as expired, but s2 must not.
 #[test]
 fn only_a_server_of_an_earlier_epoch_may_not_know_a_session() {
     for (server, violation) in [(S3, None), (S2, Some("s2 reports session 0x7 as expired"))] {

@@ -192,7 +192,8 @@ fn detects_a_stale_snapshot_after_a_diff() {
     );
 }
 
-/// The leader's snapshot at ⟨2,1⟩ does not contain every lower zxid.
+/// s1 rejoins with the uncommitted ⟨1,3⟩ in its log. That is a violation, because the leader's
+/// snapshot at ⟨2,1⟩ lacks ⟨1,3⟩ despite its higher zxid.
 #[test]
 fn a_snapshot_does_not_contain_every_lower_zxid() {
     let mut ensemble = TestEnsemble::serving();
