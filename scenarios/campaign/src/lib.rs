@@ -173,15 +173,17 @@ pub fn run_without_checkpoints(
     run_with(options, false, log)
 }
 
+/// Implements [`run`]. `has_checkpoints` specifies whether runs with real processes may continue
+/// from a checkpoint.
 fn run_with(
     options: &CampaignOptions,
     has_checkpoints: bool,
     log: &mut dyn Write,
 ) -> Result<Ended, String> {
     let dir = match &options.out {
-        // A CI job passes the same options on its first attempt and on a retry. With a shard and
-        // scenarios, `--resume` may therefore start a new campaign. Otherwise the campaign must
-        // already exist.
+        // `--resume` requires an existing campaign, unless the options specify both a shard and
+        // scenarios. The exception is for CI jobs, which pass `--resume` on their first attempt as
+        // well as on a retry.
         Some(path)
             if options.resume && (options.shard.is_none() || options.scenarios.is_none()) =>
         {

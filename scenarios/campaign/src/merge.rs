@@ -394,7 +394,8 @@ impl<'a> Merger<'a> {
         for journal in journals {
             let mut section = None;
             // The command that reproduces a run names the corpus snapshot in the campaign's
-            // directory. Without an output directory, use the directory of the input.
+            // directory. If the merge has no output directory, the command must name the snapshot
+            // of the input campaign.
             if merger.path.is_none()
                 && let Some(campaign_dir) = journal.parent()
             {

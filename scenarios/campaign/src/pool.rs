@@ -49,9 +49,11 @@ enum SupervisorEvent {
 
 /// Executes runs until `next` returns `None` or `stop` is set.
 ///
-/// `consume` receives each result in any order, and `None` as a periodic tick. If it fails, no new
-/// run starts. `observe` receives each result and its [`Landmark`]s, which are the feedback for a
-/// search. It is called before the same worker takes another job from `next`, so it can influence
+/// `consume` receives each result in any order, and `None` as a periodic tick. If `consume` fails,
+/// no new run starts.
+///
+/// `observe` receives each result and its [`Landmark`]s, which are the feedback for a search.
+/// `observe` is called before the same worker takes another job from `next`, so it can influence
 /// that job.
 pub(super) fn run_all(
     config: &WorkerConfig,
@@ -107,8 +109,8 @@ fn supervise(
     report: impl Fn(RunResult) -> bool,
 ) -> Result<(), String> {
     let mut worker: Option<Worker> = None;
-    // A run with a warm-up or branch points is executed again if it cannot use its checkpoint, or
-    // if it fails. Such a run gets twice the time limit.
+    // A run with a warm-up or branch points gets twice the time limit, because the worker may
+    // execute it twice. That happens if the run cannot use its checkpoint, or if it fails.
     let has_branching = |it: Scenario| it.has_processes() && !it.plan.branching().is_empty();
     let may_be_repeated = config
         .scenarios

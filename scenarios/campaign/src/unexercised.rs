@@ -56,7 +56,8 @@ struct Tally {
     /// Indices of the subjects that every run has missed.
     missed: BTreeSet<usize>,
     runs: u64,
-    /// The run with the fewest events that met its expectations. `None` if there is none yet.
+    /// Among the runs that met their expectations, the one with the fewest events. `None` if no run
+    /// has met them yet.
     example: Option<FailedRun>,
 }
 

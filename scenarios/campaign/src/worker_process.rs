@@ -250,7 +250,8 @@ impl Worker {
 
     /// Whether a worker exited because the campaign is being stopped. A signal that is sent to all
     /// processes kills a worker that has not installed its handlers yet, and may reach the
-    /// supervisor only afterward. This function then waits briefly for `stop` to be set.
+    /// supervisor only afterward. If a shutdown signal killed the worker, this function therefore
+    /// waits briefly for `stop` to be set.
     pub(super) fn exited_on_shutdown(&mut self, stop: &Stop) -> bool {
         #[cfg(unix)]
         if let Ok(status) = self.process.wait()

@@ -131,8 +131,8 @@ impl Database {
         }
     }
 
-    /// Replays `change`, which must be a `Change::Create` of `txn`. If the node already exists,
-    /// only fills in an ACL that the snapshot lacked.
+    /// Replays `change`, which must be a `Change::Create` of `txn`. If the node already exists, it
+    /// is left unchanged, except that it gets its ACL if the snapshot lacked that ACL.
     fn create(&mut self, txn: &Txn, change: &Change) {
         let Change::Create {
             path,
@@ -149,7 +149,8 @@ impl Database {
         let Some(parent) = self.parent(path) else {
             return;
         };
-        // An entry with another parent belongs to an incarnation that the log has deleted.
+        // Ignore an existing entry that has a different parent entry. It belongs to an earlier
+        // incarnation of the parent, which the log has deleted.
         let existing = self.paths.get(path).copied();
         let existing = existing.filter(|index| self.entries[*index].parent == parent);
         // If the node exists, ZooKeeper updates the parent for the `create` opcode, but not for

@@ -121,7 +121,7 @@ impl Directory {
 /// Whether `path` is a data directory, a snapshot or a transaction log.
 pub fn is_server_data(path: &Path) -> bool {
     match Directory::open(path) {
-        // A text file can have a name such as `log.1`.
+        // Verify the magic number, because a text file can also have a name such as `log.1`.
         Ok(found) if found.snapshots.is_empty() => {
             let mut logs = found.logs.iter();
             logs.any(|file| head(&file.path).starts_with(&log::MAGIC))

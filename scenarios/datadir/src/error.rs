@@ -13,7 +13,7 @@ pub struct Damage {
     pub offset: u64,
     /// Whether `offset` refers to the decompressed contents instead of the file.
     pub is_decompressed: bool,
-    /// What is wrong.
+    /// A description of the damage.
     pub reason: String,
 }
 
@@ -75,7 +75,7 @@ pub enum Error {
     Snapshot {
         /// The snapshot.
         file: PathBuf,
-        /// What is wrong, and where.
+        /// The offset and description of the damage.
         damage: Damage,
     },
     /// A log that a server would replay is damaged. If the damage is in the log's 16-byte header,
@@ -89,7 +89,7 @@ pub enum Error {
     Log {
         /// The transaction log.
         file: PathBuf,
-        /// What is wrong, and where.
+        /// The offset and description of the damage.
         damage: Damage,
     },
     /// There is no snapshot, and the logs do not start with the first transaction. The fields are

@@ -147,7 +147,8 @@ impl Corpus {
         if !scenario.whole || self.entries.is_empty() {
             return scenario.draw(seed);
         }
-        // Without focused scenarios, a released corpus keeps the families of its seeds.
+        // Never generate a focused scenario here. Focused scenarios were added after corpora were
+        // released, and an existing corpus and seed must still produce the same run.
         if stream.per_mille(FROM_SCRATCH_PER_MILLE) {
             return scenario.draw_unfocused(seed);
         }

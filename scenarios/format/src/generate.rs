@@ -14,7 +14,7 @@ use zabsim_simulator::Stream;
 use zabsim_simulator::plan::{BranchPoint, Fault};
 use zabsim_support::streams;
 
-/// The number of seeds per 1,000 whose fully generated scenario is focused.
+/// The number of seeds per 1,000 whose fully generated scenario is [`Family::Focused`].
 const FOCUSED_PER_MILLE: u32 = 250;
 
 /// A way to generate a whole scenario from a seed.
@@ -52,8 +52,9 @@ impl Scenario {
         situations::draw(self, seed).unwrap_or_else(|| random::generate_scenario(self, seed))
     }
 
-    /// Like [`draw`](Scenario::draw), but the caller chooses the family of a fully generated
-    /// scenario instead of the seed. A scenario that cannot be focused is general instead.
+    /// Like [`draw`](Scenario::draw), but a fully generated scenario uses `family` instead of the
+    /// family that the seed selects. [`Family::Focused`] falls back to [`Family::General`] if the
+    /// scenario cannot be focused.
     pub fn draw_from(&self, family: Family, seed: u64) -> Scenario {
         self.draw_with(seed, |seed| match family {
             Family::Situation => situations::draw_any(self, seed),
@@ -62,8 +63,9 @@ impl Scenario {
         })
     }
 
-    /// Whether seeds may generate focused scenarios, which need built-in servers and clients, and
-    /// always have faults.
+    /// Whether seeds may generate focused scenarios from this one. A focused scenario always has
+    /// faults and uses only built-in servers and clients, so this scenario must be fully generated,
+    /// have random faults and start no real processes.
     pub fn may_be_focused(&self) -> bool {
         self.whole && self.has_random_faults() && !self.has_processes()
     }
@@ -125,8 +127,8 @@ impl Scenario {
     }
 }
 
-/// Keeps the faults that fire, or start to wait for their event, within `period_us`. Also keeps the
-/// faults that follow those.
+/// Keeps the faults that fire, or start to wait for their event, within `period_us`. Also keeps
+/// each fault whose trigger waits for a kept fault.
 pub(super) fn retain_starting_in(faults: &mut Vec<Fault>, period_us: RangeInclusive<u64>) {
     let mut kept = BTreeSet::<String>::new();
     faults.retain(|fault| {

@@ -31,8 +31,8 @@ pub(super) fn begin(base: &Scenario, scenario: &Scenario) -> Scenario {
     out
 }
 
-/// Samples the number of mutations for a scenario that reached something rare. A few mutations
-/// are likely to keep what made it rare.
+/// Samples the number of mutations for a scenario that reached a rare state. The number is small,
+/// so that the mutated scenario is likely to reach that state too.
 pub(super) fn sample_count(stream: &mut Stream) -> u64 {
     1 + stream.below(4)
 }

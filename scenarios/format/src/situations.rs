@@ -6,7 +6,8 @@
 //! Some seeds of `swarm` therefore start from a situation and mutate it slightly. A situation lists
 //! the coverage marks that it targets under `reach`.
 //!
-//! The shares in this module refer to the seeds that do not generate a focused scenario.
+//! Some other seeds generate a *focused* scenario, which is a short run of one workload. The shares
+//! in this module are fractions of the seeds that are not focused.
 
 use super::format::Scenario;
 use super::mutation;
@@ -18,7 +19,8 @@ use zabsim_support::streams;
 static SITUATIONS: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/situations.rs"));
 
 /// The number of seeds per 1,000 that start from a given situation. The goal is to reach the
-/// situation's state in 20 runs per 1,000. The margin allows for mutations that prevent that state.
+/// situation's state in 20 runs per 1,000. The share is higher than the goal because a mutation can
+/// keep a run from reaching that state.
 const SHARE_PER_MILLE: u32 = 24;
 /// The number of seeds per 1,000 for a situation that targets a coverage mark. It is higher because
 /// only some of those runs reach the mark.
@@ -73,8 +75,8 @@ pub(crate) fn draw_any(scenario: &Scenario, seed: u64) -> Scenario {
     draw_among(scenario, seed, all().iter().map(share).sum()).expect("the shares cover all seeds")
 }
 
-/// Selects each situation for [`share`] out of `total` seeds, and mutates it. Returns `None` for
-/// the remaining seeds.
+/// Selects a situation for `seed` and mutates it. Each situation is selected with the probability
+/// [`share`] / `total`. Returns `None` if none is selected.
 fn draw_among(scenario: &Scenario, seed: u64, total: u32) -> Option<Scenario> {
     let all: Vec<&Scenario> = WITH_RANDOM_LABELS.iter().collect();
     let mut stream = Stream::new(seed, streams::SWARM_SITUATION, 0);

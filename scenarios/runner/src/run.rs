@@ -86,7 +86,8 @@ impl Finished {
 }
 
 /// Runs `scenario` with `seed`. `named` is the name or path that the user gave, which appears in
-/// the command that reproduces the run.
+/// the command that reproduces the run. `keep_trace` keeps every simulator event in
+/// [`Finished::trace`].
 pub fn run_scenario(scenario: &Scenario, named: &str, seed: u64, keep_trace: bool) -> Finished {
     let options = RunSettings {
         keep_trace,
@@ -207,7 +208,8 @@ pub fn run_as(
     let mut report = outcome.report;
     report.seed = seed_text(seed);
     report.version = build();
-    // The seed decides whether a generated plan has a warm-up, so use the original's.
+    // Take the `--warm-up` option from the original scenario. The generated plan does not show that
+    // option, because generation fixes the warm-up's seed, or drops the warm-up for some seeds.
     let mut described = generated.plan.clone();
     described.set_branching(&scenario.plan.branching());
     let added = added_to(&described);

@@ -21,7 +21,8 @@ pub fn write(socket: &mut impl Write, bytes: &[u8]) -> io::Result<usize> {
     Ok(written)
 }
 
-/// Returns the byte count of `call`, or `None` if it would block. Zero bytes fail with `on_zero`.
+/// Returns the byte count of `call`, or `None` if it would block. A count of zero becomes an error
+/// of the kind `on_zero`.
 fn transfer(
     mut call: impl FnMut() -> io::Result<usize>,
     on_zero: ErrorKind,

@@ -1,4 +1,7 @@
 //! Workloads that exercise the coordination recipes and sessions.
+//!
+//! A *varied* client is one in a scenario with `varied_clients`. It chooses at random among the
+//! documented ways to call the client's API (see `varied.rs`).
 
 use super::{Actor, SessionOver, unless_session_over};
 use std::future::ready;
@@ -116,7 +119,8 @@ pub(super) async fn reentrant(actor: &mut Actor) -> Result<(), SessionOver> {
     while !actor.stopping.is_set() {
         let path = actor.random_path("/reentrant/l");
         let lock = ReentrantLock::new(&actor.client, path);
-        // Another task of this client may be acquiring the same lock, or may cancel its attempt.
+        // A varied client sometimes first makes two concurrent attempts, as two of its tasks might.
+        // The timeout may cancel them.
         if actor.varies(300) {
             let attempts = join(lock.acquire(), lock.acquire());
             if let Either::First((outcome, _)) =
@@ -266,14 +270,15 @@ async fn acquire_and_release(
     Ok(())
 }
 
-/// Lets a varied client sometimes claim an exclusive lock, so that `one-holder` checks it too.
+/// Sometimes records a claim on the exclusive lock that a varied client holds, so that the
+/// `one-holder` check also verifies that lock. Returns `None` if no claim is recorded.
 fn claim_lock(actor: &mut Actor, guard: &Guard) -> Option<Claim> {
     let lock = parent_of(guard.node()).filter(|_| actor.varies(500) && guard.is_certain())?;
     Some(actor.client.claim_in_session(lock))
 }
 
-/// Lets a varied client sometimes keep a hold through a disconnection, after which the hold is
-/// either certain again or over.
+/// Sometimes makes a varied client that is disconnected wait, with a timeout, until it reconnects
+/// or its session ends. Either event shows whether it still holds its lock or leadership.
 async fn wait_for_reconnection(actor: &mut Actor) {
     if actor.varies(500) && !actor.client.state().is_connected() {
         let is_settled = |state: SessionState| state.is_connected() || state.is_over();
@@ -281,8 +286,8 @@ async fn wait_for_reconnection(actor: &mut Actor) {
     }
 }
 
-/// Awaits a release. A varied client sometimes drops it, unstarted or in flight, and relies on the
-/// recipe to finish it in the background.
+/// Awaits the future `release`. A varied client sometimes drops that future, before it starts or
+/// while it is in flight, and relies on the recipe to finish the release in the background.
 async fn release(
     actor: &mut Actor,
     release: impl Future<Output = Result<(), ClientError>>,

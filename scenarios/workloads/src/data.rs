@@ -119,12 +119,15 @@ pub(super) async fn queue(actor: &mut Actor) -> Result<(), SessionOver> {
 }
 
 /// The first timeout in [`await_consumption`]. It is short, because another client may have emptied
-/// the queue. It doubles with each attempt, so that a slow network cannot cancel all of them.
+/// the queue. The timeout doubles each time it expires, so that an attempt eventually completes
+/// even on a slow network.
 const FIRST_CONSUME_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Calls `consume` until some element has left the queue at `path`, or the service rejects a call.
-/// The workloads give up all other attempts after a timeout, so only this wait exposes a recipe
-/// that never delivers, as a stuck run. Call it after the stop signal.
+/// Call this function after the stop signal.
+///
+/// If a queue recipe never delivers an element, this wait makes the run stuck. The workloads' other
+/// waits cannot expose such a bug, because they give up after a timeout.
 async fn await_consumption<T, Consumed: Future<Output = Result<T, ClientError>>>(
     client: &Client,
     path: ZPath,

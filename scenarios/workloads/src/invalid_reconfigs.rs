@@ -26,7 +26,7 @@ const INVALID_JOINERS: &[&str] = &[
     "server.126=a:1:2;3,server.127=a:1:4;5",
 ];
 
-/// Lines that make a whole configuration invalid if they follow those of servers 1 and 2.
+/// Lines that are invalid when appended to a configuration that lists servers 1 and 2.
 const INVALID_ADDITIONS: &[&str] = &[
     "#comment,tickTime=2000",
     "server.3=a\\b:2888:3888",

@@ -568,7 +568,8 @@ fn boxed_part<'a>(
     })
 }
 
-/// Runs a client's workloads and holds. A varied client also reacts to its disconnections.
+/// Runs a client's workloads and holds. With `varied_clients`, the client also reacts to its
+/// disconnections (see `reconnects.rs`).
 async fn run_client(
     mut context: ProgramContext,
     client_workloads: Vec<(Workload, ExternalResources)>,

@@ -263,8 +263,9 @@ fn random_multi(actor: &mut Actor, path: ZPath, version: i32) -> Op {
     multi.into()
 }
 
-/// Samples a multi of up to six independent parts, which start at `path` and often stay there. Each
-/// part must see the effects of the earlier ones, and any part may fail and undo them.
+/// Samples a multi of two to six random operations. Each operation usually keeps the path of the
+/// previous one, starting with `path`. This tests that an operation sees the effects of the earlier
+/// ones, and that its failure undoes those effects.
 fn composed_multi(actor: &mut Actor, mut path: ZPath) -> Op {
     let count = actor.stream.range((2, 6));
     let part = |_| {

@@ -21,7 +21,7 @@ pub(super) async fn react(client: Client, mut stream: Stream, servers: u32, stop
             // The workloads notice the end of the session themselves, and open the next one.
             let _: Result<(), ClientError> = react_once(&client, &mut stream, servers).await;
         }
-        // Skip the disconnections that the reaction caused or outlasted.
+        // Skip the disconnections that occurred during the reaction, including any that it caused.
         while notices.try_next().is_some() {}
     }
 }

@@ -3,8 +3,9 @@
 //! A failure's scenario is written as soon as it is found, so that a killed search loses nothing.
 //! The saved run and the shrunk scenario follow at the end.
 //!
-//! One fingerprint can have several causes, and a seed alone cannot reproduce a derived run. The
-//! scenarios of a failure's first runs are therefore all kept, in a subdirectory.
+//! One fingerprint can have several causes, and a seed alone cannot reproduce a derived run. A
+//! subdirectory therefore keeps the scenarios of the first `FAILED_RUNS_MAX` runs with each
+//! fingerprint.
 
 use super::planner::PlannedRun;
 use super::summary::{SearchFailure, SearchSummary};
@@ -47,8 +48,8 @@ impl Findings {
         }
     }
 
-    /// Counts a failed run in `summary`. If no earlier run with the same fingerprint had as few
-    /// events, makes this run the representative and writes its scenario.
+    /// Counts a failed run in `summary`. If the run has fewer events than every earlier run with
+    /// its fingerprint, makes it the failure's representative and writes its scenario.
     pub(super) fn add(
         &mut self,
         summary: &mut SearchSummary,

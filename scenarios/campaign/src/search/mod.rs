@@ -230,7 +230,8 @@ impl Search<'_> {
     fn record(&mut self, line: &RunLine, mut landmarks: Vec<Landmark>) {
         let run = self.in_flight.remove(&line.seed);
         let run = run.expect("a finished run has started");
-        // Branches of a failed run would mostly repeat its failure.
+        // Discard a failed run's landmarks, because runs that continue from them would mostly have
+        // the same failure.
         if line.failure.is_some() {
             landmarks.clear();
         }

@@ -36,13 +36,13 @@ pub(super) struct Planner {
 impl Planner {
     /// Creates the planner of the search that starts with `first_seed`.
     pub(super) fn new(mut subject: Scenario, first_seed: u64) -> Planner {
-        // Give all runs one warm-up, so that one checkpoint serves the branches of any of them.
+        // Give all runs the same warm-up seed, so that they can all continue from one checkpoint.
         let mut branching = subject.plan.branching();
         if let Some(warm_up) = &mut branching.warm_up {
             warm_up.seed.get_or_insert(first_seed / SEEDS_PER_WARM_UP);
         }
         subject.plan.set_branching(&branching);
-        // Only a fully generated subject (`whole`) leaves its settings for the search to change.
+        // The search may change settings only if the subject is fully generated (`whole`).
         let mut strategies = match subject.whole {
             true => Strategy::ALL.to_vec(),
             false => Strategy::KEEPING_SETTINGS.to_vec(),

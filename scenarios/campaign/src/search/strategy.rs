@@ -7,11 +7,12 @@
 use serde::Serialize;
 use zabsim_simulator::Stream;
 
-/// The exponential decay of a strategy's totals. Each of its runs first multiplies them by this
-/// number divided by 1,000.
+/// The exponential decay of a strategy's totals. Before a run is added, each total is reduced to
+/// this many thousandths of its value.
 const DECAY_PER_MILLE: u64 = 970;
 
-/// Each available strategy gets at least the largest share divided by this number.
+/// The maximum ratio between the largest and the smallest share of CPU time among the available
+/// strategies.
 const SHARE_RATIO_MAX: u128 = 4;
 
 /// The cost of deriving, starting and checking a run, expressed in simulator events.
@@ -126,7 +127,8 @@ impl Yields {
         let best_yield = best_yield.unwrap_or(0).max(1);
         let lowest_cost = recent().filter_map(|(_, it)| it.mean_cost()).min();
         let weigh = |(strategy, runs): (Strategy, RecentRuns)| {
-            // States describe a client's recovery code poorly, so they undervalue focused runs.
+            // Assume that `Focus` has the best yield. Its measured yield understates its value,
+            // because states describe a client's recovery code poorly.
             let own_yield = runs.yield_rate().filter(|_| strategy != Strategy::Focus);
             let share = own_yield
                 .unwrap_or(best_yield)

@@ -26,7 +26,8 @@ pub(super) fn find(servers: &[Server<'_>], findings: &mut Findings) {
         let Some(first) = server.entries.first() else {
             continue;
         };
-        // Older logs may have been purged, but the logs must reach back to the newest snapshot.
+        // Older logs may have been purged, but the logs must reach back to the newest snapshot. If
+        // the first entry is later than that snapshot, check for a gap between the two.
         let snapshot = server.snapshots.last().filter(|zxid| **zxid < first.zxid);
         let head = snapshot.map(|zxid| (*zxid, first));
         let pairs = server.entries.windows(2);

@@ -29,7 +29,7 @@ impl Serialize for Hex {
     }
 }
 
-/// What the directories contain, and what is wrong with them.
+/// A summary of each server's directory, and the problems found in the directories.
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct Report {
@@ -144,7 +144,7 @@ pub enum FindingKind {
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct Finding {
-    /// What was found.
+    /// The kind of problem or remark.
     pub kind: FindingKind,
     /// Whether the finding indicates damage or data loss.
     pub is_problem: bool,
@@ -154,7 +154,8 @@ pub struct Finding {
     pub message: String,
     /// The affected file, if there is a single one.
     pub file: Option<String>,
-    /// The offset in `file`, in bytes. For a gap, it is that of the record after the gap.
+    /// The offset in `file`, in bytes. For a gap, this is the offset of the first record after the
+    /// gap.
     pub offset: Option<u64>,
     /// The first affected zxid, if known.
     pub first_zxid: Option<Hex>,

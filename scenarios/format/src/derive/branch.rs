@@ -1,6 +1,7 @@
 //! Builds a scenario that equals its parent up to a branch point, and then differs. A *branch
-//! point* is a time at which a run changes its seed. The parent module defines *subject* and
-//! *parent*.
+//! point* is a time at which a run changes its seed. The *subject* is the scenario that the user
+//! asked to search, and the *parent* is the generated or derived scenario that the branch starts
+//! from.
 
 use crate::edit::remove::without_faults;
 use crate::format::Scenario;

@@ -21,13 +21,15 @@ type Step = (Action, Option<u64>);
 /// The possible numbers of faults that follow the first one. Each entry is equally likely.
 const FOLLOW_UP_COUNTS: [u32; 5] = [0, 1, 1, 1, 2];
 
-/// The number of lasting faults per 1,000 that stay active until all faults end.
+/// The probability, per 1,000, that a fault with a duration stays active until all faults end.
 const PERMANENT_PER_MILLE: u32 = 150;
 
-/// The number of crashes of one server per 1,000 that a takeover follows instead of random faults.
+/// The probability, per 1,000, that the crash of a single server is followed by a takeover instead
+/// of random faults. See [`Sampler::add_takeover`].
 const TAKEOVER_PER_MILLE: u32 = 500;
 
-/// The number of takeovers per 1,000 in which the server crashes again at the same kind of event.
+/// The probability, per 1,000, that the server crashes again after a takeover, at the same kind of
+/// event.
 const RECURRENCE_PER_MILLE: u32 = 500;
 
 /// Adds an interruption whose first fault is of a random kind. Returns `None` if the landmark's
@@ -141,7 +143,8 @@ impl Sampler<'_> {
         let label = self.add_delayed("interrupt", trigger_at(landmark), delay_us, first.clone());
         if has_other_quorum && self.stream.per_mille(TAKEOVER_PER_MILLE) {
             let takeover = self.add_takeover("takeover", label, overlap_us);
-            // The server's next recovery differs from the first, because the quorum now needs it.
+            // Sometimes crash the server again at the same kind of event. Its recovery then differs
+            // from the first one, because the quorum now needs this server.
             if let Some(event) = pattern_of(landmark, None)
                 && self.stream.per_mille(RECURRENCE_PER_MILLE)
             {
@@ -177,10 +180,12 @@ impl Sampler<'_> {
         (self.branch).add_fault(name, Trigger::After { label, delay_us }, step)
     }
 
-    /// Adds a *takeover* within `downtime_us` of the crash with this label. Every server that is
-    /// down starts, and the leader crashes until all faults end. The next leader must then come
-    /// from a quorum that relies on the crashed server's disk, before the old leader can repair it.
-    /// Returns the label of the leader's crash, which contains `name`.
+    /// Adds a *takeover* within `downtime_us` of the server crash with this label. Returns the
+    /// label of the leader's crash, which contains `name`.
+    ///
+    /// In a takeover, every server that is down restarts, and the leader crashes and stays down
+    /// until all faults end. The old leader thus cannot repair the data of the server that crashed
+    /// first, and the next leader must come from a quorum that relies on that data.
     fn add_takeover(&mut self, name: &str, label: String, downtime_us: u64) -> String {
         let delay_us = self.follow_up_delay_us(downtime_us);
         let restart = (
@@ -203,7 +208,8 @@ impl Sampler<'_> {
         )
     }
 
-    /// Samples the delay after a fault that lasts `overlap_us`, for a fault that overlaps with it.
+    /// Samples the delay from the start of one fault to the start of the next. The delay is at most
+    /// `overlap_us`, the duration of the first fault, so that the two overlap.
     fn follow_up_delay_us(&mut self, overlap_us: u64) -> u64 {
         match self.stream.per_mille(300) {
             true => 0,
@@ -353,7 +359,8 @@ impl Sampler<'_> {
         })
     }
 
-    /// Gives `action` a duration from a tenth of a tick to the rest of the fault period.
+    /// Gives `action` a duration from a tenth of a tick to 16 ticks, or sometimes makes it last for
+    /// the rest of the fault period.
     fn lasting(&mut self, action: Action) -> Step {
         let tick_us = self.branch.tick_us();
         let lasts_us = match self.stream.per_mille(PERMANENT_PER_MILLE) {

@@ -25,9 +25,9 @@ use zabsim_support::streams;
 /// The maximum number of times that a move samples a branch to get a valid one.
 const ATTEMPTS: u32 = 4;
 
-/// The moment and kind of a crash at a *disk step*, which is one disk operation. Except with
-/// `AfterStep`, a server crashes directly after it has issued the step, and a program one
-/// microsecond later.
+/// The moment and kind of a crash at a *disk step*, which is one disk operation. With `PowerLoss`
+/// and `Kill`, a server crashes directly after it has issued the step, and a program crashes one
+/// microsecond after the step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum CrashPoint {
     /// The machine loses power, and all unsynced writes are lost.
@@ -47,8 +47,9 @@ impl CrashPoint {
 /// Returns the earliest time at which a scenario derived from `subject` may differ, in
 /// microseconds.
 ///
-/// Random faults spare the first few ticks. A script may rely on that, and so may real processes
-/// that are still starting.
+/// No random fault fires in the first few ticks of a run. A derived scenario keeps that fault-free
+/// start if the subject has a script, or real processes that are still starting, because either may
+/// rely on it.
 pub fn earliest_branch_us(subject: &Scenario) -> u64 {
     let has_started = match subject.programs.is_empty() {
         true => !subject.has_processes() || subject.plan.branching().warm_up.is_some(),
@@ -118,7 +119,8 @@ impl<'a> Deriver<'a> {
     pub fn mutate(&mut self, parent: &Scenario, donor: &Scenario) -> Option<Scenario> {
         let count = mutation::sample_count(&mut self.stream);
         let mut start = self.without_branch_points(parent)?;
-        // No situation uses the wire codec or varied clients by itself.
+        // Sometimes sample the client options again. The parent may come from a hand-written
+        // situation, and no situation enables `wire` or `varied_clients`.
         if !start.has_processes() && self.stream.per_mille(500) {
             random::regenerate_client_options(&mut start, &mut self.stream);
         }

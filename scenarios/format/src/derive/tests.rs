@@ -135,7 +135,8 @@ fn a_takeover_crashes_the_leader_after_the_follower() {
         ["s1", "s1", leader, ..] => leader != "s1" && it.report.elections >= 2,
         _ => false,
     };
-    // The other takeovers were due after the end of all faults.
+    // Require only a majority, because some takeovers are scheduled after the end of all faults and
+    // never fire.
     assert!(2 * outcomes.iter().filter(is_takeover).count() > outcomes.len());
 }
 

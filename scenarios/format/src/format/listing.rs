@@ -67,7 +67,7 @@ fn document_program_faults() -> String {
     ProgramFault::ROWS.iter().map(of_row).collect()
 }
 
-/// With `INSTA_UPDATE=always`, rewrites the file like a snapshot.
+/// With `INSTA_UPDATE=always`, this test updates the generated sections of `format.toml`.
 #[test]
 #[expect(clippy::disallowed_methods, reason = "this test runs no simulation")]
 fn format_toml_matches_the_setting_and_fault_tables() {

@@ -196,7 +196,7 @@ fn read_claims(
     }
 }
 
-/// Reads one claim. A claim is a rule that derives from the program's output when the program
+/// Reads one claim. A claim uses the program's output to detect the periods in which the program
 /// assumes that it holds a resource. `from` matches the line that starts the claim, and `until` the
 /// line that ends it.
 fn read_claim(

@@ -469,8 +469,8 @@ const HOUR_MS: u64 = 3_600_000;
 /// The longest accepted duration: a leap year.
 const YEAR_US: u64 = 366 * 24 * 3_600_000_000;
 
-/// Parses the duration in a command or option, up to a year, in microseconds. The error is a
-/// hint.
+/// Parses a duration of up to a year from a command or option, and returns it in microseconds. The
+/// error is the text of a `hint:` line.
 pub fn time_span_us(text: &str) -> Result<u64, String> {
     match parse_time_us(text) {
         Some(us @ 0..=YEAR_US) => Ok(us),

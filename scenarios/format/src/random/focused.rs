@@ -2,9 +2,9 @@
 //! clients lose their connections many times.
 //!
 //! The client and each recipe have recovery code for every request whose response can be lost, and
-//! more for a second loss during that recovery. Other generated scenarios spend most of their
-//! events on the servers, and disturb a client only a few times. A focused run costs a fraction of
-//! theirs, so a campaign can afford many for each workload.
+//! further code for a second loss during that recovery. Other generated scenarios spend most of
+//! their events on the servers, and disturb a client only a few times. A focused run is much
+//! cheaper, so a campaign can afford many for each workload.
 
 use super::ensemble::{sample_environment, sample_limits};
 use super::workloads::sample_single_workload;
@@ -55,7 +55,8 @@ pub(crate) fn generate(subject: &Scenario, seed: u64) -> Scenario {
             ..subject.expect.clone()
         },
         whole: false,
-        // The profile's faults keep the ensemble unavailable for much of so short a run.
+        // Only one run in four keeps the subject's fault profile, because the profile's faults
+        // would keep the ensemble unavailable for much of such a short run.
         random: subject.random.clone().filter(|_| stream.per_mille(250)),
         ..subject.clone()
     }

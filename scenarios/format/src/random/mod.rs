@@ -81,7 +81,8 @@ pub(super) fn generate_scenario(scenario: &Scenario, seed: u64) -> Scenario {
         whole: false,
         ..scenario.clone()
     };
-    // Real servers have no quorum sync. Several recipes use it, and so do varied clients.
+    // Add recipes and client options only for built-in servers. Several recipes and the option
+    // `varied_clients` use `SyncMode::Quorum`, which real servers lack.
     if generated.plan.ensemble.foreign.is_none() {
         add_recipes(&mut generated, &mut part(streams::SWARM_RECIPES));
         if scenario.has_random_faults() {
@@ -100,9 +101,10 @@ fn add_recipes(scenario: &mut Scenario, stream: &mut Stream) {
     }
     let plan = &mut scenario.plan;
     plan.clients = plan.clients.max(RECIPE_CLIENTS_MIN);
-    // Most recipes cannot work without ephemeral nodes.
+    // Most recipes create ephemeral nodes, which a local session can do only if it is upgraded.
     plan.ensemble.upgrade_local_sessions = true;
-    // Each recipe has its own code for a server that rejects writes.
+    // Sometimes let all clients use read-only servers (an empty list means all clients). This
+    // exercises each recipe's code for a server that rejects writes.
     if stream.per_mille(250) {
         plan.ensemble.read_only_mode = true;
         plan.read_only_clients.clear();

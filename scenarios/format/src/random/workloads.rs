@@ -54,16 +54,16 @@ fn configure(
     kinds.into_iter().map(sample_workload).collect()
 }
 
-/// Whether a run with `kind` can fail on correct servers. The locks from articles are broken on
-/// purpose. The three applications accumulate work during faults, and arbitrary faults and
-/// latencies can leave more of it than they can finish before the liveness deadline.
+/// Whether a run with `kind` can fail on correct servers. The `Article` locks are broken on
+/// purpose. The three applications accumulate a backlog during faults. With arbitrary faults and
+/// latencies, they may not clear that backlog before the liveness deadline.
 pub(super) fn is_unsurvivable(kind: WorkloadKind) -> bool {
     use WorkloadKind::{Airflow, Article, Beam, Elasticsearch};
     matches!(kind, Article(_) | Airflow | Beam | Elasticsearch)
 }
 
-/// The longest pause or hold of a recipe, in ticks. One step of some recipes has several of them,
-/// and every client must finish its last step before the liveness deadline.
+/// The longest pause or hold of a recipe, in ticks. It is low because some recipes wait several
+/// times in one step, and every client must finish its last step before the liveness deadline.
 const RECIPE_WAIT_TICKS_MAX: u64 = 3;
 
 /// Samples one to three of the recipes and applications that `sample_workloads` omits.
@@ -84,7 +84,7 @@ pub(super) fn sample_single_workload(stream: &mut Stream, clients: u32, tick_us:
     let weight = |kind| match kind {
         WorkloadKind::Members => 0,
         _ if is_unsurvivable(kind) => 0,
-        // This workload alone exercises most of the client's API.
+        // Favor this workload, because it exercises most of the client's API by itself.
         WorkloadKind::Mixed => 6,
         _ => 1,
     };

@@ -32,9 +32,8 @@ const STEPS_MAX: usize = 3;
 /// period divided by this number.
 const RESOLUTION: u64 = 500;
 
-/// The number of branches that a test needs at each end of a step of height 1, in which the share
-/// of failures rises from 0 to 1. A lower step needs this number divided by the square of its
-/// height.
+/// The number of branches that a test needs at each end of a step of height 1. A step's *height* is
+/// the increase in the share of failing branches. A step of height h needs `TEST_RUNS / h²`.
 const TEST_RUNS: f64 = 10.0;
 
 /// The number of branches that a test may use at each end, even if that leaves no budget for the
@@ -235,7 +234,8 @@ impl Search<'_, '_> {
 
     /// Tests the largest steps with the remaining budget.
     fn test_steps(&mut self) -> Option<()> {
-        // Adjacent steps are one event to a reader, and their sum is easier to confirm.
+        // Merge adjacent steps. The user sees them as one event, and the higher combined step is
+        // easier to confirm.
         let mut merged: Vec<Step> = Vec::new();
         let mut steps = Fit::of(&self.moments).steps();
         steps.sort_by_key(|step| step.from_ms);

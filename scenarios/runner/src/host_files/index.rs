@@ -1,5 +1,5 @@
-//! The index of a saved run's `hosts/` directory. It shows the user what is incomplete, and shows
-//! a later save which files it may remove.
+//! The index of a saved run's `hosts/` directory. The index shows the user which files were
+//! truncated or omitted. A later save uses the index to decide which files it may remove.
 
 use super::listing::{Listing, Skipped};
 use serde::{Deserialize, Serialize};
@@ -11,7 +11,8 @@ use zabsim_reports::RUN_BYTES_MAX;
 use zabsim_support::atomic_file::replace;
 use zabsim_types::visible::visible_json;
 
-/// The file name of the index. No hostname contains an underscore, so it cannot collide with one.
+/// The file name of the index. No hostname contains an underscore, so this name cannot collide with
+/// a host's directory.
 pub(super) const FILE: &str = "_index.json";
 
 const SCHEMA: u32 = 1;
@@ -65,7 +66,7 @@ impl Index {
     }
 
     /// Reads the index of `directory`. Returns `None` if the directory has no valid index, or if
-    /// either is a symbolic link.
+    /// the directory or the index is a symbolic link.
     pub(super) fn read(directory: &Path) -> Option<Index> {
         let file = directory.join(FILE);
         if directory.is_symlink() || !file.symlink_metadata().ok()?.is_file() {

@@ -20,7 +20,8 @@ pub(super) struct Skipped {
     pub(super) reason: String,
 }
 
-/// The entries of some directory trees, except for readable directories, in no particular order.
+/// The files and other entries of some directory trees, in no particular order. A directory itself
+/// is listed only if it cannot be read.
 #[derive(Default)]
 pub(super) struct Listing {
     pub(super) files: Vec<Found>,
@@ -57,7 +58,8 @@ impl Listing {
             });
         } else if metadata.is_symlink() {
             let link = fs::read_link(&full)?;
-            // A link to a volume has an absolute path, which no longer exists after the run.
+            // Report the target relative to `root`. A link to a volume has an absolute path, which
+            // no longer exists after the run.
             let link = link.strip_prefix(root).unwrap_or(&link);
             self.skip(path, format!("symbolic link to {}", link.display()));
         } else {

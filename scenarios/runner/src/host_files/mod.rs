@@ -58,8 +58,8 @@ impl fmt::Display for Summary {
     }
 }
 
-/// Copies the hosts' files to the saved run in `dir` unless the run passed, and removes those of an
-/// earlier run. Returns `None` if there was nothing to keep.
+/// Removes the hosts' files that an earlier run left in `dir`. Then copies this run's hosts' files
+/// there, unless the run passed as expected. Returns `None` if there was nothing to keep.
 ///
 /// # Errors
 /// Fails if [`DIRECTORY`] cannot be replaced. The saved run stays valid, so the caller should
@@ -163,8 +163,8 @@ fn keep(
     }))
 }
 
-/// Creates a directory that only its owner can enter, because a host may have protected its keys
-/// with the mode of a directory.
+/// Creates a directory that only its owner can enter. A host may have kept its keys in a private
+/// directory, and the copies must not become readable by other users.
 fn create_private_directory(path: &Path) -> io::Result<()> {
     #[cfg(unix)]
     {

@@ -15,7 +15,8 @@ use zabsim_types::Time;
 use zabsim_types::run::{LIMITATION, RunReport};
 use zabsim_types::visible::{expand_tabs, shown};
 
-/// The file name in [`DIRECTORY`]. No hostname contains an underscore, so it cannot collide.
+/// The file name in [`DIRECTORY`]. No hostname contains an underscore, so this name cannot collide
+/// with a host's directory.
 const FILE: &str = "_stacks.txt";
 
 /// The size beyond which the file is truncated.
@@ -47,7 +48,7 @@ pub fn dump_stacks(run: &mut dyn StoppedRun, only: Option<&str>) -> String {
         let (now, stacks) = (run.now(), stacks.unwrap_or_default());
         sections.push(format!("=== {name} at {now}{remark}\n{stacks}"));
     }
-    // Java and Go indent their stacks with tabs.
+    // Java and Go indent their stacks with tabs, which zabsim would otherwise print as symbols.
     expand_tabs(&sections.join("\n"))
 }
 

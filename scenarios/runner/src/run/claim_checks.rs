@@ -146,7 +146,8 @@ pub(crate) fn check_claims(
     let Some(timing) = timing else {
         return (found, unchecked);
     };
-    // No client can hold anything during a warm-up that precedes the clients.
+    // Treat a warm-up before the clients start like a disruption, because no client can hold a
+    // resource during that time.
     let start = Time(generated.clients_start_us());
     let disruptions = [timing.disruptions, &[(Time::ZERO, start)]].concat();
     for held in &generated.expect.held {

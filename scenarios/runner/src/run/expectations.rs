@@ -366,8 +366,9 @@ impl Run<'_> {
                 }
             }
             for (index, allowed) in &expect.holds {
-                // If the run ended during a hold, the hold wrongly appears as interrupted or never
-                // granted.
+                // If the run ended before a hold was complete, the hold appears as interrupted or
+                // never granted. An `expect` that allows either outcome could then be met by
+                // accident, so report it as not evaluated.
                 let spans = self
                     .script
                     .holds

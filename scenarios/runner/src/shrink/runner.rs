@@ -52,8 +52,8 @@ pub trait Runner: Sync {
 pub enum Attempt {
     /// The run failed with the wanted fingerprint.
     Shows(Box<FailingRun>),
-    /// The run passed or failed differently. The text, if any, lists expectations that it did not
-    /// exercise.
+    /// The run passed, or failed with another fingerprint. The text, if any, lists expectations
+    /// that it did not exercise.
     Otherwise(Option<String>),
     /// The run was not executed or was interrupted.
     NoRun,
@@ -66,9 +66,9 @@ pub struct FailingRun {
     pub fingerprint: Fingerprint,
     /// The violated check, with its time and message.
     pub violation: Violation,
-    /// The client history, with times counted like those of explicit operations. Empty if the
-    /// scenario has no workload to convert to operations, or if the run hung or aborted its
-    /// process.
+    /// The client history. Its times count from `Scenario::clients_start_us`, like the times of
+    /// explicit operations. Empty if the scenario has no workload to convert to operations, or if
+    /// the run hung or aborted its process.
     pub history: Vec<HistoryEvent>,
 }
 

@@ -108,7 +108,8 @@ fn dependents_inherit_the_trigger_of_a_removed_fault() {
     );
 }
 
-/// Removing `c` also removes its orphan `d`, which is in the range.
+/// The range covers `c` and `d`. Removing `c` already removes `d`, which waits for it. That must
+/// not cause the next fault, `a`, to be removed in place of `d`.
 #[test]
 fn a_fault_after_the_removed_range_stays() {
     let mut scenario = scenario();
@@ -394,7 +395,8 @@ fn a_recipe_may_stay_when_other_workloads_become_explicit() {
         again.report.violation
     );
     let (before, after) = (taken(&run.history), taken(&again.history));
-    // Faults delay the lock queue differently in this run, so some holds are granted late or never.
+    // Require only 40% of the original acquisitions. Faults delay the lock queue differently in
+    // this run, so some holds are granted late or never.
     assert!(after * 5 > before * 2, "{after} of {before}");
     assert!(
         again

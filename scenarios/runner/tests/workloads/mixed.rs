@@ -5,8 +5,8 @@ use zabsim_format::format::Scenario;
 use zabsim_runner::run::run_scenario;
 use zabsim_types::{HistoryKind, Op, OpKind};
 
-/// In particular, the client must not authenticate, because a failed authentication would end the
-/// session. The client may always create the workload's parent nodes.
+/// The client must not even authenticate unless `ops` allows that, because a failed authentication
+/// would end the session. The client may always create the workload's parent nodes.
 #[test]
 fn a_client_issues_only_the_configured_operations() {
     for (ops, kinds) in [

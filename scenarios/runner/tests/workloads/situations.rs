@@ -9,8 +9,8 @@ use zabsim_runner::run::{Finished, run_scenario};
 use zabsim_types::{CallId, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId};
 
 /// Asserts that at least 20 in 1,000 generated runs start from the situation `name` and satisfy
-/// `predicate`. To save time, executes only as many runs as start from that situation per 1,000
-/// generated runs.
+/// `predicate`. To save time, executes only runs that start from that situation. Their number is
+/// the situation's share of 1,000 runs.
 fn assert_reached(name: &str, predicate: impl Fn(&Finished) -> bool) {
     let swarm = library::find(library::GENERATOR).expect("a library scenario");
     let situation = all().iter().find(|one| one.plan.name == name).expect(name);

@@ -1,5 +1,5 @@
-//! Unusual and invalid requests, which a varied client mixes into its ordinary ones. They change
-//! nothing outside `/mixed`, so other workloads are unaffected.
+//! Unusual and invalid requests, which a client mixes into its ordinary ones if the scenario sets
+//! `varied_clients`. They change nothing outside `/mixed`, so other workloads are unaffected.
 
 use super::{ACL_PREFIX, CONTAINER_PREFIX, PLAIN_PREFIX, TTL_PREFIX, create_op_with_acl};
 use crate::invalid_reconfigs::invalid_reconfig;
@@ -57,7 +57,8 @@ pub(super) fn random_op(actor: &mut Actor) -> Op {
         0 | 1 => forbidden_path_op(actor),
         2 => rare_create(actor),
         3 => {
-            // The parent may be ephemeral. The child is, so that it does not outlive the session.
+            // Create a child of a node that may be ephemeral, in which case the server must reject
+            // the request. The child is ephemeral itself, so that it does not outlive the session.
             let path = format!("{}/x", actor.random_path(PLAIN_PREFIX));
             create_op_with_acl(actor, path.into(), CreateMode::Ephemeral, Acl::OPEN)
         }
@@ -88,13 +89,15 @@ fn forbidden_path_op(actor: &mut Actor) -> Op {
     }
 }
 
-/// Returns a create with a rare mode, in the directory that the workload trims.
+/// Returns a create with a rare mode, under `/mixed/seq`, whose children the workload deletes
+/// regularly.
 fn rare_create(actor: &mut Actor) -> Op {
     let (path, mode) = (actor.path("/mixed/seq/r-"), *actor.stream.pick(RARE_MODES));
     create_op_with_acl(actor, path, mode, Acl::OPEN)
 }
 
-/// Returns a write of null data, or occasionally of so much that the server closes the connection.
+/// Returns a write of null data. Occasionally the write exceeds the frame size limit instead, which
+/// makes the server close the connection.
 fn extreme_write(actor: &mut Actor) -> Op {
     let is_too_long = actor.stream.per_mille(50);
     Op::SetData {
@@ -104,8 +107,8 @@ fn extreme_write(actor: &mut Actor) -> Op {
     }
 }
 
-/// Returns a multi or multiRead of up to three reads and writes, although each allows only one of
-/// the two.
+/// Returns a multi or multiRead of up to three operations, which may mix reads and writes. A valid
+/// multi has no reads, and a valid multiRead has no writes.
 fn odd_multi(actor: &mut Actor) -> Op {
     let count = actor.stream.below(4);
     let part = |_| {

@@ -1,5 +1,6 @@
-//! Issues a request through the client's method for its operation, instead of `Client::submit`. The
-//! caller then cancels it, retries it, gives up or follows its watch, at random.
+//! Issues a request through the client's method for its operation, instead of `Client::submit`. At
+//! random, the client may cancel the request, retry it after a connection loss, or wait for the
+//! events of its watch.
 
 use super::{WATCHER_TYPES, require_session};
 use crate::{Actor, SessionOver};
@@ -8,14 +9,15 @@ use zabsim_client::{Client, ClientError, Either, Multi, MultiRead, select};
 use zabsim_client::{Watch, WatchStream, Watched};
 use zabsim_types::{Op, SyncMode, ZPath};
 
-/// The maximum number of times that one request is sent, including to set its watch again.
+/// The maximum number of times that one request is sent. Sending it to set its watch again counts
+/// too.
 const ATTEMPTS_MAX: u32 = 3;
-/// How long a patient client waits for a response.
+/// How long a client waits for a response, unless [`Actor::timeout`] picks a short timeout.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long a patient client waits for a watch to fire.
+/// How long a client waits for a watch to fire, unless [`Actor::timeout`] picks a short timeout.
 const WATCH_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// What a request that succeeded leaves to wait for.
+/// The watch that a successful request has set, if any.
 enum Subscription {
     None,
     OneTime(Watch),

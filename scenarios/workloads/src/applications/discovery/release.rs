@@ -137,7 +137,8 @@ pub(super) async fn install_releases(part: &mut ProcessPart) -> Result<(), Sessi
             step: RecipeStep::Installed { change },
         });
         if !part.bugs.installs_each_release() {
-            // The bug marks the current release as seen without installing it.
+            // The injected bug refreshes the view here. A release that was published during the
+            // installation then counts as seen, and is never installed.
             unless_session_over(view.refresh().await)?;
         }
     }
