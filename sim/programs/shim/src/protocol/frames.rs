@@ -40,7 +40,7 @@ pub struct Setup {
     pub disk: Option<DiskSetup>,
     /// The initial user and group ID. With `None`, the native IDs are used.
     pub user: Option<u32>,
-    /// The directories that the program is expected to write to. The first match applies.
+    /// The mount table. The first mount that contains a path applies.
     pub mounts: Vec<Mount>,
     /// Whether to report [`Event::Read`].
     pub report_reads: bool,

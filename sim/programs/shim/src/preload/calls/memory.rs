@@ -9,7 +9,7 @@ use crate::preload::sys::{PAGE, arch};
 /// The size of the stack on which the shim handles one thread's system calls, in bytes.
 const SHIM_STACK_SIZE: usize = 256 << 10;
 
-/// What backs a range of memory.
+/// The object that backs a range of memory.
 #[derive(Clone, Copy, PartialEq)]
 pub enum Backing {
     /// The address space of this process.

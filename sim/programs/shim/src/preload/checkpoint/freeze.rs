@@ -13,7 +13,8 @@ use crate::preload::sys::{kill_program, rights, stash};
 use crate::protocol::{Freezing, FrozenProcess};
 
 impl Task {
-    /// Turns the program into a checkpoint. Returns in each branch, or immediately after a refusal.
+    /// Turns the program into a checkpoint. Returns in each branch, or immediately if the program
+    /// cannot be frozen.
     ///
     /// The calling thread may have already exited as far as the program can see. In that case it
     /// does not exist in a branch, and `restore_process` schedules the next thread in its place.

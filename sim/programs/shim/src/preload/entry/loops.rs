@@ -8,8 +8,8 @@
 //! a loop may be a computation that ends by itself. It may also be waiting: Java's interpreter
 //! counts the iterations of every loop.
 //!
-//! Memory is not compared. A counter that never enters a register, and whose increment can leave
-//! the flags unchanged for several iterations, is therefore missed. An increment of 1 cannot.
+//! Memory is not compared, so a counter that never enters a register shows only in the flags. An
+//! increment of 1 always changes them within a few iterations, but other increments may be missed.
 
 use crate::preload::kernel::random::Random;
 use crate::preload::sys::context::{Context, Registers};
@@ -35,7 +35,7 @@ impl State {
     }
 }
 
-/// What a search has found after one more instruction.
+/// The result of a search after one more instruction.
 pub enum Finding {
     /// More instructions are needed.
     Undecided,

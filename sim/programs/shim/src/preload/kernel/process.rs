@@ -20,7 +20,7 @@ pub type Pid = i32;
 /// The ID of the first process, as in a container.
 pub const INIT: Pid = 1;
 
-/// What a thread is blocked on.
+/// The event that a blocked thread waits for.
 #[derive(Default, PartialEq)]
 pub enum Wait {
     #[default]

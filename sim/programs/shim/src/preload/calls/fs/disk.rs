@@ -21,8 +21,8 @@ pub struct Disk {
     pub write_delay: (u64, u64),
     pub next_sync_fails: bool,
     pub is_full: bool,
-    /// The number that names the most recently preserved file. A removed or replaced file is
-    /// preserved under a new name, so that the simulator can restore it after a crash.
+    /// The serial number of the most recently preserved file. A removed or replaced file is
+    /// preserved under its serial number, so that the simulator can restore it after a crash.
     last_preserved: u32,
 }
 

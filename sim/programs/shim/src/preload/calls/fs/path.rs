@@ -243,7 +243,7 @@ impl Task {
         }
     }
 
-    /// Ends the step if this is the first use of the path before which the program must pause.
+    /// Pauses the program if `path` is `Setup::pause_before` or below it. This happens only once.
     fn pause_before(mut self, path: &Path) {
         let is_reached = |it: &mut String| strip_directory(&path.visible, it.as_bytes()).is_some();
         if self.setup.pause_before.take_if(is_reached).is_some() {
@@ -278,7 +278,7 @@ impl Task {
         };
         let visible = join(&base, name);
         let area = self.area_of(&visible);
-        // Keep the caller's spelling if it stays within one mount, so that Linux resolves `..`.
+        // Pass `name` on unchanged if it stays within one mount, so that Linux resolves `..`.
         let root = |path| {
             self.mount_of(path)
                 .filter(|mount| mount.visible != mount.native)

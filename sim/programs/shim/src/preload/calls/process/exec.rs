@@ -192,7 +192,7 @@ impl Task {
         let (executable, native_path) = self.find_executable(path, name.clone(), &mut arguments)?;
         let canonical = fs::read_link(AT_FDCWD, &fs::descriptor_path(executable.file.0))?;
         let java_option = variable(&environment, format!("{JAVA_OPTION_VARIABLE}=").as_bytes());
-        // The launcher may execute itself again, with the option already in place.
+        // Add `java_option` only once, because `java` may execute itself with the same arguments.
         if file_name(&canonical) == b"java"
             && !java_option.is_empty()
             && arguments.iter().all(|argument| argument != java_option)

@@ -143,6 +143,7 @@ impl Task {
         Ok(0)
     }
 
+    /// Sends a signal to a thread. If `pid` is `None`, as for `tkill`, its process is not checked.
     pub fn tgkill(self, pid: Option<Pid>, tid: Pid, info: SignalInfo) -> SysResult {
         let owner = self
             .threads
