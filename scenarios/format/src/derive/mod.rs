@@ -90,7 +90,7 @@ impl<'a> Deriver<'a> {
         })
     }
 
-    /// Follows `parent` up to `landmark`, and injects up to three faults there.
+    /// Follows `parent` up to `landmark`, and injects a few faults there.
     pub fn interrupt(&mut self, parent: &Scenario, landmark: &Landmark) -> Option<Scenario> {
         self.continue_from(parent, landmark, |branch, stream| {
             interruption::add_any(branch, landmark, stream)
