@@ -42,7 +42,7 @@ pub(super) fn of_frame(frame: &ClientFrame) -> u64 {
 /// Estimates the size of a program event, which is saved as an input and in the timeline.
 pub(super) fn of_program(event: &ProgramEvent) -> u64 {
     // Skip `PeerConnections` events, which have their own limit. Only reports use them, so they
-    // must not make a run end earlier.
+    // must not end a run earlier.
     if matches!(HostEvent::of(event), Some(HostEvent::PeerConnections(_))) {
         return 0;
     }
