@@ -16,7 +16,7 @@ pub struct Evaluation {
     /// The number of items that the check examined, such as lines or operations. Zero means that
     /// the run verified nothing.
     pub examined: u64,
-    /// What `examined` counts, as a plural noun phrase.
+    /// The items that `examined` counts, as a plural noun phrase.
     pub detail: String,
     /// The distinct failures. Empty if the property holds.
     pub failures: Vec<Failure>,

@@ -179,13 +179,13 @@ impl ClaimOptions {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Poll {
-    /// What to query.
+    /// The source to query.
     pub source: PollSource,
     /// The pause between two queries, in microseconds.
     pub every_us: u64,
 }
 
-/// What a [`Poll`] queries.
+/// The source that a [`Poll`] queries.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum PollSource {

@@ -24,7 +24,7 @@ struct Tally {
 
 /// Applies `samples` corruptions of each kind to each recorded history, and prints the verdicts.
 /// Asserts that certainly illegal ones are rejected, and that the independent definitions confirm
-/// the log of each accepted one.
+/// the order of updates that the checker found for each accepted one.
 fn tally_corruptions(samples: u64) -> BTreeMap<Corruption, Tally> {
     let mut tallies: BTreeMap<Corruption, Tally> = BTreeMap::new();
     let mut wrong = Vec::new();
@@ -95,8 +95,9 @@ fn tally_corruptions(samples: u64) -> BTreeMap<Corruption, Tally> {
 }
 
 /// Asserts that each of the listed kinds was rejected at least `rejected_min` times. Possibly legal
-/// corruptions count too, because some kinds are rarely certain to be illegal. For example, the
-/// transaction of a removed update could have deleted a container or created a session instead.
+/// corruptions count too, because some kinds are rarely certain to be illegal. For example,
+/// removing an update leaves a zxid without a request. That can be legal, because servers also use
+/// zxids to delete containers and create sessions.
 fn assert_each_kind_rejected(tallies: &BTreeMap<Corruption, Tally>, rejected_min: u64) {
     for kind in [
         Corruption::StaleRead,
@@ -124,8 +125,8 @@ fn corrupted_histories_are_refused() {
     assert!(tallies.values().map(|tally| tally.rejected).sum::<u64>() >= 80);
 }
 
-/// Like `corrupted_histories_are_refused`, with 20 samples of up to 120 histories each. At most 1%
-/// of the verdicts may be undecided. Run with
+/// Like `corrupted_histories_are_refused`, but applies each kind of corruption 20 times to each
+/// recording. At most 1% of the verdicts may be undecided. Run with
 /// `cargo test --release -p zabsim-model -- --ignored two_thousand --nocapture`.
 #[test]
 #[ignore = "minutes"]

@@ -80,8 +80,8 @@ fn write_campaign(
         let source = campaign_dirs
             .map(|campaign_dir| campaign_dir.join(&saved))
             .find(|dir| is_saved(dir));
-        // A campaign older than schema 3 named the run's directory after the old fingerprint, so
-        // also look the run up by its seed and identity.
+        // A run's directory is named after its fingerprint, and journals before schema 3 have other
+        // fingerprints. Therefore also look the run up by its seed and identity.
         let renamed = || merger.saved_runs.find_same_run(Path::new(&saved));
         if let Some(from) = source.as_deref().or_else(renamed) {
             let to = dir.path.join(&saved);
@@ -393,9 +393,8 @@ impl<'a> Merger<'a> {
         };
         for journal in journals {
             let mut section = None;
-            // The command that reproduces a run names the corpus snapshot in the campaign's
-            // directory. If the merge has no output directory, the command must name the snapshot
-            // of the input campaign.
+            // The summary prints commands that refer to the campaign's copy of its corpus. Without
+            // an output directory, the only copy is in the input campaign, so refer to that one.
             if merger.path.is_none()
                 && let Some(campaign_dir) = journal.parent()
             {

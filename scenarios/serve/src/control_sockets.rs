@@ -133,8 +133,8 @@ impl ControlSockets {
         clients.any(|client| matches!(client.state, State::Waiting(_)))
     }
 
-    /// Delivers a simulator output to the internal client that owns its connection. Returns false
-    /// if no internal client does.
+    /// Delivers a simulator output to the admin session that a control command has opened to
+    /// restore the tree. Returns false if the output is for another connection.
     pub(crate) fn receive(
         &mut self,
         output: &ExternalOutput,

@@ -650,7 +650,8 @@ fn hierarchical_reconfiguration_needs_both_quorums() {
     }
 }
 
-/// The leader refuses a reconfiguration that could not commit.
+/// Only a leader accepts a reconfiguration. It needs a synchronized quorum of the new voters, and
+/// no other reconfiguration in progress.
 #[test]
 fn reconfiguration_is_refused_if_in_progress_or_without_a_quorum() {
     use zab::ReconfigureRefusal::{InProgress, NoQuorum, NotLeading};

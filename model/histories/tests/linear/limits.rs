@@ -136,7 +136,7 @@ fn all_phases_share_one_budget() {
         "{} of {allowed}",
         evaluations.0.get()
     );
-    // The budget is too small to show that the first call to return cannot be ordered.
+    // The budget runs out early, so the core is not minimal and its prefix has no completed call.
     assert!(!found.is_minimal && found.prefix.returned == 0, "{found:?}");
 }
 

@@ -7,12 +7,12 @@ use std::collections::VecDeque;
 /// Maximum number of lines to keep per stream, not counting stack frames.
 const LINES_MAX: usize = 32;
 
-/// The maximum age of the lines to search first, measured at the program's end. Recent lines are
-/// the most likely to contain the error.
+/// The maximum age of a *recent* line, measured at the program's end. Recent lines are searched for
+/// the error first.
 const RECENT_WINDOW_US: u64 = 1_000_000;
 
-/// The maximum age of the lines to search next. A program may take this long to shut down after it
-/// has printed its error.
+/// The maximum age of a line that is searched if no recent line names an error. A program may take
+/// this long to shut down after it has printed its error.
 const SHUTDOWN_WINDOW_US: u64 = 10_000_000;
 
 /// Maximum number of characters to keep per line.
@@ -44,7 +44,8 @@ impl LastOutput {
     ///
     /// The error consists of the last line that names an error and the last line of the same
     /// stream. Recent lines are preferred to older ones, and within each age range stderr is
-    /// preferred to stdout. If no line names an error, the error is the last line.
+    /// preferred to stdout. If no line names an error, the error is the last recent line, or else
+    /// the last line of stderr.
     pub fn error(&self, end: Time) -> String {
         let streams = [&self.stderr, &self.stdout];
         let find_error = |window_us| {

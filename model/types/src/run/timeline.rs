@@ -40,7 +40,7 @@ pub enum TimelineEvent {
     FaultInjected {
         /// The fault's label in the scenario.
         label: String,
-        /// What the fault did.
+        /// The fault's effect.
         action: String,
         /// When the fault was due, if it had to wait for a target.
         due_us: Option<Time>,
@@ -49,7 +49,7 @@ pub enum TimelineEvent {
     FaultEnded {
         /// The fault's label in the scenario.
         label: String,
-        /// What the fault did. `None` in runs that were stored before events had types.
+        /// The fault's effect. `None` in runs that were stored before events had types.
         action: Option<String>,
     },
     /// A server starts a leader election.

@@ -41,6 +41,7 @@ impl<'a> SourceLocations<'a> {
 }
 
 /// Returns the value of `key` in the table `entry`, or the table itself if the key is missing.
+/// `what` is the name of the table in errors.
 pub(super) fn in_table<'a>(entry: &Value<'a>, what: &'static str, key: &'static str) -> Value<'a> {
     let table = entry.table(what).ok();
     table.and_then(|table| table.get(key)).unwrap_or(*entry)

@@ -46,7 +46,7 @@ struct Run<'a> {
     scenario: &'a Scenario,
     /// The scenario with this seed's random choices.
     generated: &'a Scenario,
-    /// What the scripted clients recorded about their holds and claims during the run.
+    /// The scripted clients' records of their holds and claims during the run.
     script: &'a Script,
 }
 

@@ -19,7 +19,7 @@ struct Size {
     fault_period_us: u64,
 }
 
-/// What an earlier search left in the output file.
+/// The result that an earlier search left in the output file.
 #[derive(Clone, Copy)]
 enum ExistingFile {
     /// The file may be overwritten. It is missing, does not reproduce the failure, or was written

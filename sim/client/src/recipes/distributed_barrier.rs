@@ -17,6 +17,8 @@
 //! may write to the barrier's node, because a waiter that sees a new write assumes that the barrier
 //! was removed and set again.
 //!
+//! # Example
+//!
 //! ```
 //! # zabsim::check([1], |sim| async move {
 //! # let example = async {

@@ -18,6 +18,8 @@
 //! A client may crash or lose its session right after it is admitted. The others then stop waiting
 //! for it.
 //!
+//! # Example
+//!
 //! ```
 //! # zabsim::check([1], |sim| async move {
 //! # let example = async {

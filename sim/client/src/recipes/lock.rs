@@ -21,6 +21,8 @@
 //! A paused holder may still assume that it holds the lock. Use the fencing token to protect
 //! against that.
 //!
+//! # Example
+//!
 //! ```
 //! # zabsim::check([1], |sim| async move {
 //! # let example = async {

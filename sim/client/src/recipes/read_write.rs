@@ -16,6 +16,8 @@
 //! downgrade shows the risk: the former writer's read node was queued behind the next writer's
 //! node, so both clients held the lock (CURATOR-276, CURATOR-621).
 //!
+//! # Example
+//!
 //! ```
 //! # zabsim::check([1], |sim| async move {
 //! # let example = async {

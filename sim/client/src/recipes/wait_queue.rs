@@ -50,7 +50,7 @@ pub(super) struct Contender {
     has_held: bool,
 }
 
-/// What the contender knows about its node.
+/// The contender's knowledge of its node.
 enum Node {
     /// There is no node, or the create is in flight. In the second case, dropping the
     /// [`Call`](crate::Call) deletes the node.

@@ -1,8 +1,8 @@
-//! Copies a directory tree to memory, and restores it for each branch of a checkpoint.
+//! Copies a directory tree to memory, and restores it for each run that starts from a checkpoint.
 //!
 //! A snapshot keeps contents, file types, hard links, permissions, extended attributes and
-//! timestamps. The timestamps matter because the shim stores virtual metadata in them. Restored
-//! files have new inode numbers.
+//! timestamps. The timestamps matter because the shim encodes the metadata that programs see in
+//! them. Restored files have new inode numbers.
 
 use super::contents::Contents;
 use super::unsupported;

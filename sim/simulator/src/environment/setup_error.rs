@@ -5,7 +5,7 @@
 #[error("{problem}\nhint: {hint}")]
 #[non_exhaustive]
 pub struct SetupError {
-    /// What is wrong, and with which process.
+    /// A description of the problem, which names the process.
     pub problem: String,
     /// How the user can fix the problem.
     pub hint: String,

@@ -15,7 +15,7 @@ use zabsim_types::Time;
 
 /// Records the `events` and `actions` of a step in `capture`, and returns the events that the
 /// simulator must act on, with their times. `time` converts the program's clock, in nanoseconds, to
-/// virtual time.
+/// virtual time. Also passes the events to `shared_files`.
 pub(super) fn record_step(
     capture: &Capture,
     host: &str,

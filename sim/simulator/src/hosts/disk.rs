@@ -65,7 +65,7 @@ impl Clone for Disk {
     }
 }
 
-/// What a machine crash does to one unsynced write.
+/// The effect of a machine crash on one unsynced write.
 enum WriteOutcome {
     Lost,
     /// Only a prefix survives. A write that has no `torn_suffix` is kept whole.

@@ -29,7 +29,7 @@ struct RestartImage {
     /// The host's files, other than its data, when the process started.
     files: Snapshot,
     process: Checkpoint,
-    /// What the process did before it paused.
+    /// The process's activity before it paused.
     report: StepReport,
 }
 

@@ -20,7 +20,7 @@ pub enum Hint {
     Herd,
 }
 
-/// What happens when a [`Hint`] applies to a program.
+/// The consequence when a [`Hint`] applies to a program.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]

@@ -26,7 +26,7 @@ pub struct HostOptions {
     pub stop_timeout_us: Option<u64>,
     /// The exits after which a program with a restart delay is restarted.
     pub restart_on: RestartPolicy,
-    /// What must be true of the program at the end of the run. `None` requires nothing.
+    /// The required state of the program at the end of the run. `None` requires nothing.
     pub kind: Option<ProgramKind>,
     /// Directories that are shared with all hosts that name them. Crashes do not affect them.
     pub volumes: Vec<String>,
@@ -99,7 +99,7 @@ pub enum RestartPolicy {
     Always,
 }
 
-/// What must be true of a program at the end of a run.
+/// The required state of a program at the end of a run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum ProgramKind {

@@ -120,8 +120,8 @@ impl ProgramSpec {
         programs.iter().flat_map(ProgramSpec::names).collect()
     }
 
-    /// Returns the resources whose claims set `within`. Each of them must have a holder once all
-    /// faults have ended.
+    /// Returns the resources that must have a holder once all faults have ended. A claim requires
+    /// that by setting `within`, the time limit for finding a holder.
     pub fn held(&self) -> impl Iterator<Item = RequiredHolder> {
         self.claims.iter().filter_map(|claim| {
             Some(RequiredHolder {
@@ -177,7 +177,8 @@ pub struct ClaimSpec {
 pub enum Lapse {
     /// A lease: the claim ends after this many microseconds unless it is renewed.
     AfterUs(u64),
-    /// The claim ends with the session that was the program's newest when it made the claim.
+    /// The claim belongs to the program's newest session at the time of the claim. It ends when
+    /// that session ends.
     WithSession,
 }
 

@@ -13,7 +13,7 @@ use zabsim_types::{
 /// A client whose request fails this many times in a row is considered to be polling.
 const POLLING_FAILURES_MIN: u32 = 3;
 
-/// What a client is waiting for.
+/// The event that a client is waiting for.
 pub(crate) struct Wait {
     pub(crate) since: Time,
     /// A description such as `has waited for …`. The caller prepends the client's name.

@@ -8,8 +8,8 @@ use zabsim_types::{HistoryKind, Time};
 const IN_FLIGHT_US: u64 = 1_000_000;
 
 impl Simulator {
-    /// Whether there are no sessions, claims to hold a resource, in-flight requests or active
-    /// faults, and all servers are at the same zxid.
+    /// Whether all servers are at the same zxid, and there is no session, held resource, in-flight
+    /// request or active fault.
     pub(crate) fn is_quiescent(&mut self) -> bool {
         let is_idle = self
             .clients

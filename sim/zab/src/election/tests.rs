@@ -357,7 +357,7 @@ fn worse_vote_of_a_higher_round_does_not_restart_the_election() {
     );
 }
 
-/// Blank servers and observers learn the outcome, but their votes do not count.
+/// Observers and servers with an empty disk learn the outcome, but their votes do not count.
 #[test]
 fn listeners_follow_and_never_count() {
     let mut quorum = three_voters();

@@ -8,7 +8,7 @@ use zabsim_types::{ZPath, Zxid, parent_of};
 /// An in-memory database with the schema in `tables.sql`.
 pub(super) struct Tables {
     connection: Connection,
-    /// The number of the last event that [`Tables::update_rows`] returned.
+    /// The number of the last change that [`Tables::update_rows`] returned.
     last_event: i64,
 }
 
@@ -89,16 +89,16 @@ impl Tables {
 
     /// Records the outcome of a write.
     pub(super) fn record_outcome(&mut self, write: &Write, outcome: &str) -> Result<()> {
-        let record_outcome = "UPDATE writes SET outcome = ?2 WHERE number = ?1";
+        let sql = "UPDATE writes SET outcome = ?2 WHERE number = ?1";
         self.connection
-            .execute(record_outcome, params![write.number, outcome])?;
+            .execute(sql, params![write.number, outcome])?;
         Ok(())
     }
 
-    /// Overwrites a row's data locally, regardless of the state in ZooKeeper.
+    /// For an injected bug: overwrites a row's data, regardless of the state in ZooKeeper.
     pub(super) fn overwrite_row(&mut self, path: &str, data: &str) -> Result<()> {
-        let put = "UPDATE mirror SET data = ?2, version = version + 1 WHERE path = ?1";
-        self.connection.execute(put, params![path, data])?;
+        let sql = "UPDATE mirror SET data = ?2, version = version + 1 WHERE path = ?1";
+        self.connection.execute(sql, params![path, data])?;
         Ok(())
     }
 

@@ -34,7 +34,7 @@ use zabsim_types::run::Violation;
 use zabsim_types::{ServerId, Time, Zxid};
 use zabsim_wire::{ClientConnection, QuorumStream};
 
-/// What the simulator has observed of an ensemble of real servers.
+/// The observed state of an ensemble of real servers.
 #[derive(Default)]
 pub(crate) struct Observer {
     pub(crate) servers: Vec<ObservedServer>,
@@ -57,7 +57,7 @@ impl Observer {
     }
 }
 
-/// What the simulator has observed of one real server.
+/// The observed state of one real server.
 #[derive(Default)]
 pub(crate) struct ObservedServer {
     /// The last zxid that the server is known to have applied, and its epoch at that time.

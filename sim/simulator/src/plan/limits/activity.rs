@@ -1,4 +1,4 @@
-//! What the real processes of a run did. Comparing this with a replay explains why a run did not
+//! The activity of a run's real processes. Comparing it with a replay explains why a run did not
 //! reproduce. A *host* is the simulated machine of one program or real server.
 
 use serde::{Deserialize, Serialize};

@@ -37,7 +37,7 @@ pub struct Capture {
     captured: Arc<Mutex<Captured>>,
 }
 
-/// What a [`Capture`] left out or collected.
+/// The data that a [`Capture`] left out or collected.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct Captured {
@@ -48,7 +48,7 @@ pub struct Captured {
     /// The hash of the trace after every [`TRACE_CHECKPOINT_EVENTS`] events. Empty unless the run
     /// keeps its trace.
     pub trace_checkpoints: Vec<u64>,
-    /// What the real processes of programs and servers did. It is empty unless
+    /// The activity of programs and real servers. It is empty unless
     /// [`Capture::host_activity`] was called.
     pub host_activity: HostActivity,
     /// The files of programs and real servers. `None` unless the run had any such process and

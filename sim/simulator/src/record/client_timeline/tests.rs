@@ -234,8 +234,8 @@ fn a_hold_ends_when_its_session_expires() {
         event(30, 1, recipe_step(RecipeStep::LockAcquired { token })),
         event(90, 1, recipe_step(RecipeStep::LockReleased { token })),
     ];
-    // The client never saw the expiry. This implies that the expiring leader was deposed and the
-    // session survived.
+    // The client never saw the expiry. This implies that the leader that began the expiry was
+    // deposed, and the session survived.
     assert_eq!(rendered(&history), "holds /locks/ledger for 60 ms");
     history.push(event(91, 1, session_change(SessionChange::Expired)));
     let late = "holds /locks/ledger, unaware that its session expires at 0.040s";

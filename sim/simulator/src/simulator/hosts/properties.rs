@@ -23,7 +23,8 @@ fn is_check(unit: &Unit) -> bool {
     unit.options.kind == Some(ProgramKind::Check)
 }
 
-/// Returns `false` if `bytes` is valid UTF-8 except for an incomplete character at its end.
+/// Whether `bytes` can be decoded without waiting for the rest of a UTF-8 character. Text with an
+/// invalid byte can, because it is decoded as Latin-1.
 fn ends_with_whole_character(bytes: &[u8]) -> bool {
     !str::from_utf8(bytes).is_err_and(|error| error.error_len().is_none())
 }
@@ -91,7 +92,7 @@ impl Simulator {
     }
 
     /// Records the unfinished lines of a program that is being stopped. Given the time of a line's
-    /// last write, `may_continue` returns whether the program may have had more to add.
+    /// last write, `may_continue` returns whether the program might have continued that line.
     pub(super) fn record_unfinished_lines(
         &mut self,
         host: HostId,

@@ -1,5 +1,5 @@
-//! Implements `fcntl`, `ioctl` and file locks. Locks are native, so they also exclude other
-//! simulated hosts that share a file.
+//! Implements `fcntl`, `ioctl` and file locks. Locks are the kernel's own, so they also exclude
+//! other simulated hosts that share a file.
 
 use crate::preload::prelude::*;
 use crate::preload::sys::fs::OwnedFd;

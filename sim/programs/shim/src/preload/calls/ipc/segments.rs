@@ -115,8 +115,8 @@ impl Task {
         let attachments = self.attachments(id);
         let object = self.ipc.segments.get(id)?;
         match command {
-            // The fields of `struct shmid_ds`: the size, three times, the creator and the number of
-            // attachments.
+            // The fields of `struct shmid_ds`: the size, three timestamps, the creator and the
+            // number of attachments.
             IPC_STAT => object.stat(
                 at,
                 &[
