@@ -94,6 +94,9 @@ fn a_pause_excuses_an_old_token_but_not_a_duplicate() {
     }
 }
 
+/// A poll result may be stale when it arrives, so it confirms a claim only until its query started.
+/// The second query of `a` starts at 10 and returns at 50. The claim of `b` therefore conflicts
+/// only if it starts before 10.
 #[test]
 fn a_slow_poll_counts_only_until_its_query_started() {
     let poll = Some(Poll {

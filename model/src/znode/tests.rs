@@ -15,8 +15,8 @@ fn check_history(recording: &Recording) -> CheckedHistory {
 
 #[test]
 fn recorded_histories_are_accepted() {
-    // For each history: the number of operations, of updates with unknown outcomes, of those
-    // updates that took effect, and of transactions without a reply.
+    // Four counts for each history: operations, updates with an unknown outcome, how many of those
+    // updates took effect, and transactions without a reply.
     let expected = [
         (3_376, 0, 0, 2),
         (5_758, 0, 0, 6),
@@ -51,7 +51,8 @@ fn recorded_histories_are_accepted() {
             .map(|report| report.name)
             .collect();
         let all_answered = filled.unknown == 0;
-        // The checks from `timeliness` on need options or recipe steps that these recordings lack.
+        // `timeliness` and all later checks need options or recipe steps, which these recordings
+        // lack.
         let all = crate::checks::ALL.iter().map(|check| check.name);
         let inapplicable_checks: Vec<&str> = all.skip_while(|name| *name != "timeliness").collect();
         for name in idle {
@@ -63,8 +64,8 @@ fn recorded_histories_are_accepted() {
     }
 }
 
-/// A client lists only the root, and sees `/c` disappear. That takes the expiry of the session that
-/// owns `/c/x`, and then the removal of the empty container.
+/// A client lists only the root, and sees the container `/c` disappear. The checker must infer two
+/// transactions: the session that owns `/c/x` expired, and then the server removed the empty `/c`.
 #[test]
 fn a_request_on_the_root_observes_removals_below_an_initial_container() {
     let verdict = |text: &str| {

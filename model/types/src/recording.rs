@@ -394,7 +394,7 @@ pub struct Znode {
 pub struct Evidence {
     /// The time of the observation.
     pub at: Time,
-    /// The client that made it.
+    /// The client that made the observation.
     pub client: ProcessId,
     /// The index in `operations`, or `None` if the observation is not an operation.
     pub operation: Option<Place>,

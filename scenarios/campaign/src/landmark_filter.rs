@@ -9,7 +9,7 @@ use zabsim_simulator::plan::limits::Landmark;
 /// The maximum number of runs in which a worker reports the same state.
 const REPORTS_MAX: u8 = 24;
 
-/// The number of states at which the filter forgets all of them, which bounds its memory.
+/// The filter clears its counts once it tracks this many states, which bounds its memory.
 const STATES_MAX: usize = 1 << 20;
 
 /// The number of reports of each state, by its hash.

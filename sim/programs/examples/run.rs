@@ -3,7 +3,8 @@
 //! `cargo run -p zabsim-programs --example run -- [--user ID] SEED COMMAND…`
 //!
 //! With `--user`, the command is isolated: it runs as that user, sees the current directory as
-//! `/host`, has a private `/tmp`, and may compute for longer.
+//! `/host`, and has a private `/tmp`. `--user` also raises the limits on how long the command may
+//! run without blocking.
 #![allow(clippy::print_stdout, reason = "this is a command")]
 
 use std::time::Duration;

@@ -1,9 +1,8 @@
 //! TLS and SASL for ZooKeeper's client port.
 //!
 //! [`Settings`] name a JAAS file and a certificate directory. [`Security`] loads them, and creates
-//! a [`Connection`] for each accepted socket. A port accepts both TLS and plaintext, like
-//! ZooKeeper's with `client.portUnification`, unless TLS is required. [`Relay`] provides TLS for a
-//! proxy.
+//! a [`Connection`] for each accepted socket. Unless TLS is required, a port accepts both TLS and
+//! plaintext, as ZooKeeper does with `client.portUnification`. [`Relay`] provides TLS for a proxy.
 
 pub mod certificates;
 mod connection;

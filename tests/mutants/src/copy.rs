@@ -38,12 +38,12 @@ const UNUSED_IN_SIMULATION: [&str; 7] = [
     "sim/wire/src/txn.rs",
 ];
 
-/// The names of the files with tests, and with the state of injected bugs.
+/// Files with these names are not mutated, because they contain tests or define injected bugs.
 const SKIPPED_FILE_NAMES: [&str; 3] = ["tests.rs", "test_support.rs", "bugs.rs"];
 
-/// Source of the function that tests whether a mutant is active, which each mutated crate gets.
-/// With `ZABSIM_MUTANT=0`, no mutant is active, and the function records coverage by creating a
-/// file for each mutant that a run reaches.
+/// The source of the `mutant` function, which is appended to each mutated crate. The function tests
+/// whether a mutant is active. With `ZABSIM_MUTANT=0`, none is active, and the function records
+/// coverage by creating a file for each mutant that a run reaches.
 const SWITCH_SOURCE: &str = r#"
 /// Whether the mutant with this number is active.
 pub(crate) fn mutant(number: u32) -> bool {

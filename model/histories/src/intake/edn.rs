@@ -26,8 +26,8 @@ pub struct Reader<'s, 'a> {
     is_cell: bool,
 }
 
-/// Parses null or a Boolean as SQL, R, Python or a spreadsheet exports it, in any letter case.
-/// Returns `None` for any other text.
+/// Parses the spellings of null, true and false that SQL, R, Python and spreadsheets use, such as
+/// `NA` or `True`. Ignores letter case, and returns `None` for any other text.
 pub(super) fn foreign_literal(text: &str) -> Option<Value> {
     const NULLS: [&str; 12] = [
         "null",
@@ -256,8 +256,8 @@ impl<'s, 'a> Reader<'s, 'a> {
 
     /// Parses the rest of a map whose opening brace has been consumed.
     ///
-    /// Returns `None` if the map wraps the whole history, which means that one of the keys `names`
-    /// holds a vector. The reader is then positioned after that vector's opening bracket.
+    /// If a key listed in `names` holds a vector, that vector is the whole history. In that case,
+    /// returns `None` and leaves the reader after the vector's opening bracket.
     pub(super) fn map_or_history(&mut self, names: &[&str]) -> Result<Option<Value>, Fault> {
         self.value_start = self.source.read();
         let mut map = Map::new();

@@ -80,7 +80,7 @@ impl ClaimPeriod<'_> {
 /// Maximum number of characters of a program's output line to quote.
 const LINE_MAX: usize = 120;
 
-/// Formats the claim's start time and the output line that made it.
+/// Formats the claim's start time and the line of program output that announced the claim.
 impl fmt::Display for ClaimPeriod<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.from)?;
@@ -105,8 +105,8 @@ struct Overlap<'s, 'a> {
     /// The first time at which neither holder is excused, or `None` if the whole overlap is
     /// excused.
     unexcused_at: Option<Time>,
-    /// Like `unexcused_at`, but ignoring times before `since` (see `each_overlap`). The overlap is
-    /// a violation if this is `Some`.
+    /// Like `unexcused_at`, but only from `Evidence::since` onward, because the checks ignore
+    /// earlier violations. The overlap is a violation if this is `Some`.
     violation_at: Option<Time>,
 }
 

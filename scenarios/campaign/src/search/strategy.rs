@@ -1,8 +1,10 @@
 //! Divides a search's CPU time among its strategies, in proportion to what each has recently found.
 //!
-//! A strategy's *yield* is its new states per simulator event. Cost is measured in events instead
-//! of CPU time, so that the choices do not depend on the machine. Each strategy keeps a minimum
-//! share, because its yield may recover when another strategy reaches new states.
+//! A *state* is the search's unit of coverage: a kind of event together with its context, such as
+//! the roles of the other servers. A strategy's *yield* is the number of new states that its runs
+//! reach per simulator event. Cost is measured in events instead of CPU time, so that the choices
+//! do not depend on the machine. Each strategy keeps a minimum share, because its yield may recover
+//! when another strategy reaches new states.
 
 use serde::Serialize;
 use zabsim_simulator::Stream;
@@ -28,7 +30,7 @@ const SCALE: u64 = 1 << 10;
 pub enum Strategy {
     /// Generate it from the seed, independently of earlier runs.
     Generate,
-    /// Start from a hand-written situation.
+    /// Start from one of the hand-written scenarios in `scenarios/situations`.
     Situation,
     /// Generate a short run of one workload with many client faults.
     Focus,
@@ -127,8 +129,8 @@ impl Yields {
         let best_yield = best_yield.unwrap_or(0).max(1);
         let lowest_cost = recent().filter_map(|(_, it)| it.mean_cost()).min();
         let weigh = |(strategy, runs): (Strategy, RecentRuns)| {
-            // Assume that `Focus` has the best yield. Its measured yield understates its value,
-            // because states describe a client's recovery code poorly.
+            // Treat `Focus` as having the best yield. Its runs exercise the clients' recovery code.
+            // States barely distinguish the paths through that code, so the measured yield is low.
             let own_yield = runs.yield_rate().filter(|_| strategy != Strategy::Focus);
             let share = own_yield
                 .unwrap_or(best_yield)

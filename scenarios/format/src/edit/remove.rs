@@ -85,7 +85,8 @@ pub fn without_ops(scenario: &Scenario, indices: Range<usize>) -> Scenario {
     out
 }
 
-/// Returns the scenario without the holds (`[[hold]]` tables) at these indices.
+/// Returns the scenario without the holds at these indices. A *hold* (`[[hold]]`) is one scripted
+/// use of a lock, an election or a claim.
 pub fn without_holds(scenario: &Scenario, indices: Range<usize>) -> Scenario {
     let mut out = scenario.clone();
     out.retain_holds(|place, _| !indices.contains(&place));

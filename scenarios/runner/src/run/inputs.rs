@@ -199,7 +199,8 @@ fn to_json_lines(text: &str) -> io::Result<Cow<'_, str>> {
 }
 
 fn read_line(line: &str) -> serde_json::Result<Line> {
-    // Try the strict parser first, because files are large and rarely need the lenient one.
+    // Try `serde_json` first, because files are large. Only a line that another tool rewrote needs
+    // the lenient `json::parse`.
     serde_json::from_str(line).or_else(|_| serde_json::from_value(json::parse(line.as_bytes())?))
 }
 

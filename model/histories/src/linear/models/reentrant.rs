@@ -14,7 +14,7 @@ use crate::linear::Spec;
 #[non_exhaustive]
 pub struct ReentrantMutex;
 
-/// An operation on a [`ReentrantMutex`].
+/// An operation on a [`ReentrantMutex`]. The first field of each variant identifies the client.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum ReentrantAction {

@@ -37,8 +37,9 @@ fn counts(b: &Fixture, path: &str) -> String {
     String::from_utf8_lossy(&data).into_owned()
 }
 
-/// Runs `script` twice. The script's second argument applies the prepared transactions in the first
-/// run. In the second run it does nothing, so the transactions stay outstanding until the end.
+/// Runs `script` twice, passing it a new fixture and a callback. In the first run, the callback
+/// applies the prepared transactions. In the second run, the callback does nothing, so the
+/// transactions stay outstanding until the end.
 fn run_applied_and_outstanding(script: impl Fn(&mut Fixture, &dyn Fn(&mut Fixture))) {
     script(&mut Fixture::new(), &|b| b.apply_all());
     let mut b = Fixture::new();

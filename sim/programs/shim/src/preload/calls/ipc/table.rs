@@ -37,13 +37,13 @@ pub struct Object<T> {
 }
 
 impl<T> Object<T> {
-    /// Implements `IPC_STAT`. `details` are the fields that follow the permissions.
+    /// Implements `IPC_STAT`: writes the permissions, followed by `details`, to the address `to`.
     pub fn stat(&self, to: usize, details: &[u64]) -> SysResult {
         user::write_slice(to + size_of::<Permissions>(), details)?;
         user::write(to, self.permissions)
     }
 
-    /// Implements `IPC_SET`.
+    /// Implements `IPC_SET`: copies the owner and mode from the permissions at the address `at`.
     pub fn set(&mut self, at: usize) -> SysResult {
         let new: Permissions = user::read(at)?;
         (self.permissions.owner, self.permissions.mode) = (new.owner, new.mode & 0o777);
