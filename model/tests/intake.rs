@@ -12,7 +12,7 @@ use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
 use zabsim_model::conformance;
-use zabsim_model::intake::Fault;
+use zabsim_model::intake::InputError;
 use zabsim_model::intake::bind::{Object, bind};
 use zabsim_model::intake::calls::{CallOutcome, Calls};
 use zabsim_model::intake::entries::Entries;
@@ -173,7 +173,7 @@ fn serialize(lines: &[Line], format: Format) -> Vec<u8> {
     }
 }
 
-fn read(bytes: &[u8]) -> Result<Calls, Fault> {
+fn read(bytes: &[u8]) -> Result<Calls, InputError> {
     let mut source = Source::new(bytes)?;
     let mut entries = Entries::new(&mut source)?;
     let mut calls = Calls::default();
@@ -249,7 +249,8 @@ fn a_history_is_read_as_it_was_written() {
     let same = |(steps, format): (Vec<ProcessStep>, Format)| {
         let lines = to_lines(&steps);
         let bytes = serialize(&lines, format);
-        let calls = read(&bytes).map_err(|fault| TestCaseError::fail(fault.to_string()))?;
+        let calls =
+            read(&bytes).map_err(|input_error| TestCaseError::fail(input_error.to_string()))?;
         prop_assert_eq!(
             summarize(&calls),
             expected_calls(&lines),
@@ -316,19 +317,22 @@ fn damaged(mut bytes: Vec<u8>, damages: &[(Damage, Index)]) -> Vec<u8> {
 
 /// Checks that an error's line is in the file or just after its end, or that the error concerns the
 /// whole file.
-fn check_error_location(fault: &Fault, bytes: &[u8]) -> Result<(), TestCaseError> {
-    prop_assert!(!fault.what.is_empty());
+fn check_error_location(input_error: &InputError, bytes: &[u8]) -> Result<(), TestCaseError> {
+    prop_assert!(!input_error.what.is_empty());
     // Skip gzip files, whose lines cannot be counted from the compressed bytes.
     if bytes.starts_with(&[0x1f, 0x8b]) {
         return Ok(());
     }
     let lines = bytes.iter().filter(|byte| **byte == b'\n').count() as u64 + 1;
-    prop_assert!(fault.line <= lines + 1, "{fault}, of {lines} lines");
+    prop_assert!(
+        input_error.line <= lines + 1,
+        "{input_error}, of {lines} lines"
+    );
     let whole_file_keywords = ["empty", "neither", "no case"];
     let concerns_whole_file = whole_file_keywords
         .iter()
-        .any(|word| fault.what.contains(word));
-    prop_assert!(fault.line > 0 || concerns_whole_file, "{fault}");
+        .any(|word| input_error.what.contains(word));
+    prop_assert!(input_error.line > 0 || concerns_whole_file, "{input_error}");
     Ok(())
 }
 
@@ -341,12 +345,12 @@ fn damaged_histories_are_read_or_refused_with_their_line() {
         let bytes = damaged(serialize(&to_lines(&steps), format), &damages);
         let calls = match read(&bytes) {
             Ok(calls) => calls,
-            Err(fault) => return check_error_location(&fault, &bytes),
+            Err(input_error) => return check_error_location(&input_error, &bytes),
         };
         for object in Object::ALL {
             match bind(&calls, object, None) {
                 Ok(bound) => drop(decide(&calls, bound, Effort(500))),
-                Err(fault) => check_error_location(&fault, &bytes)?,
+                Err(input_error) => check_error_location(&input_error, &bytes)?,
             }
         }
         Ok(())
@@ -426,7 +430,7 @@ fn damaged_histories_of_znodes_are_read_or_refused_with_their_line() {
         let bytes = damaged(bytes, &damages);
         match znode::check(&bytes[..], &settings, &mut |_| {}) {
             Ok(_) => Ok(()),
-            Err(fault) => check_error_location(&fault, &bytes),
+            Err(input_error) => check_error_location(&input_error, &bytes),
         }
     };
     runner(6_000)
@@ -544,7 +548,8 @@ fn corrupted_logs_always_yield_a_verdict() {
         znode::write(&mut file, &options, &recording.events, Some(&log))
             .expect("writing to memory succeeds");
         let checked = znode::check(&file[..], &settings, &mut |_| {});
-        let checked = checked.map_err(|fault| TestCaseError::fail(fault.to_string()))?;
+        let checked =
+            checked.map_err(|input_error| TestCaseError::fail(input_error.to_string()))?;
         prop_assert!(!corruptions.is_empty() || checked.is_legal());
         prop_assert!(checked.doubt.is_none(), "nothing is guessed");
         let count = &verdicts[usize::from(checked.is_legal())];
@@ -574,7 +579,7 @@ fn damaged_cases_are_read_or_refused_with_their_line() {
         };
         match conformance::parse(text) {
             Ok(_) => Ok(()),
-            Err(fault) => check_error_location(&fault, &bytes),
+            Err(input_error) => check_error_location(&input_error, &bytes),
         }
     };
     runner(10_000)

@@ -20,7 +20,7 @@ use zabsim_model::intake::leftovers::left_behind;
 use zabsim_model::intake::locks::{CountingLock, bind_lock};
 use zabsim_model::intake::source::Source;
 use zabsim_model::intake::verdict::{self, Verdict};
-use zabsim_model::intake::{Fault, brief, by_key};
+use zabsim_model::intake::{InputError, brief, by_key};
 use zabsim_model::linear::Effort;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
@@ -49,8 +49,8 @@ impl Model {
     ///
     /// # Errors
     /// The name is unknown, or a setting is invalid for that model.
-    pub fn new(spec: &HistorySpec) -> Result<Model, Fault> {
-        let invalid = |message: &str| Err(Fault::new(0, message));
+    pub fn new(spec: &HistorySpec) -> Result<Model, InputError> {
+        let invalid = |message: &str| Err(InputError::new(0, message));
         let locks = || CountingLock::all(spec.permits.unwrap_or(1));
         let objects = || Object::ALL.into_iter();
         let lock = locks().find(|lock| lock.name() == spec.model);
@@ -71,8 +71,9 @@ impl Model {
         }
         let initial = spec.initial.as_deref().map(parse_initial).transpose()?;
         if initial.is_some() {
-            bind(&Calls::default(), object, initial.as_ref())
-                .map_err(|fault| Fault::new(0, fault.what.replace("--initial", "`initial`")))?;
+            bind(&Calls::default(), object, initial.as_ref()).map_err(|input_error| {
+                InputError::new(0, input_error.what.replace("--initial", "`initial`"))
+            })?;
         }
         Ok(Model {
             object,
@@ -85,12 +86,12 @@ impl Model {
     pub fn check(&self, run: &Observed<'_>, programs: &[&str]) -> Evaluation {
         let checked = read_records(run, programs).and_then(|records| {
             self.check_records(run, programs, &records)
-                .map_err(|fault| {
-                    let index = (fault.line as usize).checked_sub(1);
+                .map_err(|input_error| {
+                    let index = (input_error.line as usize).checked_sub(1);
                     let record = index.and_then(|index| records.get(index));
                     Unreadable {
                         write: record.map(|record| record.write),
-                        reason: fault.what,
+                        reason: input_error.what,
                     }
                 })
         });
@@ -105,7 +106,7 @@ impl Model {
         run: &Observed<'_>,
         programs: &[&str],
         records: &[Record<'_>],
-    ) -> Result<Evaluation, Fault> {
+    ) -> Result<Evaluation, InputError> {
         // A history with a single entry per operation has two weaknesses. Its times come from the
         // clients' clocks, and a stopped client leaves no record of its pending operations.
         let is_single_entry = records.iter().any(|record| record.entry.whole.is_some());
@@ -117,7 +118,7 @@ impl Model {
         {
             let found = diagnosis!(
                 "unreliable-times",
-                "a fault changed the clock that {}'s start and end times come from; write `invoke` \
+                "a input_error changed the clock that {}'s start and end times come from; write `invoke` \
                  entries, or set `protected = true`",
                 copy.name
             )
@@ -186,7 +187,7 @@ fn count_operations(calls: &Calls) -> Evaluation {
 /// the last drain, but no call returned it. A dequeue with unknown outcome can explain one missing
 /// element, and a drain with unknown outcome can explain any number. The queue lost elements if
 /// some are left unexplained.
-fn find_lost_elements(calls: &Calls, object: Object) -> Result<Option<Diagnosis>, Fault> {
+fn find_lost_elements(calls: &Calls, object: Object) -> Result<Option<Diagnosis>, InputError> {
     if !matches!(object, Object::Queue | Object::UnorderedQueue) {
         return Ok(None);
     }
@@ -217,7 +218,7 @@ fn find_lost_elements(calls: &Calls, object: Object) -> Result<Option<Diagnosis>
 }
 
 /// Parses a model's initial state from JSON or EDN.
-fn parse_initial(text: &str) -> Result<Value, Fault> {
+fn parse_initial(text: &str) -> Result<Value, InputError> {
     if let Ok(value) = serde_json::from_str(text) {
         return Ok(value);
     }
@@ -225,6 +226,9 @@ fn parse_initial(text: &str) -> Result<Value, Fault> {
     let mut reader = Reader::new(&mut source, false);
     match (reader.value(), reader.value()) {
         (Ok(Some(value)), Ok(None)) => Ok(value),
-        _ => Err(Fault::new(0, "`initial` must be one JSON or EDN value")),
+        _ => Err(InputError::new(
+            0,
+            "`initial` must be one JSON or EDN value",
+        )),
     }
 }

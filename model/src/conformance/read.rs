@@ -3,7 +3,7 @@
 
 use super::request::{Request, parse_request, string_field, string_list};
 use crate::intake::json_lines::is_surrounding_text;
-use crate::intake::{Fault, json, json_error_message};
+use crate::intake::{InputError, json, json_error_message};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -178,17 +178,17 @@ pub enum Resume {
 }
 
 /// Parses one case per line, skipping blank lines and comments. Stops at the first error.
-pub fn parse(text: &str) -> Result<Vec<Case>, Fault> {
+pub fn parse(text: &str) -> Result<Vec<Case>, InputError> {
     parse_each(text).collect()
 }
 
 /// Like [`parse`], but yields a separate result for each case.
-pub fn parse_each(text: &str) -> impl Iterator<Item = Result<Case, Fault>> {
+pub fn parse_each(text: &str) -> impl Iterator<Item = Result<Case, InputError>> {
     let lines = text.lines().enumerate();
     lines
         .filter(|(_, line)| !is_surrounding_text(line.as_bytes()))
         .map(|(at, line)| {
-            let fail = |what: String| Fault::new(at as u64 + 1, what);
+            let fail = |what: String| InputError::new(at as u64 + 1, what);
             let value = json::parse(line.as_bytes()).map_err(|error| {
                 let what = "invalid case: expected one JSON object per line";
                 fail(format!("{what} ({})", json_error_message(&error)))

@@ -59,7 +59,7 @@ pub use fill::SearchResult as Fill;
 
 use crate::checks::replay::history::{History, Outcome};
 use crate::checks::{Options, Report};
-use crate::intake::Fault;
+use crate::intake::InputError;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::io::Read;
@@ -216,7 +216,7 @@ pub fn check(
     input: impl Read,
     settings: &Settings,
     progress: &mut dyn FnMut(u64),
-) -> Result<CheckedHistory, Fault> {
+) -> Result<CheckedHistory, InputError> {
     let recording = read(input, progress)?;
     check_recording(&recording, settings)
 }
@@ -226,10 +226,10 @@ pub fn check_file(
     path: &Path,
     settings: &Settings,
     progress: &mut dyn FnMut(u64),
-) -> Result<CheckedHistory, Fault> {
+) -> Result<CheckedHistory, InputError> {
     match std::fs::File::open(path) {
         Ok(file) => check(file, settings, progress),
-        Err(error) => Err(Fault::new(0, format!("cannot open the file: {error}"))),
+        Err(error) => Err(InputError::new(0, format!("cannot open the file: {error}"))),
     }
 }
 
@@ -237,7 +237,7 @@ pub fn check_file(
 pub fn check_recording(
     recording: &Recording,
     settings: &Settings,
-) -> Result<CheckedHistory, Fault> {
+) -> Result<CheckedHistory, InputError> {
     check_with_summary(recording, settings, &mut |_| {})
 }
 
@@ -247,7 +247,7 @@ pub fn check_with_summary(
     recording: &Recording,
     settings: &Settings,
     on_summary: &mut dyn FnMut(&HistorySummary),
-) -> Result<CheckedHistory, Fault> {
+) -> Result<CheckedHistory, InputError> {
     let events = &recording.events;
     let options = match &settings.options {
         Some(options) => options.clone(),
@@ -255,7 +255,7 @@ pub fn check_with_summary(
     };
     let super_digest = options.settings.super_digest.as_deref();
     let mut history = History::new(events, &options.identities, super_digest)
-        .map_err(|(_, what)| Fault::new(0, what.message))?;
+        .map_err(|(_, what)| InputError::new(0, what.message))?;
     history.initial = recording.initial_tree();
     if options.settings.local_sessions {
         constraints::local_sessions::mark_closes(&mut history);

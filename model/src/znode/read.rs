@@ -26,7 +26,7 @@ mod tree_lines;
 use crate::committed_log::CommittedLog;
 use crate::intake::json_lines::is_surrounding_text;
 use crate::intake::source::Source;
-use crate::intake::{Fault, json, json_error_message};
+use crate::intake::{InputError, json, json_error_message};
 use crate::reference::{InitialTree, Settings};
 use fields::Fields;
 use native_format::{CheckOptions, END, Metadata, SETTINGS, TXN};
@@ -97,14 +97,14 @@ impl Recording {
 }
 
 /// Reads only the initial tree of a history. Returns `None` if the servers were empty.
-pub fn read_initial_tree(input: impl Read) -> Result<Option<InitialTree>, Fault> {
+pub fn read_initial_tree(input: impl Read) -> Result<Option<InitialTree>, InputError> {
     let (mut source, mut reader) = (Source::of_json_lines(input)?, Reader::default());
     // The tree starts on the second line, after the settings.
     while reader.lines < 2 || reader.partial_tree.is_some() {
         source.skip_while(|byte| byte.is_ascii_whitespace())?;
         reader.line = source.line();
         let Some(text) = source.take_line()? else {
-            return reader.fault("the file is truncated");
+            return reader.fail("the file is truncated");
         };
         reader.parse_line(&text)?;
     }
@@ -122,11 +122,14 @@ pub fn begins(line: &str) -> bool {
 }
 
 /// Reads a history. `progress` periodically receives the number of decompressed bytes read.
-pub fn read(input: impl Read, progress: &mut dyn FnMut(u64)) -> Result<Recording, Fault> {
+pub fn read(input: impl Read, progress: &mut dyn FnMut(u64)) -> Result<Recording, InputError> {
     read_from(Source::of_json_lines(input)?, progress)
 }
 
-fn read_from(mut source: Source<'_>, progress: &mut dyn FnMut(u64)) -> Result<Recording, Fault> {
+fn read_from(
+    mut source: Source<'_>,
+    progress: &mut dyn FnMut(u64),
+) -> Result<Recording, InputError> {
     let mut reader = Reader::default();
     let mut reported = 0;
     while let Some(text) = {
@@ -209,15 +212,15 @@ struct Reader {
 
 impl Reader {
     /// Returns an error at the current line.
-    fn fault<T>(&self, what: impl Into<String>) -> Result<T, Fault> {
-        Err(Fault::new(self.line, what))
+    fn fail<T>(&self, what: impl Into<String>) -> Result<T, InputError> {
+        Err(InputError::new(self.line, what))
     }
 
-    fn parse_line(&mut self, text: &str) -> Result<(), Fault> {
+    fn parse_line(&mut self, text: &str) -> Result<(), InputError> {
         self.lines += 1;
         if let Some(mut tree) = self.partial_tree.take() {
             let done = tree.add(text).and_then(|()| self.continue_tree(tree));
-            return done.map_err(|what| Fault::new(self.line, what));
+            return done.map_err(|what| InputError::new(self.line, what));
         }
         // Fast path: nearly every line of a zabsim history is an event.
         let expects_native_event =
@@ -231,14 +234,14 @@ impl Reader {
         let value = match json::parse(text.as_bytes()) {
             Ok(value) => value,
             Err(error) if self.lines == 1 => {
-                return self.fault(format!(
+                return self.fail(format!(
                     "invalid history: expected one JSON object per line ({})",
                     json_error_message(&error)
                 ));
             }
             Err(error) => {
                 let what = json_error_message(&error);
-                return self.fault(format!("incomplete JSON object: {what}"));
+                return self.fail(format!("incomplete JSON object: {what}"));
             }
         };
         // `json::parse` tolerates input that serde rejects, such as 3.0 for an integer or curly
@@ -254,13 +257,13 @@ impl Reader {
             (Some(_), None) => Format::Recorded,
             (None, Some(_)) => Format::Own,
             (Some(_), Some(_)) => {
-                return self.fault(
+                return self.fail(
                     "the line has both `time_ns` and `time_us`\nhint: use `time_ns` in a recorded \
                      history, and `time_us` in a zabsim run",
                 );
             }
             (None, None) => {
-                return self.fault(
+                return self.fail(
                     "the line has no timestamp\nhint: use `time_ns` in a recorded history, and \
                      `time_us` in a zabsim run",
                 );
@@ -268,7 +271,7 @@ impl Reader {
         };
         match self.format {
             Some(before) if before != format => {
-                return self.fault("mixed clocks: some lines have `time_ns`, others `time_us`");
+                return self.fail("mixed clocks: some lines have `time_ns`, others `time_us`");
             }
             _ => self.format = Some(format),
         }
@@ -290,14 +293,19 @@ impl Reader {
     /// Advances the clock to the timestamp `at`, and returns the time since the first line. Both
     /// values are in the format's unit, of which a millisecond has `per_ms`. Fails if the clock
     /// goes back by more than `tolerance_ms`.
-    fn advance_clock(&mut self, at: u64, per_ms: u64, tolerance_ms: u64) -> Result<u64, Fault> {
+    fn advance_clock(
+        &mut self,
+        at: u64,
+        per_ms: u64,
+        tolerance_ms: u64,
+    ) -> Result<u64, InputError> {
         let (first, latest) = *self.clock.get_or_insert((at, at));
         if at.saturating_add(tolerance_ms * per_ms) < latest {
             let allowed = match tolerance_ms {
                 0 => "virtual time must not decrease".to_owned(),
                 _ => format!("the tolerance for recorded histories is {tolerance_ms} ms"),
             };
-            return self.fault(format!(
+            return self.fail(format!(
                 "the clock goes back by {} ms: from {latest} to {at}; {allowed}",
                 (latest - at) / per_ms
             ));
@@ -308,9 +316,9 @@ impl Reader {
     }
 
     /// Parses a line of zabsim's own format.
-    fn parse_native_line(&mut self, text: &str, fields: &Fields<'_>) -> Result<(), Fault> {
+    fn parse_native_line(&mut self, text: &str, fields: &Fields<'_>) -> Result<(), InputError> {
         if self.ended {
-            return self.fault("unexpected line after the end marker (type `end`)");
+            return self.fail("unexpected line after the end marker (type `end`)");
         }
         if self.count_if_note(fields) {
             return Ok(());
@@ -336,13 +344,13 @@ impl Reader {
             }
             _ => return self.parse_native_event(text),
         };
-        done.map_err(|what| Fault::new(self.line, what))
+        done.map_err(|what| InputError::new(self.line, what))
     }
 
-    fn parse_native_event(&mut self, text: &str) -> Result<(), Fault> {
+    fn parse_native_event(&mut self, text: &str) -> Result<(), InputError> {
         match serde_json::from_str(text) {
             Ok(event) => self.add_event(event),
-            Err(error) => self.fault(format!(
+            Err(error) => self.fail(format!(
                 "invalid history event: {}",
                 json_error_message(&error)
             )),
@@ -350,7 +358,7 @@ impl Reader {
     }
 
     /// Validates and appends an event of zabsim's own format.
-    fn add_event(&mut self, event: HistoryEvent) -> Result<(), Fault> {
+    fn add_event(&mut self, event: HistoryEvent) -> Result<(), InputError> {
         // Ignore the returned offset from the first line, because virtual time already starts at
         // zero. This call only validates the timestamp.
         let _ = self.advance_clock(event.time.0, 1_000, 0)?;
@@ -414,7 +422,7 @@ impl Reader {
         process: ProcessId,
         op_name: u32,
         has_null_acl: bool,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), InputError> {
         let invocation = Invocation {
             line: self.line,
             at: self.events.len() as u32,
@@ -425,7 +433,7 @@ impl Reader {
         };
         match self.calls.insert(id.0, invocation) {
             None => Ok(()),
-            Some(other) => self.fault(format!(
+            Some(other) => self.fail(format!(
                 "call {} is invoked a second time; the first invocation is on line {}",
                 id.0, other.line
             )),
@@ -433,16 +441,16 @@ impl Reader {
     }
 
     /// Marks a call as completed, and returns the index of its invocation event.
-    fn record_completion(&mut self, id: CallId, process: ProcessId) -> Result<u32, Fault> {
+    fn record_completion(&mut self, id: CallId, process: ProcessId) -> Result<u32, InputError> {
         let line = self.line;
-        let fault = |what: String| Err(Fault::new(line, what));
+        let input_error = |what: String| Err(InputError::new(line, what));
         match self.calls.get_mut(&id.0) {
-            None => fault(format!("call {} completes, but was never invoked", id.0)),
-            Some(invocation) if invocation.ended > 0 => fault(format!(
+            None => input_error(format!("call {} completes, but was never invoked", id.0)),
+            Some(invocation) if invocation.ended > 0 => input_error(format!(
                 "call {} (line {}) completes a second time",
                 id.0, invocation.line
             )),
-            Some(invocation) if invocation.process != process => fault(format!(
+            Some(invocation) if invocation.process != process => input_error(format!(
                 "call {} of process {} (line {}) is completed by process {}",
                 id.0, invocation.process.0, invocation.line, process.0
             )),
@@ -454,16 +462,16 @@ impl Reader {
     }
 
     /// Checks that the file was complete, and builds the recording.
-    fn finish(self) -> Result<Recording, Fault> {
+    fn finish(self) -> Result<Recording, InputError> {
         let Some(format) = self.format else {
-            return Err(Fault::new(0, "the file is empty"));
+            return Err(InputError::new(0, "the file is empty"));
         };
         if !self.ended {
             let last = match format {
                 Format::Recorded => "`meta` with `event: end`",
                 Format::Own => "type `end`, with the number of events",
             };
-            return self.fault(format!(
+            return self.fail(format!(
                 "the file is truncated: it has no end marker ({last})"
             ));
         }

@@ -27,7 +27,7 @@ fn lines() -> Vec<String> {
     VALID_LINES.iter().map(|line| (*line).to_owned()).collect()
 }
 
-fn read_lines(lines: &[String]) -> Result<Recording, Fault> {
+fn read_lines(lines: &[String]) -> Result<Recording, InputError> {
     read(lines.join("\n").as_bytes(), &mut |_| {})
 }
 
@@ -262,20 +262,23 @@ fn errors_report_their_line() {
         (vec![], 0, "the file is empty"),
     ];
     for (lines, line, what) in cases {
-        let fault = read_lines(&lines).expect_err(what);
+        let input_error = read_lines(&lines).expect_err(what);
         assert!(
-            fault.what.contains(what),
-            "{fault} does not contain: {what}"
+            input_error.what.contains(what),
+            "{input_error} does not contain: {what}"
         );
-        assert_eq!(fault.line, line, "{fault}");
+        assert_eq!(input_error.line, line, "{input_error}");
     }
     let cut = VALID_LINES.join("\n");
-    let fault = read(&cut.as_bytes()[..cut.len() - 9], &mut |_| {})
+    let input_error = read(&cut.as_bytes()[..cut.len() - 9], &mut |_| {})
         .expect_err("a truncated file is rejected");
     assert_eq!(
-        (fault.line, fault.what.contains("incomplete JSON object")),
+        (
+            input_error.line,
+            input_error.what.contains("incomplete JSON object")
+        ),
         (11, true),
-        "{fault}"
+        "{input_error}"
     );
 }
 
@@ -379,12 +382,12 @@ fn inconsistent_fields_are_rejected() {
         ),
     ];
     for (read, line, what) in invalid {
-        let fault = read.expect_err(what);
+        let input_error = read.expect_err(what);
         assert!(
-            fault.what.contains(what),
-            "{fault} does not contain: {what}"
+            input_error.what.contains(what),
+            "{input_error} does not contain: {what}"
         );
-        assert_eq!(fault.line, line, "{fault}");
+        assert_eq!(input_error.line, line, "{input_error}");
     }
 }
 
@@ -395,11 +398,11 @@ fn a_truncated_gzip_file_is_rejected() {
         "/tests/data/histories/r12-restart-5c-1n.jsonl.gz"
     );
     let bytes = std::fs::read(path).expect("the test data is readable");
-    let fault =
+    let input_error =
         read(&bytes[..bytes.len() / 2], &mut |_| {}).expect_err("a truncated file is rejected");
     assert!(
-        fault.line > 100 && fault.what.contains("cannot read further"),
-        "{fault}"
+        input_error.line > 100 && input_error.what.contains("cannot read further"),
+        "{input_error}"
     );
 }
 
@@ -418,32 +421,32 @@ fn a_truncated_native_history_is_rejected() {
     let own = in_native_format(&read_lines(&lines()).expect("the history is valid").events);
     let count = own.len() - 1;
     for kept in 1..own.len() {
-        let fault =
+        let input_error =
             read_lines(&own[..kept]).expect_err("a file truncated at a line break is rejected");
         let what =
             "the file is truncated: it has no end marker (type `end`, with the number of events)";
-        assert!(fault.what.starts_with(what), "{fault}");
-        assert_eq!(fault.line, kept as u64 + 1);
+        assert!(input_error.what.starts_with(what), "{input_error}");
+        assert_eq!(input_error.line, kept as u64 + 1);
     }
     for left_out in 0..count {
         let mut lines = own.clone();
         lines.remove(left_out);
-        let fault = read_lines(&lines).expect_err("a file with a missing line is rejected");
+        let input_error = read_lines(&lines).expect_err("a file with a missing line is rejected");
         let counted = format!(
             "the end marker counts {count} events, but the file has {}",
             count - 1
         );
         let pairs = ["was never invoked", &counted];
         assert!(
-            pairs.iter().any(|what| fault.what.contains(what)),
-            "{fault}"
+            pairs.iter().any(|what| input_error.what.contains(what)),
+            "{input_error}"
         );
     }
     let mut more = own.clone();
     more.push(own[0].clone());
-    let fault = read_lines(&more).expect_err("a line after the end marker is rejected");
+    let input_error = read_lines(&more).expect_err("a line after the end marker is rejected");
     assert_eq!(
-        fault.to_string(),
+        input_error.to_string(),
         format!(
             "line {}: unexpected line after the end marker (type `end`)",
             count + 2
@@ -469,8 +472,8 @@ fn nemesis_lines_are_never_errors() {
             for at in 1..lines.len() {
                 let mut lines = lines.clone();
                 lines.insert(at, note.to_owned());
-                let recording =
-                    read_lines(&lines).unwrap_or_else(|fault| panic!("{note}: {fault}"));
+                let recording = read_lines(&lines)
+                    .unwrap_or_else(|input_error| panic!("{note}: {input_error}"));
                 assert_eq!(recording.notes["meteor"], before + 1, "{note}");
             }
         }
@@ -494,7 +497,8 @@ fn a_partial_multi_result_is_illegal() {
             lines[5] = invocation.to_owned();
         }
         lines[6] = lines[6].replace(two, results);
-        let recording = read_lines(&lines).unwrap_or_else(|fault| panic!("{results}: {fault}"));
+        let recording =
+            read_lines(&lines).unwrap_or_else(|input_error| panic!("{results}: {input_error}"));
         check_recording(&recording, &Settings::default()).expect("completions match invocations")
     };
     let whole = r#""results":[{"path":"/b"},{}]"#;
@@ -547,7 +551,7 @@ fn an_auth_without_a_response_may_apply() {
         all[2] = all[2].replace(r#"[[31,"world","anyone"]]"#, &list);
         all.extend(more.iter().map(|line| (*line).to_owned()));
         all.push(r#"{"type":"meta","event":"end","time_ns":10000}"#.to_owned());
-        let recording = read_lines(&all).unwrap_or_else(|fault| panic!("{fault}"));
+        let recording = read_lines(&all).unwrap_or_else(|input_error| panic!("{input_error}"));
         check_recording(&recording, &Settings::default()).expect("completions match invocations")
     };
     let proven = check_history(&[add_auth, set, lost, other, exists_request, exists_reply]);
@@ -573,9 +577,9 @@ fn native_histories_are_parsed() {
     assert!(checked.is_legal(), "{:?}", checked.conflict);
     let mut twice = own.clone();
     twice.insert(2, own[1].clone());
-    let fault = read_lines(&twice).expect_err("a second invocation is rejected");
+    let input_error = read_lines(&twice).expect_err("a second invocation is rejected");
     assert_eq!(
-        fault.to_string(),
+        input_error.to_string(),
         "line 3: call 1 is invoked a second time; the first invocation is on line 2"
     );
 }

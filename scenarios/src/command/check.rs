@@ -14,7 +14,7 @@ use super::Output;
 use super::input::Input;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
-use zabsim_model::intake::Fault;
+use zabsim_model::intake::InputError;
 use zabsim_model::intake::bind::Object;
 use zabsim_model::intake::locks::CountingLock;
 use zabsim_support::atomic_file::replace;
@@ -219,8 +219,8 @@ fn worse_exit_code(one: u8, other: u8) -> u8 {
 }
 
 /// Returns a function that formats an input error with the file `name` and the line.
-fn at(name: &str) -> impl Fn(Fault) -> String + Copy {
-    move |fault| fault.in_file(name)
+fn at(name: &str) -> impl Fn(InputError) -> String + Copy {
+    move |input_error| input_error.in_file(name)
 }
 
 /// The wall clock, used only to report the duration of a check.

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use zabsim_conformance::{OnEnsemble, OnServers, Placement, RealServers, run_on_ensemble};
 use zabsim_model::conformance::{Case, Outcome, Request, parse_each, run_on_model};
-use zabsim_model::intake::Fault;
+use zabsim_model::intake::InputError;
 use zabsim_model::intake::source::Source;
 use zabsim_types::Op;
 
@@ -134,8 +134,8 @@ pub(super) fn conform(arguments: &Arguments, output: &mut Output<'_>) -> Result<
         ));
     }
     output.print(&totals.summary(cases.len(), arguments.on));
-    for fault in &errors {
-        output.error(&format!("skipped a case: {fault}"));
+    for input_error in &errors {
+        output.error(&format!("skipped a case: {input_error}"));
     }
     if !arguments.to.is_empty() && totals.agree + totals.differ == 0 {
         output.error(
@@ -167,7 +167,7 @@ struct CaseFile {
 fn read(file: &Path) -> Result<CaseFile, String> {
     let input = Input::open(file)?;
     let name = input.name();
-    let at = |fault: Fault| fault.in_file(&name);
+    let at = |input_error: InputError| input_error.in_file(&name);
     let mut source = Source::of_json_lines(input.into_read()).map_err(at)?;
     let mut text = String::new();
     while let Some(line) = source.take_line().map_err(at)? {
@@ -184,12 +184,12 @@ fn read(file: &Path) -> Result<CaseFile, String> {
     for case in parse_each(&text) {
         match case {
             Ok(case) => cases.push(case),
-            Err(fault) => errors.push(at(fault)),
+            Err(input_error) => errors.push(at(input_error)),
         }
     }
     match (cases.is_empty(), errors.first()) {
         (false, _) => Ok(CaseFile { cases, errors }),
-        (true, Some(fault)) => Err(fault.clone()),
+        (true, Some(input_error)) => Err(input_error.clone()),
         (true, None) => Err(format!(
             "{name}: the file contains no cases\n\
              hint: pass a JSON Lines file with one recorded case per line"

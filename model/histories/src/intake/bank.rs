@@ -7,7 +7,7 @@
 
 use super::calls::{CallOutcome, invalid_call};
 use super::entry::{brief, name};
-use super::error::Fault;
+use super::error::InputError;
 use super::interner::Interner;
 use super::json::integer;
 use super::keys::{CallInput, Group};
@@ -25,7 +25,7 @@ const CANDIDATES_MAX: usize = 4_096;
 pub(super) fn banks(
     groups: BTreeMap<String, Group<'_>>,
     initial: Option<&Value>,
-) -> Result<Bound, Fault> {
+) -> Result<Bound, InputError> {
     let banks = (groups.into_iter()).map(|(key, group)| translate_bank(key, &group, initial));
     banks.collect::<Result<_, _>>().map(Bound::Banks)
 }
@@ -55,7 +55,7 @@ fn translate_bank(
     key: String,
     group: &Group<'_>,
     initial: Option<&Value>,
-) -> Result<Vec<Part<Bank>>, Fault> {
+) -> Result<Vec<Part<Bank>>, InputError> {
     let mut accounts = Interner::empty();
     let actions = translate_each(group, |call| {
         Ok(match call.f.as_str() {
@@ -93,7 +93,7 @@ fn translate_bank(
                     "invalid initial value `{}` for a bank\nhint: pass a map of balances, such as {{0 100, 1 100}}",
                     brief(initial)
                 );
-                return Err(Fault::new(0, message));
+                return Err(InputError::new(0, message));
             };
             let mut balances = vec![0; accounts.count()];
             for (account, balance) in reported {
@@ -117,7 +117,7 @@ type IndexedCall<'a> = super::parts::IndexedCall<'a, BankAction>;
 fn initial_balance_candidates(
     actions: &[IndexedCall<'_>],
     accounts: usize,
-) -> Result<Vec<Vec<i64>>, Fault> {
+) -> Result<Vec<Vec<i64>>, InputError> {
     let reads = actions
         .iter()
         .filter_map(|(_, call, (action, _))| match action {

@@ -4,7 +4,7 @@
 //! each key.
 
 use super::calls::{CallOutcome, Calls, RawCall, invalid_call};
-use super::error::Fault;
+use super::error::InputError;
 use super::interner::Interner;
 use super::json::integer;
 use super::keys::{self, CallInput, Group};
@@ -31,17 +31,17 @@ const WITH_INITIAL_VALUE: [Object; 4] = [
 ];
 
 /// Translates `calls` into the actions of `object`. `initial` overrides its default initial state.
-pub fn bind(calls: &Calls, object: Object, initial: Option<&Value>) -> Result<Bound, Fault> {
+pub fn bind(calls: &Calls, object: Object, initial: Option<&Value>) -> Result<Bound, InputError> {
     if initial.is_some() && !WITH_INITIAL_VALUE.contains(&object) {
         let what = format!(
             "--initial does not apply to a {}\nhint: only the register, cas, multi-register and bank models accept an initial value",
             object.title()
         );
-        return Err(Fault::new(0, what));
+        return Err(InputError::new(0, what));
     }
     for call in &calls.calls {
         if !object.supports(&call.f) {
-            return Err(Fault::new(
+            return Err(InputError::new(
                 call.line,
                 format!(
                     "the {} model has no operation `{}`; expected one of {}",
@@ -57,7 +57,7 @@ pub fn bind(calls: &Calls, object: Object, initial: Option<&Value>) -> Result<Bo
         && let Some(call) = calls.calls.iter().find(|call| call.key.is_none())
     {
         let what = format!("the `{}` of process {} has no `key`", call.f, call.process);
-        return Err(Fault::new(call.line, what));
+        return Err(InputError::new(call.line, what));
     }
     let groups = || keys::by_key(calls, object);
     match object {
@@ -68,12 +68,12 @@ pub fn bind(calls: &Calls, object: Object, initial: Option<&Value>) -> Result<Bo
         Object::Counter => {
             let counter =
                 |(key, group)| Ok(part(key, Counter, translate_each(&group, counter_action)?));
-            let counters: Result<_, Fault> = groups()?.into_iter().map(counter).collect();
+            let counters: Result<_, InputError> = groups()?.into_iter().map(counter).collect();
             counters.map(Bound::Counter)
         }
         Object::Set => {
             let by_element = !keys::has_keys(calls, object);
-            let sets: Result<Vec<_>, Fault> = (groups()?.into_iter())
+            let sets: Result<Vec<_>, InputError> = (groups()?.into_iter())
                 .map(|(key, group)| translate_set(key, &group, by_element))
                 .collect();
             Ok(Bound::Sets(sets?.into_iter().flatten().collect()))
@@ -85,7 +85,7 @@ pub fn bind(calls: &Calls, object: Object, initial: Option<&Value>) -> Result<Bo
         Object::MultiRegister => transactions::registers(groups()?, initial),
         Object::Bank => bank::banks(groups()?, initial),
         Object::Etcd => {
-            let stores: Result<_, Fault> = groups()?.values().map(etcd::store).collect();
+            let stores: Result<_, InputError> = groups()?.values().map(etcd::store).collect();
             stores.map(Bound::Etcd)
         }
     }
@@ -93,7 +93,7 @@ pub fn bind(calls: &Calls, object: Object, initial: Option<&Value>) -> Result<Bo
 
 /// Converts `value` to an integer. On failure, the error says that `call` violates the requirement
 /// `what`, such as "must return an integer".
-fn require_integer(call: &RawCall, value: &Value, what: &str) -> Result<i64, Fault> {
+fn require_integer(call: &RawCall, value: &Value, what: &str) -> Result<i64, InputError> {
     match integer(value) {
         Some(number) => Ok(number),
         None => invalid_call(call, what, value),
@@ -102,7 +102,11 @@ fn require_integer(call: &RawCall, value: &Value, what: &str) -> Result<i64, Fau
 
 /// Translates a register history into one part for each key. Register histories tend to be the
 /// longest, so this translation saves memory by not grouping the calls first.
-fn registers(calls: &Calls, object: Object, initial: &Value) -> Result<Vec<Part<Register>>, Fault> {
+fn registers(
+    calls: &Calls,
+    object: Object,
+    initial: &Value,
+) -> Result<Vec<Part<Register>>, InputError> {
     let has_initial_value = !initial.is_null();
     let new_register = || (Interner::new(initial), Vec::new(), Vec::new());
     let by_key = keys::fold_by_key(
@@ -136,7 +140,7 @@ fn register_action(
     call: CallInput<'_>,
     names: &mut Interner,
     has_initial_value: bool,
-) -> Result<Option<ModelAction<RegisterAction>>, Fault> {
+) -> Result<Option<ModelAction<RegisterAction>>, InputError> {
     let argument = call.argument;
     match call.f.as_str() {
         "read" => {
@@ -170,7 +174,7 @@ fn register_action(
 }
 
 /// Translates a key-value history into one part for each key.
-fn translate_stores(groups: BTreeMap<String, Group<'_>>) -> Result<Bound, Fault> {
+fn translate_stores(groups: BTreeMap<String, Group<'_>>) -> Result<Bound, InputError> {
     let mut parts = Vec::new();
     let appends = (groups.values().flatten()).any(|(_, call)| call.f == "append");
     for (key, group) in groups {
@@ -223,7 +227,7 @@ fn translate_stores(groups: BTreeMap<String, Group<'_>>) -> Result<Bound, Fault>
 }
 
 /// Translates one call. Returns `None` if the call neither changed nor observed the counter.
-fn counter_action(call: CallInput<'_>) -> Result<Option<ModelAction<CounterAction>>, Fault> {
+fn counter_action(call: CallInput<'_>) -> Result<Option<ModelAction<CounterAction>>, InputError> {
     let amount = || match call.argument.is_null() {
         true => Ok(1),
         false => require_integer(&call, call.argument, "must have an integer argument"),
@@ -247,7 +251,7 @@ fn translate_set(
     key: String,
     group: &Group<'_>,
     by_element: bool,
-) -> Result<Vec<Part<Set>>, Fault> {
+) -> Result<Vec<Part<Set>>, InputError> {
     let mut elements = Interner::empty();
     let mut reads: Vec<Vec<u32>> = Vec::new();
     let actions = translate_each(group, |call| {
@@ -319,7 +323,10 @@ fn translate_set(
 
 /// Translates lock histories. Without `has_owner`, all processes count as one client, as in
 /// Knossos's mutex.
-fn translate_mutexes(groups: BTreeMap<String, Group<'_>>, has_owner: bool) -> Result<Bound, Fault> {
+fn translate_mutexes(
+    groups: BTreeMap<String, Group<'_>>,
+    has_owner: bool,
+) -> Result<Bound, InputError> {
     let fenced = locks::is_fenced(groups.values());
     let (mut plain, mut with_tokens) = (Vec::new(), Vec::new());
     for (key, group) in groups {

@@ -9,7 +9,7 @@ mod rounded_times;
 pub mod steps;
 
 use super::entry::{Entry, Kind, Whole, brief, name};
-use super::error::Fault;
+use super::error::InputError;
 use super::fields;
 use crate::linear::{NEVER, Position};
 use serde_json::Value;
@@ -149,18 +149,18 @@ impl Calls {
     }
 
     /// Adds the next entry.
-    pub fn push(&mut self, mut entry: Entry) -> Result<(), Fault> {
+    pub fn push(&mut self, mut entry: Entry) -> Result<(), InputError> {
         self.take(&mut entry)
     }
 
     /// Like `push`, but moves the fields out of `entry`, which avoids copying the whole struct.
-    pub(super) fn take(&mut self, entry: &mut Entry) -> Result<(), Fault> {
+    pub(super) fn take(&mut self, entry: &mut Entry) -> Result<(), InputError> {
         let line = entry.line;
-        let fault = |what: String| Err(Fault::new(line, what));
+        let input_error = |what: String| Err(InputError::new(line, what));
         // Recorders that do not assign indexes write -1 or 0 in every entry.
         if let Some(index) = entry.index.filter(|index| *index > 0) {
             if self.last_index.is_some_and(|last| index <= last) {
-                return fault(format!(
+                return input_error(format!(
                     "index {index} follows index {}: an entry is duplicated or out of order",
                     self.last_index.expect("an earlier entry had an index")
                 ));
@@ -188,7 +188,9 @@ impl Calls {
         });
         self.client_entry_count += 1;
         if self.client_entry_count == NEVER {
-            return fault("the history exceeds the limit of 4,294,967,294 entries".to_owned());
+            return input_error(
+                "the history exceeds the limit of 4,294,967,294 entries".to_owned(),
+            );
         }
         if let Some(whole) = entry.whole.take() {
             self.push_single_entry_call(process, entry, whole);
@@ -198,7 +200,7 @@ impl Calls {
             Kind::Invoke => {
                 if let Some(open) = open.replace(self.calls.len()) {
                     let open = &self.calls[open];
-                    return fault(format!(
+                    return input_error(format!(
                         "process {process} invokes `{}` while its `{}` from line {} is still in flight",
                         entry.f, open.f, open.line
                     ));
@@ -223,13 +225,13 @@ impl Calls {
                         self.notes += 1;
                         return Ok(());
                     }
-                    return fault(format!(
+                    return input_error(format!(
                         "process {process} completes an operation that it did not invoke"
                     ));
                 };
                 let call = &mut self.calls[open];
                 if call.f != entry.f && !entry.f.is_empty() {
-                    return fault(format!(
+                    return input_error(format!(
                         "process {process} completes `{}`, but it invoked `{}` on line {}",
                         entry.f, call.f, call.line
                     ));
@@ -268,14 +270,14 @@ impl Calls {
     ///
     /// # Errors
     /// The history mixes single-entry and two-entry calls, or a spreadsheet has rounded the times.
-    pub fn finish(&mut self) -> Result<(), Fault> {
+    pub fn finish(&mut self) -> Result<(), InputError> {
         let single_entry_times = std::mem::take(&mut self.single_entry_times);
         if single_entry_times.is_empty() {
             return Ok(());
         }
         if single_entry_times.len() != self.calls.len() {
             let what = "the history mixes entries that have start and end times with invoke and completion entries\nhint: use one form throughout";
-            return Err(Fault::new(0, what));
+            return Err(InputError::new(0, what));
         }
         let callers = self.calls.iter().map(|call| (call.process, call.line));
         rounded_times::check(callers, &single_entry_times)?;
@@ -385,9 +387,9 @@ impl std::fmt::Display for RawCall {
 }
 
 /// Returns an error about `call`. `what` states the requirement that the value `found` violates.
-pub(super) fn invalid_call<T>(call: &RawCall, what: &str, found: &Value) -> Result<T, Fault> {
+pub(super) fn invalid_call<T>(call: &RawCall, what: &str, found: &Value) -> Result<T, InputError> {
     let found = brief(found);
-    Err(Fault::new(
+    Err(InputError::new(
         call.line,
         format!(
             "the `{}` of process {} {what}; found `{found}`",

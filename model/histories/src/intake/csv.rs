@@ -4,7 +4,7 @@
 //! unclosed quote. Both matter in a history: `NULL` differs from `"NULL"`, and an unclosed quote
 //! would silently swallow the operations after it.
 
-use super::error::Fault;
+use super::error::InputError;
 use super::source::{ENTRY_BYTES_MAX, Source, too_long};
 use super::text::NO_TEXT;
 use super::typography::{is_blank, is_quote};
@@ -50,7 +50,7 @@ impl Parser {
         first_line: &[u8],
         line: u64,
         mut rest: Option<&mut Source<'_>>,
-    ) -> Result<Vec<Cell>, Fault> {
+    ) -> Result<Vec<Cell>, InputError> {
         let separator = char::from(self.separator);
         // A word processor replaces every straight quote with a curly one. If the line still has a
         // straight quote, its curly quotes are therefore data and not CSV quotes.
@@ -59,8 +59,8 @@ impl Parser {
             && (String::from_utf8_lossy(first_line).split(separator))
                 .any(|cell| cell.trim_start().starts_with(is_quote));
         let mut text = String::new();
-        let append = |text: &mut String, bytes: &[u8]| -> Result<(), Fault> {
-            let more = std::str::from_utf8(bytes).map_err(|_| Fault::new(line, NO_TEXT))?;
+        let append = |text: &mut String, bytes: &[u8]| -> Result<(), InputError> {
+            let more = std::str::from_utf8(bytes).map_err(|_| InputError::new(line, NO_TEXT))?;
             match has_curly_quotes {
                 true => text.push_str(&more.replace(is_quote, "\"")),
                 false => text.push_str(more),
@@ -117,7 +117,7 @@ impl Parser {
                 return Err(bad_quote(line, "text follows the closing quote of a cell"));
             }
             content.truncate(content.len().saturating_sub(raw.len() - unpadded.len()));
-            let text = String::from_utf8(content).map_err(|_| Fault::new(line, NO_TEXT))?;
+            let text = String::from_utf8(content).map_err(|_| InputError::new(line, NO_TEXT))?;
             cells.push(Cell { text, is_quoted });
             if is_last {
                 return Ok(cells);
@@ -132,7 +132,7 @@ fn is_well_quoted(raw: &str) -> bool {
     inside.is_some_and(|inside| inside.split("\"\"").all(|piece| !piece.contains('"')))
 }
 
-fn bad_quote(line: u64, problem: &str) -> Fault {
+fn bad_quote(line: u64, problem: &str) -> InputError {
     let hint = "enclose the whole cell in quotes, and write a quote inside it as \"\"";
-    Fault::new(line, format!("{problem}\nhint: {hint}"))
+    InputError::new(line, format!("{problem}\nhint: {hint}"))
 }

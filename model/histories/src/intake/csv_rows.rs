@@ -5,7 +5,7 @@
 
 use super::csv::{Cell, Parser};
 use super::entry::{Entry, Format, Kind};
-use super::error::Fault;
+use super::error::InputError;
 use super::fields::{
     CALL, END, ERROR, INPUT, OPERATION, OUTPUT, PROCESS, RETURNED, SUCCESS, VALUE, operation,
 };
@@ -176,7 +176,7 @@ impl Header {
         first: &[u8],
         line: u64,
         rest: &mut Source<'_>,
-    ) -> Result<Option<(Entry, PresentFields, Format)>, Fault> {
+    ) -> Result<Option<(Entry, PresentFields, Format)>, InputError> {
         let mut cells = self.parser.record(first, line, Some(rest))?;
         if cells.iter().all(|cell| cell.trimmed().is_empty()) {
             return Ok(None);
@@ -348,7 +348,7 @@ impl Header {
 
     /// Rejects a row whose last value spills into cells beyond the header's last column, as an
     /// unquoted `1,500` does.
-    fn check_width(&self, cells: &[Cell], line: u64) -> Result<(), Fault> {
+    fn check_width(&self, cells: &[Cell], line: u64) -> Result<(), InputError> {
         let ends_with_data = self
             .columns
             .last()
@@ -365,7 +365,7 @@ impl Header {
             self.columns.len(),
             char::from(self.parser.separator())
         );
-        Err(Fault::new(line, what))
+        Err(InputError::new(line, what))
     }
 }
 

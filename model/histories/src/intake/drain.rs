@@ -4,7 +4,7 @@
 //! into one action for each returned element.
 
 use super::calls::{CallOutcome, RawCall, invalid_call};
-use super::error::Fault;
+use super::error::InputError;
 use super::keys::{CallInput, Group};
 use super::parts::{IndexedCall, ModelAction, Part};
 use crate::linear::models::{ANY, DrainAction, Drained, QueueAction};
@@ -23,7 +23,7 @@ pub(super) fn translate_with_drains<'a>(
     others: Vec<IndexedCall<'a, QueueAction>>,
     enqueued: usize,
     mut element: impl FnMut(&Value) -> u32,
-) -> Result<Part<Drained>, Fault> {
+) -> Result<Part<Drained>, InputError> {
     let mut all: Vec<ExpandedCall<'a, DrainAction>> = (others.into_iter())
         .map(|(place, call, (action, known))| {
             (place, call, vec![(DrainAction::Queue(action), known)])
@@ -71,7 +71,7 @@ pub(super) fn expanded_part<S: Spec>(
     name: String,
     spec: S,
     all: Vec<ExpandedCall<'_, S::Action>>,
-) -> Result<Part<S>, Fault> {
+) -> Result<Part<S>, InputError> {
     Ok(Part {
         name,
         spec,
@@ -84,7 +84,7 @@ pub(super) fn expanded_part<S: Spec>(
 
 /// Builds the history of the expanded actions. Positions are renumbered, because each action needs
 /// its own invocation and completion positions.
-fn renumbered_history<A>(all: Vec<ExpandedCall<'_, A>>) -> Result<History<A>, Fault> {
+fn renumbered_history<A>(all: Vec<ExpandedCall<'_, A>>) -> Result<History<A>, InputError> {
     let ends = |call: &RawCall| [call.call, call.ret];
     // Each original position, with the number of new positions that replace it.
     let mut widths: Vec<(Position, usize)> = (all.iter())
@@ -99,7 +99,7 @@ fn renumbered_history<A>(all: Vec<ExpandedCall<'_, A>>) -> Result<History<A>, Fa
     }
     if next >= NEVER as usize {
         let what = "the drained elements exceed the limit of 4,294,967,294 events";
-        return Err(Fault::new(0, what));
+        return Err(InputError::new(0, what));
     }
     let new_position =
         |end: Position, at: usize| match starts.binary_search_by_key(&end, |start| start.0) {

@@ -4,7 +4,7 @@
 //! symbols, map keys and integers beyond 64 bits become strings. Lists become arrays, and sets
 //! become sorted arrays.
 
-use super::error::Fault;
+use super::error::InputError;
 use super::fast_values::FastParser;
 use super::json::whole_number;
 use super::source::{ENTRY_BYTES_MAX, Source, too_long};
@@ -99,13 +99,13 @@ impl<'s, 'a> Reader<'s, 'a> {
     }
 
     /// Consumes the next byte.
-    pub(super) fn take(&mut self) -> Result<(), Fault> {
+    pub(super) fn take(&mut self) -> Result<(), InputError> {
         self.source.take().map(drop)
     }
 
     /// Skips whitespace and comments, and returns the next byte without consuming it. `None` at the
     /// end of the input.
-    pub fn skip(&mut self) -> Result<Option<u8>, Fault> {
+    pub fn skip(&mut self) -> Result<Option<u8>, InputError> {
         loop {
             match self.source.peek()? {
                 Some(byte) if is_blank(byte) => self.source.skip_while(is_blank)?,
@@ -138,7 +138,7 @@ impl<'s, 'a> Reader<'s, 'a> {
     }
 
     /// Parses the next value. `None` at the end of the input.
-    pub fn value(&mut self) -> Result<Option<Value>, Fault> {
+    pub fn value(&mut self) -> Result<Option<Value>, InputError> {
         self.value_start = self.source.read();
         if self.skip()?.is_none() {
             return Ok(None);
@@ -153,12 +153,12 @@ impl<'s, 'a> Reader<'s, 'a> {
     }
 
     /// Returns an error with the message `what` at the current line.
-    fn fault<T>(&self, what: impl Into<String>) -> Result<T, Fault> {
-        Err(Fault::new(self.source.line(), what))
+    fn fail<T>(&self, what: impl Into<String>) -> Result<T, InputError> {
+        Err(InputError::new(self.source.line(), what))
     }
 
     /// Fails if the current value exceeds [`ENTRY_BYTES_MAX`].
-    fn check_size(&self) -> Result<(), Fault> {
+    fn check_size(&self) -> Result<(), InputError> {
         match self.source.read() - self.value_start > ENTRY_BYTES_MAX as u64 {
             true => Err(too_long(self.source.line())),
             false => Ok(()),
@@ -166,14 +166,14 @@ impl<'s, 'a> Reader<'s, 'a> {
     }
 
     /// Parses one value without the fast parser. `depth` is the number of values that enclose it.
-    fn parse_value(&mut self, depth: u32) -> Result<Value, Fault> {
+    fn parse_value(&mut self, depth: u32) -> Result<Value, InputError> {
         if depth > DEPTH_MAX {
-            return self.fault(format!(
+            return self.fail(format!(
                 "values are nested more than {DEPTH_MAX} levels deep"
             ));
         }
         let Some(first) = self.skip()? else {
-            return self.fault("the file ends in the middle of a value");
+            return self.fail("the file ends in the middle of a value");
         };
         match first {
             b'{' => {
@@ -201,7 +201,7 @@ impl<'s, 'a> Reader<'s, 'a> {
                 self.source.take()?;
                 self.token().map(Value::String)
             }
-            b'}' | b']' | b')' => self.fault(format!("unmatched `{}`", char::from(first))),
+            b'}' | b']' | b')' => self.fail(format!("unmatched `{}`", char::from(first))),
             _ => {
                 let letter = self.source.peek_non_ascii()?;
                 if let Some(quote) = letter.filter(|letter| typography::is_quote(*letter)) {
@@ -216,7 +216,7 @@ impl<'s, 'a> Reader<'s, 'a> {
 
     /// Parses what follows `#`: a set, a discarded form, or a tagged value such as `#inst "…"`,
     /// whose tag is ignored.
-    fn parse_dispatch(&mut self, depth: u32) -> Result<Value, Fault> {
+    fn parse_dispatch(&mut self, depth: u32) -> Result<Value, InputError> {
         match self.source.peek()? {
             Some(b'{') => {
                 self.source.take()?;
@@ -249,7 +249,7 @@ impl<'s, 'a> Reader<'s, 'a> {
     }
 
     /// Parses the rest of a vector whose opening bracket has been consumed.
-    pub(super) fn rest_of_vector(&mut self) -> Result<Value, Fault> {
+    pub(super) fn rest_of_vector(&mut self) -> Result<Value, InputError> {
         self.value_start = self.source.read();
         self.parse_items(b']', 0).map(Value::Array)
     }
@@ -258,13 +258,13 @@ impl<'s, 'a> Reader<'s, 'a> {
     ///
     /// If a key listed in `names` holds a vector, that vector is the whole history. In that case,
     /// returns `None` and leaves the reader after the vector's opening bracket.
-    pub(super) fn map_or_history(&mut self, names: &[&str]) -> Result<Option<Value>, Fault> {
+    pub(super) fn map_or_history(&mut self, names: &[&str]) -> Result<Option<Value>, InputError> {
         self.value_start = self.source.read();
         let mut map = Map::new();
         loop {
             self.check_size()?;
             match self.skip()? {
-                None => return self.fault(UNCLOSED_MAP),
+                None => return self.fail(UNCLOSED_MAP),
                 Some(b'}') => {
                     self.source.take()?;
                     return Ok(Some(Value::Object(map)));
@@ -281,27 +281,27 @@ impl<'s, 'a> Reader<'s, 'a> {
                 return Ok(None);
             }
             match next {
-                None => return self.fault(UNCLOSED_MAP),
-                Some(b'}') => return self.fault(KEY_WITHOUT_VALUE),
+                None => return self.fail(UNCLOSED_MAP),
+                Some(b'}') => return self.fail(KEY_WITHOUT_VALUE),
                 Some(_) => map.insert(key, self.parse_value(1)?),
             };
         }
     }
 
     /// Skips the remainder of the map that wraps the history.
-    pub(super) fn rest_of_map(&mut self) -> Result<(), Fault> {
+    pub(super) fn rest_of_map(&mut self) -> Result<(), InputError> {
         self.value_start = self.source.read();
         self.parse_items(b'}', 0).map(drop)
     }
 
     /// Parses values up to and including the closing bracket `end`.
-    fn parse_items(&mut self, end: u8, depth: u32) -> Result<Vec<Value>, Fault> {
+    fn parse_items(&mut self, end: u8, depth: u32) -> Result<Vec<Value>, InputError> {
         let mut items = Vec::new();
         loop {
             self.check_size()?;
             match self.skip()? {
                 None => {
-                    return self.fault(format!("the file ends before the `{}`", char::from(end)));
+                    return self.fail(format!("the file ends before the `{}`", char::from(end)));
                 }
                 Some(byte) if byte == end => {
                     self.source.take()?;
@@ -313,10 +313,10 @@ impl<'s, 'a> Reader<'s, 'a> {
     }
 
     /// Parses a map after its opening brace.
-    fn parse_map(&mut self, depth: u32) -> Result<Value, Fault> {
+    fn parse_map(&mut self, depth: u32) -> Result<Value, InputError> {
         let items = self.parse_items(b'}', depth)?;
         if items.len() % 2 == 1 {
-            return self.fault(KEY_WITHOUT_VALUE);
+            return self.fail(KEY_WITHOUT_VALUE);
         }
         let mut map = Map::new();
         let mut items = items.into_iter();
@@ -327,7 +327,7 @@ impl<'s, 'a> Reader<'s, 'a> {
     }
 
     /// Parses a string after its opening quote. A curly quote closes it only if `is_curly`.
-    fn parse_string(&mut self, is_curly: bool) -> Result<String, Fault> {
+    fn parse_string(&mut self, is_curly: bool) -> Result<String, InputError> {
         let mut bytes = Vec::new();
         loop {
             self.check_size()?;
@@ -341,7 +341,7 @@ impl<'s, 'a> Reader<'s, 'a> {
                 break;
             }
             match self.source.take()? {
-                None => return self.fault("the file ends inside a string"),
+                None => return self.fail("the file ends inside a string"),
                 Some(b'"') => break,
                 Some(b'\\') => match self.source.take()? {
                     Some(b'n') => bytes.push(b'\n'),
@@ -354,44 +354,44 @@ impl<'s, 'a> Reader<'s, 'a> {
                         bytes.extend(letter.to_string().as_bytes());
                     }
                     Some(other) => bytes.push(other),
-                    None => return self.fault("the file ends inside a string"),
+                    None => return self.fail("the file ends inside a string"),
                 },
                 Some(byte) => bytes.push(byte),
             }
         }
-        String::from_utf8(bytes).or_else(|_| self.fault(NO_TEXT))
+        String::from_utf8(bytes).or_else(|_| self.fail(NO_TEXT))
     }
 
     /// Parses the digits of a `\u` escape, and a second escape if they form a surrogate pair.
-    fn parse_unicode_escape(&mut self) -> Result<char, Fault> {
+    fn parse_unicode_escape(&mut self) -> Result<char, InputError> {
         let mut units = vec![self.parse_utf16_unit()?];
         if (0xd800..0xdc00).contains(&units[0]) && self.source.peek()? == Some(b'\\') {
             self.source.take()?;
             if self.source.take()? != Some(b'u') {
-                return self.fault("unpaired surrogate in a `\\u` escape");
+                return self.fail("unpaired surrogate in a `\\u` escape");
             }
             units.push(self.parse_utf16_unit()?);
         }
         match char::decode_utf16(units).next() {
             Some(Ok(letter)) => Ok(letter),
-            _ => self.fault("unpaired surrogate in a `\\u` escape"),
+            _ => self.fail("unpaired surrogate in a `\\u` escape"),
         }
     }
 
     /// Parses the four hexadecimal digits of one `\u` escape.
-    fn parse_utf16_unit(&mut self) -> Result<u16, Fault> {
+    fn parse_utf16_unit(&mut self) -> Result<u16, InputError> {
         let mut digits = String::new();
         for _ in 0..4 {
             digits.extend(self.source.take()?.map(char::from));
         }
         match u16::from_str_radix(&digits, 16) {
             Ok(unit) => Ok(unit),
-            Err(_) => self.fault(format!("invalid escape `\\u{digits}`")),
+            Err(_) => self.fail(format!("invalid escape `\\u{digits}`")),
         }
     }
 
     /// Reads a name or number, up to the next delimiter.
-    fn token(&mut self) -> Result<String, Fault> {
+    fn token(&mut self) -> Result<String, InputError> {
         let mut bytes = Vec::new();
         while let Some(byte) = self.source.peek()? {
             if byte.is_ascii_whitespace()
@@ -423,13 +423,13 @@ impl<'s, 'a> Reader<'s, 'a> {
             self.check_size()?;
         }
         if bytes.is_empty() {
-            return self.fault("expected a name or a number");
+            return self.fail("expected a name or a number");
         }
-        String::from_utf8(bytes).or_else(|_| self.fault(NO_TEXT))
+        String::from_utf8(bytes).or_else(|_| self.fail(NO_TEXT))
     }
 
     /// Converts an unquoted token to null, a Boolean, a number or a string.
-    fn parse_atom(&self, token: String) -> Result<Value, Fault> {
+    fn parse_atom(&self, token: String) -> Result<Value, InputError> {
         if self.is_cell {
             let unquoted = || Some(token.strip_prefix('\'')?.strip_suffix('\'')?.into());
             if let Some(value) = foreign_literal(&token).or_else(unquoted) {
@@ -451,7 +451,7 @@ impl<'s, 'a> Reader<'s, 'a> {
                     let name = token.replace("Infinity", "Inf");
                     Ok(Value::String(format!("##{name}")))
                 }
-                true => self.fault(format!("invalid JSON value `{token}`")),
+                true => self.fail(format!("invalid JSON value `{token}`")),
                 false => Ok(Value::String(token)),
             };
         }
@@ -489,7 +489,7 @@ impl<'s, 'a> Reader<'s, 'a> {
         }
         match number.and_then(Number::from_f64) {
             Some(number) => Ok(Value::Number(number)),
-            None => self.fault(format!("invalid number `{token}`")),
+            None => self.fail(format!("invalid number `{token}`")),
         }
     }
 }
@@ -499,7 +499,7 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn parse_all(text: &str, json: bool) -> Result<Vec<Value>, Fault> {
+    fn parse_all(text: &str, json: bool) -> Result<Vec<Value>, InputError> {
         let mut source = Source::new(text.as_bytes()).expect("reading from memory succeeds");
         let mut reader = Reader::new(&mut source, json);
         let mut values = Vec::new();
@@ -589,9 +589,9 @@ mod tests {
             ("#", 1, "expected a name or a number"),
         ];
         for (text, line, what) in cases {
-            let fault = parse_all(text, false).expect_err(text);
-            assert_eq!(fault.line, line, "{text}");
-            assert!(fault.what.contains(what), "{text}: {fault}");
+            let input_error = parse_all(text, false).expect_err(text);
+            assert_eq!(input_error.line, line, "{text}");
+            assert!(input_error.what.contains(what), "{text}: {input_error}");
         }
         let deep = "[".repeat(1_000);
         assert!(

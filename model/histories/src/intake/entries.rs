@@ -2,7 +2,7 @@
 
 use super::csv_rows::Header;
 use super::edn::Reader;
-use super::error::Fault;
+use super::error::InputError;
 use super::fast_entries::FastEntryParser;
 use super::fast_values::FastParser;
 use super::required_fields::{PresentFields, RequiredFields};
@@ -50,7 +50,7 @@ const TITLE_LINES_MAX: u64 = 100;
 
 impl<'s, 'a> Entries<'s, 'a> {
     /// Detects the format of the history in `source`.
-    pub fn new(source: &'s mut Source<'a>) -> Result<Entries<'s, 'a>, Fault> {
+    pub fn new(source: &'s mut Source<'a>) -> Result<Entries<'s, 'a>, InputError> {
         let mut entries = Entries {
             source,
             format: Format::Log,
@@ -72,8 +72,10 @@ impl<'s, 'a> Entries<'s, 'a> {
             }
             let Some(next) = Reader::new(entries.source, false).skip()? else {
                 return Err(match has_comment {
-                    true => Fault::new(entries.source.line(), "the file contains only comments"),
-                    false => Fault::new(0, "the file is empty"),
+                    true => {
+                        InputError::new(entries.source.line(), "the file contains only comments")
+                    }
+                    false => InputError::new(0, "the file is empty"),
                 });
             };
             // Skip a comment such as `# Exported on Monday`, but not a tag such as
@@ -91,7 +93,7 @@ impl<'s, 'a> Entries<'s, 'a> {
     }
 
     /// Detects whether the maps are EDN or JSON, and whether a vector or map wraps them.
-    fn begin_maps(&mut self) -> Result<(), Fault> {
+    fn begin_maps(&mut self) -> Result<(), InputError> {
         self.format = match self.source.looks_like_json()? {
             true => Format::Json,
             false => Format::Edn,
@@ -146,7 +148,7 @@ impl<'s, 'a> Entries<'s, 'a> {
     }
 
     /// Reads the next entry. `None` at the end of the history.
-    pub fn read_next(&mut self) -> Result<Option<Entry>, Fault> {
+    pub fn read_next(&mut self) -> Result<Option<Entry>, InputError> {
         let is_maps =
             matches!(self.format, Format::Edn | Format::Json) && self.first_entry.is_none();
         if is_maps && self.source.consume_line_end_before(b'{') {
@@ -160,7 +162,7 @@ impl<'s, 'a> Entries<'s, 'a> {
     }
 
     /// Reads the next entry in any format. This is the slow path of `read_next`.
-    fn next_entry(&mut self) -> Result<Option<Entry>, Fault> {
+    fn next_entry(&mut self) -> Result<Option<Entry>, InputError> {
         if matches!(self.format, Format::Log | Format::Text | Format::Table) {
             return self.next_line();
         }
@@ -179,13 +181,13 @@ impl<'s, 'a> Entries<'s, 'a> {
                 }
                 match Reader::new(self.source, false).skip()? {
                     None => Ok(None),
-                    Some(_) => Err(Fault::new(
+                    Some(_) => Err(InputError::new(
                         self.source.line(),
                         "unexpected text after the end of the history",
                     )),
                 }
             }
-            None if self.in_vector => Err(Fault::new(
+            None if self.in_vector => Err(InputError::new(
                 line,
                 "the file ends before the history's closing `]`",
             )),
@@ -195,7 +197,7 @@ impl<'s, 'a> Entries<'s, 'a> {
     }
 
     /// Parses the next map as an entry, trying the fast parser first.
-    fn next_map(&mut self, line: u64) -> Result<Option<Entry>, Fault> {
+    fn next_map(&mut self, line: u64) -> Result<Option<Entry>, InputError> {
         let json = self.format != Format::Edn;
         let mut cursor = FastParser::new(self.source.lookahead()?, json);
         if let Some(entry) = self.fast_parser.entry(&mut cursor, line) {
@@ -211,7 +213,7 @@ impl<'s, 'a> Entries<'s, 'a> {
     }
 
     /// Converts a parsed value into an entry, and records which required fields it has.
-    fn entry(&mut self, value: Value, line: u64) -> Result<Option<Entry>, Fault> {
+    fn entry(&mut self, value: Value, line: u64) -> Result<Option<Entry>, InputError> {
         let (entry, present_fields) = maps::entry(value, line)?;
         self.required_fields.push(&entry, &present_fields);
         if entry.f == fields::ETCD && entry.whole.is_some() {
@@ -221,7 +223,7 @@ impl<'s, 'a> Entries<'s, 'a> {
     }
 
     /// Reads the next entry of a line-based format, skipping lines that contain none.
-    fn next_line(&mut self) -> Result<Option<Entry>, Fault> {
+    fn next_line(&mut self) -> Result<Option<Entry>, InputError> {
         loop {
             let line = self.source.line();
             // A file of EDN or JSON maps may start with title lines, so switch formats at the first
@@ -250,14 +252,18 @@ impl<'s, 'a> Entries<'s, 'a> {
             if !self.has_entry && line > PREAMBLE_LINES_MAX {
                 let what =
                     format!("no history entry found in the first {PREAMBLE_LINES_MAX} lines");
-                return Err(Fault::new(line, what));
+                return Err(InputError::new(line, what));
             }
         }
     }
 
     /// Parses a line as a CSV row, or as a line of `history.txt` or a log. Returns the entry and
     /// the file format that the line indicates, or `None` if the line has no entry.
-    fn parse_line(&mut self, bytes: &[u8], line: u64) -> Result<Option<(Entry, Format)>, Fault> {
+    fn parse_line(
+        &mut self,
+        bytes: &[u8],
+        line: u64,
+    ) -> Result<Option<(Entry, Format)>, InputError> {
         if self.header.is_none() {
             self.header = Header::implied_by(bytes);
         }
@@ -285,7 +291,7 @@ mod tests {
     use crate::intake::calls::{Calls, RawCall};
 
     /// The number of entries in `text`.
-    fn count(text: &str) -> Result<usize, Fault> {
+    fn count(text: &str) -> Result<usize, InputError> {
         let mut source = Source::new(text.as_bytes())?;
         let mut entries = Entries::new(&mut source)?;
         let mut count = 0;
@@ -307,16 +313,16 @@ mod tests {
             ("{:a 1 :history [\n", 2, "closing `]`"),
             ("{:history []\n", 2, "before the `}`"),
         ] {
-            let fault = count(text).expect_err(what);
+            let input_error = count(text).expect_err(what);
             assert!(
-                fault.line == line && fault.what.contains(what),
-                "{text}: {fault}"
+                input_error.line == line && input_error.what.contains(what),
+                "{text}: {input_error}"
             );
         }
     }
 
     /// The description of each call in `text`.
-    fn describe(text: &str) -> Result<Vec<String>, Fault> {
+    fn describe(text: &str) -> Result<Vec<String>, InputError> {
         let mut source = Source::new(text.as_bytes())?;
         let mut entries = Entries::new(&mut source)?;
         let mut calls = Calls::default();
@@ -370,26 +376,29 @@ mod tests {
         ] {
             let table = format!("{header}\n{WRITE_THEN_READ}");
             for (text, line) in [(as_json(&table), line), (table, line + 1)] {
-                let fault = describe(&text).expect_err(header);
+                let input_error = describe(&text).expect_err(header);
                 let named = header
                     .rsplit(',')
                     .next()
                     .expect("the header has a column")
                     .to_lowercase();
                 assert!(
-                    fault.line == line
-                        && fault.what.contains(lost)
-                        && fault.what.contains(&named)
-                        && fault.what.contains("value, val, values"),
-                    "{text}: {fault}"
+                    input_error.line == line
+                        && input_error.what.contains(lost)
+                        && input_error.what.contains(&named)
+                        && input_error.what.contains("value, val, values"),
+                    "{text}: {input_error}"
                 );
             }
         }
         // The argument has a recognized name, but the result does not.
         let apart = "process,type,f,value,seen\n0,invoke,write,1,\n0,ok,write,1,\n1,invoke,read,,\n1,ok,read,,2\n";
         let apart = as_json(apart).replace("\"value\": null, ", "");
-        let fault = describe(&apart).expect_err("an unrecognized result column is rejected");
-        assert!(fault.what.contains("no `read` has a result"), "{fault}");
+        let input_error = describe(&apart).expect_err("an unrecognized result column is rejected");
+        assert!(
+            input_error.what.contains("no `read` has a result"),
+            "{input_error}"
+        );
         // A status such as "OK" is not a value.
         let done = r#"{"process":0,"type":"invoke","f":"write","value":1}{"process":0,"type":"ok","f":"write","result":"OK"}"#;
         assert_eq!(describe(done), Ok(vec!["write 1".into()]));
@@ -420,15 +429,15 @@ mod tests {
         for name in ["ret", "duration", "Ende"] {
             let table = format!("process,f,value,start,{name}\n{rows}");
             for text in [as_json(&table), table] {
-                let fault = describe(&text).expect_err(name);
+                let input_error = describe(&text).expect_err(name);
                 let all = [
                     &*name.to_lowercase(),
                     "no operation has an end time",
                     "stop",
                 ];
                 assert!(
-                    all.iter().all(|part| fault.what.contains(part)),
-                    "{text}: {fault}"
+                    all.iter().all(|part| input_error.what.contains(part)),
+                    "{text}: {input_error}"
                 );
             }
         }
@@ -468,10 +477,10 @@ mod tests {
             ],
         ] {
             for text in [as_json(&table(times)), table(times)] {
-                let fault = describe(&text).expect_err(times[0]);
+                let input_error = describe(&text).expect_err(times[0]);
                 assert!(
-                    fault.what.contains("a spreadsheet has rounded them"),
-                    "{fault}"
+                    input_error.what.contains("a spreadsheet has rounded them"),
+                    "{input_error}"
                 );
             }
         }

@@ -4,17 +4,17 @@ use std::fmt;
 
 /// An error in a history file, with its location.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Fault {
+pub struct InputError {
     /// The line, counted from 1, or 0 if the error concerns the whole file.
     pub line: u64,
     /// The message. It may end with a `hint:` line.
     pub what: String,
 }
 
-impl Fault {
+impl InputError {
     /// Creates an error at `line`.
-    pub fn new(line: u64, what: impl Into<String>) -> Fault {
-        Fault {
+    pub fn new(line: u64, what: impl Into<String>) -> InputError {
+        InputError {
             line,
             what: what.into(),
         }
@@ -32,7 +32,7 @@ pub fn json_error_message(error: &serde_json::Error) -> String {
     }
 }
 
-impl Fault {
+impl InputError {
     /// Formats the error as compilers do: `history.edn:12: …`.
     pub fn in_file(&self, name: &str) -> String {
         match self.line {
@@ -42,7 +42,7 @@ impl Fault {
     }
 }
 
-impl fmt::Display for Fault {
+impl fmt::Display for InputError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.line {
             0 => f.write_str(&self.what),
@@ -51,4 +51,4 @@ impl fmt::Display for Fault {
     }
 }
 
-impl std::error::Error for Fault {}
+impl std::error::Error for InputError {}

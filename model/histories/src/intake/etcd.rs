@@ -4,7 +4,7 @@
 use super::calls::etcd::{kind, list, number};
 use super::calls::{CallOutcome, RawCall};
 use super::entry::brief;
-use super::error::Fault;
+use super::error::InputError;
 use super::keys::Group;
 use super::parts::{ModelAction, Part, part, translate_each};
 use crate::linear::models::etcd::{
@@ -14,18 +14,18 @@ use serde_json::Value;
 use std::rc::Rc;
 
 /// Translates the calls of one etcd store.
-pub(super) fn store(group: &Group<'_>) -> Result<Part<Etcd>, Fault> {
+pub(super) fn store(group: &Group<'_>) -> Result<Part<Etcd>, InputError> {
     let actions = translate_each(group, |call| translate_call(&call))?;
     Ok(part(String::new(), Etcd::default(), actions))
 }
 
 /// Translates one call. Returns `None` if the call failed and had no effect.
-fn translate_call(call: &RawCall) -> Result<Option<ModelAction<EtcdAction>>, Fault> {
+fn translate_call(call: &RawCall) -> Result<Option<ModelAction<EtcdAction>>, InputError> {
     if call.fate == CallOutcome::Refused {
         return Ok(None);
     }
     let known = call.fate == CallOutcome::Ok;
-    let request = parse_request(&call.argument).map_err(|what| Fault::new(call.line, what))?;
+    let request = parse_request(&call.argument).map_err(|what| InputError::new(call.line, what))?;
     let answer = known.then(|| Rc::new(parse_response(&request, &call.result)));
     let request = Rc::new(request);
     Ok(Some((EtcdAction { request, answer }, known)))

@@ -137,7 +137,7 @@ fn is_ignored_field(name: &[u8]) -> bool {
 #[cfg(test)]
 mod tests {
     use crate::intake::entries::{Entries, Entry};
-    use crate::intake::error::Fault;
+    use crate::intake::error::InputError;
     use crate::intake::fast_values::FastParser;
     use crate::intake::source::Source;
     use proptest::prelude::*;
@@ -153,7 +153,7 @@ mod tests {
         | :value 1| :fo :w| :Value 1| :result 2| :err 3| :start 4| :key nil| :type :info| :process :nemesis| :status \":ok\"\
         |,\"val\":1|,\":f\":\"cas\"|,\"f\":\":read\"|,\"time\":\"7\"|,\"call\":1|,\"key\":null";
 
-    fn read(text: &str) -> Result<Vec<Entry>, Fault> {
+    fn read(text: &str) -> Result<Vec<Entry>, InputError> {
         let mut source = Source::new(text.as_bytes())?;
         let mut entries = Entries::new(&mut source)?;
         std::iter::from_fn(|| entries.read_next().transpose()).collect()
@@ -164,7 +164,7 @@ mod tests {
     ///
     /// Two copies of `template` precede the entry. The first entry of a file always goes to the
     /// general parser, so a second copy is needed to fill the fast parser's layout cache.
-    fn parse_with_both(template: &str, fields: &str) -> [Result<Vec<Entry>, Fault>; 2] {
+    fn parse_with_both(template: &str, fields: &str) -> [Result<Vec<Entry>, InputError>; 2] {
         [' ', '\t'].map(|blank| {
             let indented = template.replacen('{', "{ ", 1);
             read(&format!(

@@ -6,7 +6,7 @@
 
 use super::edn::Reader;
 use super::entry::{Entry, Format, Kind};
-use super::error::Fault;
+use super::error::InputError;
 use super::source::Source;
 use super::text::NO_TEXT;
 use super::{json, maps};
@@ -17,7 +17,7 @@ use std::borrow::Cow;
 const LOGGER: &str = "jepsen.util";
 
 /// Parses a line into an entry and the format that it indicates. `None` if the line has no entry.
-pub(super) fn entry(bytes: &[u8], line: u64) -> Result<Option<(Entry, Format)>, Fault> {
+pub(super) fn entry(bytes: &[u8], line: u64) -> Result<Option<(Entry, Format)>, InputError> {
     let lossy = String::from_utf8_lossy(bytes);
     let (text, format) = match lossy.split_once(LOGGER) {
         Some((_, text)) => {
@@ -50,7 +50,7 @@ pub(super) fn entry(bytes: &[u8], line: u64) -> Result<Option<(Entry, Format)>, 
         return truncated_entry_error(line);
     }
     if std::str::from_utf8(bytes).is_err() {
-        return Err(Fault::new(line, NO_TEXT));
+        return Err(InputError::new(line, NO_TEXT));
     }
     let (value, error) = match parse_value_and_error(rest, kind) {
         Ok(read) => read,
@@ -58,7 +58,7 @@ pub(super) fn entry(bytes: &[u8], line: u64) -> Result<Option<(Entry, Format)>, 
         Err(_) if matches!(kind, Kind::Info | Kind::Fail) => {
             (Value::Null, Some(rest.trim().into()))
         }
-        Err(fault) => return Err(Fault::new(line, fault.what)),
+        Err(input_error) => return Err(InputError::new(line, input_error.what)),
     };
     let word = |text: &str| Value::String(text.trim_start_matches(':').to_owned());
     // A data frame may have written 3 as 3.0.
@@ -99,9 +99,9 @@ fn to_tab_separated(text: &str) -> Option<String> {
     (is_entry.is_some() && is_changed).then(|| cells.join("\t"))
 }
 
-fn truncated_entry_error<T>(line: u64) -> Result<T, Fault> {
+fn truncated_entry_error<T>(line: u64) -> Result<T, InputError> {
     let what = "truncated entry; expected a process, a type, an operation and a value";
-    Err(Fault::new(line, what))
+    Err(InputError::new(line, what))
 }
 
 /// Parses the value and the optional error at the end of a line.
@@ -109,7 +109,7 @@ fn truncated_entry_error<T>(line: u64) -> Result<T, Fault> {
 /// A tab separates the two. In a `fail` or `info` entry, spaces may separate them instead. A value
 /// that is not a single EDN form is taken as a string, because spreadsheets drop the quotes of
 /// `"node a"`.
-fn parse_value_and_error(text: &str, kind: Kind) -> Result<(Value, Option<Value>), Fault> {
+fn parse_value_and_error(text: &str, kind: Kind) -> Result<(Value, Option<Value>), InputError> {
     let text = text.trim();
     let mut source = Source::new(text.as_bytes())?;
     let mut reader = Reader::new(&mut source, false);

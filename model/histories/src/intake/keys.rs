@@ -6,7 +6,7 @@
 //! and a result such as `[7 3]`.
 
 use super::calls::{CallOutcome, Calls, RawCall, invalid_call, steps};
-use super::error::Fault;
+use super::error::InputError;
 use super::object::Object;
 use super::{json, status};
 use hashbrown::HashMap;
@@ -153,7 +153,7 @@ pub(super) fn result_of_pair(raw: &RawCall) -> &Value {
 }
 
 /// Splits a call of a paired history into its key and its values.
-fn split_key(raw: &RawCall, object: Object) -> Result<(&Value, CallInput<'_>), Fault> {
+fn split_key(raw: &RawCall, object: Object) -> Result<(&Value, CallInput<'_>), InputError> {
     let items = raw.argument.as_array().map(Vec::as_slice);
     let (key, argument) = match items {
         Some([key, argument]) => (key, argument),
@@ -195,7 +195,7 @@ fn split_key(raw: &RawCall, object: Object) -> Result<(&Value, CallInput<'_>), F
 ///
 /// # Errors
 /// Only some calls have a `[key value]` pair.
-pub fn part_keys(calls: &mut Calls, object: Object) -> Result<(), Fault> {
+pub fn part_keys(calls: &mut Calls, object: Object) -> Result<(), InputError> {
     if !is_paired(calls, object) {
         return Ok(());
     }
@@ -215,7 +215,7 @@ pub fn part_keys(calls: &mut Calls, object: Object) -> Result<(), Fault> {
 }
 
 /// Groups calls by the JSON text of their key. Calls without a key are under the empty string.
-pub fn by_key(calls: &Calls, object: Object) -> Result<BTreeMap<String, Group<'_>>, Fault> {
+pub fn by_key(calls: &Calls, object: Object) -> Result<BTreeMap<String, Group<'_>>, InputError> {
     fold_by_key(calls, object, Group::new, |group, place, call| {
         group.push((place, call));
         Ok(())
@@ -229,8 +229,8 @@ pub(super) fn fold_by_key<'a, T>(
     calls: &'a Calls,
     object: Object,
     begin: impl Fn() -> T,
-    add: impl Fn(&mut T, u32, CallInput<'a>) -> Result<(), Fault>,
-) -> Result<BTreeMap<String, T>, Fault> {
+    add: impl Fn(&mut T, u32, CallInput<'a>) -> Result<(), InputError>,
+) -> Result<BTreeMap<String, T>, InputError> {
     let paired = is_paired(calls, object);
     let mut folded: HashMap<Option<&Value>, T, FxBuildHasher> = HashMap::default();
     // Whether some enqueued element, such as `false`, looks like the result of a failed dequeue.

@@ -8,7 +8,7 @@
 //! queue is empty, and Jepsen's `total-queue` checker reports such elements as lost.
 
 use super::calls::{CallOutcome, Calls};
-use super::error::Fault;
+use super::error::InputError;
 use super::keys::{self, Group};
 use super::object::Object;
 use serde_json::Value;
@@ -29,7 +29,7 @@ pub struct Left {
 }
 
 /// The leftover elements of each queue that has any. Empty for other models.
-pub fn left_behind(calls: &Calls, object: Object) -> Result<Vec<Left>, Fault> {
+pub fn left_behind(calls: &Calls, object: Object) -> Result<Vec<Left>, InputError> {
     if object != Object::Queue || calls.calls.iter().all(|call| call.f != "drain") {
         return Ok(Vec::new());
     }

@@ -2,7 +2,7 @@
 //! semaphores.
 
 use super::calls::{CallOutcome, Calls, invalid_call};
-use super::error::Fault;
+use super::error::InputError;
 use super::keys::{self, CallInput, Group};
 use super::object::Object;
 use super::parts::{Part, part, translate_each, update_action};
@@ -92,7 +92,7 @@ fn permits_argument<'a>(call: &CallInput<'a>) -> &'a Value {
 
 /// Fails if a semaphore call specifies a number of permits that is not a positive integer. A failed
 /// call may specify any number, because it had no effect.
-fn check_permits_argument(call: &CallInput<'_>) -> Result<(), Fault> {
+fn check_permits_argument(call: &CallInput<'_>) -> Result<(), InputError> {
     let permits = permits_argument(call);
     let is_invalid = permits.is_number() && permits.as_u64().is_none_or(|count| count == 0);
     if is_invalid && call.fate != CallOutcome::Refused {
@@ -128,14 +128,14 @@ pub(super) enum LockParts {
 /// # Errors
 /// Fails if a call is neither `acquire` nor `release`, or if only some calls have a key. For a
 /// semaphore, also fails if a call's number of permits is not a positive integer.
-pub fn bind_lock(calls: &Calls, model: CountingLock) -> Result<BoundLock, Fault> {
+pub fn bind_lock(calls: &Calls, model: CountingLock) -> Result<BoundLock, InputError> {
     if let Some(call) = (calls.calls.iter()).find(|call| !Object::Mutex.supports(&call.f)) {
         let message = format!(
             "unknown operation `{}` for the {} model; expected acquire or release",
             call.f,
             model.name()
         );
-        return Err(Fault::new(call.line, message));
+        return Err(InputError::new(call.line, message));
     }
     let groups = keys::by_key(calls, Object::Mutex)?;
     let has_tokens = is_fenced(groups.values());
@@ -177,7 +177,7 @@ fn bind_key<S: Spec>(
     model: CountingLock,
     new_spec: impl Fn(usize) -> S,
     to_action: impl Fn(&CallInput<'_>, u32) -> S::Action,
-) -> Result<Part<S>, Fault> {
+) -> Result<Part<S>, InputError> {
     let mut owners: Lookup<Option<i64>, u32> = Lookup::new();
     let actions = translate_each(&group, |call| {
         if model.permits().is_some() {

@@ -5,7 +5,7 @@
 
 use super::calls::steps;
 use super::entry::{Entry, Kind, Whole, brief};
-use super::error::Fault;
+use super::error::InputError;
 use super::fields::{
     CALL, END, ERROR, ETCD, INPUT, KIND, OPERATION, OUTPUT, PROCESS, RETURNED, SUCCESS, VALUE,
     operation,
@@ -107,7 +107,7 @@ impl Fields {
     /// Removes fields such as `ok` and `status`, and returns the outcome that they report, or
     /// `None` if they report none. If `is_strict` is set, an unrecognized value is an error,
     /// because it might mean failure.
-    fn take_outcome(&mut self, is_strict: bool, line: u64) -> Result<Option<Kind>, Fault> {
+    fn take_outcome(&mut self, is_strict: bool, line: u64) -> Result<Option<Kind>, InputError> {
         let mut outcome = None;
         for name in KIND.iter().chain(SUCCESS) {
             let Some(value) = self.take(&[name]).filter(|value| value != "") else {
@@ -132,7 +132,7 @@ impl Fields {
                         "unrecognized `{name}`: {}\nhint: use ok, fail (no effect) or info (unknown outcome)",
                         brief(&value)
                     );
-                    return Err(Fault::new(line, what));
+                    return Err(InputError::new(line, what));
                 }
             };
             if outcome.is_none_or(|kind| kind == Kind::Ok) {
@@ -188,13 +188,13 @@ fn without_colons(value: Value) -> Value {
 }
 
 /// Converts a map or vector into an entry, and reports which fields it had.
-pub(super) fn entry(value: Value, line: u64) -> Result<(Entry, PresentFields), Fault> {
+pub(super) fn entry(value: Value, line: u64) -> Result<(Entry, PresentFields), InputError> {
     let mut fields = match value {
         Value::Object(map) => Fields::new(map),
         Value::Array(items) if (3..=5).contains(&items.len()) => fields_from_vector(items),
         value => {
             let what = format!("invalid entry `{}`; expected a map", brief(&value));
-            return Err(Fault::new(line, what));
+            return Err(InputError::new(line, what));
         }
     };
     fields.drop_colons();
@@ -204,7 +204,7 @@ pub(super) fn entry(value: Value, line: u64) -> Result<(Entry, PresentFields), F
 
 /// Builds the entry on `line`. Fails if the process, or the type or operation name that a client
 /// entry needs, is missing or invalid.
-fn entry_from_fields(mut fields: Fields, line: u64) -> Result<Entry, Fault> {
+fn entry_from_fields(mut fields: Fields, line: u64) -> Result<Entry, InputError> {
     let Some(process) = fields.take(PROCESS) else {
         let found = brief(&Value::Object(fields.0));
         let mut what = format!("the entry has no `process`: {found}");
@@ -213,7 +213,7 @@ fn entry_from_fields(mut fields: Fields, line: u64) -> Result<Entry, Fault> {
                 "\nhint: a ZooKeeper history must have one JSON object per line and no other text",
             );
         }
-        return Err(Fault::new(line, what));
+        return Err(InputError::new(line, what));
     };
     let process = integer(&process).map_or(process, Value::from);
     // Only client entries are validated, because a nemesis may use any type.
@@ -235,7 +235,7 @@ fn entry_from_fields(mut fields: Fields, line: u64) -> Result<Entry, Fault> {
                 Some(Value::String(found)) => format!("`{found}`"),
                 Some(other) => format!("`{}`", brief(&other)),
             };
-            return Err(Fault::new(
+            return Err(InputError::new(
                 line,
                 format!("invalid `type`: expected invoke, ok, fail or info, found {found}"),
             ));
@@ -251,7 +251,7 @@ fn entry_from_fields(mut fields: Fields, line: u64) -> Result<Entry, Fault> {
         None if is_non_client || matches!(kind, Kind::Info | Kind::Fail) => String::new(),
         None if fields.has_transaction() => "txn".to_owned(),
         None => {
-            return Err(Fault::new(line, "the entry has no operation name `f`"));
+            return Err(InputError::new(line, "the entry has no operation name `f`"));
         }
     };
     let value = fields.take_value(kind, &f).unwrap_or(Value::Null);
@@ -277,14 +277,18 @@ fn fields_from_vector(items: Vec<Value>) -> Fields {
 }
 
 /// Converts an operation that is recorded as a single entry.
-fn single_entry_operation(mut fields: Fields, process: Value, line: u64) -> Result<Entry, Fault> {
+fn single_entry_operation(
+    mut fields: Fields,
+    process: Value,
+    line: u64,
+) -> Result<Entry, InputError> {
     let time = |value: Option<Value>, what: &str| match value {
         None => Ok(None),
         Some(value) => match parse_time(&value) {
             Some(at) => Ok(Some(at)),
             None => {
                 let what = format!("invalid {what} time `{}`; expected a number", brief(&value));
-                Err(Fault::new(line, what))
+                Err(InputError::new(line, what))
             }
         },
     };
@@ -293,10 +297,10 @@ fn single_entry_operation(mut fields: Fields, process: Value, line: u64) -> Resu
     let call = time(fields.take(CALL), "start")?;
     let end = time(fields.take(END), "end")?;
     let Some(call) = call else {
-        return Err(Fault::new(line, "the operation has no start time"));
+        return Err(InputError::new(line, "the operation has no start time"));
     };
     if end.is_some_and(|end| end < call) {
-        return Err(Fault::new(line, "an operation ends before it starts"));
+        return Err(InputError::new(line, "an operation ends before it starts"));
     }
     let error = fields.error().cloned();
     let is_transaction = fields.has_transaction();
@@ -347,7 +351,7 @@ fn single_entry_operation(mut fields: Fields, process: Value, line: u64) -> Resu
         }
     }
     let Some(Value::String(f)) = f.or_else(|| is_transaction.then(|| "txn".into())) else {
-        return Err(Fault::new(line, "the entry has no operation name `f`"));
+        return Err(InputError::new(line, "the entry has no operation name `f`"));
     };
     entry.f = operation(&f);
     entry.kind = match reported_outcome {

@@ -48,7 +48,9 @@ pub mod text;
 mod transactions;
 mod typography;
 
-pub use error::{Fault, json_error_message};
+#[doc(hidden)]
+pub use error::InputError as Fault;
+pub use error::{InputError, json_error_message};
 pub use keys::part_keys;
 pub use pairs::Pairs;
 pub use transactions::{doubtful_initial_values, inferred_initial_values};

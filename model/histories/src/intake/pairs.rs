@@ -8,7 +8,7 @@
 use super::calls::Calls;
 use super::entries::Entries;
 use super::entry::{Entry, Kind};
-use super::error::Fault;
+use super::error::InputError;
 use super::object::Object;
 use serde_json::Value;
 
@@ -29,13 +29,13 @@ impl Pairs {
     }
 
     /// Splits the entry's pair and adds the entry to `calls`. Use this instead of [`Calls::push`].
-    pub fn push(&mut self, calls: &mut Calls, mut entry: Entry) -> Result<(), Fault> {
+    pub fn push(&mut self, calls: &mut Calls, mut entry: Entry) -> Result<(), InputError> {
         self.take(calls, &mut entry)
     }
 
     /// Like `push`, but moves the fields out of `entry` to avoid copying it.
     #[inline]
-    fn take(&mut self, calls: &mut Calls, entry: &mut Entry) -> Result<(), Fault> {
+    fn take(&mut self, calls: &mut Calls, entry: &mut Entry) -> Result<(), InputError> {
         if let Some(process) = entry.client()
             && self.split_pair(calls, process, entry).is_none()
         {
@@ -51,7 +51,7 @@ impl Pairs {
         calls: &mut Calls,
         entries: &mut Entries<'_, '_>,
         read: &mut dyn FnMut(u64),
-    ) -> Result<(), Fault> {
+    ) -> Result<(), InputError> {
         loop {
             // Match by reference to avoid copying the entry.
             match &mut entries.read_next() {
@@ -60,14 +60,14 @@ impl Pairs {
                     self.take(calls, entry)?;
                 }
                 Ok(None) => return Ok(()),
-                Err(fault) => return Err(fault.clone()),
+                Err(input_error) => return Err(input_error.clone()),
             }
         }
     }
 
     /// Confirms or undoes the splitting after the last entry. Use this instead of
     /// [`Calls::finish`].
-    pub fn finish(mut self, calls: &mut Calls) -> Result<(), Fault> {
+    pub fn finish(mut self, calls: &mut Calls) -> Result<(), InputError> {
         // Keep the split only if the history has both reads and other operations. Without reads,
         // the pairs may be ordinary values. With only reads, the model may not be a register.
         let has = |reads: bool| calls.calls.iter().any(|call| (call.f == "read") == reads);
@@ -137,7 +137,7 @@ mod tests {
     use proptest::sample::select;
 
     /// Reads the calls of `text` with their keys extracted, and infers their model.
-    fn read(text: &str, mut pairs: Pairs) -> Result<(Calls, Option<Object>), Fault> {
+    fn read(text: &str, mut pairs: Pairs) -> Result<(Calls, Option<Object>), InputError> {
         let mut source = Source::new(text.as_bytes())?;
         let mut entries = Entries::new(&mut source)?;
         let mut calls = Calls::default();

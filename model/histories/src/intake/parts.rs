@@ -4,7 +4,7 @@
 //! part is.
 
 use super::calls::{CallOutcome, RawCall};
-use super::error::Fault;
+use super::error::InputError;
 use super::keys::{CallInput, Group};
 use crate::linear::models::{
     Bag, Bank, Counter, Drained, Etcd, Fenced, Mutex, Queue, Register, Registers, Set, Text,
@@ -93,8 +93,8 @@ pub(super) fn with_interval<A>(raw: &RawCall, (action, known): ModelAction<A>) -
 /// Translates each call with `action`, dropping those for which it returns `None`.
 pub(super) fn translate_each<'a, A>(
     calls: &Group<'a>,
-    mut action: impl FnMut(CallInput<'a>) -> Result<Option<ModelAction<A>>, Fault>,
-) -> Result<Vec<IndexedCall<'a, A>>, Fault> {
+    mut action: impl FnMut(CallInput<'a>) -> Result<Option<ModelAction<A>>, InputError>,
+) -> Result<Vec<IndexedCall<'a, A>>, InputError> {
     let mut actions = Vec::with_capacity(calls.len());
     for (place, call) in calls {
         if let Some(reported) = action(*call)? {

@@ -2,7 +2,7 @@
 
 use super::calls::{CallOutcome, invalid_call};
 use super::drain::{expanded_part, translate_with_drains};
-use super::error::Fault;
+use super::error::InputError;
 use super::interner::Interner;
 use super::keys::{CallInput, Group};
 use super::parts::{Bound, ModelAction, Part, part, translate_each, update_action};
@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use zabsim_collections::CompactSort;
 
 /// Translates FIFO queues into one part for each key.
-pub(super) fn queues(groups: BTreeMap<String, Group<'_>>) -> Result<Bound, Fault> {
+pub(super) fn queues(groups: BTreeMap<String, Group<'_>>) -> Result<Bound, InputError> {
     let has_drains = (groups.values().flatten()).any(|(_, call)| call.f == "drain");
     let (mut plain, mut drained) = (Vec::new(), Vec::new());
     for (key, group) in groups {
@@ -51,7 +51,7 @@ pub(super) fn queues(groups: BTreeMap<String, Group<'_>>) -> Result<Bound, Fault
 
 /// Translates unordered queues (bags). Each element is a separate part, unless a dequeue found the
 /// queue empty.
-pub(super) fn bags(groups: BTreeMap<String, Group<'_>>) -> Result<Bound, Fault> {
+pub(super) fn bags(groups: BTreeMap<String, Group<'_>>) -> Result<Bound, InputError> {
     let mut parts = Vec::new();
     for (key, group) in groups {
         translate_bag(key, &group, &mut parts)?;
@@ -79,7 +79,11 @@ fn counts_of(counts: &mut Vec<ElementCounts>, element: u32) -> &mut ElementCount
 }
 
 /// Translates the unordered queue of one key, and appends its parts to `parts`.
-fn translate_bag(key: String, group: &Group<'_>, parts: &mut Vec<Part<Bag>>) -> Result<(), Fault> {
+fn translate_bag(
+    key: String,
+    group: &Group<'_>,
+    parts: &mut Vec<Part<Bag>>,
+) -> Result<(), InputError> {
     let mut elements = Interner::empty();
     // Indexed by element.
     let mut counts: Vec<ElementCounts> = Vec::new();

@@ -5,7 +5,7 @@
 //! therefore rejected if its operations require a field that no entry has.
 
 use super::entry::{Entry, Kind};
-use super::error::Fault;
+use super::error::InputError;
 use super::fields::{
     CALL, END, ERROR, INPUT, KIND, OPERATION, OUTPUT, PROCESS, RETURNED, SUCCESS, VALUE,
 };
@@ -95,7 +95,7 @@ impl Requirement {
     }
 
     /// Fails with `message` if the field is missing. `known` lists its accepted names.
-    fn check(&self, message: &str, known: &[&[&str]]) -> Result<(), Fault> {
+    fn check(&self, message: &str, known: &[&[&str]]) -> Result<(), InputError> {
         let Requirement::Missing { line, names } = self else {
             return Ok(());
         };
@@ -104,7 +104,7 @@ impl Requirement {
             names.join(", "),
             known.concat().join(", ")
         );
-        Err(Fault::new(*line, message))
+        Err(InputError::new(*line, message))
     }
 }
 
@@ -148,7 +148,7 @@ impl RequiredFields {
     }
 
     /// Fails if a required field never appeared. Call this after the last entry.
-    pub fn check(&self) -> Result<(), Fault> {
+    pub fn check(&self) -> Result<(), InputError> {
         (self.end).check("no operation has an end time", &[END])?;
         for (f, requirement) in OPERATIONS_WITH_ARGUMENT.iter().zip(&self.arguments) {
             requirement.check(&format!("no `{f}` has a value"), &[VALUE, INPUT])?;

@@ -1,6 +1,6 @@
 //! A decompressed and decoded byte stream that tracks line numbers.
 
-use super::error::Fault;
+use super::error::InputError;
 use super::json_lines::JsonLines;
 use super::text::{NO_TEXT, Utf8};
 use super::typography::{CharAligned, is_quote};
@@ -19,26 +19,26 @@ pub struct Source<'a> {
 
 impl<'a> Source<'a> {
     /// Wraps `input`, decompressing it if it starts with the gzip magic number.
-    pub fn new(input: impl Read + 'a) -> Result<Source<'a>, Fault> {
+    pub fn new(input: impl Read + 'a) -> Result<Source<'a>, InputError> {
         Source::of(Box::new(input), false)
     }
 
     /// Like [`new`](Source::new), and restores JSON Lines that were saved as an array or
     /// pretty-printed.
-    pub fn of_json_lines(input: impl Read + 'a) -> Result<Source<'a>, Fault> {
+    pub fn of_json_lines(input: impl Read + 'a) -> Result<Source<'a>, InputError> {
         Source::of(Box::new(input), true)
     }
 
     /// Creates the source. This function is not generic, so that decompression and decoding are
     /// compiled only once.
-    fn of(input: Box<dyn Read + 'a>, is_json_lines: bool) -> Result<Source<'a>, Fault> {
+    fn of(input: Box<dyn Read + 'a>, is_json_lines: bool) -> Result<Source<'a>, InputError> {
         let mut input: Box<dyn BufRead + 'a> = match is_json_lines {
             true => Box::new(JsonLines::new(Utf8::new(input))),
             false => Box::new(Utf8::new(input)),
         };
         if let Err(error) = input.fill_buf() {
             return Err(match error.kind() {
-                std::io::ErrorKind::Unsupported => Fault::new(0, format!("this is {error}")),
+                std::io::ErrorKind::Unsupported => InputError::new(0, format!("this is {error}")),
                 _ => read_error(1, &error),
             });
         }
@@ -60,7 +60,7 @@ impl<'a> Source<'a> {
     }
 
     /// The next byte, without consuming it. `None` at the end of the input.
-    pub fn peek(&mut self) -> Result<Option<u8>, Fault> {
+    pub fn peek(&mut self) -> Result<Option<u8>, InputError> {
         let line = self.line;
         match self.input.fill_buf() {
             Ok(bytes) => Ok(bytes.first().copied()),
@@ -69,7 +69,7 @@ impl<'a> Source<'a> {
     }
 
     /// Consumes the next byte. `None` at the end of the input.
-    pub fn take(&mut self) -> Result<Option<u8>, Fault> {
+    pub fn take(&mut self) -> Result<Option<u8>, InputError> {
         let byte = self.peek()?;
         if let Some(byte) = byte {
             self.input.consume(1);
@@ -81,7 +81,7 @@ impl<'a> Source<'a> {
 
     /// Skips bytes that satisfy the predicate. Fails after [`ENTRY_BYTES_MAX`] bytes, so that a
     /// huge blank file is rejected quickly.
-    pub fn skip_while(&mut self, predicate: impl Fn(u8) -> bool) -> Result<(), Fault> {
+    pub fn skip_while(&mut self, predicate: impl Fn(u8) -> bool) -> Result<(), InputError> {
         let start_offset = self.read;
         loop {
             let line = self.line;
@@ -94,7 +94,7 @@ impl<'a> Source<'a> {
             self.read += count as u64;
             self.line += lines as u64;
             if self.read - start_offset > ENTRY_BYTES_MAX as u64 {
-                return Err(Fault::new(
+                return Err(InputError::new(
                     self.line,
                     format!(
                         "no entry found within the limit of {} MiB",
@@ -109,7 +109,7 @@ impl<'a> Source<'a> {
     }
 
     /// The buffered input, typically several kilobytes. Empty only at the end.
-    pub(super) fn lookahead(&mut self) -> Result<&[u8], Fault> {
+    pub(super) fn lookahead(&mut self) -> Result<&[u8], InputError> {
         let line = self.line;
         let bytes = self.input.fill_buf();
         bytes.map_err(|error| read_error(line, &error))
@@ -135,7 +135,7 @@ impl<'a> Source<'a> {
     }
 
     /// Whether the first key is quoted, as in JSON.
-    pub fn looks_like_json(&mut self) -> Result<bool, Fault> {
+    pub fn looks_like_json(&mut self) -> Result<bool, InputError> {
         // Skip digits as well as brackets, because an entry in vector form starts with its process
         // number.
         let lookahead = String::from_utf8_lossy(self.lookahead()?);
@@ -146,7 +146,7 @@ impl<'a> Source<'a> {
     }
 
     /// The next character, without consuming it. `None` if it is ASCII or invalid.
-    pub(super) fn peek_non_ascii(&mut self) -> Result<Option<char>, Fault> {
+    pub(super) fn peek_non_ascii(&mut self) -> Result<Option<char>, InputError> {
         const CHAR_BYTES_MAX: usize = 4;
         let lookahead = self.lookahead()?;
         if lookahead.first().is_none_or(u8::is_ascii) {
@@ -166,14 +166,14 @@ impl<'a> Source<'a> {
     }
 
     /// Whether a tagged EDN map (`#jepsen.history.Op{…`) or a set follows.
-    pub(super) fn has_tag(&mut self) -> Result<bool, Fault> {
+    pub(super) fn has_tag(&mut self) -> Result<bool, InputError> {
         let is_in_name = |byte: &&u8| byte.is_ascii_alphanumeric() || b"._-/".contains(byte);
         let bytes = self.lookahead()?.strip_prefix(b"#").unwrap_or_default();
         Ok(bytes.iter().find(|byte| !is_in_name(byte)) == Some(&b'{'))
     }
 
     /// Whether maps or vectors follow, as opposed to lines of text.
-    pub(super) fn has_maps(&mut self) -> Result<bool, Fault> {
+    pub(super) fn has_maps(&mut self) -> Result<bool, InputError> {
         Ok(match self.lookahead()? {
             [b'{' | b'#', ..] => true,
             [b'[' | b'(', rest @ ..] => match rest.trim_ascii_start() {
@@ -185,7 +185,10 @@ impl<'a> Source<'a> {
     }
 
     /// Whether the next non-blank line satisfies the predicate.
-    pub(super) fn has_line(&mut self, predicate: impl Fn(&str) -> bool) -> Result<bool, Fault> {
+    pub(super) fn has_line(
+        &mut self,
+        predicate: impl Fn(&str) -> bool,
+    ) -> Result<bool, InputError> {
         self.skip_while(|byte| b" \r\n".contains(&byte))?;
         let lookahead = self.lookahead()?;
         let end = lookahead.iter().position(|byte| *byte == b'\n');
@@ -194,7 +197,7 @@ impl<'a> Source<'a> {
     }
 
     /// Whether the next line starts with an entry map, possibly inside a vector.
-    pub(super) fn has_entry_map(&mut self) -> Result<bool, Fault> {
+    pub(super) fn has_entry_map(&mut self) -> Result<bool, InputError> {
         let lookahead = self.lookahead()?;
         let end = lookahead.iter().position(|byte| *byte == b'\n');
         let line = lookahead[..end.unwrap_or(lookahead.len())].trim_ascii();
@@ -205,18 +208,18 @@ impl<'a> Source<'a> {
 
     /// Consumes the rest of the line and returns it without its ending. `None` at the end of the
     /// input.
-    pub fn take_line(&mut self) -> Result<Option<String>, Fault> {
+    pub fn take_line(&mut self) -> Result<Option<String>, InputError> {
         let line = self.line;
         let Some(bytes) = self.take_raw_line()? else {
             return Ok(None);
         };
         let text = String::from_utf8(bytes);
-        text.map(Some).map_err(|_| Fault::new(line, NO_TEXT))
+        text.map(Some).map_err(|_| InputError::new(line, NO_TEXT))
     }
 
     /// Consumes and returns the rest of the line including its ending, which may be LF, CRLF or CR.
     /// `None` at the end of the input.
-    pub(super) fn take_csv_line(&mut self) -> Result<Option<Vec<u8>>, Fault> {
+    pub(super) fn take_csv_line(&mut self) -> Result<Option<Vec<u8>>, InputError> {
         let mut bytes = Vec::new();
         loop {
             let lookahead = self.lookahead()?;
@@ -245,7 +248,7 @@ impl<'a> Source<'a> {
     }
 
     /// Like [`take_line`](Source::take_line), without validating UTF-8.
-    pub fn take_raw_line(&mut self) -> Result<Option<Vec<u8>>, Fault> {
+    pub fn take_raw_line(&mut self) -> Result<Option<Vec<u8>>, InputError> {
         let line = self.line;
         let mut bytes = Vec::new();
         let limit = ENTRY_BYTES_MAX as u64 + 1;
@@ -270,17 +273,17 @@ impl<'a> Source<'a> {
 }
 
 /// Converts an I/O error on `line` to an error message for the user.
-fn read_error(line: u64, error: &std::io::Error) -> Fault {
+fn read_error(line: u64, error: &std::io::Error) -> InputError {
     let what = match error.kind() {
         std::io::ErrorKind::UnexpectedEof => "the file is truncated".to_owned(),
         _ => error.to_string(),
     };
-    Fault::new(line, format!("cannot read further: {what}"))
+    InputError::new(line, format!("cannot read further: {what}"))
 }
 
 /// The error for an entry that exceeds [`ENTRY_BYTES_MAX`].
-pub(crate) fn too_long(line: u64) -> Fault {
-    Fault::new(
+pub(crate) fn too_long(line: u64) -> InputError {
+    InputError::new(
         line,
         format!(
             "the entry exceeds the limit of {} MiB",

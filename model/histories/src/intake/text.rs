@@ -5,7 +5,7 @@
 //! line endings (CR) become LF.
 
 use super::compression::Decompressed;
-use super::error::Fault;
+use super::error::InputError;
 use encoding_rs::{Decoder, DecoderResult, UTF_16BE, UTF_16LE};
 use std::io::{self, BufRead, Read};
 
@@ -28,7 +28,7 @@ pub const NO_TEXT: &str = "cannot decode the text: invalid UTF-8\nhint: save the
 
 /// Decodes a whole file and normalizes its line endings to LF. Fails if the result exceeds twice
 /// `bytes_max`.
-pub fn decode(bytes: &[u8], bytes_max: u64) -> Result<String, Fault> {
+pub fn decode(bytes: &[u8], bytes_max: u64) -> Result<String, InputError> {
     let mut decoded = Vec::with_capacity(bytes.len());
     // The limit is twice `bytes_max`, because UTF-16 text can grow by half when it is converted to
     // UTF-8.
@@ -39,19 +39,19 @@ pub fn decode(bytes: &[u8], bytes_max: u64) -> Result<String, Fault> {
             io::ErrorKind::Unsupported => format!("this is {error}"),
             _ => format!("cannot decode the text: {error}\nhint: save the file as UTF-8"),
         };
-        Fault::new(0, what)
+        InputError::new(0, what)
     })?;
     if decoded.len() as u64 > limit {
         let what = format!(
             "the decompressed file exceeds the limit of {} MiB",
             limit >> 20
         );
-        return Err(Fault::new(0, what));
+        return Err(InputError::new(0, what));
     }
     let text = String::from_utf8(decoded).map_err(|error| {
         let valid_prefix = &error.as_bytes()[..error.utf8_error().valid_up_to()];
         let line_breaks = valid_prefix.iter().filter(|byte| **byte == b'\n').count();
-        Fault::new(line_breaks as u64 + 1, NO_TEXT)
+        InputError::new(line_breaks as u64 + 1, NO_TEXT)
     })?;
     Ok(match text.contains("\r\n") {
         true => text.replace("\r\n", "\n"),
@@ -258,9 +258,9 @@ mod tests {
         for saved in [text.as_bytes(), returns.as_bytes(), &little] {
             assert_eq!(decode(saved, 1 << 20).expect("the text decodes"), ends);
         }
-        let fault =
+        let input_error =
             decode(b"a\nb = \"\xe9\"\n", 1 << 20).expect_err("a legacy code page is rejected");
-        assert_eq!((fault.line, &*fault.what), (2, NO_TEXT));
+        assert_eq!((input_error.line, &*input_error.what), (2, NO_TEXT));
         assert!(read(b"\xff\xfe{").is_err() && read(b"\xff\xfe\x00\xd8").is_err());
     }
 }

@@ -6,7 +6,7 @@
 use super::calls::steps::{Kind, Step, read_step};
 use super::calls::{CallOutcome, Calls, RawCall, invalid_call};
 use super::entry::brief;
-use super::error::Fault;
+use super::error::InputError;
 use super::interner::Interner;
 use super::keys::{self, CallInput, Group};
 use super::object::Object;
@@ -18,7 +18,7 @@ use std::rc::Rc;
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
 
 /// Parses `value`, the argument or result of `call`, as a list of micro-operations.
-fn parse_steps<'a>(call: &RawCall, value: &'a Value) -> Result<Vec<Step<'a>>, Fault> {
+fn parse_steps<'a>(call: &RawCall, value: &'a Value) -> Result<Vec<Step<'a>>, InputError> {
     let steps = value.as_array().map(Vec::as_slice).unwrap_or_default();
     let read: Option<Vec<Step<'a>>> = steps.iter().map(read_step).collect();
     match read {
@@ -33,7 +33,7 @@ fn parse_steps<'a>(call: &RawCall, value: &'a Value) -> Result<Vec<Step<'a>>, Fa
 
 /// Returns the micro-operations of `call` that may have taken effect. They include the results of
 /// reads if the call succeeded. The list is empty if the call failed.
-pub fn done<'a>(call: &CallInput<'a>) -> Result<Vec<Step<'a>>, Fault> {
+pub fn done<'a>(call: &CallInput<'a>) -> Result<Vec<Step<'a>>, InputError> {
     match call.fate {
         CallOutcome::Refused => Ok(Vec::new()),
         CallOutcome::Ok if !call.result.is_null() => parse_steps(call, call.result),
@@ -53,7 +53,7 @@ pub fn aborted_steps<'a>(call: &CallInput<'a>) -> Vec<Step<'a>> {
 pub(super) fn registers(
     groups: BTreeMap<String, Group<'_>>,
     initial: Option<&Value>,
-) -> Result<Bound, Fault> {
+) -> Result<Bound, InputError> {
     let empty_map = Map::new();
     let initial = match initial {
         None => &empty_map,
@@ -63,7 +63,7 @@ pub(super) fn registers(
                 "invalid initial value `{}` for a multi-register\nhint: pass a map, such as {{:x 0, :y 0}}",
                 brief(other)
             );
-            return Err(Fault::new(0, what));
+            return Err(InputError::new(0, what));
         }
     };
     let mut parts = Vec::new();
@@ -86,7 +86,7 @@ pub(super) fn registers(
 
 /// Groups the calls so that calls in different groups share no register. Each group is named after
 /// its first register.
-fn connected_components<'a>(group: &Group<'a>) -> Result<Vec<(String, Group<'a>)>, Fault> {
+fn connected_components<'a>(group: &Group<'a>) -> Result<Vec<(String, Group<'a>)>, InputError> {
     let mut names = Interner::empty();
     // The parent of each register in a union-find forest.
     let mut parents: Vec<usize> = Vec::new();
@@ -135,7 +135,7 @@ fn translate_component(
     name: String,
     group: &Group<'_>,
     initial_values: &BTreeMap<String, Value>,
-) -> Result<Part<Registers>, Fault> {
+) -> Result<Part<Registers>, InputError> {
     let mut registers = Interner::empty();
     let mut values = Interner::empty();
     let steps: Vec<Vec<Step<'_>>> =
@@ -232,7 +232,7 @@ pub fn inferred_initial_values(calls: &Calls) -> Vec<(String, Value)> {
 pub fn first_values(
     group: &Group<'_>,
     initial: &Map<String, Value>,
-) -> Result<BTreeMap<String, Value>, Fault> {
+) -> Result<BTreeMap<String, Value>, InputError> {
     let name = |register: &Value| match register {
         Value::String(name) => name.clone(),
         other => other.to_string(),

@@ -14,7 +14,7 @@ use zabsim_model::intake::bind::Object;
 use zabsim_model::intake::calls::{CallOutcome, Calls, RawCall};
 use zabsim_model::intake::entries::Whole;
 use zabsim_model::intake::verdict::Counterexample;
-use zabsim_model::intake::{Fault, Pairs, part_keys};
+use zabsim_model::intake::{InputError, Pairs, part_keys};
 use zabsim_types::Time;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::presentation::ShownOperation;
@@ -71,7 +71,7 @@ fn virtual_interval(run: &Observed<'_>, operation: &Whole, written_at: Time) -> 
 fn virtual_intervals(
     run: &Observed<'_>,
     records: &[Record<'_>],
-) -> Result<BTreeMap<u64, IntervalNs>, Fault> {
+) -> Result<BTreeMap<u64, IntervalNs>, InputError> {
     let writers: BTreeSet<_> = records
         .iter()
         .map(|record| (record.write.instance, record.write.start))
@@ -85,7 +85,7 @@ fn virtual_intervals(
             let problem = "start and end times must be Unix times if several processes write them";
             return match writers.len() {
                 1 => Ok(BTreeMap::new()),
-                _ => Err(Fault::new(line, problem)),
+                _ => Err(InputError::new(line, problem)),
             };
         };
         let program = &run.author(write).program;
@@ -115,7 +115,7 @@ impl Merged {
         run: &Observed<'_>,
         records: &[Record<'_>],
         object: Object,
-    ) -> Result<Merged, Fault> {
+    ) -> Result<Merged, InputError> {
         let intervals = virtual_intervals(run, records)?;
         let (mut merged, mut pairs) = (Merged::default(), Pairs::new(Some(object)));
         let mut process_numbers = BTreeMap::new();
@@ -123,7 +123,10 @@ impl Merged {
             // Reject non-client processes, because the history reader would skip their entries
             // without validating them.
             let Some(process @ 0..) = entry.process.as_i64() else {
-                return Err(Fault::new(line, "`process` must be a non-negative integer"));
+                return Err(InputError::new(
+                    line,
+                    "`process` must be a non-negative integer",
+                ));
             };
             let number = process_numbers
                 .entry((write.instance, write.start, process))

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 use zabsim_model::intake::entries::{Entries, Entry, Format};
 use zabsim_model::intake::source::Source;
-use zabsim_model::intake::{Fault, name};
+use zabsim_model::intake::{InputError, name};
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::text::short;
 use zabsim_types::{Time, diagnosis};
@@ -80,8 +80,8 @@ pub(super) fn read_records<'a>(
     for file in files.values() {
         let last_write = &run.operations[file.write_at(file.text.len())];
         let parsed =
-            parse_file(&file.text, run.was_stopped_after(last_write)).map_err(|fault| {
-                let lines_before = (fault.line as usize).saturating_sub(1);
+            parse_file(&file.text, run.was_stopped_after(last_write)).map_err(|input_error| {
+                let lines_before = (input_error.line as usize).saturating_sub(1);
                 let offset = file
                     .text
                     .split_inclusive('\n')
@@ -90,7 +90,7 @@ pub(super) fn read_records<'a>(
                     .sum();
                 Unreadable {
                     write: Some(&run.operations[file.write_at(offset)]),
-                    reason: fault.what,
+                    reason: input_error.what,
                 }
             })?;
         entries.extend(
@@ -114,11 +114,11 @@ type LocatedEntries = Vec<(usize, Entry)>;
 /// Parses a history file, even if the list around its entries has no closing bracket. `may_be_cut`
 /// means that the writer may have been stopped mid-entry, and an incomplete last entry is then
 /// ignored.
-fn parse_file(text: &str, may_be_cut: bool) -> Result<LocatedEntries, Fault> {
+fn parse_file(text: &str, may_be_cut: bool) -> Result<LocatedEntries, InputError> {
     // Reject UTF-16. The reader would decode it, and the reader's offsets would then not match the
     // writes.
     if text.contains('\0') {
-        return Err(Fault::new(1, "expected uncompressed UTF-8 text"));
+        return Err(InputError::new(1, "expected uncompressed UTF-8 text"));
     }
     let parsed = Parsed::new(text);
     if parsed.is_line_based && may_be_cut && !text.ends_with('\n') {
@@ -175,7 +175,7 @@ struct Parsed {
     entries: LocatedEntries,
     /// Whether a newline ends each entry, as in CSV and Jepsen's logs.
     is_line_based: bool,
-    error: Option<Fault>,
+    error: Option<InputError>,
 }
 
 impl Parsed {
@@ -189,7 +189,7 @@ impl Parsed {
 
     /// Appends the entries of `text` to `entries`, and sets `is_line_based`. Stops at the first
     /// error.
-    fn read_entries(&mut self, text: &str) -> Result<(), Fault> {
+    fn read_entries(&mut self, text: &str) -> Result<(), InputError> {
         let mut source = Source::new(text.as_bytes())?;
         let mut reader = Entries::new(&mut source)?;
         loop {
@@ -202,12 +202,15 @@ impl Parsed {
         }
         // The log reader skips unrelated lines, so it accepts any text as an empty history.
         if self.is_line_based && self.entries.is_empty() && !reader.has_csv_header() {
-            return Err(Fault::new(1, "expected JSON, EDN, CSV or a Jepsen log"));
+            return Err(InputError::new(
+                1,
+                "expected JSON, EDN, CSV or a Jepsen log",
+            ));
         }
         Ok(())
     }
 
-    fn into_result(self) -> Result<LocatedEntries, Fault> {
+    fn into_result(self) -> Result<LocatedEntries, InputError> {
         self.error.map_or(Ok(self.entries), Err)
     }
 }

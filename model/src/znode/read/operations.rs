@@ -2,7 +2,7 @@
 //! real ZooKeeper clients.
 
 use super::fields::{Fields, brief};
-use crate::intake::Fault;
+use crate::intake::InputError;
 use serde_json::Value;
 use std::sync::Arc;
 use zabsim_collections::CompactSort;
@@ -17,9 +17,12 @@ const OPERATIONS: &str = "create, create2, createContainer, createTTL, delete, d
      setACL, addWatch, removeWatches, checkWatches, auth, whoAmI, reconfig";
 
 /// Parses a line in which a process claims or releases a resource.
-pub(crate) fn parse_claim(fields: &Fields<'_>, process: ProcessId) -> Result<ClaimEvent, Fault> {
+pub(crate) fn parse_claim(
+    fields: &Fields<'_>,
+    process: ProcessId,
+) -> Result<ClaimEvent, InputError> {
     if fields.get("held").is_none() {
-        return fields.fault("`held` is missing; expected true (acquired) or false (released)");
+        return fields.fail("`held` is missing; expected true (acquired) or false (released)");
     }
     let who = match fields.get("who") {
         Some(_) => fields.text("who")?.into(),
@@ -37,12 +40,12 @@ pub(crate) fn parse_claim(fields: &Fields<'_>, process: ProcessId) -> Result<Cla
 }
 
 /// Parses the operation of an invocation.
-pub(crate) fn parse_op(fields: &Fields<'_>) -> Result<Op, Fault> {
+pub(crate) fn parse_op(fields: &Fields<'_>) -> Result<Op, InputError> {
     parse_op_or_part(fields, false)
 }
 
 /// Parses an operation, which is inside a multi if `is_part`.
-fn parse_op_or_part(fields: &Fields<'_>, is_part: bool) -> Result<Op, Fault> {
+fn parse_op_or_part(fields: &Fields<'_>, is_part: bool) -> Result<Op, InputError> {
     let name = fields.text("op")?;
     let watch = || fields.flag("watch");
     Ok(match name {
@@ -111,7 +114,7 @@ fn parse_op_or_part(fields: &Fields<'_>, is_part: bool) -> Result<Op, Fault> {
             acl: match parse_acl(fields)? {
                 Some(acl) => acl,
                 None if fields.is_null("acl") => Acl::new(Vec::new()),
-                None => return fields.fault("setACL has no `acl`"),
+                None => return fields.fail("setACL has no `acl`"),
             },
             version: fields.i32("version")?,
         },
@@ -121,7 +124,7 @@ fn parse_op_or_part(fields: &Fields<'_>, is_part: bool) -> Result<Op, Fault> {
                 "persistent" => AddWatchMode::Persistent,
                 "persistentRecursive" => AddWatchMode::PersistentRecursive,
                 other => {
-                    return fields.fault(format!(
+                    return fields.fail(format!(
                         "unknown addWatch mode `{other}`; expected persistent or \
                          persistentRecursive"
                     ));
@@ -136,7 +139,7 @@ fn parse_op_or_part(fields: &Fields<'_>, is_part: bool) -> Result<Op, Fault> {
                 "persistent" => WatcherType::Persistent,
                 "persistentRecursive" => WatcherType::PersistentRecursive,
                 other => {
-                    return fields.fault(format!(
+                    return fields.fail(format!(
                         "unknown watcher type `{other}` for {name}; expected one of children, \
                          data, any, persistent, persistentRecursive"
                     ));
@@ -170,7 +173,7 @@ fn parse_op_or_part(fields: &Fields<'_>, is_part: bool) -> Result<Op, Fault> {
             }
         }
         other => {
-            return fields.fault(format!(
+            return fields.fail(format!(
                 "unknown operation `{other}`; expected one of {OPERATIONS}"
             ));
         }
@@ -178,7 +181,7 @@ fn parse_op_or_part(fields: &Fields<'_>, is_part: bool) -> Result<Op, Fault> {
 }
 
 /// Parses the operations of a multi or multiRead.
-fn parse_ops(fields: &Fields<'_>) -> Result<Vec<Op>, Fault> {
+fn parse_ops(fields: &Fields<'_>) -> Result<Vec<Op>, InputError> {
     let parts = fields.list("ops")?.iter();
     parts
         .map(|part| parse_op_or_part(&fields.element(part)?, true))
@@ -186,13 +189,13 @@ fn parse_ops(fields: &Fields<'_>) -> Result<Vec<Op>, Fault> {
 }
 
 /// Parses `data`: a string, `{"hex": …}` or null.
-fn parse_data(fields: &Fields<'_>) -> Result<Data, Fault> {
+fn parse_data(fields: &Fields<'_>) -> Result<Data, InputError> {
     match fields.get("data") {
         None => Ok(None),
         Some(Value::String(text)) => Ok(Some(text.as_bytes().into())),
         Some(value) => match value["hex"].as_str().and_then(bytes_of_hex) {
             Some(bytes) => Ok(Some(bytes.into())),
-            None => fields.fault(format!(
+            None => fields.fail(format!(
                 "`data` is {}; expected a string, {{\"hex\": …}} or null",
                 brief(value)
             )),
@@ -210,7 +213,11 @@ fn bytes_of_hex(hex: &str) -> Option<Vec<u8>> {
 }
 
 /// Parses the create mode. The operation name takes precedence over `mode`.
-fn parse_create_mode(fields: &Fields<'_>, name: &str, is_part: bool) -> Result<CreateMode, Fault> {
+fn parse_create_mode(
+    fields: &Fields<'_>,
+    name: &str,
+    is_part: bool,
+) -> Result<CreateMode, InputError> {
     let mode_name = match fields.get("mode") {
         None => "persistent",
         Some(_) => fields.text("mode")?,
@@ -238,7 +245,7 @@ fn parse_create_mode(fields: &Fields<'_>, name: &str, is_part: bool) -> Result<C
         "persistent_sequential" => CreateMode::PersistentSequential,
         "ephemeral_sequential" => CreateMode::EphemeralSequential,
         other => {
-            return fields.fault(format!(
+            return fields.fail(format!(
                 "unknown mode `{other}` for {name}; expected one of persistent, ephemeral, \
                  persistent_sequential, ephemeral_sequential"
             ));
@@ -248,7 +255,7 @@ fn parse_create_mode(fields: &Fields<'_>, name: &str, is_part: bool) -> Result<C
 
 /// Parses `acl`, a list of `[permissions, scheme, id]`. Returns `None` if the field is absent or
 /// null. A null scheme or ID becomes an empty string.
-fn parse_acl(fields: &Fields<'_>) -> Result<Option<Acl>, Fault> {
+fn parse_acl(fields: &Fields<'_>) -> Result<Option<Acl>, InputError> {
     if fields.get("acl").is_none() {
         return Ok(None);
     }
@@ -266,7 +273,7 @@ fn parse_acl(fields: &Fields<'_>) -> Result<Option<Acl>, Fault> {
     };
     let entries = fields.list("acl")?.iter().map(|value| match entry(value) {
         Some(entry) => Ok(entry),
-        None => fields.fault(format!(
+        None => fields.fail(format!(
             "invalid `acl` entry {}; expected [permissions, \"scheme\", \"id\"]",
             brief(value)
         )),
@@ -286,7 +293,7 @@ pub(crate) fn has_null_acl(fields: &Fields<'_>) -> bool {
 }
 
 /// Parses a successful reply, or the error list of a failed multi.
-pub(crate) fn parse_reply(op: &Op, result: &Fields<'_>) -> Result<Reply, Fault> {
+pub(crate) fn parse_reply(op: &Op, result: &Fields<'_>) -> Result<Reply, InputError> {
     Ok(match op {
         Op::Create {
             with_stat, path, ..
@@ -322,7 +329,7 @@ pub(crate) fn parse_reply(op: &Op, result: &Fields<'_>) -> Result<Reply, Fault> 
         Op::Sync { path, .. } => {
             let synced = result.path_or_null("path")?;
             if synced != *path {
-                return result.fault(format!(
+                return result.fail(format!(
                     "a sync of {path} returned the `path` {synced}; expected the requested path"
                 ));
             }
@@ -331,7 +338,7 @@ pub(crate) fn parse_reply(op: &Op, result: &Fields<'_>) -> Result<Reply, Fault> 
         Op::GetAcl { .. } => Reply::Acl {
             acl: match parse_acl(result)? {
                 Some(acl) => acl,
-                None => return result.fault("the reply to getACL has no `acl`"),
+                None => return result.fail("the reply to getACL has no `acl`"),
             },
             stat: parse_stat(result)?,
         },
@@ -359,10 +366,10 @@ pub(crate) fn parse_reply(op: &Op, result: &Fields<'_>) -> Result<Reply, Fault> 
 }
 
 /// Parses the reply to a whoAmI.
-fn parse_identities(result: &Fields<'_>) -> Result<Vec<Id>, Fault> {
+fn parse_identities(result: &Fields<'_>) -> Result<Vec<Id>, InputError> {
     let one = |value: &Value| match (value[0].as_str(), value[1].as_str()) {
         (Some(scheme), Some(id)) => Ok(Id::new(scheme, id)),
-        _ => result.fault(format!(
+        _ => result.fail(format!(
             "invalid `clientInfo` entry {}; expected [\"scheme\", \"id\"]",
             brief(value)
         )),
@@ -372,7 +379,7 @@ fn parse_identities(result: &Fields<'_>) -> Result<Vec<Id>, Fault> {
 
 /// Parses the result or error of each operation in a multiRead. A wrong number of results is left
 /// to the checks, because it is a server bug and not a syntax error.
-fn parse_multi_read(ops: &[Op], result: &Fields<'_>) -> Result<Vec<OpResult>, Fault> {
+fn parse_multi_read(ops: &[Op], result: &Fields<'_>) -> Result<Vec<OpResult>, InputError> {
     let results = result.list("results")?;
     let part = |(at, part): (usize, &Value)| {
         let part = result.element(part)?;
@@ -387,7 +394,7 @@ fn parse_multi_read(ops: &[Op], result: &Fields<'_>) -> Result<Vec<OpResult>, Fa
 
 /// Parses one result of a multi or multiRead. `op` is `None` if the reply has more results than the
 /// request has operations, and the result's type is then inferred from its fields.
-fn parse_part_reply(op: Option<&Op>, part: &Fields<'_>) -> Result<Reply, Fault> {
+fn parse_part_reply(op: Option<&Op>, part: &Fields<'_>) -> Result<Reply, InputError> {
     match op {
         Some(op) => parse_reply(op, part),
         None if part.get("path").is_some() => Ok(Reply::Created {
@@ -398,17 +405,17 @@ fn parse_part_reply(op: Option<&Op>, part: &Fields<'_>) -> Result<Reply, Fault> 
     }
 }
 
-fn parse_error_code(part: &Fields<'_>) -> Result<ErrorCode, Fault> {
+fn parse_error_code(part: &Fields<'_>) -> Result<ErrorCode, InputError> {
     let number = part.i32("err")?;
     match ErrorCode::from_code(number) {
         Some(code) => Ok(code),
-        None => part.fault(format!("unknown ZooKeeper error code {number}")),
+        None => part.fail(format!("unknown ZooKeeper error code {number}")),
     }
 }
 
 /// Checks that the `err`, `hdr_err`, `name` and `type` fields of one multi result agree with each
 /// other and with `op`. Absent fields are not checked.
-fn check_result_fields(op: Option<&Op>, part: &Fields<'_>) -> Result<(), Fault> {
+fn check_result_fields(op: Option<&Op>, part: &Fields<'_>) -> Result<(), InputError> {
     let has_error = part.get("err").is_some();
     let error = match has_error {
         true => parse_error_code(part)?,
@@ -420,7 +427,7 @@ fn check_result_fields(op: Option<&Op>, part: &Fields<'_>) -> Result<(), Fault> 
             true => format!("its `err` is {number}"),
             false => "it has no `err`".to_owned(),
         };
-        return part.fault(format!(
+        return part.fail(format!(
             "a multi result has the error {header} in its header (`hdr_err`), but {what}"
         ));
     }
@@ -429,7 +436,7 @@ fn check_result_fields(op: Option<&Op>, part: &Fields<'_>) -> Result<(), Fault> 
         error => error.name(),
     };
     if part.get("name").is_some() && part.text("name")? != name {
-        return part.fault(format!(
+        return part.fail(format!(
             "a multi result has the error name {}, but code {} is {name}",
             part.text("name")?,
             error.code(),
@@ -456,7 +463,7 @@ fn check_result_fields(op: Option<&Op>, part: &Fields<'_>) -> Result<(), Fault> 
     let is_expected_type = expected_types.contains(&found) && error == ErrorCode::Ok;
     match is_expected_type || (has_error && found == "error") {
         true => Ok(()),
-        false => part.fault(format!(
+        false => part.fail(format!(
             "a multi result has `type` {found}; {}",
             match error {
                 ErrorCode::Ok => format!(
@@ -502,7 +509,7 @@ fn omit_stat(op: &mut Op) {
 
 /// Parses the reply to a multi. If the list mixes successes with errors or has empty results, keeps
 /// only the successes. The reply then has too few results, which the checks report.
-fn parse_multi_reply(ops: &[Op], result: &Fields<'_>) -> Result<Reply, Fault> {
+fn parse_multi_reply(ops: &[Op], result: &Fields<'_>) -> Result<Reply, InputError> {
     let results = result.list("results")?.iter().enumerate();
     let non_null = results.filter(|(_, part)| !part.is_null());
     let parts = non_null.map(|(at, part)| {
@@ -540,10 +547,10 @@ fn lacks_result_fields(op: Option<&Op>, part: &Fields<'_>) -> bool {
 fn parse_sorted_strings<T: From<ZPath> + Ord>(
     result: &Fields<'_>,
     name: &str,
-) -> Result<Vec<T>, Fault> {
+) -> Result<Vec<T>, InputError> {
     let texts = result.list(name)?.iter().map(|value| match value {
         Value::String(text) => Ok(T::from(Arc::from(text.as_str()))),
-        other => result.fault(format!(
+        other => result.fail(format!(
             "invalid `{name}` entry {}; expected a string",
             brief(other)
         )),
@@ -553,7 +560,7 @@ fn parse_sorted_strings<T: From<ZPath> + Ord>(
     Ok(all)
 }
 
-fn parse_stat(result: &Fields<'_>) -> Result<Stat, Fault> {
+fn parse_stat(result: &Fields<'_>) -> Result<Stat, InputError> {
     let stat = result.object("stat")?;
     Ok(Stat {
         czxid: stat.zxid("czxid")?,
@@ -575,14 +582,14 @@ fn parse_stat(result: &Fields<'_>) -> Result<Stat, Fault> {
 pub(crate) const WATCH_STATE: &str = "SyncConnected";
 
 /// Parses the type of a watch event.
-pub(crate) fn parse_watch_kind(fields: &Fields<'_>) -> Result<WatchKind, Fault> {
+pub(crate) fn parse_watch_kind(fields: &Fields<'_>) -> Result<WatchKind, InputError> {
     Ok(match fields.text("event")? {
         "NodeCreated" => WatchKind::NodeCreated,
         "NodeDeleted" => WatchKind::NodeDeleted,
         "NodeDataChanged" => WatchKind::NodeDataChanged,
         "NodeChildrenChanged" => WatchKind::NodeChildrenChanged,
         other => {
-            return fields.fault(format!(
+            return fields.fail(format!(
                 "unknown watch event `{}`; expected one of NodeCreated, NodeDeleted, \
                  NodeDataChanged, NodeChildrenChanged",
                 brief(&Value::from(other))

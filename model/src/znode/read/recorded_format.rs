@@ -4,7 +4,7 @@
 
 use super::fields::Fields;
 use super::{CLOCK_SLACK_MS, Reader, operations};
-use crate::intake::Fault;
+use crate::intake::InputError;
 use serde_json::Value;
 use zabsim_types::{
     Acl, CallId, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId, ServerId, SessionChange,
@@ -13,14 +13,14 @@ use zabsim_types::{
 
 impl Reader {
     /// Parses one line, and appends the event that it describes, if any.
-    pub(super) fn parse_recorded_line(&mut self, fields: &Fields<'_>) -> Result<(), Fault> {
+    pub(super) fn parse_recorded_line(&mut self, fields: &Fields<'_>) -> Result<(), InputError> {
         if self.ended {
-            return self.fault("unexpected line after the end marker (`meta` with `event: end`)");
+            return self.fail("unexpected line after the end marker (`meta` with `event: end`)");
         }
         if fields.get("i").is_some() {
             let index = fields.u64("i")?;
             if let Some(last) = self.index.filter(|last| index <= *last) {
-                return self.fault(format!(
+                return self.fail(format!(
                     "index {index} (`i`) follows index {last}: a line is duplicated or out of \
                      order"
                 ));
@@ -31,7 +31,7 @@ impl Reader {
         let time = Time(since / 1_000);
         let kind = fields.text("type")?;
         if self.lines == 1 && kind != "meta" {
-            return self.fault(format!(
+            return self.fail(format!(
                 "the first line has type `{kind}`; expected `meta`\nhint: use the complete \
                  history, because the check needs to see each node's creation"
             ));
@@ -60,7 +60,7 @@ impl Reader {
                 None => return Ok(()),
             },
             other => {
-                return self.fault(format!(
+                return self.fail(format!(
                     "unknown line type `{other}`; expected one of meta, invoke, ok, fail, info, \
                      watch, session, claim, nemesis"
                 ));
@@ -91,12 +91,12 @@ impl Reader {
     }
 
     /// Checks that a completion names the same operation as its invocation.
-    fn matches_invocation(&self, id: CallId, op_name: &str) -> Result<(), Fault> {
+    fn matches_invocation(&self, id: CallId, op_name: &str) -> Result<(), InputError> {
         let invocation = self.calls.get(&id.0).expect("the call was invoked");
         let invoked_name = &self.op_names[invocation.op_name as usize];
         match invoked_name == op_name {
             true => Ok(()),
-            false => self.fault(format!(
+            false => self.fail(format!(
                 "call {} completes as `{op_name}`, but line {} invokes it as `{invoked_name}`",
                 id.0, invocation.line
             )),
@@ -107,18 +107,18 @@ impl Reader {
         &self,
         fields: &Fields<'_>,
         process: ProcessId,
-    ) -> Result<HistoryKind, Fault> {
+    ) -> Result<HistoryKind, InputError> {
         if fields.get("session").is_some() {
             let session = fields.session()?;
             if !self.sessions.contains(&(process, session)) {
-                return self.fault(format!(
+                return self.fail(format!(
                     "the notification is for session {session}, which process {} never had",
                     process.0
                 ));
             }
         }
         if fields.get("state").is_some() && fields.text("state")? != operations::WATCH_STATE {
-            return self.fault(format!(
+            return self.fail(format!(
                 "the notification has `state` {}; expected {}",
                 fields.text("state")?,
                 operations::WATCH_STATE
@@ -136,7 +136,7 @@ impl Reader {
 
     /// Parses a `meta` line: the description of the servers on the first line, or the end marker.
     /// Other `meta` lines are only counted.
-    fn parse_meta(&mut self, fields: &Fields<'_>) -> Result<(), Fault> {
+    fn parse_meta(&mut self, fields: &Fields<'_>) -> Result<(), InputError> {
         if fields.get("event").and_then(Value::as_str) == Some("end") {
             self.ended = true;
             return Ok(());
@@ -166,7 +166,7 @@ impl Reader {
         kind: &str,
         fields: &Fields<'_>,
         process: ProcessId,
-    ) -> Result<HistoryKind, Fault> {
+    ) -> Result<HistoryKind, InputError> {
         let id = CallId(fields.u64("id")?);
         let at = self.record_completion(id, process)?;
         if fields.get("op").is_some() {
@@ -263,7 +263,7 @@ impl Reader {
         &mut self,
         fields: &Fields<'_>,
         process: ProcessId,
-    ) -> Result<Option<SessionChange>, Fault> {
+    ) -> Result<Option<SessionChange>, InputError> {
         Ok(Some(match fields.text("event")? {
             "connected" => {
                 let session = fields.session()?;
@@ -296,7 +296,7 @@ impl Reader {
                 return Ok(None);
             }
             other => {
-                return self.fault(format!(
+                return self.fail(format!(
                     "unknown session event `{other}`; expected one of connected, disconnected, \
                      expired, refused, closed"
                 ));

@@ -8,7 +8,7 @@
 //! Reordering cannot cause a false violation. Moving a reply later only removes real-time
 //! constraints, and a notification moves earlier only if the client did receive it earlier.
 
-use crate::intake::Fault;
+use crate::intake::InputError;
 use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::{HistoryEvent, HistoryKind, ProcessId, SessionChange};
 
@@ -18,7 +18,7 @@ pub(crate) fn restore_receive_order(
     events: Vec<HistoryEvent>,
     lines: Vec<u64>,
     rseqs: &[u64],
-) -> Result<(Vec<HistoryEvent>, Vec<u64>), Fault> {
+) -> Result<(Vec<HistoryEvent>, Vec<u64>), InputError> {
     let mut events_by_process: Lookup<u32, Vec<u32>> = Lookup::default();
     let mut processes = Vec::new();
     for (at, event) in events.iter().enumerate() {
@@ -51,7 +51,7 @@ pub(crate) fn restore_receive_order(
                 "process {} has a duplicate `rseq` {}; the first is on line {}",
                 process.0, rseqs[second], lines[first]
             );
-            return Err(Fault::new(lines[second], what));
+            return Err(InputError::new(lines[second], what));
         }
         if moved_here {
             assign_sort_keys(&events, rseqs, list, &mut sort_keys);

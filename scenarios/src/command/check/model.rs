@@ -1,7 +1,7 @@
 //! The model that `--model` and `--permits` select for a history of objects other than znodes.
 
 use serde_json::Value;
-use zabsim_model::intake::Fault;
+use zabsim_model::intake::InputError;
 use zabsim_model::intake::bind::{Bound, Object, bind};
 use zabsim_model::intake::calls::Calls;
 use zabsim_model::intake::decision::{self, Decision};
@@ -80,7 +80,11 @@ impl Model {
     }
 
     /// Converts `calls` to this model's actions. `initial` is the value of `--initial`.
-    pub fn translate(self, calls: &Calls, initial: Option<&Value>) -> Result<Translated, Fault> {
+    pub fn translate(
+        self,
+        calls: &Calls,
+        initial: Option<&Value>,
+    ) -> Result<Translated, InputError> {
         match self {
             Model::Lock(lock) if initial.is_none() => bind_lock(calls, lock).map(Translated::Lock),
             // If a lock has an initial value, `bind` reports that `--initial` does not apply.

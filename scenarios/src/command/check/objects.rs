@@ -16,7 +16,7 @@ use zabsim_model::intake::entries::{EXAMPLE, Entries, Entry, Format};
 use zabsim_model::intake::leftovers::left_behind;
 use zabsim_model::intake::source::Source;
 use zabsim_model::intake::verdict::Verdict;
-use zabsim_model::intake::{Fault, Pairs, part_keys};
+use zabsim_model::intake::{InputError, Pairs, part_keys};
 use zabsim_model::linear::Effort;
 use zabsim_types::run;
 use zabsim_types::text::short;
@@ -170,13 +170,13 @@ fn read(inputs: Inputs, model: Option<Model>, output: &mut Output<'_>) -> Result
     let is_single_file = inputs.len() == 1;
     for (file_index, input) in inputs.into_iter().enumerate() {
         let file = &files[file_index];
-        let fault = |fault: Fault, has_entries: bool| match has_entries {
-            true => fault.in_file(file),
-            false => format!("{}\n{}", fault.in_file(file), example_hint()),
+        let input_error = |input_error: InputError, has_entries: bool| match has_entries {
+            true => input_error.in_file(file),
+            false => format!("{}\n{}", input_error.in_file(file), example_hint()),
         };
         let file_start = first_line(&input);
         let mut source = Source::new(input.into_read()).map_err(at(file))?;
-        let mut entries = Entries::new(&mut source).map_err(|reason| fault(reason, false))?;
+        let mut entries = Entries::new(&mut source).map_err(|reason| input_error(reason, false))?;
         let mut progress = Progress::new(file, output);
         let (mut has_entries, mut latest) = (false, i64::MIN);
         if !is_single_file {
@@ -184,7 +184,7 @@ fn read(inputs: Inputs, model: Option<Model>, output: &mut Output<'_>) -> Result
         }
         while let Some(entry) = entries
             .read_next()
-            .map_err(|reason| fault(reason, has_entries))?
+            .map_err(|reason| input_error(reason, has_entries))?
         {
             has_entries = true;
             progress.read(entries.read());
@@ -303,9 +303,9 @@ pub(super) fn parse_initial(text: &str) -> Result<Value, String> {
         Ok(_) => Err(format!(
             "invalid value `{text}` for --initial: expected exactly one EDN or JSON value"
         )),
-        Err::<_, zabsim_model::intake::Fault>(fault) => Err(format!(
+        Err::<_, zabsim_model::intake::InputError>(input_error) => Err(format!(
             "invalid value `{text}` for --initial: {}",
-            fault.what
+            input_error.what
         )),
     }
 }

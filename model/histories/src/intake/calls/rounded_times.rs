@@ -3,7 +3,7 @@
 //! A spreadsheet keeps 15 digits, and saves a long number as displayed, such as `1.79523E+18`.
 //! Sequential operations then appear concurrent, and almost any history would be linearizable.
 
-use crate::intake::error::Fault;
+use crate::intake::error::InputError;
 use zabsim_collections::Lookup;
 
 /// The start and end time of an operation, in billionths of the history's time unit. The end is
@@ -35,7 +35,7 @@ fn digits(time: i128) -> Option<(u32, u32)> {
 pub(super) fn check(
     calls: impl Iterator<Item = (i64, u64)>,
     intervals: &[Interval],
-) -> Result<(), Fault> {
+) -> Result<(), InputError> {
     let all = |is_rounded: fn((u32, u32)) -> bool| {
         let mut times = (intervals.iter()).flat_map(|(call, end)| [Some(*call), *end]);
         times.all(|time| time.is_none_or(|time| digits(time).is_some_and(is_rounded)))
@@ -61,7 +61,7 @@ pub(super) fn check(
         let what = format!(
             "{what}, and all times end in zeros, so a spreadsheet has rounded them and the order of operations is lost\nhint: use the original file, or import the time columns as text"
         );
-        return Err(Fault::new(call_line, what));
+        return Err(InputError::new(call_line, what));
     }
     Ok(())
 }
