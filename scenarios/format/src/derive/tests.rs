@@ -131,8 +131,9 @@ fn crashed_servers(outcome: &RunOutcome) -> Vec<&str> {
 #[test]
 fn a_takeover_crashes_the_leader_after_the_follower() {
     let outcomes = crashes_with("takeover");
+    assert!(outcomes.iter().all(|it| it.report.elections >= 2));
     let is_takeover = |it: &&RunOutcome| match crashed_servers(it)[..] {
-        ["s1", "s1", leader, ..] => leader != "s1" && it.report.elections >= 2,
+        ["s1", "s1", leader, ..] => leader != "s1",
         _ => false,
     };
     // Require only a majority, because some takeovers are scheduled after the end of all faults and
