@@ -70,7 +70,7 @@ impl CountingLock {
     }
 
     /// The process whose count of acquisitions `call` changes. `None` for an ownerless semaphore,
-    /// which keeps one count for all processes.
+    /// whose single count is shared by every process.
     pub fn owner(self, call: &CallInput<'_>) -> Option<i64> {
         (!matches!(self, CountingLock::OwnerlessSemaphore(_))).then_some(call.process)
     }

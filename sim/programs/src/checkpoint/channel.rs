@@ -16,7 +16,7 @@ use std::time::Duration;
 use zabsim_shim::protocol::{Field, frame};
 
 /// The timeout for each read and write. Without it, a read could block forever if a process is
-/// killed from outside, because the program's other processes keep the socket open.
+/// killed externally, because the program's other processes keep the socket open.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A socket to a shim.
