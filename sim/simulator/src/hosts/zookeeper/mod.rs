@@ -31,7 +31,7 @@ pub(crate) use warm_up::warm_up_requests;
 use zabsim_collections::Lookup;
 use zabsim_types::cause::Cause;
 use zabsim_types::run::Violation;
-use zabsim_types::{ServerId, Time, Zxid};
+use zabsim_types::{Time, Zxid};
 use zabsim_wire::{ClientConnection, QuorumStream};
 
 /// The observed state of an ensemble of real servers.
@@ -109,6 +109,4 @@ impl ObservedServer {
 pub(crate) struct Candidate {
     /// The last zxid of the leader's history.
     pub(crate) history: Zxid,
-    /// The learners that have acknowledged that history.
-    pub(crate) followers: Vec<ServerId>,
 }

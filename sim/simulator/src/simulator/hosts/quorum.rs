@@ -161,7 +161,6 @@ impl Simulator {
     /// Updates the inferred state from a packet that the leader `server` sends to the learner
     /// `peer`.
     pub(super) fn observe_leader_send(&mut self, server: usize, peer: usize, packet: QuorumPacket) {
-        self.observe_broadcast(server, &packet);
         let is_established = self.servers[server].established.is_some();
         let learner = self.servers[peer].id;
         let observer = &mut self.hosts.as_mut().expect("the run has hosts").ensemble;
@@ -206,11 +205,10 @@ impl Simulator {
         }
     }
 
-    /// Marks a leader as established when it starts to broadcast. This is a fallback for
-    /// `observe_leader_receive`, which also waits for acknowledgments from a quorum of the pending
-    /// configuration. A leader that is unaware of the pending configuration starts to broadcast
-    /// without those acknowledgments.
-    fn observe_broadcast(&mut self, server: usize, packet: &QuorumPacket) {
+    /// Marks a leader as established when it starts to broadcast. The followers' acknowledgments
+    /// of NEWLEADER are not enough, because the leader belongs to the quorum and may crash before
+    /// it has written its own `currentEpoch`. Its history is then not committed.
+    pub(super) fn observe_broadcast(&mut self, server: usize, packet: &QuorumPacket) {
         let epoch = self.servers[server].role.epoch;
         let serves = match packet.kind {
             Kind::UpToDate => true,
@@ -314,30 +312,6 @@ impl Simulator {
                 }
                 _ => {}
             }
-        }
-    }
-
-    /// Counts a learner's acknowledgment of NEWLEADER, and establishes the leader once it has a
-    /// quorum.
-    pub(super) fn observe_leader_receive(
-        &mut self,
-        server: usize,
-        learner: usize,
-        packet: &QuorumPacket,
-    ) {
-        let (id, learner) = (self.servers[server].id, self.servers[learner].id);
-        let observer = &mut self.hosts.as_mut().expect("the run has hosts").ensemble;
-        let Some(candidate) = observer.candidates.get_mut(&server) else {
-            return;
-        };
-        if packet_name(packet, false) != "ACKNEWLEADER" {
-            return;
-        }
-        candidate.followers.push(learner);
-        let followers = candidate.followers.iter().copied().chain([id]);
-        if self.memberships.is_quorum(followers) {
-            let epoch = self.servers[server].role.epoch;
-            self.observe_established(server, epoch);
         }
     }
 

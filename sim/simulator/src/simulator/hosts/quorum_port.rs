@@ -57,13 +57,19 @@ impl Simulator {
                 };
                 for packet in self.trace_and_parse(server, (connection, true), flow, bytes) {
                     let name = packet_name(&packet, is_incoming(connection));
+                    let is_to_learner = is_incoming(connection) && self.is_quorum_port(flow.port);
                     self.record_packet(server, flow, (name, &packet), true);
+                    // This comes first, because a fault that the packet triggers may crash the
+                    // leader, whose history is committed by then.
+                    if is_to_learner {
+                        self.observe_broadcast(server, &packet);
+                    }
                     self.fire_triggers(
                         server,
                         Some(self.servers[flow.peer].id),
                         EventKind::Send(name),
                     );
-                    if is_incoming(connection) && self.is_quorum_port(flow.port) {
+                    if is_to_learner {
                         self.observe_leader_send(server, flow.peer, packet);
                     }
                 }
@@ -104,17 +110,13 @@ impl Simulator {
                 return;
             }
             self.record_packet(server, flow, (name, &packet), false);
-            match is_incoming(connection) {
-                true if self.is_observer_master_port(flow.port) => {}
-                true => self.observe_leader_receive(server, flow.peer, &packet),
-                false => {
-                    let relayed = self.servers[flow.peer]
-                        .role
-                        .leader
-                        .filter(|_| self.is_observer_master_port(flow.port));
-                    let leader = relayed.map_or(flow.peer, |leader| usize::from(leader.0) - 1);
-                    self.observe_learner_receive(server, leader, &packet);
-                }
+            if !is_incoming(connection) {
+                let relayed = self.servers[flow.peer]
+                    .role
+                    .leader
+                    .filter(|_| self.is_observer_master_port(flow.port));
+                let leader = relayed.map_or(flow.peer, |leader| usize::from(leader.0) - 1);
+                self.observe_learner_receive(server, leader, &packet);
             }
         }
     }
