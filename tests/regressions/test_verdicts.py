@@ -46,13 +46,16 @@ def test_zookeeper_4925_shows_only_before_its_fix(version, verdict, code):
     assert json.loads(done.stdout)["verdict"] == verdict
 
 
-def test_a_leader_is_not_established_before_it_has_written_its_epoch():
+@pytest.mark.parametrize(
+    "scenario, is_established",
+    [("leader-without-epoch.toml", False), ("leader-without-followers.toml", True)],
+)
+def test_a_real_leader_is_established_only_if_it_serves(scenario, is_established):
     jars = Path(os.environ["ZOOKEEPER_RELEASES"]) / "3.9.3"
-    scenario = HERE / "leader-without-epoch.toml"
-    done = zabsim("run", scenario, "--seed", 1, "--zookeeper", jars, "--json")
+    done = zabsim("run", HERE / scenario, "--seed", 1, "--zookeeper", jars, "--json")
     assert done.returncode == 0, done.stdout + done.stderr
     report = json.loads(done.stdout)
     assert report["untriggered"] == []
     events = [entry.get("event") or {} for entry in report["timeline"]]
     epochs = [event["epoch"] for event in events if event.get("type") == "leader-established"]
-    assert epochs[0] == 1 and 2 not in epochs
+    assert epochs[0] == 1 and (2 in epochs) == is_established

@@ -45,8 +45,9 @@ pub(crate) struct Observer {
     pub(crate) standalone_log: Option<LogFiles>,
     /// The first violation in which a new leader lacked a committed transaction, if any.
     pub(crate) lost: Option<(Violation, Cause)>,
-    /// The prospective leaders, by server index.
-    pub(crate) candidates: Lookup<usize, Candidate>,
+    /// The last zxid of each prospective leader's history, by server index. A server has an entry
+    /// from the time when it starts to synchronize a learner.
+    pub(crate) candidate_histories: Lookup<usize, Zxid>,
 }
 
 impl Observer {
@@ -102,11 +103,4 @@ impl ObservedServer {
             self.by_link.remove(&socket.link);
         }
     }
-}
-
-/// A prospective leader that has no quorum yet.
-#[derive(Debug, Default)]
-pub(crate) struct Candidate {
-    /// The last zxid of the leader's history.
-    pub(crate) history: Zxid,
 }

@@ -4,7 +4,7 @@
 
 use crate::environment::server_process::NO_ROLE;
 use crate::faults::{CONFIGURATION_ACTIVE, CONFIGURATION_PENDING, EventKind};
-use crate::hosts::zookeeper::{Candidate, LogFiles, configuration_of};
+use crate::hosts::zookeeper::{LogFiles, configuration_of};
 use crate::record::trace::{Actor, Entry};
 use crate::simulator::{Finding, Simulator};
 use std::io;
@@ -14,7 +14,7 @@ use zabsim_server::Effect;
 use zabsim_types::diagnosis;
 use zabsim_types::run::{CheckReport, Topic, Violation};
 use zabsim_types::timeline::TimelineEvent;
-use zabsim_types::{ServerId, Zxid};
+use zabsim_types::{ConnectReply, ServerId, Zxid};
 use zabsim_wire::{QuorumPacket, QuorumPacketKind as Kind, Txn};
 
 /// The name of the check that each new leader has all committed transactions.
@@ -47,10 +47,7 @@ impl Simulator {
 
     /// Records that a server has won an election and is trying to establish its epoch.
     pub(super) fn observe_candidate(&mut self, server: usize) {
-        self.hosts()
-            .ensemble
-            .candidates
-            .insert(server, Candidate::default());
+        self.hosts().ensemble.candidate_histories.remove(&server);
         let role = Role {
             state: PeerState::Leading,
             phase: Phase::Discovery,
@@ -91,8 +88,10 @@ impl Simulator {
         self.fire_note_triggers(server, None, "established");
         let hosts = &mut **self.hosts.as_mut().expect("the run has hosts");
         let observer = &mut hosts.ensemble;
-        let candidate = observer.candidates.remove(&server).unwrap_or_default();
-        let history = candidate.history;
+        let history = observer
+            .candidate_histories
+            .remove(&server)
+            .unwrap_or_default();
         let committed = observer.log.last();
         if history < committed && observer.lost.is_none() {
             let found = diagnosis!(
@@ -163,13 +162,10 @@ impl Simulator {
     pub(super) fn observe_leader_send(&mut self, server: usize, peer: usize, packet: QuorumPacket) {
         let is_established = self.servers[server].established.is_some();
         let learner = self.servers[peer].id;
-        let observer = &mut self.hosts.as_mut().expect("the run has hosts").ensemble;
         match packet.kind {
             Kind::LeaderInfo => self.servers[server].role.epoch = Epoch(packet.zxid.epoch()),
             Kind::Diff | Kind::Trunc | Kind::Snap => {
-                if let Some(candidate) = observer.candidates.get_mut(&server) {
-                    candidate.history = packet.zxid.max(candidate.history);
-                }
+                self.extend_candidate_history(server, packet.zxid);
                 let (mark, sync_mode) = match packet.kind {
                     Kind::Diff => ("sync-diff", "diff"),
                     Kind::Trunc => ("sync-trunc", "trunc"),
@@ -183,9 +179,7 @@ impl Simulator {
                 self.fire_note_triggers(server, Some(learner), "sync-chosen");
             }
             Kind::Proposal => {
-                if let Some(candidate) = observer.candidates.get_mut(&server) {
-                    candidate.history = packet.zxid.max(candidate.history);
-                }
+                self.extend_candidate_history(server, packet.zxid);
                 self.observe_proposal(server, &packet.data);
             }
             Kind::Inform | Kind::InformAndActivate if is_established => {
@@ -215,9 +209,34 @@ impl Simulator {
             Kind::Proposal => packet.zxid.epoch() == epoch.0,
             _ => false,
         };
-        let role = self.servers[server].role;
-        if serves && (role.state, role.phase) == (PeerState::Leading, Phase::Discovery) {
+        if serves && self.is_candidate(server) {
             self.observe_established(server, epoch);
+        }
+    }
+
+    /// Marks a leader as established when it accepts a session. It can do so without broadcasting,
+    /// if its followers have disconnected since they acknowledged NEWLEADER.
+    pub(super) fn observe_connect_reply(&mut self, server: usize, reply: &ConnectReply) {
+        let is_accepted = reply.timeout_ms > 0 && !reply.read_only;
+        // The epoch and history of a sole voter are unknown until it synchronizes an observer.
+        let is_history_known = self.observer().candidate_histories.contains_key(&server);
+        if is_accepted && is_history_known && self.is_candidate(server) {
+            self.observe_established(server, self.servers[server].role.epoch);
+        }
+    }
+
+    /// Whether a server has won an election, but is not established yet.
+    fn is_candidate(&self, server: usize) -> bool {
+        let role = self.servers[server].role;
+        (role.state, role.phase) == (PeerState::Leading, Phase::Discovery)
+    }
+
+    /// Records that a candidate's history reaches at least `zxid`. Does nothing for other servers.
+    fn extend_candidate_history(&mut self, server: usize, zxid: Zxid) {
+        if self.is_candidate(server) {
+            let histories = &mut self.hosts().ensemble.candidate_histories;
+            let last = histories.entry(server).or_default();
+            *last = zxid.max(*last);
         }
     }
 

@@ -267,6 +267,13 @@ impl Simulator {
                     return;
                 }
             };
+            if let ServerFrame::Connected(reply) = &frame {
+                self.observe_connect_reply(server, reply);
+                // A fault that waits for an established leader may have crashed the server.
+                if !self.servers[server].is_up() {
+                    return;
+                }
+            }
             let client = self.net.other_end(link, node) as usize - self.servers.len();
             // Sort unordered lists for simulated clients only. External clients receive the
             // response as the server sent it.
