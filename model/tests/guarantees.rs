@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-/// In a row, marks a missing check or missing evidence.
+/// In a row, marks a guarantee that no check enforces during a run.
 const NONE: &str = "-";
 
 /// One guarantee of the table.
@@ -73,7 +73,7 @@ fn every_test_exists_and_every_bug_is_detected_by_its_check() {
                     && line.ends_with(&format!("| {} |", row.check))
             }),
             Some((file, test)) => read(file).contains(&format!("fn {test}(")),
-            None => row.evidence == NONE && row.check == NONE,
+            None => false,
         };
         assert!(
             holds,

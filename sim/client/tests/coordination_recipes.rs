@@ -1,18 +1,22 @@
-//! Tests barriers, two-phase commit, counters and caches against a service that loses replies and
-//! expires sessions.
+//! Tests shared locks, queues, barriers, two-phase commit, counters and caches against a service
+//! that loses replies and expires sessions.
 
 #[expect(dead_code, reason = "other test binaries use the rest")]
 mod lab;
 
 use lab::{Fault, Lab};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use zabsim_client::recipes::atomic_long::DistributedAtomicLong;
 use zabsim_client::recipes::distributed_barrier::DistributedBarrier;
 use zabsim_client::recipes::double_barrier::DistributedDoubleBarrier;
 use zabsim_client::recipes::election::Election;
 use zabsim_client::recipes::id_generator::IdGenerator;
+use zabsim_client::recipes::queue::Queue;
+use zabsim_client::recipes::read_write::ReadWriteLock;
 use zabsim_client::recipes::reentrant::ReentrantLock;
+use zabsim_client::recipes::semaphore::Semaphore;
 use zabsim_client::recipes::tree_cache::TreeCache;
 use zabsim_client::recipes::two_phase_commit::TwoPhaseCommit;
 use zabsim_client::{Client, ClientError, Either, join, select};
@@ -299,6 +303,96 @@ fn ids_are_unique() {
         numbers.sort_unstable();
         numbers.dedup();
         assert_eq!(numbers.len(), 7 * CLIENTS, "seed {seed}");
+    }
+}
+
+#[test]
+fn ids_in_blocks_of_one_increase_across_generators() {
+    let mut lab = Lab::new();
+    let clients = [lab.client(), lab.client()];
+    lab.spawn(async move {
+        let mut generators = clients.each_ref().map(|it| IdGenerator::new(it, "/ids", 1));
+        join(clients[0].open(), clients[1].open()).await;
+        let mut ids = Vec::new();
+        for index in [0, 1, 0, 0, 1, 1, 0] {
+            ids.push(generators[index].next().await?);
+        }
+        assert!(ids.is_sorted_by(|a, b| a < b), "{ids:?}");
+        Ok::<(), ClientError>(())
+    });
+    lab.run();
+}
+
+/// Two readers hold the lock when a writer arrives, followed by two more readers and a writer.
+#[test]
+fn readers_queue_behind_a_writer_and_a_release_wakes_only_successors() {
+    let (mut lab, order) = (Lab::new(), Arc::new(Mutex::new(Vec::new())));
+    for (number, is_writer) in (1..).zip([false, false, true, false, false, true]) {
+        let (client, order) = (lab.client(), order.clone());
+        lab.spawn(async move {
+            client.open().await;
+            client.sleep(ms(100 * number)).await;
+            let lock = ReadWriteLock::new(&client, "/lock");
+            let guard = match is_writer {
+                true => lock.write().await?,
+                false => lock.read().await?,
+            };
+            order.lock().unwrap().push(number);
+            client.sleep(ms(1_000 + 100 * number)).await;
+            guard.release().await
+        });
+    }
+    lab.run();
+    assert_eq!(*order.lock().unwrap(), [1, 2, 3, 4, 5, 6]);
+    assert_eq!(lab.events, [(3, 1), (4, 1), (5, 1), (6, 1)].into());
+}
+
+#[test]
+fn permits_are_granted_in_order_and_without_a_herd() {
+    let (mut lab, order) = (Lab::new(), Arc::new(Mutex::new(Vec::new())));
+    for number in 1..=8 {
+        let (client, order) = (lab.client(), order.clone());
+        lab.spawn(async move {
+            client.open().await;
+            client.sleep(ms(100 * number)).await;
+            let permit = Semaphore::new(&client, "/permits", 2).acquire().await?;
+            order.lock().unwrap().push(number);
+            client.sleep(ms(2_000)).await;
+            permit.release().await
+        });
+    }
+    lab.run();
+    assert_eq!(*order.lock().unwrap(), [1, 2, 3, 4, 5, 6, 7, 8]);
+    // A waiter wakes once for the semaphore's lock and once for its permit.
+    let woken = [(3, 1), (4, 2), (5, 2), (6, 2), (7, 2), (8, 2)];
+    assert_eq!(lab.events, woken.into());
+}
+
+/// If a consumer takes the item before the producer has reconnected, the put cannot find it.
+#[test]
+fn a_put_whose_reply_is_lost_adds_one_item() {
+    for has_consumer in [false, true] {
+        let mut lab = Lab::new();
+        lab.outage_us = 1_000_000;
+        let (producer, consumer) = (lab.client(), lab.client());
+        // Skip the first create, which fails because the parent is missing.
+        lab.inject_fault(1, "create", 1, Fault::LoseReply);
+        lab.spawn(async move {
+            producer.open().await;
+            let result = Queue::new(&producer, "/queue").put("item").await;
+            assert_eq!(result.is_err(), has_consumer, "{result:?}");
+            Ok::<(), ClientError>(())
+        });
+        if has_consumer {
+            lab.spawn(async move {
+                consumer.open().await;
+                consumer.sleep(ms(100)).await;
+                Queue::new(&consumer, "/queue").take().await.map(drop)
+            });
+        }
+        lab.run();
+        assert_eq!(lab.unfired_faults(), 0);
+        assert_eq!(lab.children("/queue").len(), usize::from(!has_consumer));
     }
 }
 
