@@ -181,7 +181,7 @@ fn render_failure(
     }
 }
 
-/// Formats a duration, rounded down to a readable unit.
+/// Formats the duration of a campaign, which can be days, rounded down to a whole unit.
 fn format_duration_ms(ms: u64) -> String {
     let s = ms / 1_000;
     match s {

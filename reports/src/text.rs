@@ -424,6 +424,7 @@ fn describe_speed(report: &RunReport) -> String {
     )
 }
 
+/// Formats a run's virtual time, always in seconds with one decimal.
 fn format_seconds(ms: u64) -> String {
     format!("{}.{} s", ms / 1_000, ms % 1_000 / 100)
 }

@@ -60,12 +60,12 @@ pub(crate) enum TxnOrigin {
     /// No call is needed, because the servers generated the transaction or rejected the session.
     Server,
     /// The transaction needs a call, but none matches.
-    Missing(Blame),
+    Missing(UnmatchedCause),
 }
 
 /// The most likely explanation of a transaction that matches no call.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Blame {
+pub(crate) enum UnmatchedCause {
     /// The call with this index has the same effect, but its reply names another transaction. The
     /// request was apparently applied twice.
     Twice(u32),

@@ -25,10 +25,10 @@
 //! {"type":"fail","process":0,"session":"0x7","id":1,"result":{"error":"NoNode"},"zxid":1,"xid":1,"conn":1,"time_ns":4}
 //! {"type":"meta","event":"end","time_ns":5}
 //! "#;
-//! let judged = check(&history[..], &Settings::default(), &mut |_| {})
+//! let checked = check(&history[..], &Settings::default(), &mut |_| {})
 //!     .expect("the history is valid");
-//! assert!(judged.is_legal());
-//! assert_eq!(judged.understood.sessions, 1);
+//! assert!(checked.is_legal());
+//! assert_eq!(checked.understood.sessions, 1);
 //! ```
 
 mod conflict;

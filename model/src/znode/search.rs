@@ -91,7 +91,7 @@ enum Move {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 enum MemoPoint {
     /// Before replaying an update that has a reply.
-    Answered,
+    Replied,
     /// Before choosing among the candidates for a gap.
     Gap,
     /// Before deciding whether to extend an epoch.
@@ -509,10 +509,10 @@ impl<'h, 'a> Search<'h, 'a> {
         match self.constraints.updates.get(state.update) {
             Some((zxid, call)) if *zxid == state.at => {
                 if self.has_backtracked && self.effort.is_multiple_of(MEMO_INTERVAL) {
-                    self.memoize(MemoPoint::Answered, state)?;
+                    self.memoize(MemoPoint::Replied, state)?;
                 }
                 state.update += 1;
-                self.replay_answered(state, *call)?;
+                self.replay_replied(state, *call)?;
             }
             _ => self.fill_gap(state)?,
         }
@@ -643,7 +643,7 @@ impl<'h, 'a> Search<'h, 'a> {
 
     /// Replays the answered update with call index `at`, and fails if its reply or its watch events
     /// contradict the model.
-    fn replay_answered(&mut self, state: &mut State, at: u32) -> Result<(), Reason> {
+    fn replay_replied(&mut self, state: &mut State, at: u32) -> Result<(), Reason> {
         let call = &self.history.calls[at as usize];
         let zxid = state.at;
         let stamp = self.stamp(call.session, zxid);

@@ -14,7 +14,7 @@ pub(super) enum Unit {
 }
 
 impl Unit {
-    /// Formats a value in this unit.
+    /// Formats a value in this unit. Durations keep the two digits that tell bin edges apart.
     pub(super) fn format(self, number: u64) -> String {
         match self {
             Unit::PerSecond => grouped(number),

@@ -17,6 +17,7 @@ use zabsim_format::format::duration_text;
 use zabsim_runner::run::fingerprint::{EnsemblePhase, Fingerprint};
 use zabsim_runner::version::COMMIT;
 use zabsim_support::clock;
+use zabsim_types::Time;
 use zabsim_types::cause::Cause;
 
 /// The interval at which a supervisor thread polls for a stop request. The caller of
@@ -70,7 +71,7 @@ pub(super) struct WorkerFailure {
 pub(super) fn timeout_failure(watchdog: Duration) -> WorkerFailure {
     let message = format!(
         "the run did not finish within {} of wall-clock time, so its worker was killed",
-        duration_text(watchdog.as_micros() as u64)
+        duration_text(Time::micros(watchdog))
     );
     WorkerFailure {
         fingerprint: Fingerprint::of_cause(

@@ -12,7 +12,7 @@ use std::io;
 use std::net::TcpStream;
 use std::time::Duration;
 use zabsim_model::conformance::Unreadable;
-use zabsim_serve::http::ask;
+use zabsim_serve::http::send_command;
 use zabsim_serve::served::Served;
 use zabsim_support::nonblocking;
 use zabsim_types::{ClientFrame, Op, ServerFrame, ServerId, Time, Xid};
@@ -74,7 +74,8 @@ impl<'a> Transport for &'a Served {
             "crash = \"s3\"",
             "heal = true",
         ] {
-            let response = ask(self.control, command).expect("the control API is listening");
+            let response =
+                send_command(self.control, command).expect("the control API is listening");
             assert!(response.contains("\"done\""), "{command}: {response}");
         }
     }
@@ -168,7 +169,7 @@ impl<'a, H: Host> Socket<'a, H> {
 
     /// Advances time until a frame arrives. Returns `None` if the connection closes or times out.
     pub(super) fn wait(&self) -> Option<ServerFrame> {
-        let until = self.host.now().plus(TIMEOUT.as_micros() as u64);
+        let until = self.host.now().plus(Time::micros(TIMEOUT));
         loop {
             let mut end = self.end.borrow_mut();
             let frame = end.read(self.host);

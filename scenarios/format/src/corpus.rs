@@ -150,7 +150,7 @@ impl Corpus {
         // Never generate a focused scenario here. Focused scenarios were added after corpora were
         // released, and an existing corpus and seed must still produce the same run.
         if stream.per_mille(FROM_SCRATCH_PER_MILLE) {
-            return scenario.draw_unfocused(seed);
+            return scenario.generate_unfocused(seed);
         }
         let all: Vec<&Scenario> = self.entries.iter().map(|entry| &entry.scenario).collect();
         let base = *stream.pick(&all);

@@ -34,30 +34,30 @@ impl Scenario {
     /// ones. A fully generated scenario also gets its ensemble and workloads. Only the workloads'
     /// own choices remain random, and the same seed reproduces them.
     pub fn draw(&self, seed: u64) -> Scenario {
-        self.draw_with(seed, |seed| {
+        self.generate_with(seed, |seed| {
             let mut stream = Stream::new(seed, streams::SWARM_FAMILY, 0);
             match self.may_be_focused() && stream.per_mille(FOCUSED_PER_MILLE) {
                 true => random::focused::generate(self, seed),
-                false => self.generate_unfocused(seed),
+                false => self.situation_or_general(seed),
             }
         })
     }
 
     /// Like [`draw`](Scenario::draw), but the result is never focused.
-    pub(crate) fn draw_unfocused(&self, seed: u64) -> Scenario {
-        self.draw_with(seed, |seed| self.generate_unfocused(seed))
+    pub(crate) fn generate_unfocused(&self, seed: u64) -> Scenario {
+        self.generate_with(seed, |seed| self.situation_or_general(seed))
     }
 
-    fn generate_unfocused(&self, seed: u64) -> Scenario {
-        situations::draw(self, seed).unwrap_or_else(|| random::generate_scenario(self, seed))
+    fn situation_or_general(&self, seed: u64) -> Scenario {
+        situations::sample(self, seed).unwrap_or_else(|| random::generate_scenario(self, seed))
     }
 
     /// Like [`draw`](Scenario::draw), but a fully generated scenario uses `family` instead of the
     /// family that the seed selects. [`Family::Focused`] falls back to [`Family::General`] if the
     /// scenario cannot be focused.
-    pub fn draw_from(&self, family: Family, seed: u64) -> Scenario {
-        self.draw_with(seed, |seed| match family {
-            Family::Situation => situations::draw_any(self, seed),
+    pub fn generate_from(&self, family: Family, seed: u64) -> Scenario {
+        self.generate_with(seed, |seed| match family {
+            Family::Situation => situations::sample_any(self, seed),
             Family::Focused if self.may_be_focused() => random::focused::generate(self, seed),
             Family::Focused | Family::General => random::generate_scenario(self, seed),
         })
@@ -77,7 +77,7 @@ impl Scenario {
 
     /// Implements [`draw`](Scenario::draw). `generate_whole` returns the fully generated scenario
     /// of a seed, without the faults of its profile.
-    fn draw_with(&self, seed: u64, generate_whole: impl FnOnce(u64) -> Scenario) -> Scenario {
+    fn generate_with(&self, seed: u64, generate_whole: impl FnOnce(u64) -> Scenario) -> Scenario {
         let branching = self.plan.branching().for_seed(seed);
         let first_seed = (branching.points.first()).map_or(seed, |point| point.parent_seed);
         let mut generated = match self.whole {

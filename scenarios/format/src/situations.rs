@@ -66,18 +66,18 @@ pub fn share(situation: &Scenario) -> u32 {
 }
 
 /// Returns the scenario for `seed` if that seed starts from a situation, and otherwise `None`.
-pub fn draw(scenario: &Scenario, seed: u64) -> Option<Scenario> {
-    draw_among(scenario, seed, 1_000)
+pub fn sample(scenario: &Scenario, seed: u64) -> Option<Scenario> {
+    sample_among(scenario, seed, 1_000)
 }
 
 /// Returns a scenario for `seed` that starts from a situation.
-pub(crate) fn draw_any(scenario: &Scenario, seed: u64) -> Scenario {
-    draw_among(scenario, seed, all().iter().map(share).sum()).expect("the shares cover all seeds")
+pub(crate) fn sample_any(scenario: &Scenario, seed: u64) -> Scenario {
+    sample_among(scenario, seed, all().iter().map(share).sum()).expect("the shares cover all seeds")
 }
 
 /// Selects a situation for `seed` and mutates it. Each situation is selected with the probability
 /// [`share`] / `total`. Returns `None` if none is selected.
-fn draw_among(scenario: &Scenario, seed: u64, total: u32) -> Option<Scenario> {
+fn sample_among(scenario: &Scenario, seed: u64, total: u32) -> Option<Scenario> {
     let all: Vec<&Scenario> = WITH_RANDOM_LABELS.iter().collect();
     let mut stream = Stream::new(seed, streams::SWARM_SITUATION, 0);
     let (sample, mut end) = (stream.below(total.into()) as u32, 0);
@@ -111,7 +111,7 @@ mod tests {
     fn each_situation_occurs_with_its_share_of_seeds() {
         let swarm = library::find(library::GENERATOR).expect("a library scenario");
         let mut found: BTreeMap<String, u32> = BTreeMap::new();
-        for scenario in (0..10_000).filter_map(|seed| draw(&swarm, seed)) {
+        for scenario in (0..10_000).filter_map(|seed| sample(&swarm, seed)) {
             *found.entry(scenario.plan.about).or_default() += 1;
         }
         for situation in all() {

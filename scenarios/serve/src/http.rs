@@ -126,11 +126,11 @@ pub fn response(status: u16, body: &serde_json::Value) -> Vec<u8> {
     .into_bytes()
 }
 
-/// The read timeout of `ask`, which exceeds the default timeout of every command.
+/// The read timeout of `send_command`, which exceeds the default timeout of every command.
 const READ_TIMEOUT: Duration = Duration::from_secs(3_600);
 
 /// Sends a command to the control address `at` and returns the body of the response.
-pub fn ask(at: SocketAddr, text: &str) -> std::io::Result<String> {
+pub fn send_command(at: SocketAddr, text: &str) -> std::io::Result<String> {
     let mut socket = TcpStream::connect_timeout(&at, Duration::from_secs(5))?;
     socket.set_read_timeout(Some(READ_TIMEOUT))?;
     let length = text.len();

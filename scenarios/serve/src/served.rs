@@ -34,7 +34,7 @@ impl Served {
 
     /// Returns the virtual time that has passed since serving began.
     pub fn now(&self) -> Time {
-        Time(self.steps.passed().as_micros() as u64)
+        Time(Time::micros(self.steps.passed()))
     }
 }
 

@@ -3,7 +3,7 @@
 use super::Output;
 use serde_json::Value;
 use std::net::SocketAddr;
-use zabsim_serve::http::ask;
+use zabsim_serve::http::send_command;
 use zabsim_types::run::HOLDERS_NOT_JUDGED;
 
 #[derive(clap::Args)]
@@ -38,7 +38,7 @@ pub(super) fn control(arguments: &Arguments, output: &mut Output<'_>) -> Result<
     let Arguments { at, command } = arguments;
     let is_fault = command.iter().any(|field| field.contains('='));
     let text = command.join(if is_fault { "\n" } else { " " });
-    let response = ask(*at, &text).map_err(|error| {
+    let response = send_command(*at, &text).map_err(|error| {
         format!(
             "cannot send the command to {at}: {error}\n\
              hint: start `zabsim serve` or `zabsim record`, and pass its control address with \

@@ -202,7 +202,7 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
     let settings = ExternalSettings {
         link_us,
         session_timeout_ms: Some(SESSION_TIMEOUT_MS),
-        clock_start_us: Some(clock::unix_time().as_micros() as u64),
+        clock_start_us: Some(Time::micros(clock::unix_time())),
         first_configuration: Some(
             initial_configuration(arguments, &plan_without_tree(&scenario), &addresses)?.into(),
         ),

@@ -7,7 +7,7 @@
 use crate::{Client, Command, Port};
 use std::sync::Arc;
 use std::time::Duration;
-use zabsim_types::{ClaimEnd, SessionId};
+use zabsim_types::{ClaimEnd, SessionId, Time};
 
 /// A program's claim to hold a resource. Dropping it ends the claim.
 #[must_use = "the claim ends when this value is dropped"]
@@ -27,8 +27,7 @@ impl Client {
     /// Like [`Client::claim`], but the claim is a lease that ends after `lease` unless renewed by
     /// another call.
     pub fn claim_for(&self, what: &str, lease: Duration) -> Claim {
-        let us = u64::try_from(lease.as_micros()).unwrap_or(u64::MAX);
-        self.claim_until(what, ClaimEnd::After(us))
+        self.claim_until(what, ClaimEnd::After(Time::micros(lease)))
     }
 
     /// Like [`Client::claim`], but the claim also ends with the current session. Use it when an

@@ -83,7 +83,9 @@ pub use run::catalog::{checks, marks};
 pub use run::commands::{ResolvedCommand, ResolvedCommands};
 pub use run::fault_origin::faults_begin;
 pub use run::live::{Live, run_live, run_recorded};
-pub use run::programs::{NOT_EXERCISED, calm_period, check_required_holders, run_with_programs};
+pub use run::programs::{
+    NOT_EXERCISED, check_required_holders, fault_free_period, run_with_programs,
+};
 pub use run::properties::{PropertyCheck, check_properties};
 pub use run::{RunOptions, RunOutcome, Runtime, Trace, run};
 pub use simulator::{Checkpoints, LAST_READS, put_in_order};

@@ -34,7 +34,7 @@ async fn acquire(client: &Client) -> Time {
 async fn careful(client: Client) {
     let end = acquire(&client).await;
     let _held = client.claim("lease");
-    while client.now().plus(STEP.as_micros() as u64) < end {
+    while client.now().plus(Time::micros(STEP)) < end {
         client.sleep(STEP).await;
     }
 }

@@ -9,6 +9,7 @@ mod check_znodes;
 mod conformance;
 mod data_directories;
 mod determinism;
+mod diagrams;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 mod host_view;
 mod layout;
@@ -18,16 +19,15 @@ mod limits;
 mod mix;
 mod outputs;
 mod pages;
-mod pictures;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 mod programs;
-mod readable;
 mod readers;
 mod recipes;
 mod reconfiguration;
 mod released;
 mod replay;
 mod report;
+mod report_layout;
 mod run_page;
 mod runs;
 mod shrink;

@@ -173,7 +173,7 @@ impl Enumerator<'_, '_> {
                 call.is_update() && call.has_state_zxid() && call.zxid == txn.zxid
             });
             let call = match (answered_updates.next(), answered_updates.next()) {
-                (Some(at), None) => self.apply_answered(&mut model, at, txn).then_some(Some(at)),
+                (Some(at), None) => self.apply_replied(&mut model, at, txn).then_some(Some(at)),
                 (Some(_), Some(_)) => None,
                 _ => match self.apply_server_txn(&mut model, txn) {
                     Some(is_match) => is_match.then_some(None),
@@ -193,7 +193,7 @@ impl Enumerator<'_, '_> {
     }
 
     /// Applies call `at`, and returns whether its response matches both the model and `txn`.
-    fn apply_answered(&self, model: &mut Model, at: u32, txn: &CommittedTxn) -> bool {
+    fn apply_replied(&self, model: &mut Model, at: u32, txn: &CommittedTxn) -> bool {
         let call = self.input.call(at);
         let observed = call.observed().expect("the call has a response");
         let is_match = |result: &OpResult| observed == result.as_ref().map_err(|code| *code);

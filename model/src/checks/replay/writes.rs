@@ -4,7 +4,7 @@
 use super::effects::{as_request, as_requested, has_effect, is_failure, is_rejected, same_error};
 use super::history::{Call, History, Outcome};
 use super::permissions::{Mismatch, choose_rights, sweep, write_with_permissions};
-use super::{Blame, Cursor, Replay, TxnOrigin, Unanswered, permissions};
+use super::{Cursor, Replay, TxnOrigin, Unanswered, UnmatchedCause, permissions};
 use crate::committed_log::{CommittedTxn, TxnKind};
 use crate::reference::{AccessContext, Model, Stamp};
 use zabsim_types::text::{self, contrast, differences};
@@ -32,7 +32,7 @@ impl<'a> Replay<'a> {
             model.register_local_session(txn.session);
         }
         match (&txn.what, self.origins[position]) {
-            (_, TxnOrigin::Call(at)) => self.write_answered(history, model, at, txn, stamp),
+            (_, TxnOrigin::Call(at)) => self.write_replied(history, model, at, txn, stamp),
             (TxnKind::CreateSession { .. }, _) => {
                 model.create_session(stamp);
                 Ok(())
@@ -57,7 +57,7 @@ impl<'a> Replay<'a> {
 
     /// Executes the call with index `at`, whose reply carries the zxid of `txn`. Fails if the reply
     /// or the transaction differs from the model's result.
-    fn write_answered(
+    fn write_replied(
         &mut self,
         history: &History<'a>,
         model: &mut Model,
@@ -291,13 +291,13 @@ fn could_cause(call: &Call<'_>, txn: &CommittedTxn) -> bool {
 
 /// Finds the call that most likely explains `txn`, which matched no call, for the violation's
 /// message.
-fn explain_unmatched_txn(history: &History<'_>, txn: &CommittedTxn) -> Blame {
+fn explain_unmatched_txn(history: &History<'_>, txn: &CommittedTxn) -> UnmatchedCause {
     let Some(session_index) = history.session_index(txn.session) else {
-        return Blame::NoSimilarCall;
+        return UnmatchedCause::NoSimilarCall;
     };
     // Almost any request can fail, so an error transaction points to no particular call.
     if let TxnKind::Error { .. } = txn.what {
-        return Blame::NoSimilarCall;
+        return UnmatchedCause::NoSimilarCall;
     }
     let invoked_calls = &history.sessions[session_index].invoked_calls;
     let find = |is_match: &dyn Fn(&Call<'_>) -> bool| {
@@ -307,15 +307,15 @@ fn explain_unmatched_txn(history: &History<'_>, txn: &CommittedTxn) -> Blame {
             .find(|at| is_match(&history.calls[*at as usize]))
     };
     if let Some(call) = find(&|call| could_cause(call, txn)) {
-        Blame::OutOfOrder(call)
+        UnmatchedCause::OutOfOrder(call)
     } else if let Some(call) =
         find(&|call| call.outcome() == Outcome::Unsent && txn.what.is_effect_of(call.op()))
     {
-        Blame::Unsent(call)
+        UnmatchedCause::Unsent(call)
     } else if let Some(call) = find(&|call| call.is_definite() && txn.what.is_effect_of(call.op()))
     {
-        Blame::Twice(call)
+        UnmatchedCause::Twice(call)
     } else {
-        Blame::NoSimilarCall
+        UnmatchedCause::NoSimilarCall
     }
 }

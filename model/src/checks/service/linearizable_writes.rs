@@ -19,7 +19,7 @@
 
 use crate::checks::replay::history::Call;
 use crate::checks::replay::permissions::Mismatch;
-use crate::checks::replay::{Blame, TxnOrigin};
+use crate::checks::replay::{TxnOrigin, UnmatchedCause};
 use crate::checks::{Check, Evidence, Finding, NO_COMMITTED_LOG};
 use crate::committed_log::TxnKind;
 use zabsim_types::cause::Diagnosis;
@@ -79,7 +79,7 @@ fn check_one_txn_per_update(evidence: &Evidence<'_>, finding: &mut Finding) {
     }
     for (origin, txn) in replay.origins.iter().zip(&replay.witness.txns) {
         match origin {
-            TxnOrigin::Missing(Blame::Twice(call)) => {
+            TxnOrigin::Missing(UnmatchedCause::Twice(call)) => {
                 let call = &history.calls[*call as usize];
                 let (detected_at, at) = (evidence.seen(txn.zxid), history.time(call.done));
                 finding.fail_detected_at(detected_at, at, &[call.done], || {
@@ -92,7 +92,7 @@ fn check_one_txn_per_update(evidence: &Evidence<'_>, finding: &mut Finding) {
                     )
                 });
             }
-            TxnOrigin::Missing(Blame::NoSimilarCall) => {
+            TxnOrigin::Missing(UnmatchedCause::NoSimilarCall) => {
                 finding.fail(evidence.seen(txn.zxid), || {
                     let found = diagnosis!(
                         "transaction-without-request",

@@ -22,7 +22,7 @@
 use super::linearizable_writes::describe_call;
 use crate::checks::replay::effects::is_rejected;
 use crate::checks::replay::history::{At, Call, History, NEVER};
-use crate::checks::replay::{Blame, Replay, TxnOrigin, Unanswered};
+use crate::checks::replay::{Replay, TxnOrigin, Unanswered, UnmatchedCause};
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::diagnosis;
@@ -43,12 +43,14 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let mut finding = evidence.finding();
     for (origin, txn) in replay.origins.iter().zip(&replay.witness.txns) {
         let (call, request, reason) = match origin {
-            TxnOrigin::Missing(Blame::OutOfOrder(call)) => (
+            TxnOrigin::Missing(UnmatchedCause::OutOfOrder(call)) => (
                 call,
                 "overtaken",
                 "later requests of its session had already completed",
             ),
-            TxnOrigin::Missing(Blame::Unsent(call)) => (call, "unsent", "the client never sent it"),
+            TxnOrigin::Missing(UnmatchedCause::Unsent(call)) => {
+                (call, "unsent", "the client never sent it")
+            }
             _ => continue,
         };
         let call = &history.calls[*call as usize];

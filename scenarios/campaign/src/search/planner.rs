@@ -77,9 +77,9 @@ impl Planner {
         let (frontier, stream) = (&mut self.frontier, &mut self.stream);
         let mut deriver = Deriver::new(&self.subject, seed);
         match strategy {
-            Strategy::Generate => Some(self.subject.draw_from(Family::General, seed)),
-            Strategy::Situation => Some(self.subject.draw_from(Family::Situation, seed)),
-            Strategy::Focus => Some(self.subject.draw_from(Family::Focused, seed)),
+            Strategy::Generate => Some(self.subject.generate_from(Family::General, seed)),
+            Strategy::Situation => Some(self.subject.generate_from(Family::Situation, seed)),
+            Strategy::Focus => Some(self.subject.generate_from(Family::Focused, seed)),
             Strategy::Branch => {
                 let start = frontier.select(stream)?;
                 deriver.branch(&start.parent, &start.landmark)

@@ -208,7 +208,7 @@ mod tests {
         let subject = library::find("swarm").expect("a library scenario");
         let mut kinds = BTreeSet::new();
         for seed in 0..300 {
-            let generated = subject.draw_from(Family::Focused, seed);
+            let generated = subject.generate_from(Family::Focused, seed);
             assert_eq!(
                 zabsim_simulator::validate(&generated.plan),
                 Ok(()),
@@ -228,7 +228,7 @@ mod tests {
     #[test]
     fn each_feature_occurs_in_its_share_of_seeds() {
         let subject = library::find("swarm").expect("a library scenario");
-        let general = |seed| subject.draw_from(Family::General, seed);
+        let general = |seed| subject.generate_from(Family::General, seed);
         let generated: Vec<Scenario> = (0..300).map(general).collect();
         let voters: BTreeSet<u8> = generated.iter().map(|s| s.plan.ensemble.voters).collect();
         assert_eq!(voters, (1..=7).collect());

@@ -12,8 +12,8 @@ use zabsim_format::format::{Expect, FaultOutcome, HoldOutcome, Scenario, wrong_o
 use zabsim_format::library::{BUG_SCRIPTS, LIBRARY};
 use zabsim_model::holders::vacancy;
 use zabsim_simulator::{
-    ExternalInput, NOT_EXERCISED, ProgramEnd, ProgramEvent, ProgramSpec, RunOutcome, calm_period,
-    check_properties, check_required_holders,
+    ExternalInput, NOT_EXERCISED, ProgramEnd, ProgramEvent, ProgramSpec, RunOutcome,
+    check_properties, check_required_holders, fault_free_period,
 };
 use zabsim_types::Time;
 use zabsim_types::cause::Diagnosis;
@@ -190,7 +190,7 @@ impl Run<'_> {
     /// before that period could be evaluated.
     fn fault_free_period(&self, outcome: &RunOutcome) -> Option<(Time, Time)> {
         let (programs, held) = (&self.generated.programs, &self.generated.expect.held);
-        calm_period(programs, held, outcome.inputs.as_ref()?)
+        fault_free_period(programs, held, outcome.inputs.as_ref()?)
     }
 
     /// Evaluates `held`, `within` and `as_holder_of`. If the run has passed so far, the first

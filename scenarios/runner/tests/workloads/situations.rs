@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_format::library;
-use zabsim_format::situations::{all, draw, share};
+use zabsim_format::situations::{all, sample, share};
 use zabsim_runner::run::{Finished, run_scenario};
 use zabsim_types::{CallId, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId};
 
@@ -15,7 +15,7 @@ fn assert_reached(name: &str, predicate: impl Fn(&Finished) -> bool) {
     let swarm = library::find(library::GENERATOR).expect("a library scenario");
     let situation = all().iter().find(|one| one.plan.name == name).expect(name);
     let per_mille = (1..)
-        .filter_map(|seed| Some((seed, draw(&swarm, seed)?)))
+        .filter_map(|seed| Some((seed, sample(&swarm, seed)?)))
         .filter(|(_, generated)| generated.plan.about == situation.plan.about)
         .take(share(situation) as usize)
         .filter(|(seed, it)| predicate(&run_scenario(it, library::GENERATOR, *seed, false)))

@@ -16,7 +16,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use zabsim_programs::{Checkpoint, Error, Event, Launch, Options, Output, Program, Snapshot, Step};
 
 /// The maximum time for which a process runs alone, in nanoseconds of virtual time.
-const ALONE_NS_MAX: u64 = 1_000_000_000;
+const RUN_WITHOUT_INPUT_NS_MAX: u64 = 1_000_000_000;
 
 /// Holds a host's latest restart image. The branches of a checkpoint share it.
 #[derive(Clone, Default)]
@@ -42,18 +42,18 @@ pub(super) fn start_paused(
     slot: Option<&ImageSlot>,
 ) -> Result<(Program, StepReport), Error> {
     let Some(ImageSlot(slot)) = slot else {
-        return run_alone(launch, options);
+        return run_without_input(launch, options);
     };
     let mut slot = slot.lock().unwrap_or_else(PoisonError::into_inner);
     let settings = format!("{launch:?} {options:?}");
     let Ok(files) = files_except_data(launch, options) else {
-        return run_alone(launch, options);
+        return run_without_input(launch, options);
     };
     let image = slot.as_ref().filter(|image| image.settings == settings);
     if let Some(started) = image.and_then(|image| image.branch(&files)) {
         return Ok(started);
     }
-    let (program, report) = run_alone(launch, options)?;
+    let (program, report) = run_without_input(launch, options)?;
     if !is_paused(&report) || report.step.outputs.iter().any(|(_, it)| changes_files(it)) {
         return Ok((program, report));
     }
@@ -68,7 +68,7 @@ pub(super) fn start_paused(
         });
     match slot.as_ref().and_then(|image| image.branch(&image.files)) {
         Some(started) => Ok(started),
-        None => run_alone(launch, options),
+        None => run_without_input(launch, options),
     }
 }
 
@@ -97,7 +97,7 @@ fn files_except_data(launch: &Launch, options: &Options) -> std::io::Result<Snap
 }
 
 /// Runs a new process without input until it pauses, ends or runs out of time.
-fn run_alone(launch: &Launch, options: &Options) -> Result<(Program, StepReport), Error> {
+fn run_without_input(launch: &Launch, options: &Options) -> Result<(Program, StepReport), Error> {
     let mut program = Program::start_with(launch, options)?;
     let mut report = StepReport {
         step: Step {
@@ -109,10 +109,13 @@ fn run_alone(launch: &Launch, options: &Options) -> Result<(Program, StepReport)
         events: Vec::new(),
         actions: Vec::new(),
     };
-    while let Some(now) = report.step.wake.filter(|now| *now < ALONE_NS_MAX)
+    while let Some(now) = report
+        .step
+        .wake
+        .filter(|now| *now < RUN_WITHOUT_INPUT_NS_MAX)
         && !is_paused(&report)
     {
-        let mut step = program.step(now, ALONE_NS_MAX, &[])?;
+        let mut step = program.step(now, RUN_WITHOUT_INPUT_NS_MAX, &[])?;
         step.outputs.splice(..0, report.step.outputs.drain(..));
         report.step = step;
         report.events.extend(program.take_events());

@@ -31,7 +31,7 @@ pub struct Properties {
 }
 
 /// The properties of a fault that can have a duration.
-pub(super) const LASTS: Properties = Properties {
+pub(super) const HAS_DURATION: Properties = Properties {
     lasts: true,
     is_simulated_only: false,
 };
@@ -39,7 +39,7 @@ pub(super) const LASTS: Properties = Properties {
 /// The properties of an instantaneous fault.
 pub(super) const ONCE: Properties = Properties {
     lasts: false,
-    ..LASTS
+    ..HAS_DURATION
 };
 
 impl Properties {

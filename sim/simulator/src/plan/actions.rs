@@ -19,7 +19,7 @@
 //!
 //! `simulator/faults` performs the faults, and `faults/generate` generates random ones.
 
-use super::action_table::{Blank, KeyedField, LASTS, ONCE, Presence, Row, table};
+use super::action_table::{Blank, HAS_DURATION, KeyedField, ONCE, Presence, Row, table};
 use super::fields::{Field, Unnamed};
 use super::{Target, Unsynced};
 
@@ -32,7 +32,7 @@ table! {
     Action:
 
     /// Crashes servers.
-    0 Crash "crash" (LASTS) {
+    0 Crash "crash" (HAS_DURATION) {
         /// The target servers.
         target: Target = Required "crash" Servers,
         /// The number of effects of the triggering step that run before the crash.
@@ -73,7 +73,7 @@ table! {
             r#"do = { rolling_restart = "5s" }"#;
     ]
     /// Suspends servers, as a long garbage collection pause does.
-    2 Pause "pause" (LASTS) {
+    2 Pause "pause" (HAS_DURATION) {
         /// The target servers.
         target: Target = Required "pause" Servers,
     } [
@@ -83,7 +83,7 @@ table! {
     /// Restarts servers with the same disks at a new address, like rescheduled pods. The old
     /// address refuses connections. Only unmodified programs and real servers use addresses;
     /// otherwise this is a crash.
-    32 NewAddress "new_address" (LASTS) {
+    32 NewAddress "new_address" (HAS_DURATION) {
         /// The target servers.
         target: Target = Required "new_address" Servers,
     } [
@@ -92,7 +92,7 @@ table! {
             r#"do = { new_address = "s1" }"#;
     ]
     /// Cuts the links between groups of servers.
-    4 Partition "partition" (LASTS) {
+    4 Partition "partition" (HAS_DURATION) {
         /// The groups of servers. A server in two groups is a bridge.
         groups: Vec<Vec<Target>> = Required "partition" Groups,
     } [
@@ -102,7 +102,7 @@ table! {
             r#"do = { partition = [["s1", "s3"], ["s2", "s3"]] }"#;
     ]
     /// Cuts links in one direction.
-    5 OneWay "one_way" (LASTS) {
+    5 OneWay "one_way" (HAS_DURATION) {
         /// The senders.
         from: Target = Required "from" Servers,
         /// The receivers.
@@ -112,7 +112,7 @@ table! {
             r#"do = { one_way = { from = "leader", to = "follower" } }"#;
     ]
     /// Repeatedly cuts and restores links.
-    6 Flap "flap" (LASTS) {
+    6 Flap "flap" (HAS_DURATION) {
         /// The servers at one end.
         between: Target = Required "between" Servers,
         /// The servers at the other end.
@@ -140,7 +140,7 @@ table! {
             r#"do = { reset = { between = "leader", and = "s1", half_open = true } }"#;
     ]
     /// Delays each message on links.
-    8 Delay "delay" (LASTS) {
+    8 Delay "delay" (HAS_DURATION) {
         /// The servers at one end.
         between: Target = Required "between" Servers,
         /// The servers at the other end.
@@ -152,7 +152,7 @@ table! {
             r#"do = { delay = { between = "leader", and = "all", extra = ["10ms", "50ms"] } }"#;
     ]
     /// Buffers all messages on links, and delivers them when the fault ends.
-    9 Stall "stall" (LASTS) {
+    9 Stall "stall" (HAS_DURATION) {
         /// The servers at one end.
         between: Target = Required "between" Servers,
         /// The servers at the other end.
@@ -162,7 +162,7 @@ table! {
             r#"do = { stall = { between = "leader", and = "s1" } }"#;
     ]
     /// Limits the bandwidth of links.
-    10 Bandwidth "bandwidth" (LASTS) {
+    10 Bandwidth "bandwidth" (HAS_DURATION) {
         /// The servers at one end.
         between: Target = Required "between" Servers,
         /// The servers at the other end.
@@ -174,7 +174,7 @@ table! {
             r#"do = { bandwidth = { between = "leader", and = "s1", bytes_per_s = 100000 } }"#;
     ]
     /// Drops and duplicates election messages and UDP datagrams. Alias: `datagram_loss`.
-    11 ElectionLoss "election_loss" "datagram_loss" (LASTS.simulated_only()) {
+    11 ElectionLoss "election_loss" "datagram_loss" (HAS_DURATION.simulated_only()) {
         /// The number of messages dropped per 1,000.
         lost_per_mille: u32 = Optional "lost_per_mille" Number(0..=1_000),
         /// The number of messages duplicated per 1,000.
@@ -184,7 +184,7 @@ table! {
             r#"do = { election_loss = { lost_per_mille = 200, repeated_per_mille = 100 } }"#;
     ]
     /// Makes fsyncs take longer.
-    12 SlowDisk "slow_disk" (LASTS) {
+    12 SlowDisk "slow_disk" (HAS_DURATION) {
         /// The target servers.
         target: Target = Required "slow_disk" Servers,
         /// The range from which each added delay is sampled.
@@ -210,7 +210,7 @@ table! {
             r#"do = { disk_error_once = "follower" }"#;
     ]
     /// Fills disks, so that writes fail.
-    14 DiskFull "disk_full" (LASTS) {
+    14 DiskFull "disk_full" (HAS_DURATION) {
         /// The target servers.
         target: Target = Required "disk_full" Servers,
     } [
@@ -218,7 +218,7 @@ table! {
             r#"do = { disk_full = "s1" }"#;
     ]
     /// Disk damage: crashes servers and erases their disks.
-    15 Wipe "wipe" (LASTS) {
+    15 Wipe "wipe" (HAS_DURATION) {
         /// The target servers.
         target: Target = Required "wipe" Servers,
     } [
@@ -255,7 +255,7 @@ table! {
             r#"do = { clock_jump = "s1", by = "10s" }"#;
     ]
     /// Makes clocks run fast or slow.
-    19 ClockDrift "clock_drift" (LASTS) {
+    19 ClockDrift "clock_drift" (HAS_DURATION) {
         /// The target servers.
         target: Target = Required "clock_drift" Servers,
         /// The drift in parts per million. A negative value slows the clock.
@@ -265,7 +265,7 @@ table! {
             r#"do = { clock_drift = "s1", ppm = 500 }"#;
     ]
     /// Delays the scheduling of one stage of the request pipeline.
-    20 SlowStage "slow_stage" (LASTS.simulated_only()) {
+    20 SlowStage "slow_stage" (HAS_DURATION.simulated_only()) {
         /// The target servers.
         target: Target = Required "slow_stage" Servers,
         /// The stage: prepare, apply or snapshot.
@@ -277,7 +277,7 @@ table! {
             r#"do = { slow_stage = "leader", stage = "apply", extra = ["10ms", "100ms"] }"#;
     ]
     /// Crashes built-in clients permanently, regardless of the fault's duration.
-    21 ClientCrash "client_crash" (LASTS) {
+    21 ClientCrash "client_crash" (HAS_DURATION) {
         /// Client numbers, from 1. `"any"` selects one client at random.
         clients: Vec<u32> = Required "client_crash" Clients(Unnamed::One),
     } [
@@ -285,7 +285,7 @@ table! {
             r#"do = { client_crash = [1] }"#;
     ]
     /// Suspends clients. Their connections stay open but idle.
-    22 ClientPause "client_pause" (LASTS) {
+    22 ClientPause "client_pause" (HAS_DURATION) {
         /// Client numbers, from 1. `"any"` selects one client at random.
         clients: Vec<u32> = Required "client_pause" Clients(Unnamed::One),
     } [
@@ -306,7 +306,7 @@ table! {
     ]
     /// Partitions clients from all servers. Their sessions expire if the fault outlasts the session
     /// timeout.
-    24 ClientCut "client_cut" (LASTS) {
+    24 ClientCut "client_cut" (HAS_DURATION) {
         /// Client numbers, from 1. `"any"` selects all clients.
         clients: Vec<u32> = Required "client_cut" Clients(Unnamed::All),
     } [
@@ -323,7 +323,7 @@ table! {
             r#"do = { client_duplicate = "any" }"#;
     ]
     /// Delays each message between clients and the servers.
-    29 ClientDelay "client_delay" (LASTS) {
+    29 ClientDelay "client_delay" (HAS_DURATION) {
         /// Client numbers, from 1. `"any"` selects all clients.
         clients: Vec<u32> = Required "client_delay" Clients(Unnamed::All),
         /// The range from which each added delay is sampled.
@@ -334,7 +334,7 @@ table! {
     ]
     /// Withholds responses from clients. External clients connect but receive nothing, and built-in
     /// clients reach no server.
-    30 ClientStall "client_stall" (LASTS) {
+    30 ClientStall "client_stall" (HAS_DURATION) {
         /// Client numbers, from 1. `"any"` selects all clients.
         clients: Vec<u32> = Required "client_stall" Clients(Unnamed::All),
     } [
@@ -350,7 +350,7 @@ table! {
             r#"do = { client_expire = [1] }"#;
     ]
     /// Injects a fault into unmodified programs.
-    28 Program "client_clock_jump" (LASTS) {
+    28 Program "client_clock_jump" (HAS_DURATION) {
         /// Program names. Empty (`"any"`): all for a connection fault, otherwise one at random.
         programs: Vec<String>,
         /// The fault to inject.
@@ -377,22 +377,22 @@ table! {
     ProgramFault:
 
     /// Kills programs. When the fault ends, they restart in the same directories.
-    0 Crash "client_crash" (LASTS) []
+    0 Crash "client_crash" (HAS_DURATION) []
     /// Suspends programs. Connections stay open.
-    1 Pause "client_pause" (LASTS) []
+    1 Pause "client_pause" (HAS_DURATION) []
     /// Resets the programs' connections. Some in-flight data is lost.
     2 Reset "client_move" (ONCE) []
     /// Partitions programs from the servers.
-    3 Cut "client_cut" (LASTS) []
+    3 Cut "client_cut" (HAS_DURATION) []
     /// Delays each message between programs and the servers.
-    4 Delay "client_delay" (LASTS) {
+    4 Delay "client_delay" (HAS_DURATION) {
         /// The range from which each added delay is sampled.
         extra_us: (u64, u64) = Required "extra" Range,
     } []
     /// Accepts the programs' connections but sends no responses.
-    5 Stall "client_stall" (LASTS) []
+    5 Stall "client_stall" (HAS_DURATION) []
     /// Moves the programs' wall clocks forward, and back when the fault ends.
-    6 ClockJump "client_clock_jump" (LASTS) {
+    6 ClockJump "client_clock_jump" (HAS_DURATION) {
         /// The size of the jump.
         by_us: u64 = Required "by" Micros,
     } []

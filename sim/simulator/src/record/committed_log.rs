@@ -159,7 +159,7 @@ impl Log {
 
     /// Returns the committed log, or the zxid and error of the first transaction that cannot be
     /// decoded.
-    pub(crate) fn into_witness(self) -> Result<CommittedLog, String> {
+    pub(crate) fn into_committed_log(self) -> Result<CommittedLog, String> {
         match self.unreadable {
             Some(reason) => Err(reason),
             None => Ok(self.committed),
@@ -265,7 +265,7 @@ mod tests {
         log.observe(&proposed(2, 1, at(1, 2)));
         log.observe(&Note::Committed { zxid: at(2, 1) });
         assert_eq!(zxids(&log), [at(1, 1), at(1, 2), at(2, 1)]);
-        let witness = log.into_witness().expect("every transaction decodes");
+        let witness = log.into_committed_log().expect("every transaction decodes");
         assert_eq!(witness.txns.len(), 3);
         assert_eq!(
             witness.txns[2].what,

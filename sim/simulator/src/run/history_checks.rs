@@ -136,7 +136,7 @@ pub(super) fn check_history(
     cited_events: &mut Vec<u32>,
 ) -> Option<Finding> {
     let lost = std::mem::take(&mut simulator.log.lost);
-    let witness = match std::mem::take(&mut simulator.log).into_witness() {
+    let witness = match std::mem::take(&mut simulator.log).into_committed_log() {
         Ok(witness) => witness,
         Err(reason) => {
             let found = diagnosis!(

@@ -215,7 +215,7 @@ pub const NOT_EXERCISED: &str = "not-exercised";
 ///
 /// A run stops early once every program has exited. No program can claim a resource after that, so
 /// the returned period still has its planned length.
-pub fn calm_period(
+pub fn fault_free_period(
     programs: &[ProgramSpec],
     held: &[RequiredHolder],
     inputs: &RecordedInputs,
@@ -257,7 +257,8 @@ pub fn check_required_holders(
     }
     let end = Time::from_ms(report.virtual_ms);
     let inputs = outcome.inputs.as_ref();
-    let Some(fault_free) = inputs.and_then(|inputs| calm_period(programs, held, inputs)) else {
+    let Some(fault_free) = inputs.and_then(|inputs| fault_free_period(programs, held, inputs))
+    else {
         let what = quoted(&first.what);
         let found = diagnosis!(
             "not-evaluated",

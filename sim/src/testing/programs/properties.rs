@@ -73,6 +73,7 @@ impl Programs {
 mod tests {
     use super::*;
     use std::time::Duration;
+    use zabsim_simulator::plan::PollSource;
 
     fn workers(script: &str) -> Programs {
         let test = crate::programs().faults("calm", Duration::from_secs(2));
@@ -90,6 +91,27 @@ mod tests {
                 outcome.report.violation.map(|found| found.check).as_deref(),
                 expected
             );
+        }
+    }
+
+    #[test]
+    fn a_final_check_decides_the_verdict() {
+        for (command, passes) in [("true", true), ("false", false)] {
+            let test = workers("sleep 1").start("audit", 1, [command]);
+            assert_eq!(test.final_check().outcome(1).report.as_expected, passes);
+        }
+    }
+
+    #[test]
+    fn a_polled_claim_is_held_while_its_pattern_matches() {
+        for (role, passes) in [("standby", true), ("primary", false)] {
+            let source = PollSource::Command(vec!["echo".into(), role.into()]);
+            let poll = Poll {
+                source,
+                every_us: 100_000,
+            };
+            let test = workers("sleep 1").polled_claim("database", "primary", poll);
+            assert_eq!(test.outcome(1).report.violation.is_none(), passes, "{role}");
         }
     }
 

@@ -162,7 +162,7 @@ async fn call_instances(part: &mut ProcessPart) -> Result<(), SessionOver> {
     loop {
         let now = part.client.now();
         let is_view_fresh = refreshed_at.is_some_and(|refreshed_at| {
-            now < refreshed_at.plus(VIEW_AGE_MAX.as_micros() as u64)
+            now < refreshed_at.plus(Time::micros(VIEW_AGE_MAX))
                 || !part.bugs.calls_only_recently_seen()
         });
         if !is_view_fresh {

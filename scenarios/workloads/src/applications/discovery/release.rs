@@ -8,7 +8,7 @@ use std::fmt;
 use std::time::Duration;
 use zabsim_client::recipes::election::Election;
 use zabsim_client::recipes::view::View;
-use zabsim_types::{CreateMode, RecipeEvent, RecipeStep, Stat, SyncMode, Zxid};
+use zabsim_types::{CreateMode, RecipeEvent, RecipeStep, Stat, SyncMode, Time, Zxid};
 
 const RELEASE_PATH: &str = "/discovery/release";
 
@@ -160,10 +160,7 @@ pub(super) async fn wait_for_last_release(part: &mut ProcessPart) -> Result<(), 
         }
         part.client.sleep(POLL_INTERVAL).await;
     };
-    let deadline = part
-        .client
-        .now()
-        .plus(LAST_INSTALL_TIMEOUT.as_micros() as u64);
+    let deadline = part.client.now().plus(Time::micros(LAST_INSTALL_TIMEOUT));
     while part.process_state().installed_zxid < last_zxid && part.client.now() < deadline {
         part.client.sleep(POLL_INTERVAL).await;
     }

@@ -54,8 +54,8 @@ pub struct Captured {
     /// The files of programs and real servers. `None` unless the run had any such process and
     /// [`Capture::host_directories`] was called.
     pub host_directories: Option<HostDirectories>,
-    /// The states that the run reached while faults could fire, in order of time. It is empty unless
-    /// [`Capture::landmarks`] was called.
+    /// The states that the run reached while faults could fire, in order of time. It is empty
+    /// unless [`Capture::landmarks`] was called.
     pub landmarks: Vec<Landmark>,
 }
 

@@ -6,7 +6,7 @@
 //! and alternate stacks are emulated and never reach Linux.
 
 use crate::preload::calls::signal::{SignalInfo, bit};
-use crate::preload::inspection::errand;
+use crate::preload::inspection::remote_call;
 use crate::preload::prelude::*;
 use crate::preload::sys::arch::{self, CLONE_CHILD_TRAP, CLONE_PARENT_TRAP};
 use crate::preload::sys::context::{Action, Context};
@@ -27,7 +27,7 @@ pub fn install(task: Task) -> SysResult {
         (&[SIGURG], on_stall),
         (&[SIGWINCH], on_lost_process),
         (&[SIGXFSZ], on_file_too_large),
-        (&[errand::SIGNAL], errand::on_errand),
+        (&[remote_call::SIGNAL], remote_call::on_remote_call),
     ];
     for (signals, handler) in handlers {
         let action = Action {

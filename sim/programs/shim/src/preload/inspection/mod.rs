@@ -1,11 +1,11 @@
 //! Serves a debugger's requests between two steps. See [`crate::protocol::inspection`].
 //!
 //! The thread that waits for the next step handles most requests itself. A request that needs the
-//! memory or descriptors of a particular process becomes an *errand* for one of its threads.
+//! memory or descriptors of a particular process becomes a *remote call* for one of its threads.
 
 mod channels;
-pub mod errand;
 mod python;
+pub mod remote_call;
 mod spawn;
 
 use crate::preload::calls::signal::SignalInfo;
@@ -20,20 +20,22 @@ impl Task {
         link::send(&self.serve(request).unwrap_or_else(failed));
     }
 
-    /// Performs a request, or passes it to a thread as an errand, and returns the reply.
+    /// Performs a request, or passes it to a thread as a remote call, and returns the reply.
     fn serve(mut self, request: &Request) -> SysResult<Reply> {
         match *request {
             Request::Processes => {
                 let processes = self.describe_processes();
                 return Ok(Reply::Processes { processes });
             }
-            // The first process has no signal handlers yet, so it cannot run an errand.
+            // The first process has no signal handlers yet, so it cannot run a remote call.
             _ if !self.link.started => return Err(ESRCH),
             Request::Backtraces { pid } => return Ok(self.backtraces(pid)),
-            Request::Spawn { .. } => return self.send_errand_to_process(INIT, request),
+            Request::Spawn { .. } => return self.send_remote_call_to_process(INIT, request),
             Request::AllowTracing { pid }
             | Request::RunPython { pid, .. }
-            | Request::Connect { pid, .. } => return self.send_errand_to_process(pid, request),
+            | Request::Connect { pid, .. } => {
+                return self.send_remote_call_to_process(pid, request);
+            }
             Request::Read { channel } => return self.read_channel(channel),
             Request::Demand { channel } => return self.channel_demand(channel),
             Request::Write { channel, ref bytes } => self.write_channel(channel, bytes)?,
@@ -81,7 +83,7 @@ impl Task {
         for tid in threads {
             let name = String::from_utf8_lossy(&self.threads[&tid].name);
             text.extend(format!("Thread {tid} \"{name}\":\n").bytes());
-            match self.send_errand(tid, &Request::Backtraces { pid }) {
+            match self.send_remote_call(tid, &Request::Backtraces { pid }) {
                 Ok(Reply::Data { bytes, .. }) => text.extend(bytes),
                 _ => text.extend(b"  (the stack cannot be read)"),
             }

@@ -44,7 +44,7 @@ extern "C" fn run(code: usize) -> usize {
 impl Task {
     /// Creates a thread that runs `code` in the next step. The code finds two descriptors in the
     /// variables `INPUT` and `OUTPUT`. Returns the debugger's ends of those pipes. Must run as an
-    /// errand (see `errand.rs`) in the CPython process.
+    /// remote call (see `remote_call.rs`) in the CPython process.
     pub(super) fn run_python(self, code: &str) -> SysResult<Vec<FileId>> {
         // SAFETY: the function takes no arguments, and may be called without the GIL.
         if unsafe { call(c"Py_IsInitialized", 0) }.unwrap_or(0) == 0 {

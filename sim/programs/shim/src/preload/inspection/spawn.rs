@@ -8,7 +8,7 @@ use crate::preload::sys::context::Action;
 impl Task {
     /// Creates the process for `command`, which starts in the next step. Its descriptors 0 to 3 are
     /// pipes, and the result is the debugger's end of each. The command reads from the first pipe
-    /// and writes to the others. Must run as an errand (see `errand.rs`).
+    /// and writes to the others. Must run as a remote call (see `remote_call.rs`).
     pub(super) fn spawn(mut self, command: &[Vec<u8>]) -> SysResult<Vec<FileId>> {
         let pipes = [O_RDONLY, O_WRONLY, O_WRONLY, O_WRONLY].map(|mode| self.pipe_channel(mode));
         let command = command.to_vec();

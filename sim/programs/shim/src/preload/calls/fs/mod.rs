@@ -5,7 +5,7 @@
 //! simulator.
 
 mod aliases;
-mod crossing;
+mod cross_device;
 mod directory;
 mod disk;
 mod entries;

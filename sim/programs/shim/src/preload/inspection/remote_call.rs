@@ -1,10 +1,13 @@
 //! Runs a debugger's request on a chosen thread, without ending that thread's wait.
 //!
 //! A thread that is not scheduled waits inside one of the shim's signal handlers. A native signal
-//! nests another handler on top. That handler runs the request as an *errand*. During an errand,
+//! nests another handler on top. That handler runs the request as a *remote call*. During the call,
 //! its thread counts as the running one, so it may allocate and make intercepted system calls. The
-//! scheduler is frozen, and an errand must not block.
-#![allow(unsafe_code, reason = "the errand's address passes through a signal")]
+//! scheduler is frozen, and a remote call must not block.
+#![allow(
+    unsafe_code,
+    reason = "the remote call's address passes through a signal"
+)]
 
 use crate::preload::calls::signal::SignalInfo;
 use crate::preload::prelude::*;
@@ -15,14 +18,14 @@ use std::cell::Cell;
 use std::mem::{replace, take};
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 
-/// The native signal that starts an errand. gdb passes it on without stopping.
+/// The native signal that starts a remote call. gdb passes it on without stopping.
 pub const SIGNAL: i32 = SIGPROF;
 
 /// The `si_code` of a signal that carries a value (`SI_QUEUE`).
 const QUEUED: i32 = -1;
 
-/// An errand in progress. It is stored in the heap, because all processes share the heap.
-struct Errand {
+/// A remote call in progress. It is stored in the heap, because all processes share the heap.
+struct RemoteCall {
     request: Request,
     result: Cell<SysResult<Reply>>,
     /// The futex on which the sender waits. It becomes 1 once `result` is set.
@@ -30,15 +33,17 @@ struct Errand {
 }
 
 /// Handles [`SIGNAL`].
-pub extern "C" fn on_errand(_: i32, info: &SignalInfo, context: &mut Context) {
+pub extern "C" fn on_remote_call(_: i32, info: &SignalInfo, context: &mut Context) {
     if info.code != QUEUED {
         return;
     }
-    // SAFETY: the sender keeps the errand alive, and does not access it, until `is_done` is set.
-    let errand = unsafe { &*(info.value as *const Errand) };
-    let futex = errand.is_done.as_ptr();
-    errand.result.set(Task.perform(&errand.request, context));
-    errand.is_done.store(1, SeqCst);
+    // SAFETY: the sender keeps the call alive, and does not access it, until `is_done` is set.
+    let remote_call = unsafe { &*(info.value as *const RemoteCall) };
+    let futex = remote_call.is_done.as_ptr();
+    remote_call
+        .result
+        .set(Task.perform(&remote_call.request, context));
+    remote_call.is_done.store(1, SeqCst);
     let _ = native!(futex, futex, FUTEX_WAKE, 1);
 }
 
@@ -59,31 +64,35 @@ fn program_context(stack: Stack) -> SysResult<Context> {
 
 impl Task {
     /// Runs `request` on the oldest thread of process `pid` that can receive a native signal.
-    pub(super) fn send_errand_to_process(self, pid: Pid, request: &Request) -> SysResult<Reply> {
+    pub(super) fn send_remote_call_to_process(
+        self,
+        pid: Pid,
+        request: &Request,
+    ) -> SysResult<Reply> {
         let mut threads = self.threads_of(pid);
         let thread = threads.find(|(_, thread)| thread.wait != Wait::Vfork);
-        self.send_errand(thread.ok_or(ESRCH)?.0, request)
+        self.send_remote_call(thread.ok_or(ESRCH)?.0, request)
     }
 
     /// Runs `request` on thread `tid` and waits for the result.
-    pub(super) fn send_errand(mut self, tid: Pid, request: &Request) -> SysResult<Reply> {
+    pub(super) fn send_remote_call(mut self, tid: Pid, request: &Request) -> SysResult<Reply> {
         let thread = &self.threads[&tid];
         // Linux defers the signals of a thread that is suspended in `vfork`.
         if thread.wait == Wait::Vfork {
             return Err(EBUSY);
         }
         let (pid, native_thread) = (thread.pid, thread.native_id);
-        let errand = Box::new(Errand {
+        let remote_call = Box::new(RemoteCall {
             request: request.clone(),
             result: Cell::new(Err(ESRCH)),
             is_done: AtomicU32::new(0),
         });
         let running = (replace(&mut self.tid, tid), replace(&mut self.pid, pid));
         // Set aside the files that the thread's blocked call keeps open, because any system call of
-        // the errand would release them.
+        // the remote call would release them.
         let (held_files, call) = (take(&mut self.thread().held_files), self.link.call);
         self.scheduler.frozen = true;
-        let info = SignalInfo::new(SIGNAL, QUEUED).with([0, 0], &raw const *errand as u64);
+        let info = SignalInfo::new(SIGNAL, QUEUED).with([0, 0], &raw const *remote_call as u64);
         let (info, native_process) = (info.encode(), self.process().native_id);
         let sent = native!(
             rt_tgsigqueueinfo,
@@ -92,16 +101,16 @@ impl Task {
             SIGNAL,
             info.as_ptr()
         );
-        while sent.is_ok() && errand.is_done.load(SeqCst) == 0 {
-            let _ = native!(futex, errand.is_done.as_ptr(), FUTEX_WAIT);
+        while sent.is_ok() && remote_call.is_done.load(SeqCst) == 0 {
+            let _ = native!(futex, remote_call.is_done.as_ptr(), FUTEX_WAIT);
         }
         self.scheduler.frozen = false;
         (self.thread().held_files, self.link.call) = (held_files, call);
         (self.tid, self.pid) = running;
-        errand.result.into_inner()
+        remote_call.result.into_inner()
     }
 
-    /// Performs an errand on the calling thread. `context` is the interrupted state.
+    /// Performs a remote call on the calling thread. `context` is the interrupted state.
     fn perform(mut self, request: &Request, context: &Context) -> SysResult<Reply> {
         let channels = match request {
             Request::Backtraces { .. } => {
