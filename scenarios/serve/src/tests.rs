@@ -4,7 +4,7 @@
 mod four_letter_words;
 mod reset;
 
-use super::http::send_command;
+use super::http;
 use super::served::{Served, serve_in_steps};
 use serde_json::Value;
 use std::io::{Read, Write};
@@ -137,7 +137,7 @@ fn exists(path: &str) -> Op {
 
 /// Sends a command that completes immediately, and returns its response.
 fn send_command(served: &Served, command: &str) -> Value {
-    let response = send_command(served.control, command).expect("the server is listening");
+    let response = http::send_command(served.control, command).expect("the server is listening");
     serde_json::from_str(&response).expect("the response is JSON")
 }
 
