@@ -105,12 +105,8 @@ mod tests {
     #[test]
     fn a_polled_claim_is_held_while_its_pattern_matches() {
         for (role, passes) in [("standby", true), ("primary", false)] {
-            let source = PollSource::Command(vec!["echo".into(), role.into()]);
-            let poll = Poll {
-                source,
-                every_us: 100_000,
-            };
-            let test = workers("sleep 1").polled_claim("database", "primary", poll);
+            let poll = Poll::new(PollSource::Command(vec!["echo".into(), role.into()]));
+            let test = workers("sleep 5").polled_claim("database", "primary", poll);
             assert_eq!(test.outcome(1).report.violation.is_none(), passes, "{role}");
         }
     }
