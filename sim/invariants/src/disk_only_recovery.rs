@@ -18,6 +18,8 @@
 //!   because a server writes that file later.
 //! - No snapshot is beyond the tail. A server breaks this rule if it truncates below a snapshot
 //!   (ZOOKEEPER-4837) or takes a snapshot of uncommitted state (ZOOKEEPER-1558).
+//! - The log reaches the last transaction that a fuzzy snapshot partly contains. A snapshot from a
+//!   leader is exempt if that transaction is committed.
 //! - A server in an election has applied exactly its durable log. No server applies transactions
 //!   beyond its durable log, except for a received snapshot that is not yet installed on disk.
 //!
@@ -344,6 +346,9 @@ fn check_rebuilt_tree(
             )
         });
     }
+    if awaits_end_of_received_snapshot(ensemble, id, offline) {
+        return;
+    }
     let txns = offline.txns.iter().map(|txn| (txn.zxid, txn.payload()));
     let config = ensemble.first_configuration();
     let initial = ensemble.initial_state.as_deref();
@@ -359,6 +364,24 @@ fn check_rebuilt_tree(
             .with_error(reason)
         }),
     }
+}
+
+/// Whether recovery starts from a leader's snapshot that partly contains committed transactions
+/// beyond the log. No tree can be rebuilt from such a disk.
+///
+/// A leader keeps committing while it sends a snapshot, and those commits follow NEWLEADER. The
+/// learner can install the snapshot and lose its link before it logs them. That is safe: a server
+/// that lacks a committed transaction cannot lead, and its next leader sends the transaction before
+/// the server can serve.
+fn awaits_end_of_received_snapshot(
+    ensemble: &ObservedEnsemble,
+    id: ServerId,
+    offline: &zab::Offline,
+) -> bool {
+    let received = &ensemble.server(id).received_snapshots;
+    received.contains(&offline.snapshot)
+        && zabsim_server::snapshot_end(&offline.chunks)
+            .is_some_and(|end| end > offline.last && ensemble.transactions.is_committed(end))
 }
 
 /// Checks that the recovered tail `last` is within the range that the crash could leave.

@@ -107,6 +107,8 @@ pub(super) struct Server {
     pub(super) disk_failed: bool,
     /// The zxid of a received snapshot that is in memory but not yet installed on disk, if any.
     pub(super) snap_in_memory: Option<Zxid>,
+    /// The zxids of all snapshots that the server has received from leaders, across restarts.
+    pub(super) received_snapshots: Vec<Zxid>,
     /// The lowest and highest log tail that the last crash could have left.
     pub(super) tail_range_at_crash: (Zxid, Zxid),
     /// The progress of this server's learners, indexed by learner ID. This survives role changes
@@ -119,7 +121,8 @@ pub(super) struct Server {
 }
 
 /// Omits the fields that only the checks of clients read, and `tail_range_at_crash`, which is read
-/// only during the crash that sets it.
+/// only during the crash that sets it. Also omits `received_snapshots`, because it matters only for
+/// fuzzy snapshots, which exploration does not generate.
 impl Hash for Server {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let Server {
@@ -143,6 +146,7 @@ impl Hash for Server {
             acked_epoch,
             disk_failed,
             snap_in_memory,
+            received_snapshots: _,
             tail_range_at_crash: _,
             learners,
             links,
@@ -307,6 +311,7 @@ impl ObservedEnsemble {
                 acked_epoch: None,
                 disk_failed: false,
                 snap_in_memory: None,
+                received_snapshots: Vec::new(),
                 tail_range_at_crash: (Zxid::ZERO, Zxid::ZERO),
                 learners: Vec::new(),
                 links: Vec::new(),
@@ -539,6 +544,7 @@ impl ObservedEnsemble {
         let server = self.server_mut(id);
         server.applied = zxid;
         server.snap_in_memory = sent.filter(|sent| *sent == zxid);
+        server.received_snapshots.extend(server.snap_in_memory);
     }
 
     /// Records a message's effect on the synchronization between a leader and a learner.

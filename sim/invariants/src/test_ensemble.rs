@@ -673,17 +673,26 @@ fn segment_header() -> Vec<u8> {
     encode_header(b"ZLOG", &[1, 0, 1, 0])
 }
 
-/// Encodes the snapshot of an empty database, with format version 1, generation 0 and zxid 0.
+/// Encodes the snapshot of an empty database.
 fn empty_snapshot() -> Payload {
-    let mut bytes = encode_header(b"ZSNP", &[1, 0, 0, 0]);
-    // The checksums also cover the generation and the zxid, which are 0.
-    let snapshot_id = [0; 12];
-    // An empty chunk means the initial configuration.
-    bytes.extend([0; 4]);
-    bytes.extend(crc32(&snapshot_id).to_le_bytes());
-    let mut trailer = encode_header(b"ZEND", &[0, 0]);
-    let sum = crc32(&[&snapshot_id, &trailer[8..]].concat());
-    trailer[4..8].copy_from_slice(&sum.to_le_bytes());
+    encode_snapshot(0, Zxid::ZERO, &[])
+}
+
+/// Encodes a snapshot file with format version 1, which holds the application's `chunks`.
+pub(super) fn encode_snapshot(generation: u32, zxid: Zxid, chunks: &[&[u8]]) -> Payload {
+    let mut bytes = encode_header(b"ZSNP", &[1, generation, zxid.counter(), zxid.epoch().0]);
+    // The checksums also cover the generation and the zxid.
+    let snapshot_id = bytes[12..].to_vec();
+    let checksum = |part: &[u8]| crc32(&[&snapshot_id, part].concat()).to_le_bytes();
+    let initial_configuration: &[u8] = &[];
+    for chunk in [initial_configuration].iter().chain(chunks) {
+        bytes.extend((chunk.len() as u32).to_le_bytes());
+        bytes.extend(checksum(chunk));
+        bytes.extend(*chunk);
+    }
+    let mut trailer = encode_header(b"ZEND", &[chunks.len() as u32, 0]);
+    let sum = checksum(&trailer[8..]);
+    trailer[4..8].copy_from_slice(&sum);
     bytes.extend(trailer);
     bytes.into()
 }

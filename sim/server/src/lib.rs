@@ -135,7 +135,7 @@ mod tests;
 pub use api::*;
 pub use auth::CLIENT_ADDRESS;
 pub use database::initial_state::InitialState;
-pub use database::recovery::{digest_from, digest_of};
+pub use database::recovery::{digest_from, digest_of, snapshot_end};
 pub use encoding::codec::DecodeError;
 pub use encoding::request::{describe, live_sessions};
 pub use encoding::txn::{Owner, SessionStep, Txn, TxnBody, session_step};

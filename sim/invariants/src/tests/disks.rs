@@ -1,6 +1,7 @@
 //! Tests of recovery from disk.
 
 use super::*;
+use crate::test_ensemble::encode_snapshot;
 
 #[test]
 fn detects_an_fsynced_transaction_lost_in_a_crash() {
@@ -150,14 +151,21 @@ fn detects_log_bytes_that_differ_from_the_append() {
     );
 }
 
-#[test]
-fn a_snapshot_from_the_leader_replaces_the_log() {
-    let mut ensemble = TestEnsemble::serving();
+/// Makes s3 join s1, the established leader of epoch 1, up to the choice of DIFF, TRUNC or SNAP.
+fn begin_synchronizing_s3(ensemble: &mut TestEnsemble) {
     ensemble.start_election(S3);
     ensemble.set_role(S3, PeerState::Following, Phase::Discovery, 0, Some(S1));
     ensemble.send(S1, S3, Message::LeaderInfo { epoch: Epoch(1) });
     ensemble.write_accepted_epoch(S3, 1);
     ensemble.ack_epoch(S1, S3, 1);
+    let phase = Phase::Synchronization;
+    ensemble.set_role(S3, PeerState::Following, phase, 1, Some(S1));
+}
+
+#[test]
+fn a_snapshot_from_the_leader_replaces_the_log() {
+    let mut ensemble = TestEnsemble::serving();
+    begin_synchronizing_s3(&mut ensemble);
     ensemble.send(
         S1,
         S3,
@@ -167,13 +175,6 @@ fn a_snapshot_from_the_leader_replaces_the_log() {
         },
     );
     ensemble.send(S1, S3, Message::NewLeader { epoch: Epoch(1) });
-    ensemble.set_role(
-        S3,
-        PeerState::Following,
-        Phase::Synchronization,
-        1,
-        Some(S1),
-    );
     ensemble.report_restored(S3, z(1, 2)); // in memory before it is on disk
     let (generation, zxid) = (1, z(1, 2));
     ensemble.complete_disk_op(S3, |ticket| DiskOp::Rename {
@@ -184,6 +185,56 @@ fn a_snapshot_from_the_leader_replaces_the_log() {
     ensemble.write_current_epoch(S3, 1);
     ensemble.ack_new_leader(S1, S3, 1);
     ensemble.assert_no_violation();
+}
+
+/// Checks a disk of s3 whose log is empty, and whose snapshot of ⟨1,1⟩ partly contains the
+/// transactions up to `end`. ⟨1,2⟩ is committed, and ⟨1,3⟩ is only proposed.
+fn check_snapshot_ahead_of_log(is_received: bool, end: Zxid) -> TestEnsemble {
+    let mut ensemble = TestEnsemble::serving();
+    let txn = ensemble.next_txn(S1, z(1, 3));
+    ensemble.propose(S1, &txn);
+    let (generation, zxid) = (1, z(1, 1));
+    begin_synchronizing_s3(&mut ensemble);
+    if is_received {
+        let membership = initial_membership();
+        ensemble.send(S1, S3, Message::Snap { zxid, membership });
+        ensemble.report_restored(S3, zxid);
+    }
+    let file = FileName::Snapshot { generation, zxid };
+    ensemble.complete_disk_op(S3, |ticket| DiskOp::Rename {
+        from: FileName::SnapshotPart { generation, zxid },
+        to: file,
+        ticket,
+    });
+    ensemble.assert_no_violation();
+    // A database of version 2 without sessions or nodes. The second byte 2 is the end marker.
+    let (first, last) = (zxid.0.to_be_bytes(), end.0.to_be_bytes());
+    let database = [&b"ZSNP\x02"[..], &first, &[0; 4], &[2], &last, &[0; 4]].concat();
+    let mut files = ensemble.files(S3);
+    files.insert(file, encode_snapshot(generation, zxid, &[&database]));
+    (ensemble.checks).at_snapshot(zabsim_types::Time(0), S3, &files);
+    ensemble
+}
+
+#[test]
+fn a_received_snapshot_may_be_ahead_of_the_log_by_committed_transactions() {
+    check_snapshot_ahead_of_log(true, z(1, 2)).assert_no_violation();
+}
+
+#[test]
+fn detects_a_received_snapshot_with_an_uncommitted_transaction_beyond_the_log() {
+    check_snapshot_ahead_of_log(true, z(1, 3)).assert_violates(
+        "disk-only-recovery",
+        "written until ⟨1,3⟩ was applied, but the log ends at ⟨1,1⟩",
+    );
+}
+
+#[test]
+fn detects_a_local_snapshot_ahead_of_the_log() {
+    check_snapshot_ahead_of_log(false, z(1, 2)).assert_violates(
+        "disk-only-recovery",
+        "written until ⟨1,2⟩ was applied, but the log ends at ⟨1,1⟩",
+    );
 }
 
 /// Synchronization does not excuse applying an unlogged transaction (ZOOKEEPER-3911, 1264).

@@ -24,6 +24,12 @@ pub fn digest_of<'a>(
     digest_from(None, bugs, config, snapshot, txns)
 }
 
+/// Returns the last zxid that was applied while `snapshot` was being written, or `None` if the
+/// snapshot cannot be decoded. A server must replay up to that zxid before its tree is consistent.
+pub fn snapshot_end(snapshot: &[Payload]) -> Option<Zxid> {
+    restore(snapshot).ok().map(|db| Zxid(db.exact_from().0))
+}
+
 /// Like [`digest_of`], for servers that started from the state `initial`. `None` means an empty
 /// database.
 pub fn digest_from<'a>(
