@@ -59,3 +59,13 @@ def test_a_real_leader_is_established_only_if_it_serves(scenario, is_established
     events = [entry.get("event") or {} for entry in report["timeline"]]
     epochs = [event["epoch"] for event in events if event.get("type") == "leader-established"]
     assert epochs[0] == 1 and (2 in epochs) == is_established
+
+
+def test_a_real_leader_may_have_its_history_from_a_snapshot():
+    jars = Path(os.environ["ZOOKEEPER_RELEASES"]) / "3.9.3"
+    scenario = HERE / "history-from-a-snapshot.toml"
+    done = zabsim("run", scenario, "--seed", 1, "--zookeeper", jars, "--json")
+    assert done.returncode == 0, done.stdout + done.stderr
+    report = json.loads(done.stdout)
+    assert report["untriggered"] == []
+    assert "sync-snap" in [reached["mark"] for reached in report["reached"]]

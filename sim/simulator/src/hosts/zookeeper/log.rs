@@ -3,6 +3,11 @@
 //! A transaction is captured when it is proposed. It commits when an established leader sends
 //! COMMIT, or as part of a newly established leader's history. Proposals that are missing from that
 //! history are discarded.
+//!
+//! A history is known only by its last zxid. Its content follows from one property of ZAB: a
+//! history that ends in epoch `e` consists of the *initial history* of `e`, with which the leader
+//! of `e` synchronized its followers, and a prefix of that leader's proposals. A lower zxid is not
+//! enough, because a server's log files keep the records that a SNAP has superseded.
 
 use crate::record::committed_log::multi;
 use std::collections::BTreeMap;
@@ -19,6 +24,9 @@ pub(crate) struct ObservedLog {
     last: Zxid,
     /// The newest epoch with an established leader.
     epoch: u32,
+    /// The last zxid of each epoch's initial history. An epoch is missing if its leader
+    /// synchronized no learner before it was established.
+    initial_histories: BTreeMap<u32, Zxid>,
 }
 
 impl ObservedLog {
@@ -33,8 +41,16 @@ impl ObservedLog {
         self.proposed.get(&zxid)
     }
 
-    /// Adds the transactions in a new leader's log files as proposals. These transactions may never
-    /// appear in a packet, because the leader can transfer them in a snapshot.
+    /// Records that the elected leader of `epoch` synchronizes its learners with a history that
+    /// ends at `history`. The leader need not become established, as far as packets show.
+    pub(crate) fn synchronize(&mut self, epoch: u32, history: Zxid) {
+        if history.epoch() < epoch {
+            self.initial_histories.insert(epoch, history);
+        }
+    }
+
+    /// Adds the transactions in an elected leader's log files as proposals. These transactions may
+    /// never appear in a packet, because the leader can transfer them in a snapshot.
     pub(crate) fn add_logged_proposals(&mut self, logged: Vec<CommittedTxn>) {
         for txn in logged.into_iter().filter(|txn| txn.zxid > self.last) {
             self.proposed.entry(txn.zxid).or_insert(txn);
@@ -57,10 +73,19 @@ impl ObservedLog {
         let proposed = std::mem::take(&mut self.proposed);
         let committed: Vec<CommittedTxn> = proposed
             .into_values()
-            .take_while(|txn| txn.zxid <= history)
+            .filter(|txn| self.includes(history, txn.zxid))
             .collect();
         self.last = self.last.max(history);
         committed
+    }
+
+    /// Whether the history that ends at `end` includes `zxid`. An unknown initial history is
+    /// assumed to include every earlier proposal.
+    fn includes(&self, end: Zxid, zxid: Zxid) -> bool {
+        match self.initial_histories.get(&end.epoch()) {
+            Some(initial) if zxid.epoch() < end.epoch() => self.includes(*initial, zxid),
+            _ => zxid <= end,
+        }
     }
 
     /// Returns the last committed zxid.
@@ -135,14 +160,18 @@ mod tests {
         Zxid(epoch << 32 | counter)
     }
 
-    fn propose(log: &mut ObservedLog, zxid: Zxid) {
-        log.propose(Txn {
+    fn close_session(zxid: Zxid) -> Txn {
+        Txn {
             session: SessionId(7),
             cxid: Xid(1),
             zxid,
             time_ms: 1,
             change: Change::CloseSession,
-        });
+        }
+    }
+
+    fn propose(log: &mut ObservedLog, zxid: Zxid) {
+        log.propose(close_session(zxid));
     }
 
     #[test]
@@ -177,6 +206,45 @@ mod tests {
         let committed = log.establish(2, at(1, 2));
         let zxids: Vec<Zxid> = committed.iter().map(|txn| txn.zxid).collect();
         assert_eq!(zxids, [at(1, 2)]);
+    }
+
+    /// Establishes `epoch` with a leader whose log files hold `logged`, and returns what commits.
+    fn establish_from_log(
+        log: &mut ObservedLog,
+        epoch: u32,
+        history: Zxid,
+        logged: &[Zxid],
+    ) -> Vec<Zxid> {
+        log.synchronize(epoch, history);
+        let logged = logged.iter().map(|zxid| to_committed(close_session(*zxid)));
+        log.add_logged_proposals(logged.collect());
+        let committed = log.establish(epoch, history);
+        committed.iter().map(|txn| txn.zxid).collect()
+    }
+
+    #[test]
+    fn log_records_that_a_snapshot_superseded_do_not_commit() {
+        let mut log = ObservedLog::default();
+        establish_from_log(&mut log, 2, at(1, 1), &[at(1, 1)]);
+        propose(&mut log, at(2, 1));
+        // The next leader received ⟨2,1⟩ in a SNAP, which left ⟨1,2⟩ in its log.
+        let committed = establish_from_log(&mut log, 3, at(2, 1), &[at(1, 1), at(1, 2)]);
+        assert_eq!(committed, [at(2, 1)]);
+    }
+
+    #[test]
+    fn an_epoch_that_was_never_seen_established_commits_only_its_initial_history() {
+        for (history, expected) in [
+            (at(2, 0), &[at(1, 1)][..]),
+            (at(2, 1), &[at(1, 1), at(2, 1)]),
+        ] {
+            let mut log = ObservedLog::default();
+            log.synchronize(2, at(1, 1));
+            // The same leader synchronizes a late learner after it has proposed ⟨2,1⟩.
+            log.synchronize(2, at(2, 1));
+            let logged = [at(1, 1), at(1, 2), at(2, 1)];
+            assert_eq!(establish_from_log(&mut log, 3, history, &logged), expected);
+        }
     }
 
     #[test]

@@ -86,8 +86,7 @@ impl Simulator {
             &TimelineEvent::LeaderEstablished { epoch: epoch.0 },
         );
         self.fire_note_triggers(server, None, "established");
-        let hosts = &mut **self.hosts.as_mut().expect("the run has hosts");
-        let observer = &mut hosts.ensemble;
+        let observer = &mut self.hosts.as_mut().expect("the run has hosts").ensemble;
         let history = observer
             .candidate_histories
             .remove(&server)
@@ -107,19 +106,25 @@ impl Simulator {
             };
             observer.lost = Some((violation, found.cause));
         }
-        // The leader may have proposals that no packet has shown, so read them from its log files.
-        if let Some(host) = hosts.machines[server].as_mut()
-            && history > committed
-        {
-            let logged = host.read_files("log", |it| LogFiles::new(it).read_remaining());
-            observer.log.add_logged_proposals(logged);
-        }
-        for txn in observer.log.establish(epoch.0, history) {
+        self.read_logged_proposals(server, history);
+        for txn in self.hosts().ensemble.log.establish(epoch.0, history) {
             self.append_committed(server, txn);
         }
         let zxid = zab::Zxid::new(epoch, 0);
         self.observe_membership(server, &Note::Committed { zxid });
         self.observe_applied(server, history);
+    }
+
+    /// Reads the uncommitted part of an elected leader's history, which ends at `history`, from its
+    /// log files. That part may have proposals that no packet has shown.
+    fn read_logged_proposals(&mut self, server: usize, history: Zxid) {
+        let hosts = self.hosts();
+        if let Some(host) = hosts.machines[server].as_mut()
+            && history > hosts.ensemble.log.last()
+        {
+            let logged = host.read_files("log", |it| LogFiles::new(it).read_remaining());
+            hosts.ensemble.log.add_logged_proposals(logged);
+        }
     }
 
     /// Reports holes (missing committed transactions) in a restarting server's log. No packet
@@ -166,6 +171,10 @@ impl Simulator {
             Kind::LeaderInfo => self.servers[server].role.epoch = Epoch(packet.zxid.epoch()),
             Kind::Diff | Kind::Trunc | Kind::Snap => {
                 self.extend_candidate_history(server, packet.zxid);
+                // The learner may lead later, with these transactions only in its snapshot.
+                if packet.kind == Kind::Snap && self.is_candidate(server) {
+                    self.read_logged_proposals(server, packet.zxid);
+                }
                 let (mark, sync_mode) = match packet.kind {
                     Kind::Diff => ("sync-diff", "diff"),
                     Kind::Trunc => ("sync-trunc", "trunc"),
@@ -234,9 +243,11 @@ impl Simulator {
     /// Records that a candidate's history reaches at least `zxid`. Does nothing for other servers.
     fn extend_candidate_history(&mut self, server: usize, zxid: Zxid) {
         if self.is_candidate(server) {
-            let histories = &mut self.hosts().ensemble.candidate_histories;
-            let last = histories.entry(server).or_default();
+            let epoch = self.servers[server].role.epoch;
+            let observer = &mut self.hosts().ensemble;
+            let last = observer.candidate_histories.entry(server).or_default();
             *last = zxid.max(*last);
+            observer.log.synchronize(epoch.0, *last);
         }
     }
 
