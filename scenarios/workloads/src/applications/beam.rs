@@ -24,7 +24,7 @@ use std::time::Duration;
 use zabsim_client::recipes::lock::{Guard, Lock};
 use zabsim_client::{ClientError, Either, Multi, MultiRead, select};
 use zabsim_types::pipeline::{Aggregate, Checkpoint, Element};
-use zabsim_types::{CreateMode, Data, ErrorCode, OpResult, Reply, Stat, SyncMode, Time};
+use zabsim_types::{CreateMode, Data, ErrorCode, OpResult, Reply, Stat, SyncMode};
 
 /// The length of an aggregation window.
 const WINDOW_MS: u64 = 2_000;
@@ -95,8 +95,8 @@ async fn process_pipeline(
     root: &str,
     guard: Guard,
 ) -> Result<bool, SessionOver> {
-    let hold_time = Duration::from_micros(actor.stream.range(actor.workload.hold_us));
-    let until = actor.client.now().plus(Time::micros(hold_time));
+    let hold_us = actor.stream.range(actor.workload.hold_us);
+    let until = actor.client.now().plus(hold_us);
     let mut is_drained = false;
     let mut worker = Worker::default();
     while guard.is_certain() && !is_drained && actor.client.now() < until {
