@@ -4,7 +4,7 @@ use super::history::History;
 use super::{FindingKind, Findings, Hex, LogSummary, ServerSummary, SnapshotSummary, Transaction};
 use crate::directory::DataFile;
 use crate::log::{self, Records};
-use crate::{Damage, Directory, Error, Txn, snapshot};
+use crate::{Change, Damage, Directory, Error, Txn, snapshot};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::hash::{Hash, Hasher};
@@ -208,9 +208,18 @@ fn scan_logs(
 
 /// Hashes the decoded transaction instead of its bytes, because some servers append a tree digest
 /// to each record and others do not.
+///
+/// A failed multi counts only with its error. A server that applies one relabels the valid parts as
+/// errors, and later sends that form in a DIFF, so the logs of correct servers can differ in those
+/// parts. A relabeled part decodes with a positive code, unlike a real error.
 fn content_hash(txn: &Txn) -> u64 {
     let mut hasher = xxhash_rust::xxh3::Xxh3Default::new();
-    txn.hash(&mut hasher);
+    let is_failure = |part: &&Change| matches!(part, Change::Error(..0));
+    let effect = match &txn.change {
+        Change::Multi(parts) => parts.iter().find(is_failure).unwrap_or(&txn.change),
+        change => change,
+    };
+    (txn.session, txn.cxid, txn.zxid, txn.time_ms, effect).hash(&mut hasher);
     hasher.finish()
 }
 
@@ -259,4 +268,34 @@ fn scan_epochs(summary: &mut ServerSummary, home: &Path, findings: &mut Findings
     findings.add(FindingKind::Epoch, name, |finding| {
         finding.message = format!("{name}: {problem}, so the server refuses to start");
     });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use zabsim_types::{ErrorCode, SessionId};
+
+    fn hash_of_multi(parts: &[Change]) -> u64 {
+        content_hash(&Txn {
+            session: SessionId(7),
+            cxid: 1,
+            zxid: Zxid(1),
+            time_ms: 1,
+            change: Change::Multi(parts.to_vec()),
+        })
+    }
+
+    #[test]
+    fn a_failed_multi_is_the_same_after_a_server_has_relabeled_its_parts() {
+        let delete = |path: &str| Change::Delete(path.into());
+        let error = |error: ErrorCode| Change::Error(error.code());
+        let logged = hash_of_multi(&[delete("/a"), error(ErrorCode::NoNode)]);
+        let relabeled = Change::Error("/a".len() as i32);
+        let resent = hash_of_multi(&[relabeled, error(ErrorCode::NoNode)]);
+        assert_eq!(logged, resent);
+        let other_error = hash_of_multi(&[delete("/a"), error(ErrorCode::BadVersion)]);
+        assert_ne!(logged, other_error);
+        let successful = |path| hash_of_multi(&[delete("/a"), delete(path)]);
+        assert_ne!(successful("/b"), successful("/c"));
+    }
 }
