@@ -78,8 +78,10 @@ fn stat(service: &mut Service, path: &str) -> Stat {
     }
 }
 
+/// In a request, version -1 matches any version. A node whose version has wrapped to -1 is not
+/// special, and still rejects a request that expects another version.
 #[test]
-fn versions_wrap_and_minus_one_still_rejects_a_mismatch() {
+fn versions_wrap_and_a_node_at_minus_one_still_checks_its_version() {
     let mut service = server(Settings::default());
     call(&mut service, &create("/a")).expect("the create succeeds");
     service

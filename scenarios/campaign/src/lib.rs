@@ -102,9 +102,9 @@ pub struct CampaignOptions {
     pub shard: Option<Shard>,
     /// The number of runs per 1,000 that are executed twice. Defaults to 0.
     pub recheck_per_mille: Option<u32>,
-    /// The directory of the corpus, which stores scenarios that reached rare coverage. Fully
-    /// generated scenarios, such as `swarm`, mutate its entries. The campaign adds the scenarios
-    /// that reach new coverage.
+    /// The directory of the corpus, which stores scenarios that reached rarely hit coverage marks.
+    /// Fully generated scenarios, such as `swarm`, mutate its entries. The campaign adds the
+    /// scenarios that reach new coverage.
     pub corpus: Option<PathBuf>,
     /// The time limit, including time before a resume. Defaults to no limit, or to 60 seconds if
     /// the range of seeds is unbounded.

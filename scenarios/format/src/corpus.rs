@@ -29,7 +29,7 @@ use zabsim_support::streams;
 /// The number of seeds per 1,000 that generate a scenario from scratch.
 const FROM_SCRATCH_PER_MILLE: u32 = 500;
 
-/// A set of scenarios that reached rare coverage.
+/// A set of scenarios that reached rarely hit coverage marks.
 #[derive(Clone, Debug)]
 pub struct Corpus {
     /// The directory as the user gave it.

@@ -1,8 +1,8 @@
 //! Derives a new scenario by mutating a corpus entry or a situation. The result runs in place of a
 //! fully generated scenario.
 //!
-//! A *corpus entry* is a stored scenario that reached rare coverage. A *situation* is a
-//! hand-written starting point.
+//! A *corpus entry* is a stored scenario that reached a rarely hit coverage mark (see `corpus.rs`).
+//! A *situation* is a hand-written scenario that reaches a rare state (see `situations.rs`).
 //!
 //! Call `begin`, `mutate` and `finish`, in that order.
 
@@ -22,7 +22,8 @@ const COPIED_FAULTS_MAX: u64 = 3;
 /// The maximum number of faults in a mutated scenario. More would only add noise.
 const FAULTS_MAX: usize = 400;
 
-/// Returns a copy of `base` to mutate. The copy takes its programs and `[server]` from `scenario`.
+/// Returns a copy of `base` to mutate. The copy will run in place of `scenario`, so it takes that
+/// scenario's programs and its choice of built-in or real servers.
 pub(super) fn begin(base: &Scenario, scenario: &Scenario) -> Scenario {
     let mut out = base.clone();
     out.programs.clone_from(&scenario.programs);

@@ -1,3 +1,5 @@
+//! Fuzzes the parser and checker of operation histories (EDN, JSON or log lines).
+
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {

@@ -1,3 +1,5 @@
+//! Fuzzes the decoder of the payloads that the built-in servers log or exchange.
+
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {

@@ -1,3 +1,5 @@
+//! Fuzzes the decoder of the bytes that a client sends to a server.
+
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {

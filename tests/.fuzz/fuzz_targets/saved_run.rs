@@ -1,3 +1,5 @@
+//! Fuzzes the parser of `run.json`, a saved run's report.
+
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {

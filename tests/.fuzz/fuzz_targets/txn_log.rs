@@ -1,3 +1,5 @@
+//! Fuzzes the parsing and replay of ZooKeeper transaction logs.
+
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {

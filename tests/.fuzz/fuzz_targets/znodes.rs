@@ -1,3 +1,5 @@
+//! Fuzzes the parser and checker of znode histories.
+
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {

@@ -1,3 +1,5 @@
+//! Fuzzes the parser of `zoo.cfg`.
+
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {

@@ -9,18 +9,20 @@
 //! A *core* is a set of operations that is illegal even if all others are relaxed. A core is
 //! minimal if relaxing any one of its operations makes it legal. [`Others`] specifies when the
 //! relaxed operations may take effect. The core is a stronger proof if they may take effect at any
-//! time after their invocation. If values repeat, however, any earlier write could then supply a
-//! value, so every such write would have to join the core. In that case, the relaxed operations
-//! keep their intervals.
+//! time after their invocation. That freedom can make the core large if several writes have the
+//! same value. Any of those writes, once relaxed, could take effect late and explain a stale read,
+//! so all of them must join the core. To keep such a core small, the shrinker lets each relaxed
+//! operation take effect only within its original interval.
 //!
 //! A *prefix* keeps the operations that complete first, relaxes the operations that are still in
 //! flight, and drops the rest. Every prefix of a legal prefix is legal, so bisection finds the
 //! longest legal one.
 //!
-//! Each candidate core or prefix needs its own search. The point where the original search stopped
-//! is not enough, because that search looks ahead and can fail before the violation is complete. If
-//! the effort runs out, `is_minimal` or `is_longest` is false in the result. The reduction follows
-//! Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", 2002.
+//! Each candidate core or prefix needs its own search. The original search does not reveal the
+//! longest legal prefix, because it looks ahead to later operations and can therefore stop at a
+//! prefix that is still legal. If the effort runs out, `is_minimal` or `is_longest` is false in the
+//! result. The reduction follows Zeller and Hildebrandt, "Simplifying and Isolating
+//! Failure-Inducing Input", 2002.
 
 use super::budget::{Budget, Effort};
 use super::history::{Call, History, NEVER, Position};

@@ -36,8 +36,9 @@
 //!   change that matches several watches of a session yields one event.
 //! - A client without read permission gets no event, but its one-shot watch is *silently consumed*.
 //!   The client re-registers that watch after reconnecting, and may or may not get an event then.
-//!   An event that needs credentials is due only if a reply on the current connection shows that
-//!   they were in effect before the change.
+//!   If read permission depends on an `addAuth`, the check must know that the server applied the
+//!   `addAuth` before the change. An authenticated reply on the current connection with an earlier
+//!   zxid proves this. Without such a reply, the event is optional.
 //! - checkWatches and removeWatches succeed if and only if a matching watch exists (see `queries`).
 //! - Before ZooKeeper 3.9, events have no zxid. The check matches such an event to the earliest due
 //!   change with the same kind and path.
@@ -236,8 +237,9 @@ impl<'a> Scan<'_, 'a> {
         client.is_new_connection = true;
     }
 
-    /// Records the watches that an external client re-registers. The first `WatchesNamed` event on
-    /// a connection only clears the client's old watches.
+    /// Records the watches that an external client re-registers. Each connection of such a client
+    /// starts with an empty `WatchesNamed` event, which clears the old watches. Each later event
+    /// stands for one `SetWatches` request.
     fn on_watches_named(&mut self, client: &mut Client<'a>, watches: &NamedWatches) {
         if std::mem::take(&mut client.is_new_connection) {
             return client.clear_watches();

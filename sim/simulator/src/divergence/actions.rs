@@ -1,5 +1,6 @@
 //! Finds the first action in which a replay differs from the saved run. A *host* is the simulated
-//! machine of a program or real server. An *action* is anything that a host was recorded doing.
+//! machine of a program or real server. An *action* is an effect of the host's processes on the
+//! console, the network or the disk.
 
 use crate::plan::limits::HostAction;
 use std::collections::BTreeMap;

@@ -1,5 +1,6 @@
 //! Collects the file reads and actions of a host. They help to explain why a replay differs from
-//! the saved run. A *host* is the simulated machine of a program or real server.
+//! the saved run. A *host* is the simulated machine of a program or real server. An *action* is an
+//! effect of the host's processes on the console, the network or the disk.
 //!
 //! The file reads come from the *shim*, the library that intercepts the program's system calls.
 //! Collecting must not change the run, so the shim reports the reads whether or not they are

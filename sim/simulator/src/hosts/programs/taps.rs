@@ -1,8 +1,8 @@
-//! *Taps*: files whose writes zabsim observes as it does stdout. They carry a program's assertion
-//! SDK output, its history of operations, the results of its polled claims, and its logs. A *polled
-//! claim* runs a command periodically to find out whether the program holds a resource, such as a
-//! lock. The files that zabsim names itself are in the host's `/dev/shm`, where no disk fault
-//! affects them.
+//! *Taps*: files whose writes zabsim captures as output streams, like stdout. They carry a
+//! program's assertion SDK output, its history of operations, the results of its polled claims, and
+//! its logs. A *polled claim* runs a command periodically to find out whether the program holds a
+//! resource, such as a lock. By default, all tapped files except the logs are in the host's
+//! `/dev/shm`, where no disk fault affects them.
 
 use super::placeholders::Placeholders;
 use crate::hosts::host::Host;

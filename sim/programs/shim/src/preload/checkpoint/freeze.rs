@@ -1,8 +1,8 @@
 //! Freezes a program between two steps. The parent module explains freezing.
 //!
 //! The thread that received the request is the *coordinator*. All other threads are *parked*: they
-//! wait on a futex until they are scheduled. The coordinator makes each of them save itself, one at
-//! a time, and saves itself last.
+//! wait on a futex until they are scheduled. The coordinator makes each of them save its registers,
+//! one at a time, and saves its own last.
 
 use super::{Advice, report_frozen, thaw};
 use crate::preload::kernel::link;

@@ -1,13 +1,14 @@
 //! The program's side of a *checkpoint*: a frozen program from which any number of identical
 //! *branches* can continue. `protocol/checkpoint.rs` describes the messages.
 //!
-//! `fork` copies only the calling thread. To *freeze* a program, every thread therefore saves
-//! itself on its own stack. One thread of each process stays alive and forks on request, and the
+//! `fork` copies only the calling thread. To *freeze* a program, every thread therefore saves its
+//! registers on its own stack. One thread of each process stays alive and forks on request, and the
 //! others exit. To *thaw* a fork, that thread replaces everything that is still shared with the
 //! checkpoint and recreates the other threads.
 //!
-//! A frozen program never changes the shim's heap, so the simulator's copy of that heap matches the
-//! stacks of every fork.
+//! The shim (this library) keeps its heap in shared memory, which `fork` does not copy. The
+//! simulator therefore copies that heap once, and gives each branch its own copy. The saved stacks
+//! point into the heap, so a frozen program must never change it.
 
 mod advice;
 mod freeze;
@@ -22,7 +23,7 @@ use std::sync::atomic::AtomicU32;
 /// Coordinates the threads while the program freezes.
 #[derive(Default)]
 pub struct Freezer {
-    /// The thread that is saving itself.
+    /// The thread that is saving its registers.
     current: Pid,
     /// The futex through which that thread reports that it is saved.
     saved: AtomicU32,

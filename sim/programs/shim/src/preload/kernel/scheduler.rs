@@ -65,7 +65,7 @@ pub struct Scheduler {
 
 /// The value of [`Thread::parking`] that lets the thread run. `arch::wake_and_exit` stores it too.
 const RUN: u32 = 1;
-/// The value of [`Thread::parking`] that makes the thread save itself for a checkpoint.
+/// The value of [`Thread::parking`] that makes the thread save its registers for a checkpoint.
 const SAVE: u32 = 2;
 
 /// A pointer to [`Thread::parking`], which a thread may use while it is not scheduled.
@@ -102,8 +102,8 @@ impl Parking {
         self.wake(RUN);
     }
 
-    /// Makes the thread save itself for a checkpoint. In each branch of the checkpoint, the thread
-    /// then continues to wait in `park`.
+    /// Makes the thread save its registers for a checkpoint. In each branch of the checkpoint, the
+    /// thread then continues to wait in `park`.
     pub fn request_save(self) {
         self.wake(SAVE);
     }
