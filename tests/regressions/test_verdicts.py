@@ -61,10 +61,10 @@ def test_a_real_leader_is_established_only_if_it_serves(scenario, is_established
     assert epochs[0] == 1 and (2 in epochs) == is_established
 
 
-def test_a_real_leader_may_have_its_history_from_a_snapshot():
+@pytest.mark.parametrize("scenario", ["history-from-a-snapshot.toml", "idle-epochs.toml"])
+def test_a_snapshot_from_a_new_leader_causes_no_false_alarm(scenario):
     jars = Path(os.environ["ZOOKEEPER_RELEASES"]) / "3.9.3"
-    scenario = HERE / "history-from-a-snapshot.toml"
-    done = zabsim("run", scenario, "--seed", 1, "--zookeeper", jars, "--json")
+    done = zabsim("run", HERE / scenario, "--seed", 1, "--zookeeper", jars, "--json")
     assert done.returncode == 0, done.stdout + done.stderr
     report = json.loads(done.stdout)
     assert report["untriggered"] == []

@@ -42,7 +42,7 @@ impl ObservedLog {
     }
 
     /// Records that the elected leader of `epoch` synchronizes its learners with a history that
-    /// ends at `history`. The leader need not become established, as far as packets show.
+    /// ends at `history`. Packets may never show that this leader was established.
     pub(crate) fn synchronize(&mut self, epoch: u32, history: Zxid) {
         if history.epoch() < epoch {
             self.initial_histories.insert(epoch, history);
@@ -73,18 +73,24 @@ impl ObservedLog {
         let proposed = std::mem::take(&mut self.proposed);
         let committed: Vec<CommittedTxn> = proposed
             .into_values()
-            .filter(|txn| self.includes(history, txn.zxid))
+            .filter(|txn| txn.zxid <= self.end_as_of(txn.zxid.epoch(), history))
             .collect();
-        self.last = self.last.max(history);
+        // A SNAP can name ⟨e,0⟩, which is not a transaction. A later leader with the same history
+        // may name its last transaction instead, and must not seem to have lost ⟨e,0⟩.
+        let last_txn = match history.counter() {
+            0 => committed.last().map_or(Zxid::ZERO, |txn| txn.zxid),
+            _ => history,
+        };
+        self.last = self.last.max(last_txn);
         committed
     }
 
-    /// Whether the history that ends at `end` includes `zxid`. An unknown initial history is
-    /// assumed to include every earlier proposal.
-    fn includes(&self, end: Zxid, zxid: Zxid) -> bool {
+    /// Returns the last zxid of a history without its epochs after `epoch`. The whole history ends
+    /// at `end`. The result is in a later epoch if that epoch's initial history is unknown.
+    pub(crate) fn end_as_of(&self, epoch: u32, end: Zxid) -> Zxid {
         match self.initial_histories.get(&end.epoch()) {
-            Some(initial) if zxid.epoch() < end.epoch() => self.includes(*initial, zxid),
-            _ => zxid <= end,
+            Some(initial) if end.epoch() > epoch => self.end_as_of(epoch, *initial),
+            _ => end,
         }
     }
 
@@ -245,6 +251,25 @@ mod tests {
             let logged = [at(1, 1), at(1, 2), at(2, 1)];
             assert_eq!(establish_from_log(&mut log, 3, history, &logged), expected);
         }
+    }
+
+    #[test]
+    fn the_start_of_an_epoch_does_not_count_as_a_commit() {
+        let mut log = ObservedLog::default();
+        establish_from_log(&mut log, 3, at(2, 0), &[at(1, 1), at(1, 2)]);
+        assert_eq!(log.last(), at(1, 2));
+        establish_from_log(&mut log, 4, at(3, 0), &[]);
+        assert_eq!(log.last(), at(1, 2));
+    }
+
+    #[test]
+    fn later_epochs_do_not_hide_where_a_history_left_an_earlier_one() {
+        let mut log = ObservedLog::default();
+        log.synchronize(2, at(1, 4));
+        log.synchronize(3, at(2, 0));
+        assert_eq!(log.end_as_of(1, at(3, 1)), at(1, 4));
+        assert_eq!(log.end_as_of(3, at(3, 1)), at(3, 1));
+        assert_eq!(log.end_as_of(1, at(4, 1)), at(4, 1));
     }
 
     #[test]

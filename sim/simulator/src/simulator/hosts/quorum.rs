@@ -92,13 +92,14 @@ impl Simulator {
             .remove(&server)
             .unwrap_or_default();
         let committed = observer.log.last();
-        if history < committed && observer.lost.is_none() {
+        let kept = observer.log.end_as_of(committed.epoch(), history);
+        if kept < committed && observer.lost.is_none() {
             let found = diagnosis!(
                 "leader-lacks-committed",
-                "{id} leads epoch {epoch} with a history up to {history}, although {committed} \
+                "{id} leads epoch {epoch} with a history up to {kept}, although {committed} \
                  was committed"
             )
-            .about_missing_write(id, history, committed);
+            .about_missing_write(id, kept, committed);
             let violation = Violation {
                 check: DURABILITY_CHECK.to_string(),
                 at_ms: self.now.as_ms(),
@@ -115,8 +116,8 @@ impl Simulator {
         self.observe_applied(server, history);
     }
 
-    /// Reads the uncommitted part of an elected leader's history, which ends at `history`, from its
-    /// log files. That part may have proposals that no packet has shown.
+    /// Adds the uncommitted records in an elected leader's log files as proposals, because no
+    /// packet may have shown them. Does nothing if the leader's last zxid, `history`, is committed.
     fn read_logged_proposals(&mut self, server: usize, history: Zxid) {
         let hosts = self.hosts();
         if let Some(host) = hosts.machines[server].as_mut()
