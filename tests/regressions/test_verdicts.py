@@ -15,6 +15,11 @@ def zabsim(*arguments):
     return subprocess.run(command, cwd=HERE, capture_output=True, text=True, timeout=900)
 
 
+def run_on_release(scenario, version):
+    jars = Path(os.environ["ZOOKEEPER_RELEASES"]) / version
+    return zabsim("run", HERE / scenario, "--seed", 1, "--zookeeper", jars, "--json")
+
+
 def test_aiozk_connects():
     done = zabsim("run", HERE / "aiozk-lock.toml", "--seed", 1)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -40,8 +45,7 @@ def test_a_missed_tree_expectation_fails_and_shrinks(tmp_path):
 
 @pytest.mark.parametrize("version, verdict, code", [("3.9.3", "fail", 1), ("3.9.5", "pass", 0)])
 def test_zookeeper_4925_shows_only_before_its_fix(version, verdict, code):
-    jars = Path(os.environ["ZOOKEEPER_RELEASES"]) / version
-    done = zabsim("run", HERE / "hole-handed-on.toml", "--seed", 1, "--zookeeper", jars, "--json")
+    done = run_on_release("hole-handed-on.toml", version)
     assert done.returncode == code, done.stdout + done.stderr
     assert json.loads(done.stdout)["verdict"] == verdict
 
@@ -51,8 +55,7 @@ def test_zookeeper_4925_shows_only_before_its_fix(version, verdict, code):
     [("leader-without-epoch.toml", False), ("leader-without-followers.toml", True)],
 )
 def test_a_real_leader_is_established_only_if_it_serves(scenario, is_established):
-    jars = Path(os.environ["ZOOKEEPER_RELEASES"]) / "3.9.3"
-    done = zabsim("run", HERE / scenario, "--seed", 1, "--zookeeper", jars, "--json")
+    done = run_on_release(scenario, "3.9.3")
     assert done.returncode == 0, done.stdout + done.stderr
     report = json.loads(done.stdout)
     assert report["untriggered"] == []
@@ -63,8 +66,7 @@ def test_a_real_leader_is_established_only_if_it_serves(scenario, is_established
 
 @pytest.mark.parametrize("scenario", ["history-from-a-snapshot.toml", "idle-epochs.toml"])
 def test_a_snapshot_from_a_new_leader_causes_no_false_alarm(scenario):
-    jars = Path(os.environ["ZOOKEEPER_RELEASES"]) / "3.9.3"
-    done = zabsim("run", HERE / scenario, "--seed", 1, "--zookeeper", jars, "--json")
+    done = run_on_release(scenario, "3.9.3")
     assert done.returncode == 0, done.stdout + done.stderr
     report = json.loads(done.stdout)
     assert report["untriggered"] == []
