@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Seek, Write};
 use std::path::{Path, PathBuf};
+use zabsim_types::internal::write_error;
 use zabsim_types::run::RunReport;
 
 /// The maximum size of a `run.json` that is written or read. A busy ten-minute run has about 7 MB.
@@ -32,14 +33,7 @@ impl std::fmt::Display for SaveError {
 
 /// Describes a write error, and how to raise the file size limit if that caused it.
 pub fn write_error_message(error: &io::Error) -> String {
-    match error.kind() {
-        // An error from zabsim's own size limits also has this kind, but has no OS error code.
-        // `ulimit` does not affect those limits.
-        io::ErrorKind::FileTooLarge if error.raw_os_error().is_some() => {
-            format!("{error} (`ulimit -f unlimited` lifts the file size limit)")
-        }
-        _ => error.to_string(),
-    }
+    write_error::describe(error)
 }
 
 impl std::error::Error for SaveError {

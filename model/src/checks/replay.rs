@@ -37,7 +37,7 @@ mod providers;
 pub(crate) mod starting_nodes;
 mod writes;
 
-use crate::committed_log::{CommittedLog, CommittedTxn};
+use crate::committed_log::{CommittedLog, CommittedTxn, position_near};
 use crate::reference::{
     AccessContext, Model, Settings, Stamp, Trigger, WatchList, grants, watch_of,
 };
@@ -297,7 +297,7 @@ impl<'a> Replay<'a> {
             if !call.is_update() {
                 continue;
             }
-            if let Some(position) = self.witness.position_near(search_hint, call.zxid) {
+            if let Some(position) = position_near(self.witness, search_hint, call.zxid) {
                 search_hint = position;
                 // If two replies name one transaction, keep the first match. `linearizable-writes`
                 // reports the second reply.

@@ -1,24 +1,11 @@
 //! The nodes of the reference model's tree, and the hasher for digests of that tree.
 
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::hash::Hasher;
 use std::sync::Arc;
 use zabsim_collections::Lookup;
+pub use zabsim_types::internal::committed_log::Life;
 use zabsim_types::{Acl, Data, SessionId, Stat, ZPath, Zxid};
-
-/// When the leader automatically removes a node that has no children.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub enum Life {
-    /// Never: the node is neither a container nor a TTL node.
-    #[default]
-    Unbound,
-    /// Once the node has had a child.
-    Container,
-    /// Once the node's data has been unmodified for this many milliseconds.
-    Ttl(i64),
-}
 
 /// A znode. Fields that share a name with a field of `Stat` have the same meaning.
 #[derive(Clone, PartialEq, Debug)]

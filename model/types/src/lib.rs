@@ -17,6 +17,8 @@ pub mod fingerprint;
 mod frame;
 mod history;
 mod ids;
+#[doc(hidden)]
+pub mod internal;
 mod op;
 mod path;
 pub mod phrases;

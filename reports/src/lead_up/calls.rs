@@ -3,7 +3,7 @@
 
 use crate::simplify::format_operation;
 use std::collections::BTreeMap;
-use zabsim_model::{CommittedLog, CommittedTxn, TxnKind};
+use zabsim_types::internal::committed_log::{CommittedLog, CommittedTxn, TxnKind};
 use zabsim_types::text::{self, short};
 use zabsim_types::{CallId, ProcessId, SessionId, Time, Zxid};
 use zabsim_types::{ErrorCode, HistoryEvent, HistoryKind, Op, Reply};

@@ -10,8 +10,8 @@ use super::facts::{Facts, Rank};
 use super::host_events::{add_fault, add_session_end};
 use super::run::{Run, program_lane};
 use super::subjects::Subject;
-use zabsim_model::TxnKind;
 use zabsim_types::cause::without_copy_number;
+use zabsim_types::internal::committed_log::TxnKind;
 use zabsim_types::recording::Znode;
 use zabsim_types::{Op, OpKind, Time, Zxid, parent_of};
 

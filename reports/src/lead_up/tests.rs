@@ -3,8 +3,8 @@
 use super::facts::{Facts, Rank};
 use super::run::program_lane;
 use super::{ClientHistory, lead_up};
-use zabsim_model::{CommittedLog, CommittedTxn, TxnKind};
 use zabsim_types::cause::{Cause, Diagnosis};
+use zabsim_types::internal::committed_log::{CommittedLog, CommittedTxn, TxnKind};
 use zabsim_types::recording::{Connection, FaultSpan, Lane, ProgramLane};
 use zabsim_types::recording::{Recording, RoleChange, Znode};
 use zabsim_types::run::{RunReport, TimelineEntry, Topic, Violation};

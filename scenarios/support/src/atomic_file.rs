@@ -3,12 +3,12 @@
 
 use std::fs::{self, File};
 use std::path::Path;
-use zabsim_reports::write_error_message;
+use zabsim_types::internal::write_error;
 
 /// Atomically replaces `file` with `text`. The error names the file.
 pub fn replace(file: &Path, text: &str) -> Result<(), String> {
     replace_with(file, |part| {
-        fs::write(part, text).map_err(|error| write_error_message(&error))
+        fs::write(part, text).map_err(|error| write_error::describe(&error))
     })
 }
 

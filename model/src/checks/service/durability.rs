@@ -10,6 +10,7 @@
 use super::linearizable_writes::describe_call;
 use crate::checks::replay::history::At;
 use crate::checks::{Check, Evidence, Finding, NO_COMMITTED_LOG};
+use crate::committed_log::position_near;
 use zabsim_types::diagnosis;
 use zabsim_types::{HistoryKind, SessionChange, Zxid};
 
@@ -26,7 +27,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let history = &evidence.history;
     let mut search_hint = 0;
     let mut is_committed = |zxid: Zxid| {
-        let position = replay.witness.position_near(search_hint, zxid);
+        let position = position_near(replay.witness, search_hint, zxid);
         search_hint = position.unwrap_or(search_hint);
         position.is_some()
     };
