@@ -34,11 +34,22 @@ pub(super) fn search<'a>(
     seeds: RangeInclusive<u64>,
     time: Option<Duration>,
     reporter: &Reporter,
+    prepare_job: impl FnMut(u64) -> Job<'a>,
+) -> u64 {
+    let workers = std::thread::available_parallelism().map_or(1, |cores| cores.get());
+    search_on(workers, seeds, time, reporter, prepare_job)
+}
+
+/// Like [`search`], on `workers` threads.
+fn search_on<'a>(
+    workers: usize,
+    seeds: RangeInclusive<u64>,
+    time: Option<Duration>,
+    reporter: &Reporter,
     mut prepare_job: impl FnMut(u64) -> Job<'a>,
 ) -> u64 {
     let started = wall::now();
     let results = Mutex::new(SearchResults::default());
-    let workers = std::thread::available_parallelism().map_or(1, |cores| cores.get());
     std::thread::scope(|scope| {
         // Idle workers pull jobs from a shared channel, so a slow run delays no other.
         let (sender, receiver) = sync_channel::<(u64, Job<'a>)>(0);
@@ -193,12 +204,9 @@ mod tests {
     /// Each run waits for the other to start, so they cannot finish one after the other.
     #[test]
     fn runs_are_concurrent() {
-        if std::thread::available_parallelism().map_or(1, |cores| cores.get()) < 2 {
-            return;
-        }
         let (begun, changed) = (Mutex::new(0), Condvar::new());
         let reporter = Reporter::of_this_test(|_, _| true);
-        search(1..=2, None, &reporter, |_| {
+        search_on(2, 1..=2, None, &reporter, |_| {
             Box::new(|| {
                 let mut count = begun.lock().expect("the mutex is not poisoned");
                 *count += 1;
