@@ -9,7 +9,8 @@ jobs:
     steps:
       - run: apt-get update && apt-get install --yes python3-pip python3-venv && git config --global safe.directory '*'
       - uses: actions/checkout@v4
-      - uses: dtolnay/rust-toolchain@stable
+      # tests/data/instructions.json must have a count for this compiler.
+      - uses: dtolnay/rust-toolchain@1.95.0
         with:
           components: rustfmt, clippy
       - uses: Swatinem/rust-cache@v2
