@@ -126,10 +126,9 @@ fn corrupted_histories_are_refused() {
 }
 
 /// Like `corrupted_histories_are_refused`, but applies each kind of corruption 20 times to each
-/// recording. At most 1% of the verdicts may be undecided. Run with
-/// `cargo test --release -p zabsim-model -- --ignored two_thousand --nocapture`.
+/// recording. At most 1% of the verdicts may be undecided.
 #[test]
-#[ignore = "minutes"]
+#[ignore = "takes minutes; the nightly script runs it"]
 fn two_thousand_corrupted_histories_are_refused() {
     let tallies = tally_corruptions(20);
     let all = |tally: &Tally| {

@@ -44,18 +44,17 @@ fn build() {
     std::fs::write(out.join("abi.rs"), constants::source()).expect("OUT_DIR is writable");
     println!("cargo::rustc-cfg=supported");
 
-    // Any optimization makes this compilation five times slower and saves a Java program only about
-    // 15% of its run time, so debug builds are not optimized.
-    let opt_level = match env::var("OPT_LEVEL").as_deref() {
-        Ok("0" | "1") => "-Copt-level=0",
-        _ => "-Copt-level=3",
+    // Clippy never runs the library, and optimizing it takes five times as long.
+    let opt_level = match cfg!(clippy) {
+        true => "0".to_string(),
+        false => env::var("OPT_LEVEL").expect("Cargo sets OPT_LEVEL"),
     };
     let mut rustc = Command::new(env::var_os("RUSTC").expect("Cargo sets RUSTC"));
     rustc
         .args(["src/lib.rs", "--edition=2024", "--cap-lints=allow"])
         .args(["--crate-name=zabsim_preload", "--crate-type=cdylib"])
         .args(["--cfg=supported", "--cfg=preloaded"])
-        .args([opt_level, "-Ccodegen-units=1"])
+        .args([&format!("-Copt-level={opt_level}"), "-Ccodegen-units=1"])
         .args(["-Cpanic=abort", "-Cstrip=symbols"])
         // Initialize the shim before the program's own libraries, whose constructors may read a
         // clock or request random bytes.
