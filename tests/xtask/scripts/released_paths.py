@@ -48,7 +48,7 @@ class Release:
             use = item["inner"].get("use")
             found = self.find(crate, use["id"]) if use else (crate, item)
             name = use["name"] if use else item["name"]
-            if name in (None, "_"):
+            if name in (None, "_", "internal"):
                 continue
             inner = path if use and use["is_glob"] else f"{path}::{name}"
             if inner != path:

@@ -80,7 +80,7 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
             task(
                 "semver",
                 "tests/xtask/scripts/semver",
-                "Compare the Rust API with the last release",
+                "Compare the Rust API with the releases",
             ),
             task(
                 "templates",
