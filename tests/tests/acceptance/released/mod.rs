@@ -1,8 +1,10 @@
 //! Tests compatibility with earlier releases. The files in `tests/data/released` come from commit
-//! 2759423, and those in `tests/data/released-4983420` from commit 4983420. Never change these
+//! 2759423, and those in `tests/data/released-COMMIT` from later releases. Never change these
 //! files. If a test fails, add an alias for the old name or format.
 
 mod names;
 mod readme;
+mod samples;
 mod saved;
+mod saved_0efd9edc;
 mod saved_4983420;

@@ -1,11 +1,9 @@
 //! Tests that data stored by commit 2759423 opens in every command that reads it. The commands get
 //! a copy of the data, because some of them write next to their input.
 
+use super::samples::{SampleCopy, report_of};
 use std::fs;
-use std::path::{Path, PathBuf};
-use tempfile::TempDir;
-use zabsim_tests::{Ran, zabsim};
-use zabsim_types::run::RunReport;
+use zabsim_tests::zabsim;
 
 const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/data/released");
 
@@ -24,74 +22,11 @@ const FAILING_RUNS: [&str; 2] = ["article", CAMPAIGN_FAILURE];
 /// A failing run that a campaign saved.
 const CAMPAIGN_FAILURE: &str = "campaign/failures/ec0a13a85ddc5905-0x000000000000002a-f60c9afb";
 
-/// A temporary copy of the released data.
-pub(super) struct SampleCopy(TempDir);
-
-impl SampleCopy {
-    /// Copies these files and directories of the data of commit 2759423.
-    fn of(parts: &[&str]) -> SampleCopy {
-        SampleCopy::from_samples(RELEASED, parts)
-    }
-
-    /// Copies the files and directories `parts` of the directory `samples`.
-    pub(super) fn from_samples(samples: &str, parts: &[&str]) -> SampleCopy {
-        let copy = SampleCopy(tempfile::tempdir().expect("a temporary directory"));
-        for part in parts {
-            copy_all(&Path::new(samples).join(part), &copy.path(part));
-        }
-        copy
-    }
-
-    pub(super) fn path(&self, part: &str) -> PathBuf {
-        self.0.path().join(part)
-    }
-
-    /// Runs a command. Arguments that start with `/` are paths in the copy.
-    pub(super) fn call(&self, command_line: &str) -> Ran {
-        let word = |word: &str| match word.strip_prefix('/') {
-            Some(part) => self.path(part),
-            None => word.into(),
-        };
-        zabsim(command_line.split(' ').map(word))
-    }
-
-    /// Runs a command and returns its stdout. Asserts success and no errors, apart from remarks
-    /// about the scenario.
-    pub(super) fn assert_succeeds(&self, command_line: &str) -> String {
-        let ran = self.call(command_line);
-        let errors = ran
-            .err
-            .lines()
-            .filter(|line| !line.starts_with("note: ") && !line.starts_with("hint: "));
-        assert_eq!(errors.collect::<Vec<_>>(), [""; 0], "{command_line}");
-        assert_eq!(ran.code, 0, "{command_line}: {}", ran.out);
-        ran.out
-    }
-}
-
-fn copy_all(from: &Path, to: &Path) {
-    if from.is_file() {
-        let dir = to.parent().expect("the path has a parent");
-        fs::create_dir_all(dir).expect("the directory is created");
-        fs::copy(from, to).expect("the file is copied");
-        return;
-    }
-    for entry in fs::read_dir(from).expect("the released data exists") {
-        let name = entry.expect("the directory is readable").file_name();
-        copy_all(&from.join(&name), &to.join(&name));
-    }
-}
-
-pub(super) fn report_of(file: &Path) -> RunReport {
-    let text = fs::read_to_string(file).expect("a report");
-    serde_json::from_str(&text).expect("a report")
-}
-
 /// Trace hashes have changed since commit 2759423, so `replay` compares the client histories
 /// instead.
 #[test]
 fn saved_runs_reproduce_and_are_reported_explained_and_compared() {
-    let copy = SampleCopy::of(&RUNS);
+    let copy = SampleCopy::from_samples(RELEASED, &RUNS);
     for run in RUNS {
         let replayed = copy.assert_succeeds(&format!("replay /{run}"));
         assert!(replayed.starts_with("same: "), "{run}: {replayed}");
@@ -118,7 +53,7 @@ fn saved_runs_reproduce_and_are_reported_explained_and_compared() {
 
 #[test]
 fn histories_are_checked() {
-    let copy = SampleCopy::of(&["traced", "article", CAMPAIGN_FAILURE]);
+    let copy = SampleCopy::from_samples(RELEASED, &["traced", "article", CAMPAIGN_FAILURE]);
     for run in ["traced", "article", CAMPAIGN_FAILURE] {
         let checked = copy.call(&format!("check /{run}/history.jsonl"));
         // In `article`, two clients hold the lock.
@@ -134,7 +69,7 @@ fn histories_are_checked() {
 /// If this build produces a different run, commands show the stored data and explain why.
 #[test]
 fn a_diverging_run_is_shown_from_its_files() {
-    let copy = SampleCopy::of(&["article"]);
+    let copy = SampleCopy::from_samples(RELEASED, &["article"]);
     let file = copy.path("article/run.json");
     let text = fs::read_to_string(&file).expect("a report");
     // Change the seed to simulate a build that produced a different run.
@@ -174,7 +109,7 @@ fn a_diverging_run_is_shown_from_its_files() {
     }
     let ran = copy.call("report /article --format shiviz");
     assert_eq!(ran.code, 2, "{ran:?}");
-    let other = SampleCopy::of(&["article"]);
+    let other = SampleCopy::from_samples(RELEASED, &["article"]);
     let unmodified_run = other.path("article").display().to_string();
     let ran = zabsim([
         "diff",
@@ -186,7 +121,7 @@ fn a_diverging_run_is_shown_from_its_files() {
 
 #[test]
 fn campaigns_are_reported_and_merged() {
-    let copy = SampleCopy::of(&["campaign", "night", "night-2", "merged"]);
+    let copy = SampleCopy::from_samples(RELEASED, &["campaign", "night", "night-2", "merged"]);
     for campaign in ["campaign", "night", "night-2", "merged"] {
         for format in ["html", "sqlite"] {
             copy.assert_succeeds(&format!("report /{campaign} --format {format}"));
@@ -211,14 +146,17 @@ fn campaigns_are_reported_and_merged() {
 /// fails, with the fingerprint that its comment records.
 #[test]
 fn stored_corpora_and_scenarios_are_accepted() {
-    let copy = SampleCopy::of(&[
-        "corpus",
-        "merged",
-        "regressions",
-        "drawn",
-        CAMPAIGN_FAILURE,
-        "small.toml",
-    ]);
+    let copy = SampleCopy::from_samples(
+        RELEASED,
+        &[
+            "corpus",
+            "merged",
+            "regressions",
+            "drawn",
+            CAMPAIGN_FAILURE,
+            "small.toml",
+        ],
+    );
     let merged_corpus = "merged/corpus/ffba5bf1b8d080f2";
     for corpus in ["corpus", merged_corpus] {
         copy.assert_succeeds(&format!("run swarm --seed 11 --corpus /{corpus}"));
@@ -238,7 +176,7 @@ fn stored_corpora_and_scenarios_are_accepted() {
 /// counts would mix two builds.
 #[test]
 fn old_failures_shrink_but_old_campaigns_do_not_resume() {
-    let copy = SampleCopy::of(&["campaign", CAMPAIGN_FAILURE]);
+    let copy = SampleCopy::from_samples(RELEASED, &["campaign", CAMPAIGN_FAILURE]);
     let ran = copy.call(&format!(
         "shrink /{CAMPAIGN_FAILURE} --budget 5 --out /small.toml"
     ));
