@@ -185,8 +185,3 @@ impl Bus {
         lines.join("\n")
     }
 }
-
-/// Whether `note` is the coverage mark `name`.
-pub fn is_mark(note: &Note, name: &str) -> bool {
-    matches!(note, Note::Mark(mark) if *mark == name)
-}

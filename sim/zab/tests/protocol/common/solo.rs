@@ -152,11 +152,3 @@ impl Solo {
         std::mem::take(&mut self.lines).join("\n")
     }
 }
-
-/// Counts the deliveries of the given kind in `effects`.
-pub fn delivered(effects: &[Effect], kind: Delivery) -> usize {
-    effects
-        .iter()
-        .filter(|effect| matches!(effect, Effect::Deliver { delivery, .. } if *delivery == kind))
-        .count()
-}
