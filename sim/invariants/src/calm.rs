@@ -5,7 +5,7 @@
 //! therefore requires that each disruption follows a cause within the failure detection timeout. A
 //! cause is the start or end of a fault, a crash or restart, or a change of role or configuration.
 //! If there was no recent cause and all servers are serving, the ensemble is *quiet*. The simulator
-//! determines this in `simulator/quiescence.rs`.
+//! determines this in `simulator/checks/quiescence.rs`.
 //!
 //! A server may always close a client's connection if:
 //!

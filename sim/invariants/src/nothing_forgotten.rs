@@ -5,7 +5,7 @@
 //! A dropped request may not show in any history, because a later request unblocks it or the client
 //! retries elsewhere. The check therefore runs whenever a server timer fires. It measures no time,
 //! so slow or delayed work just counts as pending. The simulator determines idleness in
-//! `simulator/quiescence.rs`.
+//! `simulator/checks/quiescence.rs`.
 //!
 //! Some work legitimately waits for a timer. A `sync` may need the leader's next ping if learners
 //! rejoined after the last one, so it is checked only when the ensemble is also *quiet*, with no

@@ -11,8 +11,7 @@
 //! | --- | --- |
 //! | `directed` | runs driven by an async test |
 //! | `run.rs`, `run` | one run from plan to verdict (start reading here) |
-//! | `simulator` | the event loop and its handlers for servers, clients, faults and phases |
-//! | `hosts` | the machines, network and disks of unmodified programs and real servers |
+//! | `simulator` | the event loop and its subsystems, such as servers, clients, hosts and faults |
 //! | `debugging.rs` | the interface through which `zabsim debug` stops a run |
 //! | `divergence` | what hosts read and did, to explain a replay that diverges |
 //! | `record` | the trace and its hash, the recording, the committed log and the timeline |
@@ -36,8 +35,6 @@ mod directed;
 pub mod divergence;
 mod environment;
 mod faults;
-#[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
-mod hosts;
 pub mod plan;
 mod record;
 mod run;
@@ -63,11 +60,6 @@ pub use faults::{
     SERVERS_MAX, fault_free_start_us, generate_faults, generate_host_faults,
     generate_program_faults, validate, validate_entries,
 };
-#[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
-pub use hosts::{
-    directory::{remove_abandoned_run_directories, remove_own_run_directories},
-    zookeeper::find_servers,
-};
 pub use plan::programs::{
     COPIES_MAX, ClaimSpec, InvalidProgram, InvalidTarget, Lapse, ProgramSpec, RequiredHolder, WHAT,
     validate_host_targets, validate_programs,
@@ -88,6 +80,11 @@ pub use run::programs::{
 };
 pub use run::properties::{PropertyCheck, check_properties};
 pub use run::{RunOptions, RunOutcome, Runtime, Trace, run};
+#[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+pub use simulator::hosts::{
+    directory::{remove_abandoned_run_directories, remove_own_run_directories},
+    zookeeper::find_servers,
+};
 pub use simulator::{Checkpoints, LAST_READS, put_in_order};
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]

@@ -35,7 +35,6 @@ use crate::environment::software::{BuiltInSoftware, PlaceholderSoftware};
 use crate::environment::starting_tree::StartingTree;
 use crate::plan::limits::Capture;
 use crate::plan::{Branching, Ensemble, Plan};
-use crate::record::recording::Recorder;
 use crate::record::trace::TraceLine;
 use crate::simulator::{Branches, Checkpoints, Ending, Finding, NOTIFY_TICKS_MAX, Simulator};
 use report::conclude;
@@ -228,10 +227,8 @@ fn simulate_with(
         simulator.add_real_servers(|plan, program| {
             run(plan, 1, vec![program], RunOptions::default());
         });
-        simulator.debugger = debugger;
-        simulator.trace.capture = capture.clone();
-        simulator.landmarks = capture.landmarks_from_us.map(|_| Box::default());
-        simulator.recorder = options.draw.then(|| Box::new(Recorder::new(capture)));
+        simulator.control.set_debugger(debugger);
+        simulator.recorder.set_capture(capture, options.draw);
         let ending = catch_panic(&mut simulator, driver);
         conclude(simulator, ending, started)
     })
@@ -281,15 +278,15 @@ fn run_phases(simulator: &mut Simulator) -> Ending {
 
 /// Runs the phases that follow the safety phase, and returns how the run ended.
 pub(crate) fn finish(simulator: &mut Simulator) -> Ending {
-    if let Some(ending) = ended_early(simulator) {
+    if let Some(ending) = simulator.control.early_ending() {
         return ending;
     }
     // The driver of a run with external clients may have healed the faults already.
-    if !simulator.healed {
+    if !simulator.faults.are_healed() {
         simulator.heal();
     }
     match settle(simulator) {
-        Ending::Finished { .. } if simulator.backend.start_final_reads(simulator) => {
+        Ending::Finished { .. } if simulator.servers.backend().start_final_reads(simulator) => {
             settle(simulator)
         }
         // A run that was cut short by the history limit is not stuck. Its clients may be waiting
@@ -316,7 +313,7 @@ fn settle(simulator: &mut Simulator) -> Ending {
             Some(reason) => Ending::LivenessWaived(reason),
             None => Ending::Stuck(problem),
         };
-        return ended_early(simulator).unwrap_or(ending);
+        return simulator.control.early_ending().unwrap_or(ending);
     }
     // Let in-flight messages arrive and the servers catch up.
     let deadline = deadline.plus(LIVENESS_TICKS * tick_us);
@@ -326,7 +323,7 @@ fn settle(simulator: &mut Simulator) -> Ending {
         !simulator.has_settled()
             || servers.any(|server| simulator.net.has_notification_in_flight(server))
     }) || simulator.has_settled();
-    if let Some(ending) = ended_early(simulator) {
+    if let Some(ending) = simulator.control.early_ending() {
         return ending;
     }
     if !settled {
@@ -357,25 +354,12 @@ fn run_while(
     unfinished: impl Fn(&mut Simulator) -> bool,
 ) -> bool {
     while unfinished(simulator) {
-        if simulator.halted() || simulator.now >= deadline {
+        if simulator.control.is_halted() || simulator.now >= deadline {
             return false;
         }
         simulator.run_until(simulator.now.plus(step_us));
     }
     true
-}
-
-/// Returns how the run ended if a violation, a limitation of zabsim, a panic or a livelock has
-/// halted it. Otherwise returns `None`.
-fn ended_early(simulator: &Simulator) -> Option<Ending> {
-    if simulator.violated {
-        return Some(Ending::Violated);
-    }
-    if simulator.limitation.is_some() {
-        return Some(Ending::LivenessWaived("the run ended early".to_string()));
-    }
-    let panicked = simulator.panicked.clone().map(Ending::Panicked);
-    panicked.or_else(|| simulator.livelock.clone().map(Ending::Stuck))
 }
 
 /// Converts a diagnosis into a violation of the check named `check`.

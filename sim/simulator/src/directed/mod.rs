@@ -69,7 +69,7 @@ impl DirectedTest {
             ..RunOptions::default()
         };
         let drive = move |simulator: &mut Simulator| {
-            simulator.executor = executor::for_test(seed);
+            simulator.clients.set_executor(executor::for_test(seed));
             simulator.start(Vec::new());
             match simulator.run_test(self.channel, self.body, TEST_US_MAX) {
                 Ok(()) => finish(simulator),

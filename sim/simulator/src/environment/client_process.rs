@@ -1,5 +1,5 @@
 //! The state of a client process: its session state machine, the channel to its program, and
-//! whether it is running, paused or crashed. `simulator/clients.rs` handles the process's events.
+//! whether it is running, paused or crashed. `simulator/clients` handles the process's events.
 
 use crate::environment::executor::Outcome;
 use crate::environment::external::ConnectionId;

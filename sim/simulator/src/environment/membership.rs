@@ -125,6 +125,13 @@ pub(crate) fn peers(servers: impl IntoIterator<Item = ServerId>) -> PeerSet {
     servers.into_iter().map(|id| PeerId(id.0)).collect()
 }
 
+/// Iterates over the servers with IDs up to `servers` that are not members of `quorum`.
+pub(crate) fn non_members(quorum: &QuorumConfig, servers: u8) -> impl Iterator<Item = ServerId> {
+    let member = |id: &u8| quorum.members().any(|member| member.0 == *id);
+    let others: Vec<u8> = (1..=servers).filter(|id| !member(id)).collect();
+    others.into_iter().map(ServerId)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

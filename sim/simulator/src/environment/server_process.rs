@@ -1,5 +1,5 @@
 //! The state of a server process: its state machine, clock, disk, timers and pipeline stages, and
-//! whether it is running, paused or crashed. `simulator/servers.rs` performs its effects.
+//! whether it is running, paused or crashed. `simulator/servers` performs its effects.
 
 use crate::environment::clock::Clock;
 use crate::environment::disk::Disk;

@@ -41,8 +41,8 @@ impl ResolvedCommands {
         programs: &[ProgramSpec],
         servers: Option<&RealServerSettings>,
     ) -> Result<ResolvedCommands, SetupError> {
-        use crate::hosts::launch::{environment, resolve};
-        use crate::hosts::programs::{Placeholders, placed_executable};
+        use crate::simulator::hosts::launch::{environment, resolve};
+        use crate::simulator::hosts::programs::{Placeholders, placed_executable};
         let mut resolved = ResolvedCommands::default();
         let mut add = |process: String, path: PathBuf, explicit: &[(String, String)]| {
             resolved
@@ -79,7 +79,7 @@ impl ResolvedCommands {
             }
         }
         if let Some(servers) = servers
-            && let Some(path) = crate::hosts::zookeeper::executable(servers)?
+            && let Some(path) = crate::simulator::hosts::zookeeper::executable(servers)?
         {
             add("[server]".to_string(), path, &servers.environment);
         }
@@ -133,8 +133,8 @@ impl ProgramSpec {
     pub fn check_all(programs: &[ProgramSpec]) -> Result<(), SetupError> {
         #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
         for program in programs {
-            use crate::hosts::directory::RunDirectory;
-            use crate::hosts::programs::{Placeholders, check_files, load_security};
+            use crate::simulator::hosts::directory::RunDirectory;
+            use crate::simulator::hosts::programs::{Placeholders, check_files, load_security};
             let (owner, host) = (format!("the program {}", program.name), program.host());
             let (variables, names) = (program.variables(), program.names());
             for (index, name) in (1..).zip(&names) {
@@ -166,7 +166,7 @@ impl ProgramSpec {
     pub fn escape_braces(argument: &str) -> String {
         #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
         {
-            use crate::hosts::{launch::escape_unknown, programs::Placeholders};
+            use crate::simulator::hosts::{launch::escape_unknown, programs::Placeholders};
             escape_unknown(argument, &Placeholders::before_run(&[], ("", 1)).values)
         }
         #[cfg(not(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu")))]

@@ -81,14 +81,14 @@ pub(super) fn check_options(simulator: &Simulator, ending: &Ending) -> Options {
         quiet_end: !ensemble.is_opaque() && *ending == Ending::Finished { all_returned: true },
         staleness: Some(Staleness {
             bound_ms: staleness_bound_us(&simulator.plan).div_ceil(1_000),
-            unrest: simulator.records.fault_periods.spans(simulator.now),
+            unrest: simulator.faults.periods(simulator.now),
         }),
         settings: model_settings(&simulator.plan),
         identities: vec![Id::new("ip", zabsim_server::CLIENT_ADDRESS)],
         unaware: simulator.unaware(),
         own_writes_first: simulator.plan.ensemble.foreign.is_none(),
         events_name_changes: simulator.plan.ensemble.foreign.is_none()
-            || znode::name_changes(&simulator.records.history),
+            || znode::name_changes(simulator.recorder.history()),
         ..Options::default()
     };
     for (client, address) in simulator.client_addresses() {
@@ -108,8 +108,8 @@ pub(crate) fn check_segment(
     // Requests may still be in flight, so pass an ending for which the checks do not expect
     // everything to have been delivered.
     let options = check_options(simulator, &Ending::Violated);
-    if !simulator.log.lost.is_empty() {
-        let (history, log) = (&simulator.records.history, &simulator.log);
+    if !simulator.servers.log().lost.is_empty() {
+        let (history, log) = (simulator.recorder.history(), simulator.servers.log());
         let all = lost_ensembles::check(
             simulator.initial_tree(),
             history,
@@ -121,7 +121,10 @@ pub(crate) fn check_segment(
         return (all.into_iter().map(|item| item.report).collect(), false);
     }
     let ends_segment = simulator.is_quiescent();
-    let (history, log) = (&simulator.records.history, simulator.log.committed_so_far());
+    let (history, log) = (
+        simulator.recorder.history(),
+        simulator.servers.log().committed_so_far(),
+    );
     pieces.check(history, log, &options, since, ends_segment)
 }
 
@@ -135,8 +138,9 @@ pub(super) fn check_history(
     log: &mut Option<CommittedLog>,
     cited_events: &mut Vec<u32>,
 ) -> Option<Finding> {
-    let lost = std::mem::take(&mut simulator.log.lost);
-    let witness = match std::mem::take(&mut simulator.log).into_committed_log() {
+    let mut committed = simulator.servers.take_log();
+    let lost = std::mem::take(&mut committed.lost);
+    let witness = match committed.into_committed_log() {
         Ok(witness) => witness,
         Err(reason) => {
             let found = diagnosis!(
@@ -156,14 +160,14 @@ pub(super) fn check_history(
             let initial = simulator.initial_tree().map(|tree| &**tree);
             zabsim_model::checks::diagnose_from(
                 initial,
-                &simulator.records.history,
+                simulator.recorder.history(),
                 Some(witness),
                 options,
             )
         }
         false => lost_ensembles::check(
             simulator.initial_tree(),
-            &simulator.records.history,
+            simulator.recorder.history(),
             &lost,
             witness,
             options,

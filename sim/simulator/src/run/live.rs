@@ -68,12 +68,12 @@ impl<'a> Live<'a> {
 
     /// Whether events are still being recorded and checked.
     pub fn is_recorded(&self) -> bool {
-        self.simulator.is_recorded
+        self.simulator.recorder.is_recording()
     }
 
     /// Stops recording if the record is full and clients may continue. Returns whether it did.
     fn stop_recording_if_full(&mut self) -> bool {
-        let is_full = self.simulator.is_record_full() && !self.simulator.halted();
+        let is_full = self.simulator.is_record_full() && !self.simulator.control.is_halted();
         if let Some(on_full) = self.on_full.as_mut().filter(|_| is_full) {
             self.pieces = Pieces::default();
             on_full(self.simulator.stop_recording());
@@ -195,12 +195,12 @@ impl<'a> Live<'a> {
 
     /// Whether `session` is open according to the committed log.
     pub fn is_session_open(&mut self, session: SessionId) -> bool {
-        self.simulator.log.is_open(session)
+        self.simulator.servers.is_session_open(session)
     }
 
     /// Returns all sessions that are open according to the committed log.
     pub fn open_sessions(&mut self) -> Vec<SessionId> {
-        self.simulator.log.all_open()
+        self.simulator.servers.open_sessions()
     }
 
     /// Checks the responses and claims from `since` onward, given the earlier history. A claim is a
@@ -226,7 +226,7 @@ impl<'a> Live<'a> {
     /// Whether every running server serves clients. A server that rejoins does not serve until it
     /// has applied its history.
     pub fn all_serve(&self) -> bool {
-        self.simulator.backend.all_serve(self.simulator)
+        self.simulator.servers.backend().all_serve(self.simulator)
     }
 }
 

@@ -24,7 +24,7 @@ pub(super) fn search(
     checks: &mut Vec<CheckReport>,
 ) -> SearchOutcome {
     let mut file = Vec::new();
-    znode::write(&mut file, options, &simulator.records.history, None)
+    znode::write(&mut file, options, simulator.recorder.history(), None)
         .expect("writing to memory cannot fail");
     let settings = Settings {
         options: Some(options.clone()),

@@ -90,15 +90,15 @@ fn run_phases(live: &mut Live<'_>, programs: Vec<ProgramSpec>, recovery_us: u64)
     live.simulator.start_unblocked_programs();
     // A warm-up waits until the programs are ready, but programs of the kind `check` start only at
     // the end of the run. If there are no other programs, report readiness now.
-    if has_only_checks && live.simulator.faults_begin().is_none() {
+    if has_only_checks && live.simulator.faults.origin().is_none() {
         let ready = HostEvent::AllReady.into();
         live.input(live.now(), ExternalInput::Program(ProgramId(1), ready));
     }
     // This wait needs no deadline, because each program has a start timeout.
     advance_while(live, Time(u64::MAX), |live| {
-        live.simulator.faults_begin().is_none() && live.simulator.has_live_programs()
+        live.simulator.faults.origin().is_none() && live.simulator.has_live_programs()
     });
-    if let Some(begin) = live.simulator.faults_begin() {
+    if let Some(begin) = live.simulator.faults.origin() {
         live.advance(begin.plus(duration_us));
     }
     live.heal();
@@ -135,7 +135,7 @@ fn run_phases(live: &mut Live<'_>, programs: Vec<ProgramSpec>, recovery_us: u64)
 /// Records the last committed zxid if it differs from `recorded`. Expectations about ZooKeeper's
 /// tree need these inputs to determine the time of each commit.
 fn record_commit(live: &mut Live<'_>, recorded: &mut Option<Zxid>) {
-    let last = live.simulator.log.committed_so_far().txns.last();
+    let last = live.simulator.servers.log().committed_so_far().txns.last();
     let zxid = last.map_or(Zxid::ZERO, |txn| txn.zxid);
     if recorded.replace(zxid) != Some(zxid) {
         let event = HostEvent::Committed(zxid).into();

@@ -37,19 +37,28 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
     let (mut history_time, mut log, mut cited_events) = (Duration::ZERO, None, Vec::new());
     let limit = simulator.history_limit_violation();
     let mut undecided = limit.map(|limit| (limit, Cause::new("history-limit")));
-    if matches!(ending, Ending::Panicked(_)) || !simulator.is_recorded {
-        checks = simulator.checks.reports();
+    if matches!(ending, Ending::Panicked(_)) || !simulator.recorder.is_recording() {
+        checks = simulator.checks.invariants().reports();
     } else {
         let check_result = panics::caught(AssertUnwindSafe(|| {
-            simulator.backend.check_final_state(&mut simulator);
-            violation = simulator.checks.violation().zip(simulator.checks.cause());
-            checks = simulator.checks.reports();
-            lost_ensembles::add_invariant_counts(&simulator.log.lost, &mut checks);
-            simulator.release_servers();
+            simulator
+                .servers
+                .backend()
+                .check_final_state(&mut simulator);
+            violation = simulator
+                .checks
+                .invariants()
+                .violation()
+                .zip(simulator.checks.invariants().cause());
+            checks = simulator.checks.invariants().reports();
+            lost_ensembles::add_invariant_counts(&simulator.servers.log().lost, &mut checks);
+            // Make room for the history checks.
+            simulator.servers.release();
+            simulator.checks.reset(&simulator.plan);
             // Skip the history checks if a test used raw connections. Their requests are not in the
             // history, so the committed log would contain unexplained transactions.
             let history_started = real_time::now();
-            let found = match simulator.raw_connections.is_empty() {
+            let found = match !simulator.clients.have_raw_connections() {
                 true if simulator.plan.ensemble.is_opaque() => {
                     let mut found = None;
                     match log_search::search(&simulator, &options, &mut checks) {
@@ -71,7 +80,10 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
             history_time = history_started.elapsed();
             violation = violation.take().or(found);
             // A violation in the clients' history takes precedence over one that the backend found.
-            let backend_finding = simulator.backend.report_checks(&simulator, &mut checks);
+            let backend_finding = simulator
+                .servers
+                .backend()
+                .report_checks(&simulator, &mut checks);
             violation = violation.take().or(backend_finding);
         }));
         if let Err(message) = check_result {
@@ -80,10 +92,11 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
             );
         }
     }
-    let checks_time = checks_started.elapsed() + Duration::from_nanos(simulator.checks_ns());
+    let checks_time =
+        checks_started.elapsed() + Duration::from_nanos(simulator.checks.elapsed_ns());
     checks.push(liveness_report(&simulator, &ending));
     let at_ms = simulator.now.as_ms();
-    let limitation = simulator.limitation.take();
+    let limitation = simulator.control.limitation().cloned();
     let limitation =
         limitation.map(|diagnosis| violation_of(zabsim_types::run::LIMITATION, at_ms, diagnosis));
     let (verdict, found) = match (violation, ending) {
@@ -111,8 +124,8 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
     };
     let (violation, cause) = found.unzip();
     let untriggered = simulator.untriggered();
-    let (events, virtual_ms) = (simulator.trace.events(), simulator.now.as_ms());
-    let mut records = std::mem::take(&mut simulator.records);
+    let (events, virtual_ms) = (simulator.recorder.trace().events(), simulator.now.as_ms());
+    let mut records = simulator.recorder.take_records();
     records.reached.extend(history_marks(&records.history));
     let crashed_clients = simulator.clients.iter().filter(|client| !client.alive);
     let crashed_clients = crashed_clients.map(|client| client.id).collect();
@@ -149,7 +162,7 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
         .iter()
         .map(|item| item.clients.len().saturating_sub(1));
     let distinct_clients = simulator.clients.len() - reconnects.sum::<usize>();
-    let recording = simulator.recorder.take().map(|recorder| {
+    let recording = simulator.recorder.take_diagram().map(|recorder| {
         let lanes = (
             simulator.servers.len() as u8,
             simulator.clients.len() as u32,
@@ -165,10 +178,7 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
         recording.programs.clone_from(&programs);
         recording
     });
-    let inputs = simulator
-        .external
-        .take()
-        .map(|external| external.recorded());
+    let inputs = simulator.clients.finish_inputs();
     // External clients and a test's clients are not in the plan.
     let clients = match inputs.is_some() || simulator.has_test_driver() {
         true => distinct_clients as u32,

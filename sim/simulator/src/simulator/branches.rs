@@ -82,8 +82,7 @@ impl Simulator {
         };
         self.postpone_faults();
         if !self.branches.has_programs {
-            (self.queue).retain(|event| !matches!(event, Event::ScriptedOp { .. }));
-            self.ops_due = 0;
+            self.unschedule_ops();
             self.queue.push(Time(warm_up_us), Event::EndWarmUp);
         }
     }
@@ -112,8 +111,7 @@ impl Simulator {
 
     /// Unschedules the faults until [`Self::begin_faults`]. Call it before the first event.
     pub(super) fn postpone_faults(&mut self) {
-        self.nemesis.suspend_triggers();
-        (self.queue).retain(|event| !matches!(event, Event::FireFault { .. }));
+        self.faults.postpone(&mut self.queue);
         self.schedule_branch_point();
     }
 
@@ -127,11 +125,7 @@ impl Simulator {
 
     /// Schedules the faults and branch points, whose times count from now.
     fn begin_faults(&mut self) {
-        self.nemesis.resume_triggers(self.now);
-        for (at, fault) in self.nemesis.timed_faults() {
-            let fault = fault as u32;
-            self.queue.push(at, Event::FireFault { fault });
-        }
+        self.faults.begin(&mut self.queue, self.now);
         self.schedule_branch_point();
     }
 
@@ -148,20 +142,15 @@ impl Simulator {
         if self.branches.has_programs {
             return;
         }
-        for (at, op) in self.nemesis.timed_ops() {
-            self.schedule_op(self.now.plus(at.0), op);
-        }
-        // Create the clients again, so that the new seed selects their servers.
-        for client in 0..self.plan.clients as usize {
-            self.clients[client] = self.client_process(client, self.server_ids());
-        }
+        self.schedule_timed_ops();
+        self.recreate_clients();
         let programs = take(&mut self.branches.waiting);
         self.start_clients(programs);
     }
 
     /// Updates `Branches::next_at` for the first branch point that has not been passed.
     fn schedule_branch_point(&mut self) {
-        let next = self.faults_begin().zip(self.branches.points.front());
+        let next = self.faults.origin().zip(self.branches.points.front());
         self.branches.next_at = next.map_or(NEVER, |(origin, point)| origin.plus(point.at_us));
     }
 

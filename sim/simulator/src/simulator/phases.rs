@@ -1,12 +1,11 @@
 //! The end of a run. This module performs the *heal*, which undoes all faults. It also tests
 //! whether the run is complete, and explains why a run is stuck.
 
-use super::ensemble_view::leader_of;
-use super::{Simulator, new_checks};
+use super::Simulator;
 use crate::environment::client_process::ClientProcess;
 use crate::environment::network::Node;
 use crate::environment::server_process::ServerProcess;
-use crate::faults::damage_budget::Damage;
+use crate::faults::View;
 use crate::record::waits::describe_wait;
 use std::collections::BTreeSet;
 use zabsim_collections::CompactCollect;
@@ -27,8 +26,7 @@ impl Simulator {
     pub(crate) fn heal(&mut self) {
         self.log_event(Topic::Phase, "", &TimelineEvent::FaultsEnded);
         self.log_missed_faults();
-        self.healed = true;
-        self.healed_at = self.now;
+        self.faults.stop_firing(self.now);
         let broken = if self.plan.leave_broken {
             self.servers_to_keep_down()
         } else {
@@ -48,13 +46,9 @@ impl Simulator {
             self.pause_server(server);
         }
         for &server in &broken {
-            self.servers[server].stays_broken = true;
+            self.servers.keep_broken(server);
         }
-        for server in &mut self.servers {
-            // Cancel the faults that are armed but have not fired.
-            server.disk.disarm();
-            server.crash = None;
-        }
+        self.servers.disarm_faults();
         self.undo_all();
         self.heal_hosts();
         for server in 0..self.servers.len() {
@@ -62,14 +56,11 @@ impl Simulator {
                 continue;
             }
             if !self.servers[server].is_up() {
-                self.backend.repair(self, server);
+                self.servers.backend().repair(self, server);
                 self.start_server_at(server, 0);
             }
         }
-        for client in &mut self.clients {
-            client.completed_before_heal = client.completed;
-        }
-        self.stopping.set();
+        self.clients.ask_to_finish();
         self.end_scripted_ops();
         self.assert_healed();
         self.record_server_states();
@@ -78,9 +69,7 @@ impl Simulator {
     /// Selects the crashed or paused servers that stay unavailable after the heal. The remaining
     /// servers must still be able to elect a leader.
     fn servers_to_keep_down(&mut self) -> Vec<usize> {
-        let servers = &self.servers;
-        self.damage_budget
-            .clear_recovered(&|id| servers[usize::from(id.0) - 1].disk.is_corrupt());
+        self.faults.clear_recovered(&self.servers);
         let mut broken = Vec::new();
         for (server, process) in self.servers.iter().enumerate() {
             if process.is_up() && process.pause_count == 0 {
@@ -91,30 +80,16 @@ impl Simulator {
             let rest = self.servers.iter().map(|server| server.id);
             let rest = rest.filter(|id| {
                 let index = usize::from(id.0) - 1;
-                !broken.contains(&index) && !self.damage_budget.is_damaged(*id)
+                !broken.contains(&index) && !self.faults.is_damaged(*id)
             });
             // `can_elect` also requires a quorum of the previous configuration. The remaining
             // servers may still use that configuration, because the leader may be the only server
             // that knew of a completed reconfiguration.
-            if !self.memberships.can_elect(rest) {
+            if !self.servers.memberships().can_elect(rest) {
                 broken.pop();
             }
         }
         broken
-    }
-
-    /// Replaces the disk of a server that refuses to start from it, as an operator would. This
-    /// needs no check of the damage budget (the limit on survivable data loss), because a blank
-    /// disk is no worse than a corrupt one.
-    pub(super) fn replace_bad_disk(&mut self, server: usize) {
-        let process = &self.servers[server];
-        if process.fatal.is_some() && process.disk.is_corrupt() {
-            let id = process.id;
-            self.notify_checks_of_damage(server, Damage::Wipe);
-            self.servers[server].disk.wipe();
-            self.log_text(Topic::Process, id, "gets a replacement disk".to_string());
-            self.check_disk_after_crash(server);
-        }
     }
 
     /// Whether a leader is established. Also true if no leader can be observed, because the servers
@@ -158,25 +133,32 @@ impl Simulator {
     /// leader can later propose a configuration whose quorum needs the damaged or permanently
     /// broken servers. No protocol can make progress then, so this is not a liveness violation.
     pub(crate) fn blocked_reconfiguration(&mut self) -> Option<String> {
-        let servers = &self.servers;
-        self.damage_budget
-            .clear_recovered(&|id| servers[usize::from(id.0) - 1].disk.is_corrupt());
+        self.faults.clear_recovered(&self.servers);
         // A server that stays broken also counts as lost, because a leader can add it to a
         // configuration before noticing that it is gone.
         let is_lost = |id: &ServerId| {
-            self.damage_budget.is_damaged(*id) || servers[usize::from(id.0) - 1].stays_broken
+            self.faults.is_damaged(*id) || self.servers[usize::from(id.0) - 1].stays_broken
         };
-        let usable = self.voters.iter().copied().filter(|id| !is_lost(id));
-        let was_reconfigured = self.memberships.was_changed();
+        let usable = self
+            .servers
+            .voters()
+            .iter()
+            .copied()
+            .filter(|id| !is_lost(id));
+        let was_reconfigured = self.servers.memberships().was_changed();
         if !was_reconfigured
             || self.established_leader().is_some()
-            || self.memberships.is_quorum(usable)
+            || self.servers.memberships().is_quorum(usable)
         {
             return None;
         }
-        let configurations: Vec<String> =
-            self.memberships.present().map(|c| c.to_string()).collect();
-        let lost = self.voters.iter().filter(|id| is_lost(id));
+        let configurations: Vec<String> = self
+            .servers
+            .memberships()
+            .present()
+            .map(|c| c.to_string())
+            .collect();
+        let lost = self.servers.voters().iter().filter(|id| is_lost(id));
         let lost: Vec<String> = lost.map(ServerId::to_string).collect();
         Some(format!(
             "after a reconfiguration, servers that are damaged or permanently down ({}) are \
@@ -200,7 +182,7 @@ impl Simulator {
         let alive = self.clients.iter().filter(|client| client.alive);
         let waits: Vec<_> = alive
             .filter_map(|client| {
-                let wait = describe_wait(&self.records.history, client.id, &crashed)?;
+                let wait = describe_wait(self.recorder.history(), client.id, &crashed)?;
                 Some((client.name(), wait))
             })
             .collect();
@@ -236,14 +218,15 @@ impl Simulator {
         self.with_server_waits(found).with_presentation(|shown| {
             shown.condensed = condensed;
             shown.waiting = waiting.collect();
-            shown.timed_out = self.healed && leader.is_none();
+            shown.timed_out = self.faults.are_healed() && leader.is_none();
         })
     }
 
     /// Reports that there is no leader, and whether a quorum is up.
     fn diagnose_no_leader(&self) -> Diagnosis {
         let up: Vec<ServerId> = self
-            .voters
+            .servers
+            .voters()
             .iter()
             .copied()
             .filter(|id| {
@@ -252,7 +235,7 @@ impl Simulator {
             })
             .collect();
         let names: Vec<String> = up.iter().map(ServerId::to_string).collect();
-        let has_quorum = self.memberships.is_quorum(up.iter().copied());
+        let has_quorum = self.servers.memberships().is_quorum(up.iter().copied());
         let reason = match has_quorum {
             true => "although a quorum of the voters is up",
             false => "because too few voters are up to form a quorum",
@@ -261,14 +244,14 @@ impl Simulator {
             "no-leader",
             "no leader is established, {reason} ({} of {}: {})",
             up.len(),
-            self.voters.len(),
+            self.servers.voters().len(),
             match names.is_empty() {
                 true => "none".to_string(),
                 false => names.join(" "),
             },
         )
         .with("quorum", if has_quorum { "up" } else { "down" })
-        .with_presentation(|shown| shown.timed_out = self.healed)
+        .with_presentation(|shown| shown.timed_out = self.faults.are_healed())
     }
 
     /// Describes what a client is waiting for, based on the history.
@@ -283,7 +266,7 @@ impl Simulator {
             1 => "has received 1 response".to_string(),
             more => format!("has received {more} responses"),
         };
-        let wait = describe_wait(&self.records.history, client.id, &self.crashed_clients());
+        let wait = describe_wait(self.recorder.history(), client.id, &self.crashed_clients());
         let (waits, since, what) = match wait {
             Some(wait) => (wait.describe(&who), Some(wait.since), wait.what),
             None => {
@@ -294,7 +277,7 @@ impl Simulator {
         diagnosis!(
             "client-stuck",
             "{waits}; {connection} and {responses} since all faults ended at {}",
-            self.healed_at
+            self.faults.healed_at()
         )
         .with("client", without_copy_number(&client.name()))
         .with_presentation(|shown| {
@@ -311,7 +294,7 @@ impl Simulator {
     /// Appends to the diagnosis what each server is waiting for, unless all servers are idle.
     pub(crate) fn with_server_waits(&self, mut found: Diagnosis) -> Diagnosis {
         if !self.servers.iter().all(is_idle) {
-            for server in &self.servers {
+            for server in self.servers.iter() {
                 found.message += CLAUSE_SEPARATOR;
                 found.message += &self.describe_server_wait(server);
             }
@@ -322,7 +305,7 @@ impl Simulator {
     fn describe_server_wait(&self, server: &ServerProcess) -> String {
         match (&server.state_machine, &server.fatal) {
             (Some(_), _) if server.pause_count > 0 => format!("{} is paused", server.id),
-            (Some(_), _) => self.backend.describe(server),
+            (Some(_), _) => self.servers.backend().describe(server),
             (None, Some(reason)) => format!("{} has stopped: {reason}", server.id),
             (None, None) => format!("{} is down", server.id),
         }
@@ -330,7 +313,7 @@ impl Simulator {
 
     /// Returns the running leader with the highest established epoch, if it is serving.
     pub(crate) fn established_leader(&self) -> Option<ServerId> {
-        let id = leader_of(&self.servers)?;
+        let id = self.servers.leader()?;
         let leader = &self.servers[usize::from(id.0) - 1];
         (leader.established.is_some() && leader.serves()).then_some(id)
     }
@@ -340,7 +323,7 @@ impl Simulator {
     pub(crate) fn working_leader(&self) -> Option<ServerId> {
         let leader = self.established_leader()?;
         let node = |id: ServerId| Node::from(id.0) - 1;
-        let reached = self.voters.iter().copied().filter(|id| {
+        let reached = self.servers.voters().iter().copied().filter(|id| {
             let server = &self.servers[usize::from(id.0) - 1];
             let paths = [(node(leader), node(*id)), (node(*id), node(leader))];
             let is_reached =
@@ -348,7 +331,7 @@ impl Simulator {
             server.is_up() && server.pause_count == 0 && is_reached
         });
         let reached: Vec<ServerId> = reached.collect();
-        let leads = reached.contains(&leader) && self.memberships.is_quorum(reached);
+        let leads = reached.contains(&leader) && self.servers.memberships().is_quorum(reached);
         leads.then_some(leader)
     }
 
@@ -374,34 +357,13 @@ impl Simulator {
         };
         let applied = self.servers[usize::from(leader.0) - 1].applied;
         let mut servers = self.servers.iter();
-        !self.is_fault_active() && servers.all(|s| s.serves() && s.applied == applied)
-    }
-
-    /// Whether the close of every session that a client abandoned has committed.
-    fn are_abandoned_sessions_closed(&mut self) -> bool {
-        let log = &mut self.log;
-        self.abandoned_sessions
-            .retain(|&session| log.is_open(session));
-        self.abandoned_sessions.is_empty()
-    }
-
-    /// Frees the servers' disks and trees and the state of the invariant checks, to make room for
-    /// the history checks.
-    pub(crate) fn release_servers(&mut self) {
-        for server in &mut self.servers {
-            server.state_machine = None;
-            server.disk.release();
-        }
-        self.checks = new_checks(&self.plan);
+        !self.faults.any_active() && servers.all(|s| s.serves() && s.applied == applied)
     }
 
     /// Drops all tasks and returns the trace hash, with the trace lines if they were kept.
     pub(crate) fn finish(self) -> (u64, Option<Vec<crate::record::trace::TraceLine>>) {
-        for client in &self.clients {
-            client.port.kill();
-        }
-        drop(self.executor);
-        self.trace.finish()
+        self.clients.shut_down();
+        self.recorder.finish_trace()
     }
 }
 

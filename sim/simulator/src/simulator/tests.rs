@@ -12,9 +12,10 @@ use std::sync::{Arc, Mutex};
 use std::task::{Poll, Waker};
 use std::time::Duration;
 use zabsim_server::{Effect, Input};
+use zabsim_types::run::Topic;
 use zabsim_types::{
-    Acl, ClientFrame, ConnectReply, CreateMode, HistoryKind, Op, Reply, ServerFrame, SessionId,
-    Zxid,
+    Acl, ClientFrame, ConnectReply, CreateMode, HistoryEvent, HistoryKind, Op, Reply, ServerFrame,
+    ServerId, SessionId, Zxid,
 };
 
 /// A stub server that responds to every request with a new zxid and keeps no data.
@@ -121,9 +122,10 @@ fn run_on_both_executors(
             Simulator::new(plan.clone(), seed, Box::new(EchoSoftware), executor, true);
         simulator.start(programs());
         simulator.run_until(Time(20_000_000));
-        let events = simulator.trace.events();
-        let (hash, lines) = simulator.trace.finish();
-        (hash, events, simulator.records.history, lines)
+        let events = simulator.recorder.trace().events();
+        let history = simulator.recorder.take_records().history;
+        let (hash, lines) = simulator.recorder.finish_trace();
+        (hash, events, history, lines)
     });
     assert_eq!(bare.3, madsim.3, "the traces differ");
     assert_eq!((bare.0, bare.1), (madsim.0, madsim.1));
@@ -343,7 +345,11 @@ fn a_crash_between_two_effects_performs_only_the_first() {
             None,
             "the client is disconnected"
         );
-        let lines = simulator.trace.finish().1.expect("the trace is kept");
+        let lines = simulator
+            .recorder
+            .finish_trace()
+            .1
+            .expect("the trace is kept");
         let replies = lines
             .iter()
             .filter(|line| line.who == "s1" && line.what.contains(" reply "));
@@ -389,8 +395,11 @@ fn an_event_livelock_is_detected() {
     let mut simulator = Simulator::new(plan, 1, Box::new(SpinningSoftware), executor, false);
     simulator.start(Vec::new());
     simulator.run_until(Time(1_000_000));
-    assert!(simulator.halted());
-    let why = simulator.livelock.expect("the loop is detected").message;
+    assert!(simulator.control.is_halted());
+    let Some(Ending::Stuck(found)) = simulator.control.early_ending() else {
+        panic!("the loop is not detected");
+    };
+    let why = found.message;
     assert!(
         why.contains("virtual time cannot advance: 1000000 events at 0.000s"),
         "{why}"
@@ -410,7 +419,7 @@ fn the_trace_hash_covers_no_prose() {
         simulator.start(Vec::new());
         simulator.run_until(Time(simulator.plan.safety_us));
     });
-    let records = &simulator.records;
+    let records = &simulator.recorder.records();
     let is_hashed = |text: &str| {
         let mut windows = hashed.windows(text.len());
         windows.any(|window| window == text.as_bytes())
@@ -456,12 +465,16 @@ fn an_observation_that_violates_an_invariant_ends_the_run() {
     );
     let ticket = zab::Ticket(7);
     simulator.check_completion(0, &zab::Input::DiskDone { ticket });
-    assert!(!simulator.violated);
+    assert_eq!(simulator.control.early_ending(), None);
     let history = zab::Zxid::ZERO;
     let epoch = zab::Epoch(1);
     let established = zab::Note::Established { epoch, history };
     for server in [0, 1] {
         simulator.check_observation(server, &zabsim_invariants::Observed::Zab(&established));
     }
-    assert!(simulator.violated, "two leaders of one epoch");
+    assert_eq!(
+        simulator.control.early_ending(),
+        Some(Ending::Violated),
+        "two leaders of one epoch"
+    );
 }

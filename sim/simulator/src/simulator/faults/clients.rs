@@ -1,15 +1,14 @@
 //! Client faults: crashes, pauses, moves, network faults, session expiry and duplicate connections.
 //! Each handler returns a description of its effect, or `None` if it had no target.
 
-use super::super::Simulator;
 use super::targets::format_range;
 use super::{FaultContext, Undo};
 use crate::environment::event_queue::Event;
-use crate::environment::external::ConnectionId;
 use crate::environment::network::{Item, LinkKind, Node};
 use crate::plan::random::Stream;
 use crate::plan::streams;
 use crate::plan::{Action, Target};
+use crate::simulator::Simulator;
 use xxhash_rust::xxh3::xxh3_64;
 use zabsim_client::Input;
 use zabsim_types::recording::Lane;
@@ -17,7 +16,7 @@ use zabsim_types::{ClientFrame, ConnectRequest, ServerId, SessionId};
 
 /// A fault on the paths between a client and the servers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(in crate::simulator) enum Disruption {
+pub(super) enum Disruption {
     /// No traffic passes.
     Cut,
     /// Traffic is delayed by a random amount from this range, in microseconds.
@@ -98,15 +97,12 @@ impl Simulator {
         }
         let mut targets =
             Vec::from_iter((!clients.is_empty()).then(|| self.target_clients(context, &clients)));
-        match &mut self.external {
-            Some(external) if targets_all => {
-                external
-                    .new_client_faults
-                    .push((context.injection, disruption));
-                self.undo_later(context, Undo::StopDisruptingNewClients);
-                targets.push("future clients".to_string());
-            }
-            _ => {}
+        if targets_all && self.clients.accept_external() {
+            self.faults
+                .new_client_faults
+                .push((context.injection, disruption));
+            self.undo_later(context, Undo::StopDisruptingNewClients);
+            targets.push("future clients".to_string());
         }
         let targets = targets.join(" and ");
         (!targets.is_empty()).then(|| match disruption {
@@ -121,16 +117,14 @@ impl Simulator {
     /// Applies a network fault to one client. A client's index can be reused for a later session,
     /// so repeated calls for the same injection and index have no effect.
     fn disrupt_client(&mut self, injection: usize, client: usize, disruption: Disruption) {
-        let disrupted = &mut self.injections[injection].disrupted;
+        let disrupted = &mut self.faults.injections[injection].disrupted;
         if disrupted.contains(&client) {
             return;
         }
         disrupted.push(client);
-        if disruption == Disruption::Stalled
-            && let Some(external) = &mut self.clients[client].external
-        {
-            external.stalls += 1;
-            self.injections[injection]
+        if disruption == Disruption::Stalled && self.clients[client].external.is_some() {
+            self.stall_client(client);
+            self.faults.injections[injection]
                 .undo
                 .push(Undo::UnstallClient(client));
             return;
@@ -152,47 +146,27 @@ impl Simulator {
                         Undo::Unstall(from, to)
                     }
                 };
-                self.injections[injection].undo.push(undo);
+                self.faults.injections[injection].undo.push(undo);
             }
         }
         if let Disruption::Delayed(_) = disruption {
-            self.injections[injection].undo.push(Undo::ClearDelays);
+            self.faults.injections[injection]
+                .undo
+                .push(Undo::ClearDelays);
         }
-    }
-
-    /// Whether a network fault is active on this client index. Such a fault would affect a new
-    /// client that reused the index.
-    pub(in crate::simulator) fn is_disrupted(&self, client: usize) -> bool {
-        let mut injections = self
-            .injections
-            .iter()
-            .filter(|injection| !injection.is_undone);
-        injections.any(|injection| injection.disrupted.contains(&client))
     }
 
     /// Applies to a new external client every active fault that targets all clients.
     pub(in crate::simulator) fn disrupt_new_client(&mut self, client: usize) {
-        for (injection, disruption) in self.external_mut().new_client_faults.clone() {
+        for (injection, disruption) in self.faults.new_client_faults.clone() {
             self.disrupt_client(injection, client, disruption);
         }
     }
 
     /// Stops applying an injection to external clients that connect later.
     pub(super) fn stop_disrupting_new_clients(&mut self, injection: usize) {
-        let new_clients = &mut self.external_mut().new_client_faults;
+        let new_clients = &mut self.faults.new_client_faults;
         new_clients.retain(|(by, _)| *by != injection);
-    }
-
-    /// Ends one stall fault on an external client. If it was the last one, forwards the client's
-    /// held frames.
-    pub(super) fn unstall_client(&mut self, client: usize) {
-        if let Some(external) = &mut self.clients[client].external {
-            external.stalls -= 1;
-        }
-        // Check every connection, because the client's `Connect` may be held on a connection that
-        // is not assigned to the client yet.
-        let open: Vec<ConnectionId> = self.external_mut().connections.keys().copied().collect();
-        open.into_iter().for_each(|id| self.forward_held_frames(id));
     }
 
     /// Describes the effects of faults that remain on external clients.
@@ -205,8 +179,7 @@ impl Simulator {
         let mut remaining: Vec<String> = stalls
             .map(|client| format!("responses to {} are withheld", client.name()))
             .collect();
-        let external = self.external.as_deref();
-        if external.is_some_and(|external| !external.new_client_faults.is_empty()) {
+        if !self.faults.new_client_faults.is_empty() {
             remaining.push("a fault applies to future clients".to_string());
         }
         remaining
@@ -293,11 +266,11 @@ impl Simulator {
     pub(in crate::simulator) fn expire_duplicate(&mut self, link: u32) {
         self.close_duplicate(link);
         let closes_link = |undo: &Undo| matches!(undo, Undo::CloseDuplicate(l) if *l == link);
-        let mut injections = self.injections.iter();
+        let mut injections = self.faults.injections.iter();
         let Some(index) = injections.position(|it| it.undo.iter().any(closes_link)) else {
             return;
         };
-        let remaining = &mut self.injections[index].undo;
+        let remaining = &mut self.faults.injections[index].undo;
         remaining.retain(|undo| !closes_link(undo));
         if remaining.is_empty() {
             self.undo(index);

@@ -1,11 +1,10 @@
 //! Clock faults of servers. A jump is permanent, and a drift ends with its fault. Each handler
 //! returns a description of its effect, or `None` if it had no target.
 
-use super::super::Simulator;
 use super::{FaultContext, Undo};
-use crate::environment::event_queue::Event;
 use crate::environment::host_event::HostOrder;
 use crate::plan::Target;
+use crate::simulator::Simulator;
 use zabsim_types::text::rounded_duration;
 
 impl Simulator {
@@ -28,7 +27,7 @@ impl Simulator {
             &servers,
             "sets the clock of",
             |simulator, server| {
-                simulator.servers[server].clock.jump(simulator.now, by_us);
+                simulator.servers.clock(server).jump(simulator.now, by_us);
                 simulator.adjust_timers(server);
             },
         )?;
@@ -50,8 +49,9 @@ impl Simulator {
             "runs the clock of",
             |simulator, server| {
                 let injection = context.injection as u32;
-                simulator.servers[server]
-                    .clock
+                simulator
+                    .servers
+                    .clock(server)
                     .drift(simulator.now, injection, ppm);
                 simulator.order_host(server, HostOrder::Drift { injection, ppm });
                 simulator.adjust_timers(server);
@@ -64,19 +64,5 @@ impl Simulator {
             many => format!("{}.{} %", many / 10_000, many % 10_000 / 1_000),
         };
         Some(format!("{drifts} {share} too {direction}"))
-    }
-
-    /// Reschedules a server's timers after its clock has jumped or changed its rate.
-    pub(super) fn adjust_timers(&mut self, server: usize) {
-        let process = &mut self.servers[server];
-        for (slot, timer) in process.timers.iter_mut().enumerate() {
-            timer.adjust(&mut self.queue, &process.clock, self.now, |generation| {
-                Event::ServerTimer {
-                    server: server as u8,
-                    timer: slot as u8,
-                    generation,
-                }
-            });
-        }
     }
 }

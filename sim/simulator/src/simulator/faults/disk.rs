@@ -2,13 +2,12 @@
 //! the *damage budget* finds that the ensemble can survive the loss. Each handler returns a
 //! description of its effect, or `None` if it had no target.
 
-use super::super::Simulator;
 use super::{FaultContext, FaultOutcome, Undo};
 use crate::environment::disk::DiskFault;
 use crate::environment::host_event::HostOrder;
 use crate::faults::damage_budget::{Damage, Decision};
 use crate::plan::{Action, Target, Unsynced};
-use zabsim_types::ServerId;
+use crate::simulator::Simulator;
 use zabsim_types::recording::Lane;
 
 impl Simulator {
@@ -26,7 +25,7 @@ impl Simulator {
             "slows the disk of",
             |simulator, server| {
                 let injection = context.injection as u32;
-                simulator.servers[server].disk.slow(injection, extra_us);
+                simulator.servers.disk(server).slow(injection, extra_us);
                 simulator.order_host(
                     server,
                     HostOrder::SlowDisk {
@@ -53,7 +52,7 @@ impl Simulator {
             DiskFault::Once => "fails a single fsync of",
         };
         self.apply_to_servers(context, &servers, description, |simulator, server| {
-            simulator.servers[server].disk.fail_next_sync(fault);
+            simulator.servers.disk(server).fail_next_sync(fault);
             simulator.order_host(server, HostOrder::FailNextSync);
         })
     }
@@ -66,8 +65,9 @@ impl Simulator {
             &servers,
             "fills the disk of",
             |simulator, server| {
-                simulator.servers[server]
-                    .disk
+                simulator
+                    .servers
+                    .disk(server)
                     .fill(context.injection as u32);
                 simulator.order_host(
                     server,
@@ -100,20 +100,23 @@ impl Simulator {
     fn request_damage(&mut self, fault: usize, server: usize, damage: Damage) -> FaultOutcome {
         let id = self.servers[server].id;
         if damage == Damage::Wipe
-            && let Some(reason) = self.backend.refuse_wipe(self, server)
+            && let Some(reason) = self.servers.backend().refuse_wipe(self, server)
         {
-            self.count_mark("damage-refused");
+            self.recorder.count_mark("damage-refused");
             return FaultOutcome {
                 refused: vec![format!("{id}: {reason}")],
                 ..FaultOutcome::default()
             };
         }
         let up = self.servers[server].is_up();
-        let servers = &self.servers;
-        let corrupt = |id: ServerId| servers[usize::from(id.0) - 1].disk.is_corrupt();
-        match self.damage_budget.decide(fault, id, damage, up, &corrupt) {
+        let corrupt = |id| self.servers.has_corrupt_disk(id);
+        match self
+            .faults
+            .damage_budget
+            .decide(fault, id, damage, up, &corrupt)
+        {
             Decision::Refused(refusal) => {
-                self.count_mark("damage-refused");
+                self.recorder.count_mark("damage-refused");
                 FaultOutcome {
                     refused: vec![format!("{id}: {refusal}")],
                     ..FaultOutcome::default()
@@ -142,7 +145,7 @@ impl Simulator {
                 let lasts = self.plan.faults[fault].lasts_us;
                 let restart = self.downtime_us(server, lasts);
                 self.crash_server(server, Unsynced::Lost, Some(restart));
-                self.backend.wipe(self, server);
+                self.servers.backend().wipe(self, server);
                 FaultOutcome::applied(format!("wipes the disk of {id}"))
             }
             Damage::Rot => {
@@ -150,7 +153,7 @@ impl Simulator {
                     Action::BitRot { file, .. } => file.clone(),
                     _ => None,
                 };
-                let Some(flipped) = self.servers[server].disk.flip_bit(file.as_deref()) else {
+                let Some(flipped) = self.servers.disk(server).flip_bit(file.as_deref()) else {
                     return FaultOutcome {
                         refused: vec![format!("{id} has no matching data on its disk")],
                         ..FaultOutcome::default()
@@ -162,7 +165,7 @@ impl Simulator {
                 FaultOutcome::applied(format!("corrupts the disk of {id}: flips {flipped}"))
             }
             Damage::BadRead => {
-                self.servers[server].disk.set_bad_read(true);
+                self.servers.disk(server).set_bad_read(true);
                 FaultOutcome::applied(format!("corrupts one disk read of {id}"))
             }
         }
@@ -171,16 +174,16 @@ impl Simulator {
     /// Injects the damage that was deferred until this server crashed.
     pub(in crate::simulator) fn inject_deferred_damage(&mut self, server: usize) {
         let id = self.servers[server].id;
-        if self.healed {
+        if self.faults.are_healed() {
             return;
         }
-        for fault in self.damage_budget.crashed(id) {
+        for fault in self.faults.damage_budget.crashed(id) {
             let damage = match self.plan.faults[fault].action {
                 Action::BitRot { .. } => Damage::Rot,
                 Action::BadRead { .. } => Damage::BadRead,
                 _ => Damage::Wipe,
             };
-            let line = self.records.timeline.len();
+            let line = self.recorder.records().timeline.len();
             let outcome = self.request_damage(fault, server, damage);
             self.report_outcome(fault, &outcome, line);
         }

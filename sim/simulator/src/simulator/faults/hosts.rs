@@ -4,14 +4,14 @@
 //! Targets and descriptions depend only on recorded inputs, never on the hosts themselves, so a
 //! fault has the same outcome in a replay without the programs.
 
-use super::super::Simulator;
 use super::programs::ProgramUndo;
 use super::{FaultContext, Undo};
 use crate::environment::event_queue::Event;
 use crate::environment::host_event::{HostOrder, Impairment};
 use crate::environment::network::Node;
 use crate::plan::{Action, HostTarget, Target, Unsynced};
-use crate::simulator::programs::PathFault;
+use crate::simulator::Simulator;
+use crate::simulator::clients::PathFault;
 use std::collections::BTreeSet;
 use zabsim_types::ProgramId;
 use zabsim_types::text::duration;
@@ -56,7 +56,12 @@ impl Simulator {
                     });
             let mut matches: Vec<usize> = matches.map(|(index, _)| index).collect();
             if matches!(hosts, Some(HostTarget::AnyCopy(_))) && !matches.is_empty() {
-                matches = vec![matches[self.nemesis.sample_index(context.fault, matches.len())]];
+                matches = vec![
+                    matches[self
+                        .faults
+                        .nemesis
+                        .sample_index(context.fault, matches.len())],
+                ];
             }
             selected.extend(matches);
         }
@@ -133,10 +138,7 @@ impl Simulator {
                 HostOrder::Wipe
             }
             Action::Restart { .. } if self.programs()[program].is_crashed() => {
-                self.external_mut().programs[program]
-                    .faults
-                    .crashed_by
-                    .clear();
+                self.program_faults(program).crashed_by.clear();
                 HostOrder::Start
             }
             Action::Restart { .. } => HostOrder::Restart { injection },
@@ -167,6 +169,7 @@ impl Simulator {
         if self.plan.faults[context.fault].lasts_us.is_none() {
             let (min_us, max_us) = self.plan.climate.restart_us;
             let extra_us = self
+                .faults
                 .nemesis
                 .sample_index(context.fault, (max_us - min_us) as usize + 1);
             let event = Event::EndFault {
@@ -224,10 +227,7 @@ impl Simulator {
                     is_outbound,
                     impairment,
                 };
-                self.external_mut().programs[program]
-                    .faults
-                    .paths
-                    .push(fault);
+                self.program_faults(program).paths.push(fault);
                 for client in self.clients_of(program) {
                     self.impair_client(client, fault);
                 }
@@ -259,7 +259,7 @@ impl Simulator {
     pub(super) fn restore_hosts(&mut self, injection: u32) {
         self.restore_host_paths(injection);
         for program in 0..self.programs().len() {
-            let paths = &mut self.external_mut().programs[program].faults.paths;
+            let paths = &mut self.program_faults(program).paths;
             let ended = paths.extract_if(.., |fault| fault.injection == injection);
             let blocks: Vec<_> = ended
                 .filter(|fault| fault.impairment == Impairment::Block)

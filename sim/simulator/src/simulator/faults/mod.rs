@@ -10,11 +10,14 @@ mod clock;
 mod disk;
 mod hosts;
 mod network;
+mod periods;
 mod process;
 mod programs;
+mod state;
 mod targets;
 #[cfg(test)]
 mod tests;
+mod triggers;
 
 use super::Simulator;
 use crate::environment::disk::DiskFault;
@@ -23,10 +26,11 @@ use crate::environment::host_event::HostOrder;
 use crate::environment::network::Node;
 use crate::faults::damage_budget::Damage;
 use crate::faults::{Ends, RANDOM_PREFIX, RETRY_US};
-use crate::plan::{Action, Fault};
+use crate::plan::{Action, Fault, Trigger};
 use crate::record::trace::{Actor, Entry, FaultStage};
-pub(super) use clients::Disruption;
+use clients::Disruption;
 use network::Flap;
+pub(super) use state::Faults;
 use zabsim_types::recording::Lane;
 use zabsim_types::run::{FaultRecord, RefusalRecord, TimelineEntry, Topic};
 use zabsim_types::timeline::TimelineEvent;
@@ -88,7 +92,7 @@ enum Undo {
 struct FaultContext {
     /// The fault's index in the plan.
     fault: usize,
-    /// The injection's number, which is its index in `Simulator::injections`.
+    /// The injection's number, which is its index in `Faults::injections`.
     injection: usize,
     /// The sender and receiver of the event that triggered the fault.
     ends: Ends,
@@ -158,8 +162,11 @@ impl Simulator {
     /// Fires the fault at this index in the plan, or schedules a retry if it has no target. `ends`
     /// has the sender and receiver of the triggering event.
     pub(crate) fn fire_fault(&mut self, fault: usize, ends: Ends) {
-        if !self.healed && self.apply_fault(fault, ends).is_none() {
-            self.awaiting_target_since.entry(fault).or_insert(self.now);
+        if !self.faults.are_healed() && self.apply_fault(fault, ends).is_none() {
+            self.faults
+                .awaiting_target_since
+                .entry(fault)
+                .or_insert(self.now);
             let fault = fault as u32;
             self.queue
                 .push(self.now.plus(RETRY_US), Event::FireFault { fault });
@@ -176,8 +183,8 @@ impl Simulator {
         let Fault {
             action, lasts_us, ..
         } = self.plan.faults[fault].clone();
-        let injection = self.injections.len();
-        self.injections.push(Injection {
+        let injection = self.faults.injections.len();
+        self.faults.injections.push(Injection {
             fault,
             undo: Vec::new(),
             flap: None,
@@ -191,49 +198,71 @@ impl Simulator {
             injection,
             ends,
         };
-        let insert_at = self.records.timeline.len();
+        let insert_at = self.recorder.records().timeline.len();
         let Some(mut outcome) = self.apply_action(context, &action) else {
-            self.injections.pop();
+            self.faults.injections.pop();
             return None;
         };
-        outcome
-            .targets
-            .extend(std::mem::take(&mut self.injections[injection].targets));
+        outcome.targets.extend(std::mem::take(
+            &mut self.faults.injections[injection].targets,
+        ));
         if !matches!(action, Action::Mark | Action::Heal) {
-            let Injection { undo, flap, .. } = &self.injections[injection];
+            let Injection { undo, flap, .. } = &self.faults.injections[injection];
             let lasts = !undo.is_empty() || flap.is_some();
-            self.records
-                .fault_periods
-                .record_start(injection, self.now, lasts);
-            self.record_disturbance();
+            self.faults.periods.record_start(injection, self.now, lasts);
+            self.checks.record_disturbance(self.now);
         }
         self.report_outcome(fault, &outcome, insert_at);
-        self.injections[injection].action = outcome.applied.join("; ");
+        self.faults.injections[injection].action = outcome.applied.join("; ");
         self.record_lasting(injection);
         if let Some(lasts) = lasts_us {
             let injection = injection as u32;
             self.queue
                 .push(self.now.plus(lasts), Event::EndFault { injection });
         }
-        for (at, op) in self.nemesis.ops_after(fault, self.now) {
+        for (at, op) in self.faults.nemesis.ops_after(fault, self.now) {
             self.schedule_op(at, op);
         }
-        for (at, fault) in self.nemesis.mark_fired(fault, self.now) {
+        for (at, fault) in self.faults.nemesis.mark_fired(fault, self.now) {
             let fault = fault as u32;
             self.queue.push(at, Event::FireFault { fault });
         }
         Some(outcome.to_result())
     }
 
+    /// Injects a fault that is not in the plan. Returns a description of its effect or the reason
+    /// why it was refused, or `None` if it had no target.
+    pub(super) fn inject_unplanned(
+        &mut self,
+        label: String,
+        action: Action,
+        lasts_us: Option<u64>,
+    ) -> Option<Result<String, String>> {
+        let fault = Fault {
+            label,
+            trigger: Trigger::At(self.now),
+            action,
+            lasts_us,
+        };
+        let index = self.faults.nemesis.add(fault.clone(), self.seed);
+        self.plan.faults.push(fault);
+        let injected = self.apply_fault(index, Ends::default());
+        if injected.is_none() {
+            self.faults.nemesis.give_up(index, self.now);
+            self.log_refusal(index, "no target matches");
+        }
+        injected
+    }
+
     /// If an injection has lasting effects, marks it as active in the run's diagram.
     fn record_lasting(&mut self, injection: usize) {
         let Injection {
             fault, undo, flap, ..
-        } = &self.injections[injection];
-        if let Some(recorder) = &mut self.recorder
+        } = &self.faults.injections[injection];
+        if let Some(diagram) = self.recorder.diagram()
             && (!undo.is_empty() || flap.is_some())
         {
-            recorder.mark_fault_active(&self.plan.faults[*fault].label);
+            diagram.mark_fault_active(&self.plan.faults[*fault].label);
         }
     }
 
@@ -242,7 +271,7 @@ impl Simulator {
     fn report_outcome(&mut self, fault: usize, outcome: &FaultOutcome, insert_at: usize) {
         let kind = self.plan.faults[fault].kind();
         let label = self.plan.faults[fault].label.clone();
-        let (now, due_us) = (self.now, self.awaiting_target_since.remove(&fault));
+        let (now, due_us) = (self.now, self.faults.awaiting_target_since.remove(&fault));
         let injected = |topic, action: &str| {
             let event = TimelineEvent::FaultInjected {
                 label: label.clone(),
@@ -258,12 +287,12 @@ impl Simulator {
             let is_mark = matches!(self.plan.faults[fault].action, Action::Mark);
             let topic = if is_mark { Topic::Mark } else { Topic::Fault };
             lines.push(injected(topic, &what));
-            self.applied_faults.insert(fault);
+            self.faults.applied.insert(fault);
             if !is_mark {
-                if let Some(recorder) = &mut self.recorder {
-                    recorder.fault_injected(self.now, &label, kind, &what, outcome.targets.clone());
+                if let Some(diagram) = self.recorder.diagram() {
+                    diagram.fault_injected(self.now, &label, kind, &what, outcome.targets.clone());
                 }
-                self.records.faults.push(FaultRecord {
+                self.recorder.add_fault(FaultRecord {
                     at_ms: self.now.as_ms(),
                     kind: kind.to_string(),
                     what,
@@ -288,14 +317,14 @@ impl Simulator {
             stage: outcome.stage(),
             text: &outcome.describe(),
         };
-        self.trace.record(self.now, Actor::Simulator, &entry);
-        self.records.timeline.splice(insert_at..insert_at, lines);
+        self.recorder.trace_only(self.now, Actor::Simulator, &entry);
+        self.recorder.insert_in_timeline(insert_at, lines);
     }
 
     /// Records a refused fault and returns the text for the timeline.
     fn refuse(&mut self, fault: usize, reason: &str) -> String {
         let fault = &self.plan.faults[fault];
-        self.records.refused.push(RefusalRecord {
+        self.recorder.add_refusal(RefusalRecord {
             at_ms: self.now.as_ms(),
             fault: fault.label.clone(),
             kind: fault.kind().to_string(),
@@ -325,7 +354,7 @@ impl Simulator {
 
     /// Calls the handler for `action`. Returns `None` if it had no target.
     fn dispatch_action(&mut self, context: FaultContext, action: &Action) -> Option<FaultOutcome> {
-        if let Some(reason) = self.backend.refuse_action(self, action) {
+        if let Some(reason) = self.servers.backend().refuse_action(self, action) {
             return Some(FaultOutcome {
                 refused: vec![reason.to_string()],
                 ..FaultOutcome::default()
@@ -420,10 +449,10 @@ impl Simulator {
     /// Performs the next step of a multi-step fault.
     pub(super) fn continue_injection(&mut self, injection: u32, step: u32) {
         let injection = injection as usize;
-        if self.injections[injection].is_undone {
+        if self.faults.injections[injection].is_undone {
             return;
         }
-        match self.plan.faults[self.injections[injection].fault].action {
+        match self.plan.faults[self.faults.injections[injection].fault].action {
             Action::RollingRestart { .. } => self.restart_next(injection, step),
             Action::Flap { .. } => self.flap_once(injection),
             _ => unreachable!("this fault has only one step"),
@@ -434,21 +463,21 @@ impl Simulator {
 
     /// Registers a step to perform when the injection ends.
     fn undo_later(&mut self, context: FaultContext, undo: Undo) {
-        self.injections[context.injection].undo.push(undo);
+        self.faults.injections[context.injection].undo.push(undo);
     }
 
     /// Undoes an injection. Repeated calls have no effect.
     pub(crate) fn undo(&mut self, injection: usize) {
-        if std::mem::replace(&mut self.injections[injection].is_undone, true) {
+        if std::mem::replace(&mut self.faults.injections[injection].is_undone, true) {
             return;
         }
-        self.records.fault_periods.record_end(injection, self.now);
-        self.record_disturbance();
-        let undo = std::mem::take(&mut self.injections[injection].undo);
-        let flap = self.injections[injection].flap.take();
+        self.faults.periods.record_end(injection, self.now);
+        self.checks.record_disturbance(self.now);
+        let undo = std::mem::take(&mut self.faults.injections[injection].undo);
+        let flap = self.faults.injections[injection].flap.take();
         let lasts = |undo: &Undo| !matches!(undo, Undo::CloseDuplicate(_));
         if undo.iter().any(lasts) || flap.is_some() {
-            let fault = self.plan.faults[self.injections[injection].fault].clone();
+            let fault = self.plan.faults[self.faults.injections[injection].fault].clone();
             let label = fault.label;
             let entry = Entry::Fault {
                 label: &label,
@@ -457,10 +486,12 @@ impl Simulator {
                 text: "ended",
             };
             self.record(Actor::Simulator, &entry);
-            if let Some(recorder) = &mut self.recorder {
-                recorder.fault_ended(self.now, &label);
+            if let Some(diagram) = self.recorder.diagram() {
+                diagram.fault_ended(self.now, &label);
             }
-            let action = Some(std::mem::take(&mut self.injections[injection].action));
+            let action = Some(std::mem::take(
+                &mut self.faults.injections[injection].action,
+            ));
             self.log_event(
                 Topic::FaultOver,
                 "",
@@ -491,37 +522,25 @@ impl Simulator {
             Undo::RestoreHostPaths => self.restore_hosts(injection),
             Undo::CloseDuplicate(link) => self.close_duplicate(link),
             Undo::RestoreDiskSpeed(server) => {
-                self.servers[server].disk.clear_slowdown(injection);
+                self.servers.disk(server).clear_slowdown(injection);
                 self.order_host(server, HostOrder::Restore { injection });
             }
             Undo::RestoreDiskSpace(server) => {
-                self.servers[server].disk.clear_full(injection);
+                self.servers.disk(server).clear_full(injection);
                 self.order_host(server, HostOrder::Restore { injection });
             }
             Undo::ClearDrift(server) => {
-                self.servers[server].clock.clear_drift(self.now, injection);
+                self.servers.clock(server).clear_drift(self.now, injection);
                 self.adjust_timers(server);
                 self.order_host(server, HostOrder::Restore { injection });
             }
-            Undo::ClearStageDelays(server) => {
-                for stage in &mut self.servers[server].stages {
-                    stage.delays.retain(|(by, _)| *by != injection);
-                }
-            }
+            Undo::ClearStageDelays(server) => self.servers.clear_stage_delays(server, injection),
         }
-    }
-
-    /// Whether any fault has an active effect.
-    pub(crate) fn is_fault_active(&self) -> bool {
-        let mut injections = self.injections.iter();
-        injections.any(|injection| {
-            !injection.is_undone && (!injection.undo.is_empty() || injection.flap.is_some())
-        })
     }
 
     /// Undoes all active faults.
     pub(crate) fn undo_all(&mut self) {
-        for injection in 0..self.injections.len() {
+        for injection in 0..self.faults.injections.len() {
             self.undo(injection);
         }
     }
@@ -571,12 +590,12 @@ impl Simulator {
     /// Adds timeline entries for faults that never had a target and for damage that is still
     /// deferred.
     pub(crate) fn log_missed_faults(&mut self) {
-        for (fault, since) in std::mem::take(&mut self.awaiting_target_since) {
+        for (fault, since) in std::mem::take(&mut self.faults.awaiting_target_since) {
             let label = &self.plan.faults[fault].label;
             let what = format!("{label} never found a target (due at {since})");
             self.log_text(Topic::Fault, "", what);
         }
-        for (server, fault) in self.damage_budget.deferred_damage() {
+        for (server, fault) in self.faults.damage_budget.deferred_damage() {
             let label = &self.plan.faults[fault].label;
             let what = format!("{label} was not injected because {server} never went down");
             self.log_text(Topic::Fault, "", what);
@@ -585,10 +604,10 @@ impl Simulator {
 
     /// Returns the labels of the scripted faults that were never injected.
     pub(crate) fn untriggered(&self) -> Vec<String> {
-        let mut labels = self.nemesis.untriggered();
-        for (_, fault) in self.damage_budget.deferred_damage() {
+        let mut labels = self.faults.nemesis.untriggered();
+        for (_, fault) in self.faults.damage_budget.deferred_damage() {
             let label = &self.plan.faults[fault].label;
-            let known = self.applied_faults.contains(&fault) || labels.contains(label);
+            let known = self.faults.applied.contains(&fault) || labels.contains(label);
             if !known && !label.starts_with(RANDOM_PREFIX) {
                 labels.push(label.clone());
             }

@@ -2,13 +2,13 @@
 //! one firing of a fault. The effects of injections are cumulative, and each injection undoes only
 //! its own part. Each handler returns a description of its effect, or `None` if it had no target.
 
-use super::super::{Simulator, ensemble_view};
 use super::targets::{format_range, paths_between, to_indexes};
 use super::{FaultContext, Undo};
 use crate::environment::event_queue::Event;
 use crate::environment::host_event::Impairment;
 use crate::environment::network::Node;
 use crate::plan::Target;
+use crate::simulator::Simulator;
 use std::collections::BTreeSet;
 
 /// The state of *flapping* links, which go down and up repeatedly.
@@ -30,10 +30,10 @@ impl Simulator {
         context: FaultContext,
         groups: &[Vec<Target>],
     ) -> Option<String> {
-        let ensemble_view = ensemble_view!(self);
         let resolved =
-            self.nemesis
-                .resolve_groups(context.fault, groups, &ensemble_view, context.ends);
+            self.faults
+                .nemesis
+                .resolve_groups(context.fault, groups, &self.servers, context.ends);
         let mut sets: Vec<BTreeSet<usize>> = resolved
             .into_iter()
             .map(|group| to_indexes(group).into_iter().collect())
@@ -105,7 +105,7 @@ impl Simulator {
         (down_us, up_us): (u64, u64),
     ) -> Option<String> {
         let (paths, description) = self.resolve_paths(context, between, and)?;
-        self.injections[context.injection].flap = Some(Flap {
+        self.faults.injections[context.injection].flap = Some(Flap {
             paths,
             down_us,
             up_us,
@@ -117,7 +117,7 @@ impl Simulator {
 
     /// Toggles flapping links and schedules the next toggle.
     pub(super) fn flap_once(&mut self, injection: usize) {
-        let Some(mut flap) = self.injections[injection].flap.take() else {
+        let Some(mut flap) = self.faults.injections[injection].flap.take() else {
             return;
         };
         flap.down = !flap.down;
@@ -137,7 +137,7 @@ impl Simulator {
             step: 0,
         };
         self.queue.push(self.now.plus(next.max(1)), event);
-        self.injections[injection].flap = Some(flap);
+        self.faults.injections[injection].flap = Some(flap);
     }
 
     /// Ends a flap and leaves its links up.

@@ -1,12 +1,12 @@
 //! Server process faults: crashes, restarts, pauses and slow pipeline stages. Each handler returns
 //! a description of its effect, or `None` if it had no target.
 
-use super::super::Simulator;
 use super::{FaultContext, Undo};
 use crate::environment::event_queue::Event;
 use crate::environment::host_event::HostOrder;
 use crate::environment::server_process::{PendingCrash, STAGES};
 use crate::plan::{Action, Target, Unsynced, streams};
+use crate::simulator::Simulator;
 
 impl Simulator {
     /// Crashes the target servers, each after it has performed `after_effects` more effects, such
@@ -25,7 +25,7 @@ impl Simulator {
         // because the fault will be retried.
         if unsynced != Unsynced::Kept && !servers.is_empty() {
             for server in down {
-                self.backend.power_off(self, server, unsynced);
+                self.servers.backend().power_off(self, server, unsynced);
             }
         }
         self.apply_to_servers(context, &servers, "crashes", |simulator, server| {
@@ -65,7 +65,7 @@ impl Simulator {
         // A server that is handling an input can crash only between two effects, so defer the
         // crash. Also defer it if `after_effects` is positive. For a server that is between inputs,
         // `after_effects` counts the effects of its next input, such as NEWLEADER.
-        if self.stepping_server == Some(server) || after_effects > 0 {
+        if self.servers.is_stepping(server) || after_effects > 0 {
             let crash = PendingCrash {
                 after_effects,
                 unsynced,
@@ -75,12 +75,6 @@ impl Simulator {
         } else {
             self.crash_server(server, unsynced, Some(restart));
         }
-    }
-
-    /// Returns `lasts_us` if the fault has a duration, and otherwise samples a restart delay.
-    pub(super) fn downtime_us(&mut self, server: usize, lasts_us: Option<u64>) -> u64 {
-        let range = self.plan.climate.restart_us;
-        lasts_us.unwrap_or_else(|| self.servers[server].restart_stream.range(range))
     }
 
     /// Starts the target servers that are down.
@@ -104,14 +98,14 @@ impl Simulator {
     /// step.
     pub(super) fn restart_next(&mut self, injection: usize, step: u32) {
         let Action::RollingRestart { gap_us } =
-            self.plan.faults[self.injections[injection].fault].action
+            self.plan.faults[self.faults.injections[injection].fault].action
         else {
             unreachable!("the fault is not a rolling restart");
         };
         let server = step as usize;
         if self.servers[server].is_up() {
             let restart = self.downtime_us(server, None);
-            self.backend.restart(self, server, restart);
+            self.servers.backend().restart(self, server, restart);
         }
         if server + 1 < self.servers.len() {
             let (injection, step) = (injection as u32, step + 1);
@@ -138,8 +132,10 @@ impl Simulator {
             _ => "slows the snapshot stage of",
         };
         self.apply_to_servers(context, &servers, what, |simulator, server| {
-            let delays = &mut simulator.servers[server].stages[slot].delays;
-            delays.push((context.injection as u32, extra_us));
+            let injection = context.injection as u32;
+            simulator
+                .servers
+                .delay_stage(server, slot, injection, extra_us);
             simulator.undo_later(context, Undo::ClearStageDelays(server));
         })
     }

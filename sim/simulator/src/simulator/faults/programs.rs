@@ -3,16 +3,14 @@
 //! program's processes, it queues a [`HostOrder`] for the code that runs those processes. `index`
 //! is a program's zero-based index.
 
-use super::super::Simulator;
-use super::super::claims::Claimant;
 use super::targets::{format_range, join_names};
 use super::{FaultContext, Undo};
-use crate::environment::external::ConnectionId;
 use crate::environment::host_event::{HostOrder, Impairment};
 use crate::environment::network::Node;
 use crate::plan::{ProgramFault, Unsynced};
+use crate::simulator::Simulator;
+use crate::simulator::clients::Claimant;
 use zabsim_types::text::duration;
-use zabsim_types::{ClientFrame, ProgramId, SessionId};
 
 /// Ends one effect of a fault on a program.
 #[derive(Clone, Copy, Debug)]
@@ -37,7 +35,7 @@ impl Simulator {
         named: &[String],
         fault: &ProgramFault,
     ) -> Option<String> {
-        let programs = self.external.iter().flat_map(|external| &external.programs);
+        let programs = self.programs().iter();
         let found = programs.enumerate().filter(|(_, program)| {
             let is_named = named.iter().any(|name| program.matches_name(name));
             let is_exempt = program.is_protected && fault.affects_machine();
@@ -45,7 +43,7 @@ impl Simulator {
         });
         let mut found: Vec<usize> = found.map(|(index, _)| index).collect();
         if named.is_empty() && !fault.affects_only_connections() && !found.is_empty() {
-            let index = self.nemesis.sample_index(context.fault, found.len());
+            let index = self.faults.nemesis.sample_index(context.fault, found.len());
             found = vec![found[index]];
         }
         let mut names = Vec::new();
@@ -54,7 +52,7 @@ impl Simulator {
                 names.push(self.target_hosts(context, &[self.servers.len() + index]));
             }
         }
-        let all = (self.external.as_ref()).map_or(0, |external| external.programs.len());
+        let all = self.programs().len();
         let names = join_names(names, all, "programs");
         (!names.is_empty()).then(|| match fault {
             ProgramFault::Crash => format!("kills {names}"),
@@ -82,8 +80,8 @@ impl Simulator {
         index: usize,
         fault: &ProgramFault,
     ) -> bool {
-        let claimant = Claimant::Named(self.external_mut().programs[index].name().clone());
-        let faults = &mut self.external_mut().programs[index].faults;
+        let claimant = Claimant::Named(self.programs()[index].name().clone());
+        let faults = self.program_faults(index);
         match fault {
             ProgramFault::Crash => self.crash_program(context, index, Unsynced::Kept),
             ProgramFault::Pause => self.pause_program(context, index),
@@ -121,7 +119,7 @@ impl Simulator {
                 // claims until then. A program without a connection is not excused, because it must
                 // already assume that its session may have expired.
                 if has_ended && !self.connections_of(index).is_empty() {
-                    let faults = &mut self.external_mut().programs[index].faults;
+                    let faults = self.program_faults(index);
                     if !std::mem::replace(&mut faults.expired, true) {
                         self.begin_unaware_span(claimant);
                     }
@@ -140,7 +138,7 @@ impl Simulator {
         index: usize,
         unsynced: Unsynced,
     ) {
-        let faults = &mut self.external_mut().programs[index].faults;
+        let faults = self.program_faults(index);
         faults.crashed_by.push(context.injection);
         if unsynced != Unsynced::Kept {
             self.connections_of(index)
@@ -153,10 +151,10 @@ impl Simulator {
 
     /// Pauses a program until the injection ends.
     pub(super) fn pause_program(&mut self, context: FaultContext, index: usize) {
-        let program = &mut self.external_mut().programs[index];
-        program.faults.pause_count += 1;
-        if program.faults.pause_count == 1 {
-            let claimant = Claimant::Named(program.name().clone());
+        let faults = self.program_faults(index);
+        faults.pause_count += 1;
+        if faults.pause_count == 1 {
+            let claimant = Claimant::Named(self.programs()[index].name().clone());
             self.begin_unaware_span(claimant);
             self.order_program(index, HostOrder::Pause);
         }
@@ -182,8 +180,8 @@ impl Simulator {
 
     /// Ends one effect of an injection on a program.
     pub(super) fn end_program_fault(&mut self, injection: usize, index: usize, undo: ProgramUndo) {
-        let claimant = Claimant::Named(self.external_mut().programs[index].name().clone());
-        let faults = &mut self.external_mut().programs[index].faults;
+        let claimant = Claimant::Named(self.programs()[index].name().clone());
+        let faults = self.program_faults(index);
         match undo {
             ProgramUndo::Start => {
                 let is_last = faults.crashed_by == [injection];
@@ -209,84 +207,9 @@ impl Simulator {
         }
     }
 
-    /// Queues an instruction for the host of the program at `index`.
-    pub(super) fn order_program(&mut self, index: usize, order: HostOrder) {
-        let program = ProgramId(index as u32 + 1);
-        self.external_mut().orders.push((program, order));
-    }
-
-    /// Issues an instruction for every program, whether or not it is running.
-    pub(super) fn order_all(&mut self, order: HostOrder) {
-        let all = (self.external.as_ref()).map_or(0, |external| external.programs.len());
-        (0..all).for_each(|index| self.order_program(index, order));
-    }
-
-    /// Whether `client` belongs to the program at index `index`.
-    fn is_client_of(&self, index: usize, client: usize) -> bool {
-        let external = self.clients[client].external.as_ref();
-        external.and_then(|external| external.program) == Some(ProgramId(index as u32 + 1))
-    }
-
-    pub(in crate::simulator) fn clients_of(&self, index: usize) -> Vec<usize> {
-        let clients = 0..self.clients.len();
-        clients
-            .filter(|client| self.is_client_of(index, *client))
-            .collect()
-    }
-
-    /// Returns the program's open connections to the servers.
-    fn connections_of(&self, index: usize) -> Vec<ConnectionId> {
-        let external = self.external.iter();
-        let open = external.flat_map(|external| &external.connections);
-        open.filter(|(_, open)| self.is_client_of(index, open.client))
-            .map(|(id, _)| *id)
-            .collect()
-    }
-
-    /// Returns a program's open sessions.
-    pub(in crate::simulator) fn sessions_of(&mut self, index: usize) -> Vec<SessionId> {
-        let mut sessions = self.all_sessions_of(index);
-        sessions.retain(|id| self.log.is_open(*id));
-        sessions
-    }
-
-    /// Returns all sessions that a program has had.
-    fn all_sessions_of(&self, index: usize) -> Vec<SessionId> {
-        let clients = self.clients_of(index).into_iter();
-        let sessions = clients.map(|client| self.clients[client].session_id());
-        sessions.filter(|id| *id != SessionId::NONE).collect()
-    }
-
-    /// Whether a stall fault holds the frames of this connection.
-    pub(crate) fn is_stalled(&mut self, id: ConnectionId) -> bool {
-        let Some(state) = &self.external else {
-            return false;
-        };
-        let Some(open) = state.connections.get(&id) else {
-            return false;
-        };
-        // A held `Connect` may move the connection to another client, so check that client too.
-        let named = match open.held.front() {
-            Some(ClientFrame::Connect(request)) => state.by_session.get(&request.session),
-            _ => None,
-        };
-        [Some(&open.client), named]
-            .into_iter()
-            .flatten()
-            .any(|client| {
-                let external = self.clients[*client].external.as_ref();
-                external.is_some_and(|external| {
-                    let program = external
-                        .program
-                        .map(|id| &state.programs[id.0 as usize - 1]);
-                    external.stalls > 0 || program.is_some_and(|program| program.faults.stalls > 0)
-                })
-            })
-    }
-
     /// Describes the effects of faults that remain on programs.
     pub(super) fn remaining_program_effects(&self) -> Vec<String> {
-        let programs = self.external.iter().flat_map(|external| &external.programs);
+        let programs = self.programs().iter();
         let faults = programs.filter(|program| {
             let faults = &program.faults;
             program.is_crashed()

@@ -1,10 +1,10 @@
 //! Resolves fault targets to server and client indexes, records them for reports, and formats them
 //! for descriptions.
 
-use super::super::{Simulator, ensemble_view};
 use super::FaultContext;
 use crate::environment::network::Node;
 use crate::plan::Target;
+use crate::simulator::Simulator;
 use std::collections::BTreeSet;
 use zabsim_collections::CompactSort;
 use zabsim_types::recording::Lane;
@@ -14,10 +14,10 @@ use zabsim_types::{ProgramId, ServerId};
 impl Simulator {
     /// Resolves `target` to server indexes.
     pub(super) fn resolve(&mut self, context: FaultContext, target: &Target) -> Vec<usize> {
-        let ensemble_view = ensemble_view!(self);
         to_indexes(
-            self.nemesis
-                .resolve(context.fault, target, &ensemble_view, context.ends),
+            self.faults
+                .nemesis
+                .resolve(context.fault, target, &self.servers, context.ends),
         )
     }
 
@@ -29,10 +29,13 @@ impl Simulator {
         between: &Target,
         and: &Target,
     ) -> (Vec<usize>, Vec<usize>) {
-        let ensemble_view = ensemble_view!(self);
-        let (from, to) =
-            self.nemesis
-                .resolve_ends(context.fault, between, and, &ensemble_view, context.ends);
+        let (from, to) = self.faults.nemesis.resolve_ends(
+            context.fault,
+            between,
+            and,
+            &self.servers,
+            context.ends,
+        );
         let near = self.resolve_programs(context, between, &BTreeSet::new());
         let far = self.resolve_programs(context, and, &near);
         let hosts = |servers, programs: BTreeSet<usize>| {
@@ -80,7 +83,9 @@ impl Simulator {
         context: FaultContext,
         lanes: impl IntoIterator<Item = Lane>,
     ) {
-        self.injections[context.injection].targets.extend(lanes);
+        self.faults.injections[context.injection]
+            .targets
+            .extend(lanes);
     }
 
     /// Records the servers and programs with these host indexes as targets, and joins their names.
@@ -145,13 +150,14 @@ impl Simulator {
     /// Returns the indexes of the target clients of a network fault. An external client counts
     /// while its session is open, even between connections.
     pub(super) fn pick_clients_for_network_fault(&mut self, context: FaultContext) -> Vec<usize> {
-        let named = self.nemesis.clients(context.fault);
+        let named = self.faults.nemesis.clients(context.fault);
         let mut clients: Vec<usize> = named.into_iter().map(|n| n as usize - 1).collect();
-        let log = &mut self.log;
+
         clients.retain(|&client| {
             self.clients.get(client).is_some_and(|client| {
                 let is_external = client.external.is_some();
-                client.is_fault_target() || is_external && log.is_open(client.session_id())
+                client.is_fault_target()
+                    || is_external && self.servers.is_session_open(client.session_id())
             })
         });
         clients
@@ -159,7 +165,7 @@ impl Simulator {
 
     /// Returns the indexes of the target clients that are alive and, if external, connected.
     pub(super) fn pick_clients(&mut self, context: FaultContext) -> Vec<usize> {
-        let named = self.nemesis.clients(context.fault);
+        let named = self.faults.nemesis.clients(context.fault);
         let indexes = named.into_iter().map(|client| client as usize - 1);
         indexes
             .filter(|&client| {

@@ -170,7 +170,7 @@ fn pending_faults_do_not_fire_after_the_heal() {
 #[should_panic(expected = "all faults ended, but the disk of s2 is full")]
 fn a_fault_that_survives_the_heal_is_a_simulator_bug() {
     let mut simulator = inject_twice(&Action::Mark, [(10, 20), (11, 21)]);
-    simulator.servers[1].disk.fill(99);
+    simulator.servers.disk(1).fill(99);
     simulator.heal();
 }
 
@@ -186,7 +186,8 @@ fn the_timeline_lists_the_cause_before_the_effect() {
     let mut simulator = inject_twice(&crash, [(10, 20), (50, 60)]);
     simulator.run_until(Time(2 * SEC));
     let logged: Vec<String> = simulator
-        .records
+        .recorder
+        .records()
         .timeline
         .iter()
         .map(|line| line.text())
@@ -211,7 +212,7 @@ fn a_long_list_of_all_clients_is_shown_as_a_count() {
         let mut simulator = Simulator::new(plan, 1, Box::new(EchoSoftware), executor, false);
         simulator.start(Vec::new());
         simulator.run_until(Time(2 * SEC));
-        simulator.records.timeline[0].text()
+        simulator.recorder.records().timeline[0].text()
     };
     assert_eq!(logged((1..=8).collect()), "gone: kills all 8 clients");
     assert_eq!(
@@ -226,7 +227,7 @@ fn fault_magnitudes_use_readable_units() {
     let logged = |action: Action| {
         let mut simulator = inject_twice(&action, [(10, 20), (50, 60)]);
         simulator.run_until(Time(2 * SEC));
-        let first_entry = simulator.records.timeline[0].text();
+        let first_entry = simulator.recorder.records().timeline[0].text();
         first_entry.replacen("fault-0: ", "", 1)
     };
     let target = || Target::Server(ServerId(1));

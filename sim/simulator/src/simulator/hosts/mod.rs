@@ -1,420 +1,129 @@
-//! Drives the *hosts*, the simulated machines on which programs and real servers run. A host runs
-//! its processes in *steps*. Each step produces *effects*, such as sends and file writes. The host
-//! buffers each effect until virtual time reaches it.
+//! Hosts: the simulated machines on which real processes run.
 //!
-//! Each host has one event in the simulator's queue. When that event is due, the simulator delivers
-//! the host's packets, performs its buffered effects, and starts its next step.
-//!
-//! This file applies effects to the network and the disk. Other files see each effect first:
-//! `servers.rs` and `quorum_port.rs` for real servers, and `programs.rs`, `supervisor.rs` and
-//! `client_port.rs` for programs.
-//!
-//! A saved run must replay without its programs. The programs' events therefore come after all
-//! other events with the same virtual time, so that omitting them does not reorder the others.
-//! Programs also affect the rest of the simulator only through recorded inputs.
+//! Every copy of a `[[program]]` and every real `[server]` in a scenario is a [`Host`] on one
+//! [`Network`]. The `programs` module adds provisioning and supervision, and the `zookeeper` module
+//! interprets the traffic on ZooKeeper's ports. The `driver` module connects the hosts to the rest
+//! of the simulator, and is the only one that can reach it.
 
-mod backend;
-mod branches;
-mod client_port;
-mod debugging;
-mod peer_connections;
-mod programs;
-mod properties;
-mod quorum;
-mod quorum_port;
-mod rolling_restart;
-mod servers;
-mod session_closers;
-mod supervisor;
+mod activity;
+mod checkpoint;
+pub(crate) mod directory;
+mod disk;
+mod driver;
+mod exit;
+mod guest;
+mod host;
+pub(crate) mod launch;
+pub(crate) mod network;
+pub(crate) mod programs;
+mod restart_image;
+pub(crate) mod shared_files;
+mod step_report;
+mod tape;
+pub(crate) mod zookeeper;
 
-pub(super) use crate::hosts::Hosts;
-pub(crate) use crate::hosts::{CheckpointUse, HostsCheckpoint};
-pub(super) use servers::accepts_client;
+pub(crate) use checkpoint::{CheckpointUse, HostsCheckpoint};
+pub(crate) use disk::Loss;
+pub(super) use driver::accepts_client;
+pub(crate) use exit::OUTPUT_LIMIT_MESSAGE;
+pub(crate) use host::{Effect, Host};
 
-use super::Simulator;
-use crate::environment::event_queue::Event;
-use crate::environment::host_event::{HostEvent, HostOrder, Impairment};
-use crate::environment::network::Node;
-use crate::hosts::launch::min_latency_us;
-use crate::hosts::network::{Delivery, HostId, Network, Timeouts};
-use crate::hosts::programs::Unit;
-use crate::hosts::{Effect, Host, Loss};
-use crate::plan::Unsynced;
-use std::io;
-use zabsim_programs::{Error, Event as GuestEvent, Input, Output};
-use zabsim_types::Time;
+use crate::plan::Plan;
+use crate::plan::limits::HostDirectories;
+use directory::{RunDirectory, VOLUMES, scratch_name};
+use network::{HostId, Network, Timeouts};
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+use zabsim_collections::{Lookup, LookupSet};
+use zabsim_types::{ConnectRequest, Time};
 
-/// A service that fails this many times after all faults have ended is in a crash loop.
-const CRASH_LOOP_FAILURES: u32 = 3;
+/// The hosts of a run.
+pub(crate) struct Hosts {
+    /// The machines by host ID. The entry of a built-in server is `None`, because it has an address
+    /// but no machine.
+    machines: Vec<Option<Host>>,
+    /// The hostnames, by host ID.
+    names: Vec<String>,
+    /// For each host, the time of its event in the simulator's queue, or `None` if it has none.
+    scheduled: Vec<Option<Time>>,
+    network: Network,
+    /// Timeout options that a process set on a socket before connecting, by (host, socket number).
+    /// They are applied when the socket connects.
+    early_timeouts: Lookup<(HostId, u32), Timeouts>,
+    /// The sockets whose next close sends a reset instead of a FIN, as (host, socket number).
+    aborting: LookupSet<(HostId, u32)>,
+    programs: programs::Programs,
+    /// The observed state of the real servers. It is empty in a run with built-in servers.
+    ensemble: zookeeper::Observer,
+    /// The connections that the simulator opened to close a session on a real server, by link
+    /// number. Each has its `Connect` request.
+    session_closers: Lookup<u32, ConnectRequest>,
+    /// The parent of the hosts' directories. It is the last field, so that it is removed after the
+    /// processes are killed.
+    directory: Arc<RunDirectory>,
+}
 
-const SIGTERM: i32 = 15;
-
-/// The default time from SIGTERM to SIGKILL, in microseconds.
-const STOP_TIMEOUT_US: u64 = 10_000_000;
-
-impl Simulator {
-    fn hosts(&mut self) -> &mut Hosts {
-        self.hosts.as_mut().expect("the run has hosts")
-    }
-
-    fn host(&mut self, host: HostId) -> &mut Host {
-        self.hosts().machines[host]
-            .as_mut()
-            .expect("the host has a machine")
-    }
-
-    /// Whether `host` runs real processes. Built-in servers and replayed programs do not.
-    fn has_machine(&self, host: HostId) -> bool {
-        matches!(
-            self.hosts
-                .as_ref()
-                .and_then(|hosts| hosts.machines.get(host)),
-            Some(Some(_))
-        )
-    }
-
-    fn is_server(&self, host: HostId) -> bool {
-        host < self.servers.len()
-    }
-
-    /// Passes the hosts' directories to the caller of the run, if its capture requests them.
-    pub(crate) fn capture_host_directories(&self) {
-        let capture = &self.trace.capture;
-        if let Some(hosts) = &self.hosts
-            && capture.keeps_host_directories
-        {
-            let directories = hosts.share_directories();
-            capture.update(|captured| captured.host_directories = Some(directories));
-        }
-    }
-
-    /// Schedules the hosts whose network state has changed. Also schedules
-    /// [`Event::DeliverToPrograms`] if it is needed.
-    #[inline]
-    pub(super) fn schedule_hosts(&mut self) {
-        if let Some(hosts) = &mut self.hosts {
-            for host in hosts.network.take_changed() {
-                self.schedule_host(host);
-            }
-            self.schedule_program_delivery();
-        }
-    }
-
-    /// Queues an event for the host's next packet, step or supervisor timer, unless an event that
-    /// is at least as early is already queued.
-    fn schedule_host(&mut self, host: HostId) {
-        let (now, program) = (self.now, host.checked_sub(self.servers.len()));
-        let is_real_server = program.is_none() && self.has_machine(host);
-        let hosts = self.hosts();
-        let machine = hosts.machines[host]
-            .as_ref()
-            .and_then(|machine| machine.next_at(now));
-        let supervisor = match program {
-            Some(program) => hosts.programs.units.get(program).and_then(Unit::next_at),
-            None => hosts.ensemble.kill_at(host),
+impl Hosts {
+    /// Creates the state with an address for each of the plan's servers, but no machines yet. Fails
+    /// if no working directory is available.
+    pub(crate) fn new(
+        plan: &Plan,
+        seed: u64,
+        checkpoint_use: &CheckpointUse,
+    ) -> Result<Hosts, String> {
+        let directory = match checkpoint_use {
+            CheckpointUse::Restore(checkpoint) => checkpoint.directory.reuse()?,
+            CheckpointUse::None | CheckpointUse::Take => Arc::new(RunDirectory::take()?),
         };
-        let next = [machine, supervisor, hosts.network.next_at(host)]
-            .into_iter()
-            .flatten()
-            .min();
-        let scheduled = &mut hosts.scheduled[host];
-        if let Some(at) = next
-            .map(|at| at.max(now))
-            .filter(|at| scheduled.is_none_or(|known| *at < known))
-        {
-            *scheduled = Some(at);
-            let event = Event::AdvanceHost { host: host as u32 };
-            match is_real_server {
-                true => self.queue.push(at, event),
-                false => self.queue.push_last(at, event),
-            }
-        }
-    }
-
-    /// Handles a host's event. Returns whether the event also occurs in a replay, which is true
-    /// only for a real server.
-    pub(super) fn host_due(&mut self, host: HostId) -> bool {
-        let now = self.now;
-        let is_real_server = self.is_server(host) && self.has_machine(host);
-        if self.hosts().scheduled[host] == Some(now) {
-            if !is_real_server {
-                self.deliver_to_programs();
-            }
-            self.receive_packets(host);
-            if self.has_machine(host) {
-                self.advance_host(host);
-            }
-            self.hosts().scheduled[host] = None;
-            self.schedule_host(host);
-            self.schedule_hosts();
-            if !self.is_server(host) {
-                self.record_peer_connections();
-            }
-        }
-        is_real_server
-    }
-
-    /// Delivers the packets and socket events that are due to the host's processes.
-    fn receive_packets(&mut self, host: HostId) {
-        let now = self.now;
-        while let Some(delivery) = self.hosts().network.receive(now, host) {
-            match self.is_server(host) {
-                true => self.observe_server_delivery(host, &delivery),
-                false => self.observe_program_delivery(host, &delivery),
-            }
-            match delivery {
-                Delivery::Input(input, _) => self.host(host).deliver(input),
-                Delivery::Control(control) => self.host(host).control(control),
-            }
-        }
-    }
-
-    /// Performs the host's due effects, and starts its next step if it is runnable.
-    fn advance_host(&mut self, host: HostId) {
-        let now = self.now;
-        match self.is_server(host) {
-            true => self.perform_server_effects(host),
-            false => self.perform_program_effects(host),
-        }
-        // Only start the step here. The host's next event collects the result, so that the other
-        // due hosts can start their steps in the meantime.
-        if self.host(host).is_runnable(now) {
-            let horizon = self.horizon(host);
-            self.host(host).begin_step(now, horizon);
-        }
-    }
-
-    /// Returns the earliest time at which any input could reach the host. The host can safely run
-    /// ahead until then.
-    fn horizon(&mut self, host: HostId) -> Time {
-        // No packet is sent before the next event, unless the run has external clients or programs.
-        // Those can send at any time.
-        let next_event = self.queue.next_at().filter(|_| self.external.is_none());
-        let unsent = next_event
-            .unwrap_or(self.now)
-            .plus(min_latency_us(&self.plan));
-        let frame = match self.is_server(host) {
-            true => self.net.next_arrival(host as Node),
-            false => self.next_frame_at(host),
+        let mut hosts = Hosts {
+            machines: Vec::new(),
+            names: Vec::new(),
+            scheduled: Vec::new(),
+            network: Network::new(seed, plan.climate.link_us),
+            early_timeouts: Lookup::new(),
+            session_closers: Lookup::new(),
+            aborting: LookupSet::new(),
+            programs: programs::Programs::default(),
+            ensemble: zookeeper::Observer::default(),
+            directory,
         };
-        let in_flight = frame.into_iter().chain(self.hosts().network.next_at(host));
-        in_flight.fold(unsent, Time::min).max(self.now.plus(1))
-    }
-
-    /// Performs an effect on the network or the disk.
-    fn perform(&mut self, host: HostId, effect: Effect) {
-        match effect {
-            Effect::Output(output) => self.perform_output(host, output),
-            Effect::Event(event) => self.perform_event(host, event),
-            Effect::Limitation(reason) => self.report_limitation(host, reason),
-            Effect::Exit(_) => unreachable!("supervisors handle exits"),
+        for id in 1..=plan.ensemble.servers() {
+            hosts.add(format!("s{id}"), Ipv4Addr::new(10, 0, 0, id as u8), None);
         }
+        Ok(hosts)
     }
 
-    /// Applies a TCP operation to the network, or a file change to the host's disk.
-    fn perform_output(&mut self, host: HostId, output: Output) {
-        let now = self.now;
-        let Hosts {
-            network,
-            early_timeouts,
-            aborting,
-            ..
-        } = self.hosts();
-        match output {
-            Output::Listen { port } => network.listen(host, port),
-            Output::Unlisten { port } => network.unlisten(host, port),
-            Output::Connect {
-                connection,
-                from,
-                to,
-            } => {
-                network.connect(now, host, connection, from.port(), to);
-                if let Some(timeouts) = early_timeouts.remove(&(host, connection)) {
-                    network.set_timeouts(now, host, connection, timeouts);
-                }
-            }
-            Output::Send { connection, bytes } => network.send(now, host, connection, bytes),
-            Output::Taken { connection, bytes } => network.consume(now, host, connection, bytes),
-            Output::End { connection } => network.shut_down(now, host, connection),
-            Output::Close { connection } => match aborting.remove(&(host, connection)) {
-                true => network.abort(now, host, connection),
-                false => network.close(now, host, connection),
-            },
-            change => self.host(host).disk.record(change),
+    /// Adds a host, which gets the next ID.
+    pub(crate) fn add(&mut self, name: String, address: Ipv4Addr, machine: Option<Host>) {
+        self.network.add_host(address);
+        self.names.push(name);
+        self.scheduled.push(None);
+        self.machines.push(machine);
+    }
+
+    /// Returns a handle that keeps the directories of the hosts and volumes after the run ends.
+    pub(crate) fn share_directories(&self) -> HostDirectories {
+        let root = self.directory.path();
+        let mut names = vec![VOLUMES.to_string()];
+        for name in &self.names {
+            names.extend([name.clone(), scratch_name(name)]);
         }
+        // A built-in server has no directory, and a run may have no volumes.
+        names.retain(|name| root.join(name).is_dir());
+        HostDirectories::new(root.to_path_buf(), names, Arc::clone(&self.directory))
     }
 
-    /// Applies a datagram, a socket option or a disk event. Other events are only diagnostics and
-    /// are ignored.
-    fn perform_event(&mut self, host: HostId, event: GuestEvent) {
-        let now = self.now;
-        let Hosts {
-            network,
-            early_timeouts,
-            aborting,
-            ..
-        } = self.hosts();
-        match event {
-            GuestEvent::Datagram { from, to, bytes } => {
-                network.send_datagram(now, host, from.port(), to, bytes)
-            }
-            GuestEvent::PortUnreachable { from, to } => {
-                network.reject_datagram(now, host, from, to)
-            }
-            GuestEvent::SyncFailed { .. } => self.host(host).fails_next_sync = false,
-            GuestEvent::DirectorySynced { path } => self.host(host).disk.sync_directory(&path),
-            GuestEvent::Aborted { connection } if network.flow(host, connection).is_some() => {
-                aborting.insert((host, connection));
-            }
-            GuestEvent::TcpTimeouts {
-                connection,
-                connect_ns,
-                user_ns,
-                keepalive_idle_ns,
-                keepalive_interval_ns,
-                keepalive_probes,
-            } => {
-                let timeouts = Timeouts {
-                    connect_us: connect_ns / 1_000,
-                    user_us: user_ns / 1_000,
-                    idle_us: keepalive_idle_ns / 1_000,
-                    interval_us: keepalive_interval_ns / 1_000,
-                    probes: keepalive_probes.into(),
-                };
-                match network.flow(host, connection) {
-                    Some(_) => network.set_timeouts(now, host, connection, timeouts),
-                    None => _ = early_timeouts.insert((host, connection), timeouts),
-                }
-            }
-            _ => {}
-        }
-    }
-
-    /// Starts the host's command, whose first instruction runs after `delay_us`.
-    fn start_host(&mut self, host: HostId, delay_us: u64) -> Result<(), Error> {
-        let now = self.now;
-        let hosts = self.hosts();
-        hosts.network.start(now, host);
-        let (address, names) = (hosts.network.address(host), hosts.dns(host));
-        let capture = self.trace.capture.clone();
-        self.set_debugger_variable(host);
-        let machine = self.host(host);
-        (machine.launch.address, machine.launch.names) = (address, names);
-        let started = machine.start(now.plus(delay_us), capture);
-        if let Err(Error::Unfit(reason)) = &started {
-            self.report_limitation(host, reason.clone());
-        }
-        started?;
-        self.schedule_host(host);
-        Ok(())
-    }
-
-    /// Ends the host's processes. Its machine crashes too, unless `unsynced` is `Kept`. Returns the
-    /// data that was lost, or `None` after an I/O error.
-    fn stop_host(&mut self, host: HostId, unsynced: Unsynced) -> Option<Loss> {
-        let now = self.now;
-        let hosts = self.hosts();
-        hosts.network.stop(now, host, unsynced != Unsynced::Kept);
-        hosts.early_timeouts.retain(|(owner, _), _| *owner != host);
-        hosts.aborting.retain(|(owner, _)| *owner != host);
-        let loss = self.host(host).stop(unsynced);
-        self.check_disk_io(host, loss)
-    }
-
-    /// Halts the run because zabsim cannot simulate `host` further.
-    fn report_limitation(&mut self, host: HostId, reason: String) {
-        if self.is_server(host) {
-            let name = self.hosts().names[host].clone();
-            self.halt_at_limitation(&name, &reason);
+    /// Returns the hostnames that `host` can resolve, with their addresses. Real servers can
+    /// resolve only each other, so that they behave the same in a replay without the programs.
+    pub(crate) fn dns(&self, host: HostId) -> Vec<(String, Ipv4Addr)> {
+        let servers = self.ensemble.servers.len();
+        let known = if host < servers {
+            servers
         } else {
-            self.report(host, HostEvent::Limitation(reason));
-        }
-    }
-
-    /// Halts the run if an operation on the host's real files failed.
-    fn check_disk_io<T>(&mut self, host: HostId, result: io::Result<T>) -> Option<T> {
-        if let Err(error) = &result {
-            self.report_limitation(host, format!("its disk cannot be updated: {error}"));
-        }
-        result.ok()
-    }
-
-    // Faults. Each of these methods does nothing for a host that has no real processes.
-
-    /// Applies a pause, a clock fault or a disk fault.
-    pub(super) fn order_host(&mut self, host: HostId, order: HostOrder) {
-        if self.has_machine(host) {
-            let now = self.now;
-            self.host(host).apply(now, order);
-            self.schedule_host(host);
-        }
-    }
-
-    /// Gives a host a new address, which the other hosts see at their next DNS lookup.
-    pub(super) fn move_host(&mut self, moved: HostId) {
-        // Servers cannot resolve the names of programs, so skip the servers if a program moved.
-        let first = if self.is_server(moved) {
-            0
-        } else {
-            self.servers.len()
+            self.names.len()
         };
-        let Some(hosts) = &mut self.hosts else { return };
-        hosts.network.move_host(moved);
-        for host in first..hosts.machines.len() {
-            let names = hosts.dns(host);
-            if let Some(machine) = &mut hosts.machines[host] {
-                machine.deliver(Input::Names { names });
-            }
-        }
-    }
-
-    /// Applies `change` to the hosts' network and reschedules the affected hosts. Returns the
-    /// default value if the run has no hosts.
-    fn change_network<T: Default>(&mut self, change: impl FnOnce(&mut Network, Time) -> T) -> T {
-        let result = self
-            .hosts
-            .as_mut()
-            .map(|hosts| change(&mut hosts.network, self.now));
-        self.schedule_hosts();
-        result.unwrap_or_default()
-    }
-
-    /// Applies a network fault to the path from one host to another.
-    pub(super) fn impair_host_path(
-        &mut self,
-        injection: u32,
-        path: (HostId, HostId),
-        impairment: Impairment,
-    ) {
-        self.change_network(|network, _| network.impair(injection, path, impairment));
-    }
-
-    /// Drops and duplicates datagrams between hosts. Both rates are per 1,000.
-    pub(super) fn disturb_host_datagrams(&mut self, injection: u32, lost: u32, duplicated: u32) {
-        self.change_network(|network, _| network.disturb_datagrams(injection, lost, duplicated));
-    }
-
-    /// Ends the effects of the fault injection `injection` on the hosts' network.
-    pub(super) fn restore_host_paths(&mut self, injection: u32) {
-        self.change_network(|network, now| network.restore(now, injection));
-    }
-
-    /// Resets the TCP connections between two hosts and returns how many were reset.
-    pub(super) fn reset_host_connections(
-        &mut self,
-        host: HostId,
-        peer: HostId,
-        half_open: bool,
-    ) -> usize {
-        match self.has_machine(host) {
-            true => self.change_network(|network, now| network.reset(now, host, peer, half_open)),
-            false => 0,
-        }
-    }
-
-    /// Makes half-open connections respond with resets. Call it when all faults end. The `reset`
-    /// fault that makes a connection half-open has no duration, so nothing else undoes it.
-    pub(super) fn heal_hosts(&mut self) {
-        self.change_network(Network::clear_blackholes);
+        (0..known)
+            .map(|id| (self.names[id].clone(), self.network.address(id)))
+            .collect()
     }
 }

@@ -9,10 +9,9 @@
 //! to each ensemble separately. None of this applies while any server still has its data.
 
 use crate::environment::membership::MembershipHistory;
-use crate::faults::damage_budget::DamageBudget;
 use crate::plan::{Unsynced, quorum_config};
 use crate::record::committed_log::LostEnsemble;
-use crate::simulator::{Simulator, new_checks, non_members};
+use crate::simulator::Simulator;
 use zabsim_invariants::Observed;
 use zabsim_model::{CommittedLog, CommittedTxn, TxnKind};
 use zabsim_types::run::Topic;
@@ -22,10 +21,11 @@ impl Simulator {
     /// Whether faults have left no built-in server with an initialized disk.
     pub(super) fn has_lost_all_data(&mut self) -> bool {
         let marker = zab::FileName::Initialized;
-        self.damage_budget.has_wiped
+        self.faults.has_wiped()
             && self.plan.data_loss_allowed
-            && !self.halted()
-            && (self.servers.iter_mut()).all(|server| !server.disk.durable().contains_key(&marker))
+            && !self.control.is_halted()
+            && (self.servers.processes.iter_mut())
+                .all(|server| !server.disk.durable().contains_key(&marker))
     }
 
     /// Formats all disks and starts the checks and the committed log from the beginning.
@@ -37,32 +37,29 @@ impl Simulator {
         for server in 0..self.servers.len() {
             self.crash_server(server, Unsynced::Lost, Some(0));
         }
-        if self.halted() {
+        if self.control.is_halted() {
             return;
         }
         let lost = LostEnsemble {
-            history_len: self.records.history.len(),
+            history_len: self.recorder.history().len(),
             log: self.close_log(),
-            checks: self.checks.reports(),
+            checks: self.checks.invariants().reports(),
         };
-        self.log.lost.push(lost);
+        self.servers.log.lost.push(lost);
 
         let quorum = quorum_config(&self.plan);
-        self.non_voters = self.servers.iter().map(|server| server.id).collect();
-        self.memberships = MembershipHistory::new(quorum.clone());
-        self.voters = self.memberships.voters();
-        self.non_voters.retain(|id| !self.voters.contains(id));
-        let joiners = non_members(&quorum, self.servers.len() as u8);
-        self.damage_budget = DamageBudget::new(quorum.clone(), joiners, true);
-        self.checks = new_checks(&self.plan);
+        self.servers.memberships = MembershipHistory::new(quorum.clone());
+        self.servers.update_voters();
+        self.faults.reset_damage(&self.plan);
+        self.checks.reset(&self.plan);
         self.expect_starting_tree();
         let accepted = zab::Epoch(self.plan.ensemble.first_epoch - 1);
         for server in 0..self.servers.len() {
-            let process = &mut self.servers[server];
+            let process = &mut self.servers.processes[server];
             process.damaged = false;
             process.disk.wipe();
             if quorum.members().any(|member| member.0 == process.id.0) {
-                process.disk.install(self.software.files(accepted));
+                process.disk.install(self.servers.software.files(accepted));
             }
             if process.pause_count > 0 {
                 self.check_observation(server, &Observed::Paused(true));
@@ -73,8 +70,8 @@ impl Simulator {
     /// Takes the committed log. Appends a `closeSession` for each open session, because the
     /// sessions were lost with the data.
     fn close_log(&mut self) -> CommittedLog {
-        let mut log = std::mem::take(&mut self.log);
-        self.log.lost = std::mem::take(&mut log.lost);
+        let mut log = std::mem::take(&mut self.servers.log);
+        self.servers.log.lost = std::mem::take(&mut log.lost);
         let open = log.all_open();
         let mut txns = log.committed_so_far().txns.clone();
         if let Some((last, time_ms)) = txns.last().map(|txn| (txn.zxid, txn.time_ms)) {

@@ -1,9 +1,9 @@
 //! Read-only queries for the code that serves external clients: server status and client addresses.
 
-use super::Simulator;
 use crate::environment::client_process::{ClientProcess, program_address};
 use crate::environment::network::Node;
 use crate::environment::server_status::ServerStatus;
+use crate::simulator::Simulator;
 use std::net::Ipv4Addr;
 use zab::PeerState;
 use zabsim_collections::Lookup;
@@ -61,7 +61,7 @@ impl Simulator {
     /// be read.
     fn committed_nodes(&self) -> usize {
         let (mut count, mut owners) = (SYSTEM_NODES, Lookup::<&str, SessionId>::new());
-        for txn in &self.log.committed_so_far().txns {
+        for txn in &self.servers.log.committed_so_far().txns {
             let parts = match &txn.what {
                 TxnKind::Multi { parts } => parts.as_slice(),
                 what => std::slice::from_ref(what),

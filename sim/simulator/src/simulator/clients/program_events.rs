@@ -1,0 +1,499 @@
+//! The simulator's view of unmodified programs: their names, clients, output and exit status. The
+//! view is built from recorded inputs alone, so it is the same in a replay without the programs.
+//! The processes themselves are in `hosts`.
+
+use super::claims::{Claimant, Terms};
+use crate::environment::external::{ConnectionId, ProgramEnd, ProgramEvent, ProgramOrder};
+use crate::environment::host_event::{HostEvent, Impairment, PeerPeriod};
+use crate::environment::network::Node;
+use crate::plan::programs::Lapse;
+use crate::record::trace::{Actor, Entry, describe_program_event};
+use crate::simulator::Finding;
+use crate::simulator::Simulator;
+use std::sync::Arc;
+use zabsim_types::cause::{Cause, Diagnosis, LastOutput, without_copy_number};
+use zabsim_types::recording::ProgramLane;
+use zabsim_types::run::{TimelineEntry, Topic, Verdict, Violation};
+use zabsim_types::timeline::TimelineEvent;
+use zabsim_types::{ClaimEnd, ProcessId, ProgramId, Time};
+
+/// A program that fails this many times after all faults have ended is in a crash loop. A restart
+/// then no longer clears `ProgramProcess::last_failure`.
+const FAILURES_MAX: u32 = 3;
+
+/// The state of one copy of an unmodified program.
+#[derive(Debug, Default)]
+pub(crate) struct ProgramProcess {
+    name: Arc<str>,
+    /// The name of the program that this is a copy of.
+    program: String,
+    /// Whether only network faults apply to the program.
+    pub(in crate::simulator) is_protected: bool,
+    has_started: bool,
+    /// Whether the program has communicated with another program or host.
+    has_peers: bool,
+    /// The periods of the program's connections to other hosts, in order of their start.
+    peer_periods: Vec<PeerPeriod>,
+    /// The program's first `NeverReady`, `NotRunning` or `NotFinished` event, with its time.
+    unmet_requirement: Option<(Time, HostEvent)>,
+    /// When and how the program ended permanently, or `None` if it has not.
+    end: Option<Exit>,
+    /// When and how the program last failed. A restart clears this, unless `failures_since_heal`
+    /// has reached `FAILURES_MAX`.
+    last_failure: Option<Exit>,
+    /// The last lines that the program printed since its latest start.
+    output: LastOutput,
+    /// Number of failures since all faults ended.
+    failures_since_heal: u32,
+    /// The faults that are active on the program.
+    pub(in crate::simulator) faults: ActiveFaults,
+}
+
+/// When and how a program's processes ended.
+#[derive(Debug)]
+struct Exit {
+    at: Time,
+    how: ProgramEnd,
+    /// The error that the program printed, in normalized form.
+    error: String,
+}
+
+/// The faults that are active on a program.
+#[derive(Debug, Default)]
+pub(in crate::simulator) struct ActiveFaults {
+    /// The numbers of the fault injections that keep the program down.
+    pub(in crate::simulator) crashed_by: Vec<usize>,
+    /// Number of active pause faults.
+    pub(in crate::simulator) pause_count: u16,
+    /// Number of active stall faults.
+    pub(in crate::simulator) stalls: u16,
+    /// Whether a fault has expired a session and the program has not learned of it yet.
+    pub(in crate::simulator) expired: bool,
+    /// The faults on the program's paths to the servers. They also apply to its future clients.
+    pub(in crate::simulator) paths: Vec<PathFault>,
+}
+
+/// A fault on one direction between a program and a server.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::simulator) struct PathFault {
+    /// The number of the fault injection that caused this.
+    pub(in crate::simulator) injection: u32,
+    pub(in crate::simulator) server: Node,
+    /// Whether the fault affects what the program sends, as opposed to what it receives.
+    pub(in crate::simulator) is_outbound: bool,
+    pub(in crate::simulator) impairment: Impairment,
+}
+
+impl PathFault {
+    /// Returns the affected path of one of the program's clients.
+    pub(in crate::simulator) fn path(self, client: Node) -> (Node, Node) {
+        if self.is_outbound {
+            (client, self.server)
+        } else {
+            (self.server, client)
+        }
+    }
+}
+
+impl ProgramProcess {
+    pub(in crate::simulator) fn name(&self) -> &Arc<str> {
+        &self.name
+    }
+
+    /// Whether `name` is the name of this copy or of its program.
+    pub(in crate::simulator) fn matches_name(&self, name: &str) -> bool {
+        *self.name == *name || self.program == name
+    }
+
+    /// Whether the program has started, has not ended permanently, and is not kept down by a fault.
+    pub(in crate::simulator) fn is_up(&self) -> bool {
+        self.has_started && self.end.is_none() && !self.is_crashed()
+    }
+
+    /// Whether a fault keeps the program down.
+    pub(in crate::simulator) fn is_crashed(&self) -> bool {
+        !self.faults.crashed_by.is_empty()
+    }
+}
+
+impl Simulator {
+    /// Handles a program's start, output, claim or exit.
+    pub(in crate::simulator) fn program_event(&mut self, id: ProgramId, event: &ProgramEvent) {
+        if let Some(host_event) = HostEvent::of(event) {
+            return self.host_event(id, host_event, event);
+        }
+        let (now, is_healed) = (self.now, self.faults.are_healed());
+        let programs = &mut self.clients.external_mut().programs;
+        if let ProgramEvent::Starts(name) = event
+            && programs.len() < id.0 as usize
+        {
+            programs.push(ProgramProcess {
+                name: name.as_str().into(),
+                ..ProgramProcess::default()
+            });
+        }
+        let program = &mut programs[id.0 as usize - 1];
+        let claimant = Claimant::Named(program.name.clone());
+        let topic = match event {
+            ProgramEvent::Prints(line) => {
+                program.output.stdout(now, line);
+                Topic::Output
+            }
+            ProgramEvent::PrintsError(line) => {
+                program.output.stderr(now, line);
+                Topic::ErrorOutput
+            }
+            ProgramEvent::Misses(_) => Topic::Connection,
+            ProgramEvent::Starts(_) => {
+                program.has_started = true;
+                program.output = LastOutput::default();
+                if program.failures_since_heal < FAILURES_MAX {
+                    program.last_failure = None;
+                }
+                Topic::Process
+            }
+            ProgramEvent::Stops(end) => {
+                if !program.is_crashed() {
+                    program.last_failure = Some(Exit {
+                        at: now,
+                        how: end.clone(),
+                        error: program.output.error(now),
+                    });
+                    program.failures_since_heal += u32::from(is_healed);
+                }
+                Topic::Process
+            }
+            ProgramEvent::Ends(end) => {
+                program.end = Some(Exit {
+                    at: now,
+                    how: end.clone(),
+                    error: program.output.error(now),
+                });
+                Topic::Process
+            }
+            ProgramEvent::Claims {
+                what,
+                line,
+                grace_us,
+                lapse,
+            } => {
+                let Some(end) = self.claim_end(id, *lapse) else {
+                    return;
+                };
+                let terms = Terms {
+                    grace_us: *grace_us,
+                    line: Some(line.clone()),
+                    end,
+                };
+                return self.claim(claimant, what.clone(), terms);
+            }
+            ProgramEvent::Releases(what) => {
+                self.release(claimant, what.clone());
+                return;
+            }
+        };
+        let name = program.name.clone();
+        let summary = describe_program_event(event);
+        match event {
+            ProgramEvent::Ends(end) | ProgramEvent::Stops(end) if *end != ProgramEnd::Exited(0) => {
+                self.log_event(topic, name, &TimelineEvent::ProgramFailed { summary });
+            }
+            ProgramEvent::Starts(_) => self.log_event(topic, name, &TimelineEvent::ProgramStarted),
+            _ => self.log_text(topic, name, summary),
+        }
+        self.record(Actor::Program(id.0), &Entry::Program(event));
+        if matches!(event, ProgramEvent::Ends(_) | ProgramEvent::Stops(_)) {
+            self.end_claims_of(&claimant);
+        }
+    }
+
+    pub(in crate::simulator) fn programs(&self) -> &[ProgramProcess] {
+        self.clients
+            .external
+            .as_ref()
+            .map_or(&[], |external| &external.programs)
+    }
+
+    /// Handles a host's event. `recorded` is the same event in its encoded form, for the trace.
+    fn host_event(&mut self, id: ProgramId, event: HostEvent, recorded: &ProgramEvent) {
+        if let HostEvent::Declared {
+            name,
+            program,
+            protected,
+            delays_faults,
+        } = event
+        {
+            self.clients.external_mut().programs.push(ProgramProcess {
+                name: name.into(),
+                program,
+                is_protected: protected,
+                ..ProgramProcess::default()
+            });
+            if delays_faults {
+                self.postpone_faults();
+            }
+            return;
+        }
+        let (now, summary) = (self.now, describe_program_event(recorded));
+        let program = &mut self.clients.external_mut().programs[id.0 as usize - 1];
+        program.has_peers |= matches!(event, HostEvent::Connected(_) | HostEvent::Contacted);
+        let name = program.name.clone();
+        match event {
+            // The next three events contain prose, which must not affect the trace hash. Return
+            // without adding them to the trace.
+            HostEvent::Limitation(reason) => {
+                return self.control.halt_at_limitation(&name, &reason);
+            }
+            HostEvent::Warning(summary) => {
+                return self.log_event(Topic::Process, name, &TimelineEvent::Warning { summary });
+            }
+            HostEvent::PowerLost(_) => return self.log_text(Topic::Process, name, summary),
+            HostEvent::Declared { .. } | HostEvent::Contacted | HostEvent::Traffic { .. } => {}
+            HostEvent::Assertion(_) | HostEvent::Operation(_) | HostEvent::Claim(_) => {}
+            // The following events are needed only after the run, so they are not added to the
+            // trace either.
+            HostEvent::HintLevels(_) | HostEvent::Listening(_) | HostEvent::Committed(_) => return,
+            HostEvent::CutAssertion(_) | HostEvent::ClockFault => return,
+            HostEvent::PeerConnections(period) => {
+                return period.store_in(&mut program.peer_periods);
+            }
+            HostEvent::UnfinishedLine { .. } => return self.log_text(Topic::Output, name, summary),
+            HostEvent::Connected(_) => self.log_text(Topic::Connection, name, summary),
+            HostEvent::SetUp | HostEvent::Ready | HostEvent::Terminating => {
+                self.log_text(Topic::Process, name, summary)
+            }
+            HostEvent::AllReady => {
+                self.log_text(Topic::Phase, "", summary);
+                self.on_programs_ready();
+            }
+            HostEvent::NeverReady | HostEvent::NotRunning | HostEvent::NotFinished => {
+                program.unmet_requirement.get_or_insert((now, event));
+                self.log_event(
+                    Topic::Process,
+                    name,
+                    &TimelineEvent::ProgramFailed { summary },
+                );
+            }
+        }
+        self.record(Actor::Program(id.0), &Entry::Program(recorded));
+    }
+
+    /// Returns the verdict and violation for the first program that was not ready, not running or
+    /// not finished when it had to be.
+    pub(crate) fn unmet_program(&self) -> Option<(Verdict, Finding)> {
+        let unmet = self
+            .programs()
+            .iter()
+            .filter_map(|program| Some((program.unmet_requirement.as_ref()?, program)));
+        let ((at, event), program) = unmet.min_by_key(|((at, _), _)| *at)?;
+        let (verdict, code) = match event {
+            HostEvent::NeverReady => (Verdict::Stuck, "never-ready"),
+            HostEvent::NotFinished => (Verdict::Stuck, "not-finished"),
+            _ => (Verdict::Crashed, "not-running"),
+        };
+        let violation = Violation {
+            check: PROGRAM_CHECK.to_string(),
+            at_ms: at.as_ms(),
+            message: format!(
+                "{} {}",
+                program.name,
+                describe_program_event(&event.clone().into())
+            ),
+        };
+        let mut cause = Cause::new(code).with("program", &program.program);
+        cause
+            .context
+            .insert("process".into(), program.name.to_string());
+        Some((verdict, (violation, cause)))
+    }
+
+    /// Returns the condition that ends a program's new claim to hold a resource. Returns `None` if
+    /// the claim depends on a session that has already ended.
+    fn claim_end(&mut self, id: ProgramId, lapse: Option<Lapse>) -> Option<ClaimEnd> {
+        let index = id.0 as usize - 1;
+        match lapse {
+            None => Some(ClaimEnd::ByWord),
+            Some(Lapse::AfterUs(us)) => Some(ClaimEnd::After(us)),
+            Some(Lapse::WithSession) => {
+                // If the committed log cannot show the session's end, only an explicit release ends
+                // the claim.
+                let is_unknown =
+                    self.plan.ensemble.local_sessions || self.clients_of(index).is_empty();
+                let newest = self.sessions_of(index).pop().map(ClaimEnd::WithSession);
+                newest.or(is_unknown.then_some(ClaimEnd::ByWord))
+            }
+        }
+    }
+
+    /// Queues an accepted connection for `take_accepted`, if it belongs to a program.
+    pub(in crate::simulator) fn on_program_connected(&mut self, client: usize, id: ConnectionId) {
+        let external = self.clients[client].external.as_ref();
+        if external.is_some_and(|external| external.program.is_some()) {
+            self.clients.external_mut().accepted.push(id);
+        }
+    }
+
+    /// Takes the pending fault instructions, for a caller that runs the programs itself.
+    pub(crate) fn take_program_orders(&mut self) -> Vec<(ProgramId, ProgramOrder)> {
+        let orders = self.clients.external_mut().orders.drain(..);
+        orders
+            .filter_map(|(id, order)| Some((id, order.for_external_driver()?)))
+            .collect()
+    }
+
+    /// Takes the programs' connections that servers have accepted since the last call.
+    pub(crate) fn take_accepted(&mut self) -> Vec<ConnectionId> {
+        std::mem::take(&mut self.clients.external_mut().accepted)
+    }
+
+    /// Handles a closed connection. A program that was unaware of a forced session expiry must now
+    /// assume that its session may have expired.
+    pub(in crate::simulator) fn on_program_disconnected(&mut self, client: usize) {
+        let external = self.clients[client].external.as_ref();
+        let Some(id) = external.and_then(|external| external.program) else {
+            return;
+        };
+        let program = &mut self.clients.external_mut().programs[id.0 as usize - 1];
+        if std::mem::take(&mut program.faults.expired) {
+            let claimant = Claimant::Named(program.name.clone());
+            self.end_unaware_span(&claimant);
+        }
+    }
+
+    /// Returns the earliest time at which anything could reach an external client, unless a fault
+    /// breaks its connection.
+    pub(crate) fn external_quiet_until(&self) -> Time {
+        let Some(external) = &self.clients.external else {
+            return Time(u64::MAX);
+        };
+        let latency_us = external.settings.link_us.0;
+        let in_flight = external.connections.values();
+        let in_flight = in_flight.filter_map(|open| self.net.next_at_initiator(open.link));
+        // A new frame reaches a client no earlier than one link latency after the next event. If
+        // another client's new request causes the frame, it takes two link latencies from now.
+        let next = self.queue.next_at().map(|at| at.plus(latency_us));
+        let others = self.now.plus(2 * latency_us);
+        in_flight.chain(next).fold(others, Time::min)
+    }
+
+    /// Returns each program's name and clients, for the diagram.
+    pub(crate) fn program_lanes(&self) -> Vec<ProgramLane> {
+        let programs = self
+            .clients
+            .external
+            .iter()
+            .flat_map(|external| &external.programs);
+        let lanes = (1..).map(ProgramId).zip(programs).map(|(id, program)| {
+            let is_owned = |client: &&crate::environment::client_process::ClientProcess| {
+                let external = client.external.as_ref();
+                external.is_some_and(|external| external.program == Some(id))
+            };
+            let clients = self.clients.iter().filter(is_owned);
+            ProgramLane {
+                name: program.name.to_string(),
+                clients: clients.map(|client| client.id).collect::<Vec<ProcessId>>(),
+            }
+        });
+        lanes.collect()
+    }
+
+    /// Returns the timeline entries for the programs' connections to other hosts.
+    pub(crate) fn peer_connection_entries(&self) -> impl Iterator<Item = TimelineEntry> {
+        self.programs().iter().flat_map(|program| {
+            let periods = program.peer_periods.iter();
+            periods.map(|period| period.entry(&program.name, self.now))
+        })
+    }
+
+    /// Returns the verdict and violation for the first program that failed, if any.
+    pub(crate) fn failed_program(&self) -> Option<(Verdict, Finding)> {
+        let programs = self
+            .clients
+            .external
+            .as_ref()
+            .map(|external| &external.programs)?;
+        let ended = programs.iter().enumerate().filter_map(|(index, program)| {
+            // A program that still restarts after failures counts as failed if it never reached a
+            // server or another host.
+            let unrecovered = (program.last_failure.as_ref())
+                .filter(|_| !program.has_peers && self.clients_of(index).is_empty());
+            let exit = program.end.as_ref().or(unrecovered)?;
+            (exit.how != ProgramEnd::Exited(0)).then_some((program, exit))
+        });
+        let (program, exit) = ended.clone().min_by_key(|(_, exit)| exit.at)?;
+        let verdict = match exit.how {
+            ProgramEnd::Hung(_) => Verdict::Stuck,
+            _ => Verdict::Crashed,
+        };
+        let ending = describe_program_event(&ProgramEvent::Ends(exit.how.clone()));
+        let again = match program.end {
+            Some(_) => "",
+            None => "; despite restarts, it never connected to a server or another host",
+        };
+        let violation = Violation {
+            check: PROGRAM_CHECK.to_string(),
+            at_ms: exit.at.as_ms(),
+            message: format!("{} {ending}{again}", program.name),
+        };
+        let all = ended.map(|(program, exit)| failure_cause(&program.name, exit));
+        let mut cause = failure_cause(&program.name, exit).with_other_causes(all);
+        cause
+            .context
+            .insert("process".into(), program.name.to_string());
+        Some((verdict, (violation, cause)))
+    }
+}
+
+/// Returns the failure cause for the exit of the program `name`.
+fn failure_cause(name: &str, exit: &Exit) -> Cause {
+    let error = exit.error.as_str();
+    let cause = match &exit.how {
+        ProgramEnd::Exited(status) => Cause::new("exited")
+            .with("status", status)
+            .with("error", error),
+        ProgramEnd::Killed(signal) => Cause::new("killed")
+            .with("signal", signal)
+            .with("error", error),
+        ProgramEnd::Failed(reason) => {
+            Diagnosis::new("not-runnable", String::new())
+                .with_error(fingerprint_text(reason))
+                .cause
+        }
+        ProgramEnd::Hung(reason) => {
+            Diagnosis::new("hung", String::new())
+                .with_error(fingerprint_text(reason))
+                .cause
+        }
+    };
+    cause.with("program", without_copy_number(name))
+}
+
+/// The check name for the failure of an unmodified program.
+const PROGRAM_CHECK: &str = "program";
+
+/// Phrases in the reasons for a program's end, as (current wording, original wording). A failure's
+/// fingerprint uses the original wording, so that rewording a message does not change the identity
+/// of stored failures.
+const FINGERPRINT_TEXTS: [(&str, &str); 7] = [
+    ("cannot continue", "cannot go on"),
+    (
+        "was killed: it exceeded the output limit",
+        "was ended: it prints without end",
+    ),
+    (
+        "is blocked outside the simulation",
+        "waits for what no simulated time can bring",
+    ),
+    ("exceeded the CPU watchdog", "computes without end"),
+    ("makes no system calls", "asks for nothing any more"),
+    ("never blocks", "never waits"),
+    ("is in a busy loop", "goes on without end"),
+];
+
+/// Returns `reason` in the original wording that fingerprints use.
+fn fingerprint_text(reason: &str) -> String {
+    let phrases = FINGERPRINT_TEXTS.iter();
+    phrases.fold(reason.to_string(), |text, (current, original)| {
+        text.replace(current, original)
+    })
+}

@@ -1,0 +1,170 @@
+//! The state of fault injection, and the operations that other subsystems can perform on it.
+
+use super::Injection;
+use super::clients::Disruption;
+use super::periods::FaultPeriods;
+use crate::environment::event_queue::{Event, Queue};
+use crate::environment::membership::non_members;
+use crate::faults::Nemesis;
+use crate::faults::damage_budget::DamageBudget;
+use crate::plan::{Plan, quorum_config};
+use crate::simulator::servers::Servers;
+use std::collections::BTreeMap;
+use zabsim_collections::LookupSet;
+use zabsim_types::{ServerId, Time};
+
+/// The pending, active and past faults of a run.
+pub(crate) struct Faults {
+    /// Decides when each fault fires, and resolves its targets.
+    pub(super) nemesis: Nemesis,
+    /// Decides whether the ensemble can survive a fault that destroys durable data.
+    pub(super) damage_budget: DamageBudget,
+    /// Every injection so far, including those that have ended. An injection is one firing of a
+    /// fault, and its number is its index here.
+    pub(super) injections: Vec<Injection>,
+    /// The plan indexes of the faults that are waiting for a target, with the time at which each
+    /// was due.
+    pub(super) awaiting_target_since: BTreeMap<usize, Time>,
+    /// The plan indexes of the faults that have taken effect.
+    pub(super) applied: LookupSet<usize>,
+    /// The active faults that also apply to clients that connect later, as (injection number,
+    /// effect).
+    pub(super) new_client_faults: Vec<(usize, Disruption)>,
+    pub(super) periods: FaultPeriods,
+    /// The time at which faults stopped firing, or `None` during the safety phase.
+    healed_at: Option<Time>,
+}
+
+fn new_damage_budget(plan: &Plan) -> DamageBudget {
+    let quorum = quorum_config(plan);
+    let joiners = non_members(&quorum, plan.ensemble.servers() as u8);
+    DamageBudget::new(quorum.clone(), joiners, plan.data_loss_allowed)
+}
+
+impl Faults {
+    pub(in crate::simulator) fn new(plan: &Plan, seed: u64) -> Faults {
+        Faults {
+            nemesis: Nemesis::new(plan, seed),
+            damage_budget: new_damage_budget(plan),
+            injections: Vec::new(),
+            awaiting_target_since: BTreeMap::new(),
+            applied: LookupSet::new(),
+            new_client_faults: Vec::new(),
+            periods: FaultPeriods::default(),
+            healed_at: None,
+        }
+    }
+
+    /// Schedules the faults that have a fixed time.
+    pub(in crate::simulator) fn schedule(&mut self, queue: &mut Queue) {
+        for (at, fault) in self.nemesis.timed_faults() {
+            let fault = fault as u32;
+            queue.push(at, Event::FireFault { fault });
+        }
+    }
+
+    /// Keeps all faults from firing until [`Self::begin`].
+    pub(in crate::simulator) fn postpone(&mut self, queue: &mut Queue) {
+        self.nemesis.suspend_triggers();
+        queue.retain(|event| !matches!(event, Event::FireFault { .. }));
+    }
+
+    /// Schedules the postponed faults, whose times count from `now`.
+    pub(in crate::simulator) fn begin(&mut self, queue: &mut Queue, now: Time) {
+        self.nemesis.resume_triggers(now);
+        self.schedule(queue);
+    }
+
+    /// The time from which the faults' times count, or `None` while they are postponed.
+    pub(crate) fn origin(&self) -> Option<Time> {
+        self.nemesis.origin()
+    }
+
+    /// Returns the time and the plan index of each scripted operation that waits for no fault.
+    pub(in crate::simulator) fn timed_ops(&self) -> Vec<(Time, usize)> {
+        self.nemesis.timed_ops()
+    }
+
+    /// Ends the safety phase. The caller must also undo the active faults.
+    pub(in crate::simulator) fn stop_firing(&mut self, now: Time) {
+        self.healed_at = Some(now);
+    }
+
+    /// Whether the safety phase is over, so that no more faults fire.
+    pub(crate) fn are_healed(&self) -> bool {
+        self.healed_at.is_some()
+    }
+
+    /// The end of the safety phase, or zero if it has not ended.
+    pub(in crate::simulator) fn healed_at(&self) -> Time {
+        self.healed_at.unwrap_or(Time::ZERO)
+    }
+
+    /// Whether any fault has an active effect.
+    pub(crate) fn any_active(&self) -> bool {
+        let mut injections = self.injections.iter();
+        injections.any(|injection| {
+            !injection.is_undone && (!injection.undo.is_empty() || injection.flap.is_some())
+        })
+    }
+
+    /// Whether a network fault is active on this client index. Such a fault would affect a new
+    /// client that reused the index.
+    pub(in crate::simulator) fn is_disrupted(&self, client: usize) -> bool {
+        let mut injections = self
+            .injections
+            .iter()
+            .filter(|injection| !injection.is_undone);
+        injections.any(|injection| injection.disrupted.contains(&client))
+    }
+
+    /// Returns the start and end of each injection. Those that are still active end at `now`.
+    pub(crate) fn periods(&self, now: Time) -> Vec<(Time, Time)> {
+        self.periods.spans(now)
+    }
+
+    /// Makes a new external client a possible target.
+    pub(in crate::simulator) fn add_client(&mut self) {
+        self.nemesis.add_client();
+    }
+
+    /// Makes a test's client with this one-based number a possible target.
+    pub(in crate::simulator) fn add_test_client(&mut self, number: u32) {
+        self.nemesis.add_test_client(number);
+    }
+}
+
+/// The account of *damage*, which is the loss of a server's durable data.
+impl Faults {
+    pub(in crate::simulator) fn observe_note(&mut self, server: ServerId, note: &zab::Note) {
+        self.damage_budget.observe(server, note);
+    }
+
+    pub(in crate::simulator) fn observe_fatal_error(&mut self, server: ServerId) {
+        self.damage_budget.fatal(server);
+    }
+
+    pub(in crate::simulator) fn observe_wipe(&mut self) {
+        self.damage_budget.has_wiped = true;
+    }
+
+    /// Whether a fault has wiped the disk of a built-in server.
+    pub(in crate::simulator) fn has_wiped(&self) -> bool {
+        self.damage_budget.has_wiped
+    }
+
+    /// Forgets the damage of the servers that have recovered from it.
+    pub(in crate::simulator) fn clear_recovered(&mut self, servers: &Servers) {
+        self.damage_budget
+            .clear_recovered(&|id| servers.has_corrupt_disk(id));
+    }
+
+    pub(in crate::simulator) fn is_damaged(&self, server: ServerId) -> bool {
+        self.damage_budget.is_damaged(server)
+    }
+
+    /// Forgets all damage, because the servers form a new ensemble.
+    pub(in crate::simulator) fn reset_damage(&mut self, plan: &Plan) {
+        self.damage_budget = new_damage_budget(plan);
+    }
+}

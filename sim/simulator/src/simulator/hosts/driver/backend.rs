@@ -1,0 +1,201 @@
+//! The server backend for real servers. They run as processes on simulated machines, and the
+//! simulator sees only their traffic and files.
+
+use super::{SIGTERM, STOP_TIMEOUT_US};
+use crate::environment::host_event::HostEvent;
+use crate::environment::network::{Arrival, Termination};
+use crate::environment::server_process::ServerProcess;
+use crate::plan::{Action, FIRST_REAL_VERSION, Unsynced};
+use crate::record::trace::describe_program_event;
+use crate::simulator::clients::put_in_order;
+use crate::simulator::hosts::Loss;
+use crate::simulator::hosts::zookeeper::{Shutdown, final_reads, wipe_data};
+use crate::simulator::servers::backend::{Crash, ServerBackend};
+use crate::simulator::{Finding, Simulator};
+use zab::PeerState;
+use zabsim_programs::Control;
+use zabsim_types::recording::ServerState;
+use zabsim_types::run::{CheckReport, Topic};
+use zabsim_types::timeline::TimelineEvent;
+use zabsim_types::{Op, OpResult, ServerId, SessionId, SyncMode};
+
+pub(super) struct HostBackend;
+
+impl ServerBackend for HostBackend {
+    fn boot(&self, simulator: &mut Simulator, server: usize) {
+        simulator.start_real_server(server);
+    }
+
+    fn crash(&self, simulator: &mut Simulator, server: usize, unsynced: Unsynced) -> Crash {
+        let observed = simulator.observed_server(server);
+        observed.clients.clear();
+        observed.by_link.clear();
+        observed.quorum_streams.clear();
+        observed.shutdown = None;
+        let loss = simulator.stop_host(server, unsynced);
+        Crash {
+            disk: loss.unwrap_or_default().to_string(),
+            termination: match unsynced {
+                Unsynced::Kept => Termination::Flushed,
+                _ => Termination::Machine,
+            },
+        }
+    }
+
+    fn power_off(&self, simulator: &mut Simulator, server: usize, unsynced: Unsynced) {
+        if let Some(loss) = simulator.stop_host(server, unsynced)
+            && loss != Loss::default()
+        {
+            log_host_event(simulator, server, HostEvent::PowerLost(loss.to_string()));
+        }
+    }
+
+    fn restart(&self, simulator: &mut Simulator, server: usize, downtime_us: u64) {
+        let kill_at = simulator.now.plus(STOP_TIMEOUT_US);
+        let shutdown = &mut simulator.observed_server(server).shutdown;
+        shutdown.get_or_insert(Shutdown {
+            kill_at,
+            downtime_us,
+        });
+        simulator
+            .host(server)
+            .control(Control::Signal { signal: SIGTERM });
+        log_host_event(simulator, server, HostEvent::Terminating);
+        simulator.schedule_host(server);
+    }
+
+    /// Resets the server's restart backoff.
+    fn repair(&self, simulator: &mut Simulator, server: usize) {
+        simulator.servers.reset_backoff(server);
+    }
+
+    fn deliver(&self, simulator: &mut Simulator, arrival: Arrival) {
+        simulator.arrive_at_real_server(arrival);
+    }
+
+    fn adapt_request(&self, op: &mut Op) {
+        match op {
+            // ZooKeeper has no sync that waits for a quorum, so use its ordinary sync.
+            Op::Sync { mode, .. } => *mode = SyncMode::Leader,
+            // The initial configuration has version 0 on built-in servers, but not on real ones.
+            Op::Reconfig { from_config, .. } if *from_config == 0 => {
+                *from_config = FIRST_REAL_VERSION;
+            }
+            _ => {}
+        }
+    }
+
+    fn normalize_result(&self, result: &mut OpResult) {
+        put_in_order(result);
+    }
+
+    fn expire_session(
+        &self,
+        simulator: &mut Simulator,
+        session: SessionId,
+        leader: ServerId,
+        home: Option<ServerId>,
+    ) -> bool {
+        let mut clients = simulator.clients.iter();
+        let Some(client) = clients.position(|client| client.session_id() == session) else {
+            return false;
+        };
+        simulator.close_session_of(client, home.unwrap_or(leader));
+        true
+    }
+
+    fn refuse_action(&self, simulator: &Simulator, action: &Action) -> Option<&'static str> {
+        let affects_udp =
+            matches!(action, Action::ElectionLoss { .. }) && !simulator.programs().is_empty();
+        (action.row().properties.is_simulated_only && !affects_udp)
+            .then_some("this fault does not apply to real servers")
+    }
+
+    /// Refuses a wipe unless the other serving, up-to-date servers are a quorum. This rule is
+    /// conservative, because the simulator does not know which transactions real servers have on
+    /// disk.
+    fn refuse_wipe(&self, simulator: &Simulator, server: usize) -> Option<&'static str> {
+        let newest = simulator.servers.iter().map(|one| one.applied).max();
+        let others = simulator.servers.iter().enumerate();
+        let others = others.filter(|(index, other)| {
+            *index != server && other.serves() && Some(other.applied) == newest
+        });
+        let is_safe = !simulator.plan.ensemble.is_opaque()
+            && simulator
+                .servers
+                .memberships()
+                .is_quorum(others.map(|(_, other)| other.id));
+        (!is_safe && !simulator.plan.data_loss_allowed).then_some(
+            "the other up-to-date servers do not form a quorum, so committed data could be lost",
+        )
+    }
+
+    fn wipe(&self, simulator: &mut Simulator, server: usize) {
+        let machine = simulator.host(server);
+        machine.disk.flush();
+        let wiped = wipe_data(&machine.launch.folder);
+        simulator.check_disk_io(server, wiped);
+    }
+
+    fn all_serve(&self, simulator: &Simulator) -> bool {
+        let mut running = simulator.servers.iter().filter(|server| server.is_up());
+        simulator.has_leader_if_observable() && running.all(ServerProcess::serves)
+    }
+
+    fn progress(&self, simulator: &Simulator, server: usize) -> ServerState {
+        let (logged, epoch) = simulator.observer().servers[server].reached;
+        let applied = simulator.servers[server].applied;
+        ServerState {
+            logged,
+            synced: logged,
+            committed: applied,
+            applied,
+            accepted_epoch: epoch,
+            current_epoch: epoch,
+        }
+    }
+
+    fn describe(&self, server: &ServerProcess) -> String {
+        let (id, applied) = (server.id, server.applied);
+        match (server.role.state, server.role.leader) {
+            _ if !server.serves() => format!("{id} is not serving clients"),
+            (PeerState::Leading, _) => format!("{id} leads at zxid {applied}"),
+            (_, Some(leader)) => format!("{id} follows s{} at zxid {applied}", leader.0),
+            (_, None) => format!("{id} listens for clients"),
+        }
+    }
+
+    /// Starts one client for each available server. Each client reads its server's whole tree.
+    fn start_final_reads(&self, simulator: &mut Simulator) -> bool {
+        let serving = simulator
+            .servers
+            .iter()
+            .filter(|server| !server.stays_broken);
+        for id in serving.map(|server| server.id).collect::<Vec<_>>() {
+            let client = simulator.new_client_of(vec![id]);
+            let event = TimelineEvent::FinalReads {
+                client: simulator.clients[client].name(),
+            };
+            simulator.log_event(Topic::Phase, id, &event);
+            simulator.start_program(client, final_reads());
+        }
+        true
+    }
+
+    fn report_checks(
+        &self,
+        simulator: &Simulator,
+        checks: &mut Vec<CheckReport>,
+    ) -> Option<Finding> {
+        let (report, lost) = simulator.observed_durability();
+        checks.retain(|check| check.examined > 0);
+        checks.push(report);
+        lost
+    }
+}
+
+/// Adds a timeline entry for an event of a server's host.
+fn log_host_event(simulator: &mut Simulator, server: usize, event: HostEvent) {
+    let text = describe_program_event(&event.into());
+    simulator.log_text(Topic::Process, simulator.servers[server].id, text);
+}

@@ -1,0 +1,102 @@
+//! Applies warm-ups and branch points to the hosts, which are the simulated machines of programs
+//! and real servers. This module starts the clients that warm up real servers, takes or restores
+//! checkpoints, and reseeds the processes. `plan/branching.rs` defines the terms.
+
+use crate::plan::random::Stream;
+use crate::plan::{ServerProgram, streams};
+use crate::simulator::hosts::Host;
+use crate::simulator::hosts::launch::HOST_DIRECTORY;
+use crate::simulator::hosts::programs::preemptions_per_mille;
+use crate::simulator::hosts::zookeeper::{tune_compiler, warm_up_requests};
+use crate::simulator::{CheckpointUse, Simulator};
+use std::mem::take;
+use zabsim_types::{ServerId, Time};
+
+impl Simulator {
+    /// If the servers are real, starts one client for each voter. The clients send requests until
+    /// `end`.
+    pub(in crate::simulator) fn start_warm_up_clients(&mut self, end: Time) {
+        if self.plan.ensemble.foreign.is_none() {
+            return;
+        }
+        for id in (1..=self.plan.ensemble.voters).map(ServerId) {
+            let client = self.new_client_of(vec![id]);
+            self.start_program(client, warm_up_requests(id, end));
+        }
+    }
+
+    /// Returns the hosts of Apache ZooKeeper servers. It is empty for other real servers, whose
+    /// options and data directory zabsim does not know.
+    fn apache_servers(&mut self) -> impl Iterator<Item = &mut Host> {
+        let program = self.plan.ensemble.foreign.as_ref().map(|it| &it.program);
+        let count = match program {
+            Some(ServerProgram::ZooKeeper(_)) => self.servers.len(),
+            _ => 0,
+        };
+        let machines = self.hosts.iter_mut().flat_map(|hosts| &mut hosts.machines);
+        machines.take(count).flatten()
+    }
+
+    /// Makes the servers' JVMs compile early, if clients will warm them up. Call it before they
+    /// start.
+    pub(super) fn prepare_servers_for_warm_up(&mut self) {
+        if self.clients_start() > Time::ZERO {
+            (self.apache_servers()).for_each(|it| tune_compiler(&mut it.launch.command, true));
+        }
+    }
+
+    /// Makes later restarts of the servers skip the startup work that is always the same, as
+    /// `hosts/restart_image.rs` describes. Also restores the JVMs' usual compiler setting.
+    pub(in crate::simulator) fn use_restart_images(&mut self) {
+        for server in self.apache_servers() {
+            tune_compiler(&mut server.launch.command, false);
+            server.options.pause_before = Some(format!("{HOST_DIRECTORY}/data/version-2").into());
+        }
+    }
+
+    /// Takes or restores the run's checkpoint, if it uses one. A failure halts this execution, and
+    /// the cache then executes the run again.
+    pub(in crate::simulator) fn apply_checkpoint(&mut self) {
+        let (Some(hosts), Some(cache)) = (&mut self.hosts, &self.branches.checkpoints) else {
+            return;
+        };
+        let can_continue = match take(&mut self.branches.checkpoint_use) {
+            CheckpointUse::None => true,
+            CheckpointUse::Take => {
+                let taken = hosts.freeze();
+                let taken = taken.and_then(|it| hosts.restore(&it).map(|()| it));
+                let is_taken = taken.is_ok();
+                cache.store(taken);
+                is_taken
+            }
+            CheckpointUse::Restore(checkpoint) => {
+                let is_hit = hosts.has_reached(&checkpoint) && hosts.restore(&checkpoint).is_ok();
+                if is_hit {
+                    cache.record_hit();
+                }
+                is_hit
+            }
+        };
+        if !can_continue {
+            self.control
+                .halt_at_limitation("the hosts", "they cannot continue from a checkpoint");
+        }
+    }
+
+    /// Derives the thread schedules and random bytes of all real processes from `seed`.
+    pub(in crate::simulator) fn reseed_hosts(&mut self, seed: u64) {
+        let servers = self.servers.len();
+        let machines = self.hosts.iter_mut().flat_map(|hosts| &mut hosts.machines);
+        for (host, machine) in machines.enumerate() {
+            if let Some(machine) = machine {
+                // The number of preemptions per 1,000 system calls. Real servers get none.
+                let switches = match host < servers {
+                    true => 0,
+                    false => preemptions_per_mille(seed),
+                };
+                let mut stream = Stream::new(seed, streams::BRANCH_HOST, host as u64);
+                machine.reseed(stream.next_u64(), switches);
+            }
+        }
+    }
+}

@@ -1,0 +1,203 @@
+//! Routes the connections from unmodified programs to ZooKeeper's client port. The servers, whether
+//! built-in or real, treat a program as an external client. `host` identifies the program's
+//! simulated machine, and `number` is the program's own ID for a socket.
+
+use crate::environment::external::{ExternalInput, ExternalOutput};
+use crate::simulator::Simulator;
+use crate::simulator::hosts::launch::CLIENT_PORT;
+use crate::simulator::hosts::network::HostId;
+use crate::simulator::hosts::zookeeper::EnsembleConnection;
+use zabsim_programs::{Input, Output};
+use zabsim_types::text::duration;
+use zabsim_types::{ServerId, Time};
+use zabsim_wire::Limits;
+use zabsim_wire::sasl::Sasl;
+
+impl Simulator {
+    /// Handles a program's socket operation `output` if it concerns a connection to the client
+    /// port. Returns whether it did.
+    pub(super) fn intercept_client_port(&mut self, host: HostId, output: &Output) -> bool {
+        let number = match *output {
+            Output::Connect { connection, to, .. } if to.port() == CLIENT_PORT => {
+                let peer = self.hosts().network.host_at(*to.ip());
+                let Some(server) = peer.and_then(|peer| self.servers.get(peer)) else {
+                    return false;
+                };
+                self.connect_to_ensemble(host, connection, server.id);
+                return true;
+            }
+            Output::Send { connection, .. }
+            | Output::Taken { connection, .. }
+            | Output::End { connection }
+            | Output::Close { connection } => connection,
+            _ => return false,
+        };
+        let Some(connection) = self.unit(host).connections.get_mut(&number) else {
+            return false;
+        };
+        match output {
+            Output::Send { bytes, .. } => connection.send(bytes),
+            Output::Taken { bytes, .. } => connection.consume(*bytes),
+            Output::End { .. } => {
+                // ZooKeeper closes a connection when it reads EOF.
+                self.close_ensemble_connection(host, number);
+                self.host(host).deliver(Input::Ended { connection: number });
+            }
+            _ => self.close_ensemble_connection(host, number),
+        }
+        self.pump(host, number);
+        true
+    }
+
+    /// Opens an external connection to `server` for the program's socket `number`.
+    fn connect_to_ensemble(&mut self, host: HostId, number: u32, server: ServerId) {
+        self.submit_input(ExternalInput::Connect(self.program_id(host), server));
+        let (id, frame_bytes) = (
+            self.last_external_connection(),
+            self.plan.ensemble.rules.frame_bytes_max,
+        );
+        self.hosts().programs.sockets.insert(id, (host, number));
+        let is_real = self.plan.ensemble.foreign.is_some();
+        let security = &self.unit(host).security;
+        let sasl = match is_real {
+            true => Sasl::Relay,
+            false => security.sasl(id.0.into()),
+        };
+        let limits = Limits {
+            frame_bytes,
+            ..Limits::default()
+        };
+        let connection =
+            EnsembleConnection::new(number, id, server, security.accept_with(limits, sasl));
+        self.unit(host).connections.insert(number, connection);
+    }
+
+    fn close_ensemble_connection(&mut self, host: HostId, number: u32) {
+        let connection = self.unit(host).connections.remove(&number);
+        if let Some(id) = connection.and_then(|connection| connection.id) {
+            self.hosts().programs.sockets.remove(&id);
+            self.submit_input(ExternalInput::Close(id));
+        }
+    }
+
+    pub(super) fn close_ensemble_connections(&mut self, host: HostId) {
+        while let Some((&number, _)) = self.unit(host).connections.first_key_value() {
+            self.close_ensemble_connection(host, number);
+        }
+    }
+
+    /// Returns the time at which the next frame in flight reaches the program, if there is one.
+    pub(super) fn next_frame_at(&self, host: HostId) -> Option<Time> {
+        let unit = &self.hosts.as_ref()?.programs.units[host - self.servers.len()];
+        let links = unit
+            .connections
+            .values()
+            .filter_map(|one| self.clients.link_of(one.id?));
+        links
+            .filter_map(|link| self.net.next_at_initiator(link))
+            .min()
+    }
+
+    /// Delivers the servers' pending frames and connection events to the programs.
+    pub(super) fn deliver_frames(&mut self) {
+        for id in self.take_accepted() {
+            if let Some(&(host, number)) = self.hosts().programs.sockets.get(&id)
+                && let Some(connection) = self.unit(host).connections.get_mut(&number)
+            {
+                connection.is_accepted = true;
+                self.host(host)
+                    .deliver(Input::Accepted { connection: number });
+                self.schedule_host(host);
+            }
+        }
+        let mut outputs = Vec::new();
+        self.take_external_outputs(&mut outputs);
+        for output in outputs {
+            let sockets = &mut self.hosts().programs.sockets;
+            let socket = match &output {
+                ExternalOutput::Frame(id, _) => sockets.get(id).copied(),
+                ExternalOutput::Closed(id) | ExternalOutput::Broken(id) => sockets.remove(id),
+            };
+            if let Some((host, number)) = socket {
+                self.deliver_frame(host, number, output);
+                self.schedule_host(host);
+            }
+        }
+        for (host, number) in std::mem::take(&mut self.hosts().programs.delayed_admin_commands) {
+            self.pump(host, number);
+            self.schedule_host(host);
+        }
+    }
+
+    /// Delivers a frame or a close to the host's connection `number`. Warns if the server did not
+    /// grant the requested session timeout.
+    fn deliver_frame(&mut self, host: HostId, number: u32, output: ExternalOutput) {
+        let Some(mut connection) = self.unit(host).connections.remove(&number) else {
+            return;
+        };
+        if !connection.is_accepted {
+            return self
+                .host(host)
+                .deliver(Input::Refused { connection: number });
+        }
+        let clamped = connection.clamped_timeout(&output);
+        connection.receive(
+            output,
+            self.servers[usize::from(connection.server.0) - 1].is_up(),
+        );
+        self.unit(host).connections.insert(number, connection);
+        self.pump(host, number);
+        if let Some((requested, granted)) = clamped {
+            let [requested, granted] =
+                [requested, granted].map(|ms| duration(u64::from(ms) * 1_000));
+            let hint = "servers grant 2 to 20 ticks, so set `tick` as in production";
+            self.warn(
+                host,
+                format!("the session timeout of {requested} was clamped to {granted}; {hint}"),
+            );
+        }
+    }
+
+    /// Forwards data in both directions between a program's socket and its server. Also responds to
+    /// a four-letter word (an admin command), unless a fault pauses or stalls the server.
+    fn pump(&mut self, host: HostId, number: u32) {
+        let Some(connection) = self.unit(host).connections.get_mut(&number) else {
+            return;
+        };
+        let (inputs, requests) = connection.pump();
+        let (id, server, has_word) = (
+            connection.id,
+            connection.server,
+            connection.has_pending_word(),
+        );
+        if let Some(problem) = connection.wire.take_problem() {
+            self.warn(host, problem.to_string());
+        }
+        inputs
+            .into_iter()
+            .for_each(|input| self.host(host).deliver(input));
+        for request in requests {
+            if let ExternalInput::Close(id) = &request {
+                self.hosts().programs.sockets.remove(id);
+            }
+            self.submit_input(request);
+        }
+        if !has_word {
+            return;
+        }
+        if self.servers[usize::from(server.0) - 1].pause_count > 0
+            || id.is_some_and(|id| self.is_stalled(id))
+        {
+            self.hosts()
+                .programs
+                .delayed_admin_commands
+                .insert((host, number));
+            return;
+        }
+        let status = self.server_status(server);
+        if let Some(connection) = self.unit(host).connections.get_mut(&number) {
+            connection.respond_to_word(&status);
+        }
+        self.pump(host, number);
+    }
+}

@@ -1,0 +1,112 @@
+//! Stops the event loop for a [`Debugger`](crate::debugging::Debugger), and implements the
+//! debugger's view of the run.
+
+use crate::debugging::{HostState, StoppedRun};
+use crate::environment::external::ExternalInput;
+use crate::simulator::Simulator;
+use crate::simulator::hosts::launch::set;
+use crate::simulator::hosts::network::HostId;
+use zabsim_programs::Program;
+use zabsim_types::Time;
+
+impl Simulator {
+    /// Runs to each of the debugger's stops at or before `until`. Returns `true` if the run ended
+    /// on the way, in which case the caller must handle no further event.
+    #[cold]
+    pub(in crate::simulator) fn run_to_stops(&mut self, until: Time) -> bool {
+        while let Some(debugger) = self.control.debugger()
+            && debugger.stop_at <= until
+            && !debugger.is_stopping
+        {
+            debugger.is_stopping = true;
+            let stop_at = debugger.stop_at;
+            self.advance(stop_at);
+            if self.is_over() {
+                return true;
+            }
+            let debugger = self
+                .control
+                .debugger()
+                .expect("the debugger stays attached");
+            // Move the callback out temporarily, because it needs the whole simulator.
+            let mut on_stop = std::mem::replace(&mut debugger.on_stop, Box::new(|_| None));
+            let next = on_stop(self);
+            let debugger = self
+                .control
+                .debugger()
+                .expect("the debugger stays attached");
+            (debugger.on_stop, debugger.is_stopping) = (on_stop, false);
+            match next {
+                Some(next) if next > stop_at => debugger.stop_at = next,
+                _ => self
+                    .control
+                    .halt_at_limitation("the run", "the debugger has ended it"),
+            }
+            if self.is_over() {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Adds the debugger's environment variable to the next start of `host`, if it applies there.
+    pub(super) fn set_debugger_variable(&mut self, host: HostId) {
+        let debugger = self.control.debugger();
+        if let Some(variable) = debugger.and_then(|debugger| debugger.variable.clone())
+            && self.host_named(&variable.host) == Some(host)
+        {
+            set(&mut self.host(host).launch, variable.name, variable.value);
+        }
+    }
+
+    /// Returns the ID of the host `name`, or `None` unless it runs real processes.
+    fn host_named(&self, name: &str) -> Option<HostId> {
+        let mut names = self.hosts.as_ref()?.names.iter();
+        let host = names.position(|known| known == name)?;
+        self.has_machine(host).then_some(host)
+    }
+}
+
+impl StoppedRun for Simulator {
+    fn now(&self) -> Time {
+        self.now
+    }
+
+    fn next_event_at(&self) -> Option<Time> {
+        self.queue.next_at()
+    }
+
+    fn trace_hash(&self) -> u64 {
+        self.recorder.trace().hash_so_far()
+    }
+
+    fn inputs(&self) -> &[(Time, ExternalInput)] {
+        self.clients.inputs()
+    }
+
+    fn hosts(&self) -> Vec<(String, HostState)> {
+        let hosts = self.hosts.iter();
+        let hosts = hosts.flat_map(|hosts| hosts.names.iter().zip(&hosts.machines));
+        let states = hosts.filter_map(|(name, host)| Some((name.clone(), host.as_ref()?.state())));
+        states.collect()
+    }
+
+    fn program(&mut self, name: &str) -> Option<&mut Program> {
+        let host = self.host_named(name)?;
+        self.host(host).idle_program()
+    }
+
+    fn wake(&mut self, name: &str) {
+        if let Some(host) = self.host_named(name) {
+            self.host(host).wake();
+            self.schedule_host(host);
+        }
+    }
+
+    fn advance(&mut self, until: Time) {
+        match self.clients.accept_external() {
+            true => self.run_with_external(until),
+            false => self.run_until(until),
+        }
+    }
+}

@@ -1,0 +1,346 @@
+//! Observes the unmodified programs and turns their behavior into recorded inputs. A replay can
+//! therefore use those inputs instead of running the programs.
+//!
+//! Each copy of a program runs on its own simulated machine, called a *host*.
+
+use super::CRASH_LOOP_FAILURES;
+use crate::environment::client_process::program_address;
+use crate::environment::event_queue::Event;
+use crate::environment::external::{ExternalInput, ProgramEnd, ProgramEvent};
+use crate::environment::host_event::HostEvent;
+use crate::plan::programs::ProgramSpec;
+use crate::plan::{ProgramKind, Readiness};
+use crate::simulator::Simulator;
+use crate::simulator::hosts::network::{Delivery, Flow, HostId};
+use crate::simulator::hosts::programs::{Phase, Programs, Tap, Unit, program_host};
+use crate::simulator::hosts::shared_files;
+use crate::simulator::hosts::{Effect, Hosts, OUTPUT_LIMIT_MESSAGE};
+use zabsim_programs::{Control, Event as GuestEvent, Input, Output};
+use zabsim_types::ProgramId;
+use zabsim_types::timeline::ConnectionEnd;
+
+/// Maximum number of lines that a program may print. A byte limit is not enough, because each
+/// stored line has a fixed overhead.
+const LINES_MAX: u32 = 100_000;
+
+/// Maximum number of warnings about one host.
+const WARNINGS_MAX: usize = 20;
+
+/// The number of a program's standard error stream.
+const STDERR: u32 = 2;
+
+impl Simulator {
+    /// Creates a host for each copy of each program. Nothing starts yet.
+    pub(crate) fn add_programs(&mut self, specs: Vec<ProgramSpec>) -> Result<(), String> {
+        let hosts = match &mut self.hosts {
+            Some(hosts) => hosts,
+            none => {
+                let hosts = Hosts::new(&self.plan, self.seed, &self.branches.checkpoint_use)?;
+                none.insert(Box::new(hosts))
+            }
+        };
+        let names = ProgramSpec::all_names(&specs);
+        let mut programs = Programs::new(specs, self.seed);
+        for unit in &mut programs.units {
+            unit.security = crate::simulator::hosts::programs::load_security(&unit.options)
+                .map_err(|error| format!("cannot be started: {}", error.problem))?;
+        }
+        for (number, (name, unit)) in (0_u32..).zip(names.into_iter().zip(&programs.units)) {
+            let root = hosts.directory.path();
+            let machine = program_host(
+                &self.plan,
+                self.seed,
+                root,
+                (&name, number.into()),
+                &unit.options,
+            );
+            let machine = machine.map_err(|error| format!("cannot be started: {error}"))?;
+            hosts.add(name, program_address(ProgramId(number + 1)), Some(machine));
+        }
+        hosts.assign_tapes(self.servers.len(), &self.branches.checkpoint_use);
+        hosts.programs = programs;
+        Ok(())
+    }
+
+    /// Whether a program is running or will run.
+    pub(crate) fn has_live_programs(&self) -> bool {
+        let programs = self.hosts.as_ref().map(|hosts| &hosts.programs);
+        programs.is_some_and(|all| !all.has_failed_to_start && all.exited < all.units.len())
+    }
+
+    /// Records the final state of the programs, warns about likely configuration errors, and kills
+    /// the programs.
+    pub(crate) fn finish_programs(&mut self) {
+        let (now, has_begun) = (self.now, !self.hosts().programs.has_failed_to_start);
+        self.abandon_rolling_restarts();
+        self.warn_of_file_races();
+        for host in self.program_hosts() {
+            self.finish_output(host);
+            let unit = self.unit(host);
+            let failure = match (unit.options.kind, unit.phase) {
+                (Some(ProgramKind::Service), phase)
+                    if phase != Phase::Exited
+                        && !unit.is_overdue
+                        && unit.late_failures < CRASH_LOOP_FAILURES =>
+                {
+                    None
+                }
+                (Some(ProgramKind::Service), _) => Some(HostEvent::NotRunning),
+                (Some(_), Phase::Exited) | (None, _) => None,
+                (Some(ProgramKind::Job | ProgramKind::Check), _) => Some(HostEvent::NotFinished),
+            };
+            for event in unit
+                .traffic
+                .take_summary()
+                .into_iter()
+                .chain(failure.filter(|_| has_begun))
+            {
+                self.report(host, event);
+            }
+            let refused = self.unit(host).traffic.always_refused();
+            let warnings: Vec<String> = refused
+                .map(|(to, count)| format!("every connection to {to} was refused ({count} in all); check the address and port"))
+                .collect();
+            warnings
+                .into_iter()
+                .for_each(|warning| self.warn(host, warning));
+        }
+        self.hosts().programs.peer_connections.finish();
+        self.record_peer_connections();
+        for host in self.program_hosts() {
+            self.hosts().network.stop(now, host, false);
+            self.hosts().machines[host] = None;
+        }
+        self.hosts().programs = Programs::default();
+    }
+
+    /// Warns about programs that share a file outside their volumes, because their accesses race.
+    fn warn_of_file_races(&mut self) {
+        let programs = self.program_hosts();
+        let Hosts {
+            machines, names, ..
+        } = &*self.hosts();
+        let files: Vec<_> = programs
+            .filter_map(|host| Some((host, &machines[host].as_ref()?.outside_files)))
+            .collect();
+        for (host, warning) in shared_files::races(&files, names) {
+            self.warn(host, warning);
+        }
+    }
+
+    /// Returns the IDs of the hosts that run programs.
+    pub(super) fn program_hosts(&mut self) -> std::ops::Range<HostId> {
+        self.servers.len()..self.servers.len() + self.hosts().programs.units.len()
+    }
+
+    /// Returns the supervisor's state for the program on `host`.
+    pub(super) fn unit(&mut self, host: HostId) -> &mut Unit {
+        let program = host - self.servers.len();
+        &mut self.hosts().programs.units[program]
+    }
+
+    pub(super) fn program_id(&self, host: HostId) -> ProgramId {
+        ProgramId((host - self.servers.len()) as u32 + 1)
+    }
+
+    /// Records and applies an input. The other events that are due at the current time are handled
+    /// first, because a replay uses that order too.
+    pub(super) fn submit_input(&mut self, input: ExternalInput) {
+        while !self.is_over() && self.queue.has_ordinary_due(self.now) {
+            self.handle_next(self.now);
+        }
+        if !self.is_over() {
+            self.external_input(input);
+        }
+    }
+
+    /// Submits an event of the program on `host` as a recorded input.
+    pub(super) fn report(&mut self, host: HostId, event: impl Into<ProgramEvent>) {
+        self.submit_input(ExternalInput::Program(self.program_id(host), event.into()));
+    }
+
+    /// Reports a warning, unless the host has already had the same one or has reached
+    /// `WARNINGS_MAX`.
+    pub(super) fn warn(&mut self, host: HostId, warning: String) {
+        let warnings = &mut self.unit(host).warnings;
+        if warnings.len() < WARNINGS_MAX && warnings.insert(warning.clone()) {
+            self.report(host, HostEvent::Warning(warning));
+        }
+    }
+
+    /// Schedules [`Event::DeliverToPrograms`] if there is anything to deliver and that event is not
+    /// already queued.
+    pub(super) fn schedule_program_delivery(&mut self) {
+        let Some(hosts) = &mut self.hosts else {
+            return;
+        };
+        let programs = &mut hosts.programs;
+        let has_work =
+            self.clients.have_pending_output() || !programs.delayed_admin_commands.is_empty();
+        if has_work
+            && !programs.units.is_empty()
+            && !std::mem::replace(&mut programs.is_delivery_scheduled, true)
+        {
+            self.queue.push_last(self.now, Event::DeliverToPrograms);
+        }
+    }
+
+    /// Handles [`Event::DeliverToPrograms`].
+    pub(in crate::simulator) fn program_delivery_due(&mut self) {
+        self.deliver_to_programs();
+        self.schedule_hosts();
+        self.hosts().programs.is_delivery_scheduled = false;
+    }
+
+    /// Passes the servers' pending frames to the programs' hosts, and executes the pending orders.
+    /// An *order* is an instruction to start or end a fault on a host.
+    pub(super) fn deliver_to_programs(&mut self) {
+        while !self.program_hosts().is_empty() {
+            self.deliver_frames();
+            for (program, order) in self.clients.take_host_orders() {
+                self.execute_order(self.servers.len() + program.0 as usize - 1, order);
+            }
+            if !self.clients.have_pending_output() {
+                return;
+            }
+        }
+    }
+
+    /// Performs the program's effects that are due, and then handles its supervisor's timers.
+    pub(super) fn perform_program_effects(&mut self, host: HostId) {
+        let now = self.now;
+        while let Some(effect) = self.host(host).next_effect(now) {
+            match effect {
+                Effect::Exit(end) => self.flush_output_and_exit(host, end),
+                Effect::Output(Output::Text { stream, bytes }) => {
+                    self.buffer_output(host, stream, &bytes)
+                }
+                Effect::Output(output) if self.intercept_client_port(host, &output) => {}
+                effect => {
+                    self.observe_program_effect(host, &effect);
+                    self.perform(host, effect);
+                }
+            }
+        }
+        self.supervise(host);
+    }
+
+    /// Tracks a program's traffic and listening ports, and reports its warnings.
+    fn observe_program_effect(&mut self, host: HostId, effect: &Effect) {
+        let now = self.now;
+        match effect {
+            Effect::Output(Output::Send { bytes, .. })
+            | Effect::Event(GuestEvent::Datagram { bytes, .. }) => {
+                self.unit(host).traffic.record_send(now, bytes);
+            }
+            Effect::Output(Output::Listen { port })
+            | Effect::Event(GuestEvent::LocalListen { port }) => {
+                if self.unit(host).traffic.ports.insert(*port) {
+                    self.report(host, HostEvent::Listening(*port));
+                }
+                let unit = self.unit(host);
+                if unit.phase == Phase::Running
+                    && unit.options.ready == Some(Readiness::Port(*port))
+                {
+                    self.on_program_ready(host);
+                }
+            }
+            Effect::Output(Output::Close { connection }) => {
+                let all = &mut self.hosts().programs.peer_connections;
+                all.end(now, host, *connection, ConnectionEnd::Closed);
+            }
+            Effect::Output(Output::Unlisten { port }) => {
+                let unit = self.unit(host);
+                unit.is_ready &= unit.options.ready != Some(Readiness::Port(*port));
+            }
+            Effect::Output(Output::Connect { to, .. })
+                if self.hosts().network.host_at(*to.ip()).is_none() =>
+            {
+                self.unit(host).traffic.record_refusal(to.to_string());
+                self.report(host, ProgramEvent::Misses(to.to_string()));
+            }
+            Effect::Output(Output::Synced { name, .. }) => {
+                self.observe_program_disk_landmark(host, "sync", name.as_bytes());
+            }
+            Effect::Output(Output::Moved { to, .. }) => {
+                self.observe_program_disk_landmark(host, "rename", to);
+            }
+            Effect::Event(GuestEvent::Unsupported { call }) => {
+                self.warn(
+                    host,
+                    format!("the system call {call} is not simulated, and returned an error"),
+                );
+            }
+            Effect::Event(GuestEvent::WroteOutside { path }) => {
+                let path = String::from_utf8_lossy(path);
+                self.warn(
+                    host,
+                    format!("wrote to {path}, which is outside the host and outlasts the run"),
+                );
+            }
+            Effect::Event(GuestEvent::Warning { message }) => self.warn(host, message.clone()),
+            _ => {}
+        }
+    }
+
+    /// Tracks which of a program's connections were accepted or refused, and whether a peer has
+    /// contacted it.
+    pub(super) fn observe_program_delivery(&mut self, host: HostId, delivery: &Delivery) {
+        self.observe_peer_connection(host, delivery);
+        let mut destination =
+            |flow: &Flow| format!("{}:{}", self.hosts().names[flow.peer], flow.port);
+        match delivery {
+            Delivery::Input(Input::Accepted { .. }, Some(flow)) => {
+                let destination = destination(flow);
+                if self
+                    .unit(host)
+                    .traffic
+                    .record_connection(destination.clone())
+                {
+                    self.report(host, HostEvent::Connected(destination));
+                }
+            }
+            Delivery::Input(Input::Refused { .. }, Some(flow)) => {
+                let destination = destination(flow);
+                self.unit(host).traffic.record_refusal(destination);
+            }
+            Delivery::Input(Input::Incoming { .. }, _)
+            | Delivery::Control(Control::Datagram { .. }) => {
+                let was_contacted =
+                    std::mem::replace(&mut self.unit(host).traffic.is_contacted, true);
+                if !was_contacted {
+                    self.report(host, HostEvent::Contacted);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Handles a line of output: records it, and matches it against the patterns that claim a
+    /// resource or signal readiness. Text from a tapped file (see `properties.rs`) is passed to
+    /// `record_tapped_text` instead.
+    pub(super) fn program_prints(&mut self, host: HostId, stream: u32, bytes: &[u8]) {
+        self.observe_line_landmark(host, bytes);
+        let unit = self.unit(host);
+        if let Some(tap) = Tap::of(stream, &unit.options) {
+            return self.record_tapped_text(host, tap, bytes);
+        }
+        unit.lines += 1;
+        if unit.lines > LINES_MAX {
+            return self.program_exited(host, ProgramEnd::Failed(OUTPUT_LIMIT_MESSAGE.to_string()));
+        }
+        let line = String::from_utf8_lossy(bytes);
+        let line = line.trim_end_matches(['\n', '\r']).to_string();
+        let (claims, is_ready) = (unit.claims.read(&line), unit.is_ready_line(&line));
+        let printed = match stream {
+            STDERR => ProgramEvent::PrintsError(line),
+            _ => ProgramEvent::Prints(line),
+        };
+        for event in std::iter::once(printed).chain(claims) {
+            self.report(host, event);
+        }
+        if is_ready {
+            self.on_program_ready(host);
+        }
+    }
+}

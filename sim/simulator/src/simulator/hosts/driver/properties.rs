@@ -1,0 +1,180 @@
+//! Records the programs' output for the properties that are checked after the run: printed lines,
+//! SDK assertions, operation histories and poll results. All but the printed lines come from
+//! *tapped* files, whose writes the simulator receives as output streams. This module also starts
+//! the *check commands*, which are programs that verify the final state.
+
+use crate::environment::external::ProgramEnd;
+use crate::environment::host_event::HostEvent;
+use crate::plan::{Expectation, ProgramKind, Readiness};
+use crate::simulator::Simulator;
+use crate::simulator::hosts::OUTPUT_LIMIT_MESSAGE;
+use crate::simulator::hosts::network::HostId;
+use crate::simulator::hosts::programs::{Phase, START_TIMEOUT_US, Tap, Unit, log_streams};
+use zabsim_properties::LINE_IDLE_US;
+use zabsim_properties::assertions::is_setup_complete;
+use zabsim_types::Time;
+
+/// Maximum total number of lines of assertions, operations and poll results from one copy of a
+/// program.
+const TAPPED_LINES_MAX: u32 = 500_000;
+
+/// Whether the program is a check command.
+fn is_check(unit: &Unit) -> bool {
+    unit.options.kind == Some(ProgramKind::Check)
+}
+
+/// Whether `bytes` can be decoded without waiting for the rest of a UTF-8 character. Text with an
+/// invalid byte can, because it is decoded as Latin-1.
+fn ends_with_whole_character(bytes: &[u8]) -> bool {
+    !str::from_utf8(bytes).is_err_and(|error| error.error_len().is_none())
+}
+
+/// Decodes UTF-8. Invalid bytes are decoded as Latin-1 instead of being replaced, so that different
+/// values stay different.
+fn decode_history(bytes: &[u8]) -> String {
+    let mut text = String::new();
+    for chunk in bytes.utf8_chunks() {
+        text += chunk.valid();
+        text.extend(chunk.invalid().iter().copied().map(char::from));
+    }
+    text
+}
+
+impl Simulator {
+    /// Handles a write to an output stream. `bytes` has no newline, except possibly at its end.
+    pub(super) fn buffer_output(&mut self, host: HostId, stream: u32, bytes: &[u8]) {
+        let (now, unit) = (self.now, self.unit(host));
+        let is_complete = match Tap::of(stream, &unit.options) {
+            // Do not wait for a newline, because a history entry needs the time of its own write.
+            Some(Tap::History) => ends_with_whole_character,
+            _ => |bytes: &[u8]| bytes.ends_with(b"\n"),
+        };
+        if let Some(text) = unit.line_buffers.append(now, stream, bytes, is_complete) {
+            self.program_prints(host, stream, &text);
+        }
+    }
+
+    /// Handles a program's exit. Its unfinished lines count as complete, unless a `restart` fault
+    /// was stopping the program.
+    pub(super) fn flush_output_and_exit(&mut self, host: HostId, end: ProgramEnd) {
+        if !matches!(self.unit(host).phase, Phase::Stopping(_)) {
+            for (stream, written_at, bytes) in self.unit(host).line_buffers.take_unfinished() {
+                self.warn_of_unfinished_claim(host, written_at, &String::from_utf8_lossy(&bytes));
+                self.program_prints(host, stream, &bytes);
+                // Stop if that line exceeded the output limit and so has already ended the program.
+                if !self.unit(host).has_process() {
+                    return;
+                }
+            }
+        }
+        self.program_exited(host, end);
+    }
+
+    /// Records the unfinished lines at the end of the run, and warns if expected output is missing.
+    pub(super) fn finish_output(&mut self, host: HostId) {
+        let now = self.now;
+        self.record_unfinished_lines(host, |written_at| now.since(written_at) < LINE_IDLE_US);
+        let options = self.unit(host).options.clone();
+        let unit = self.unit(host);
+        let forbids_line = |expectation| matches!(expectation, &Expectation::NeverPrints(_));
+        if unit.has_process()
+            && unit.line_buffers.is_unused()
+            && options.expectations.iter().any(forbids_line)
+        {
+            let warning = "printed nothing; `never_prints` cannot see output that is not flushed";
+            self.warn(host, warning.into());
+        }
+        for (stream, path) in log_streams(&options) {
+            if !self.unit(host).line_buffers.was_written(stream) {
+                self.warn(host, format!("wrote nothing to its log file {path}"));
+            }
+        }
+    }
+
+    /// Records the unfinished lines of a program that is being stopped. Given the time of a line's
+    /// last write, `may_continue` returns whether the program might have continued that line.
+    pub(super) fn record_unfinished_lines(
+        &mut self,
+        host: HostId,
+        may_continue: impl Fn(Time) -> bool,
+    ) {
+        for (stream, written_at, bytes) in self.unit(host).line_buffers.take_unfinished() {
+            let text = String::from_utf8_lossy(&bytes).into_owned();
+            let is_cut = may_continue(written_at);
+            let event = match Tap::of(stream, &self.unit(host).options) {
+                Some(Tap::Assertions) if is_cut => HostEvent::CutAssertion(text),
+                Some(Tap::Assertions) => HostEvent::Assertion(text),
+                Some(Tap::History) => HostEvent::Operation(text),
+                Some(Tap::Poll(_)) => continue,
+                None => {
+                    self.warn_of_unfinished_claim(host, written_at, &text);
+                    HostEvent::UnfinishedLine { text, is_cut }
+                }
+            };
+            self.report(host, event);
+        }
+    }
+
+    /// Warns if an unfinished line would have claimed a resource. Such a claim was not checked,
+    /// because a claim starts only when its line is complete.
+    fn warn_of_unfinished_claim(&mut self, host: HostId, written_at: Time, line: &str) {
+        if self.now.since(written_at) >= LINE_IDLE_US && self.unit(host).claims.starts_claim(line) {
+            self.warn(
+                host,
+                "a claim was not checked, because its line has no newline".into(),
+            );
+        }
+    }
+
+    /// Records a line of SDK output or of a poll result, or a write to the history.
+    pub(super) fn record_tapped_text(&mut self, host: HostId, tap: Tap, bytes: &[u8]) {
+        let unit = self.unit(host);
+        unit.tapped_lines += 1;
+        if unit.tapped_lines > TAPPED_LINES_MAX {
+            return self.program_exited(host, ProgramEnd::Failed(OUTPUT_LIMIT_MESSAGE.to_string()));
+        }
+        let line = String::from_utf8_lossy(bytes)
+            .trim_end_matches(['\n', '\r'])
+            .to_string();
+        match tap {
+            Tap::Assertions => {
+                let is_awaited =
+                    unit.phase == Phase::Running && unit.options.ready == Some(Readiness::Sdk);
+                let is_ready = is_awaited && !unit.is_ready && is_setup_complete(&line);
+                self.report(host, HostEvent::Assertion(line));
+                if is_ready {
+                    self.on_program_ready(host);
+                }
+            }
+            Tap::History => self.report(host, HostEvent::Operation(decode_history(bytes))),
+            Tap::Poll(claim) => {
+                for event in unit.claims.read_polled(claim, &line) {
+                    self.report(host, event);
+                }
+            }
+        }
+    }
+
+    /// Starts the check commands, and returns the time by which all of them must have finished.
+    pub(crate) fn start_checks(&mut self) -> Time {
+        let (now, mut timeout_us) = (self.now, 0);
+        if self.has_running_checks() {
+            for host in self.program_hosts() {
+                let unit = self.unit(host);
+                if is_check(unit) {
+                    unit.phase = Phase::Backoff(now);
+                    timeout_us =
+                        timeout_us.max(unit.options.start_timeout_us.unwrap_or(START_TIMEOUT_US));
+                    self.schedule_host(host);
+                }
+            }
+        }
+        now.plus(timeout_us)
+    }
+
+    /// Whether a check command is running or will run.
+    pub(crate) fn has_running_checks(&self) -> bool {
+        let mut units = self.hosts.iter().flat_map(|hosts| &hosts.programs.units);
+        self.has_live_programs() && units.any(|unit| is_check(unit) && unit.phase != Phase::Exited)
+    }
+}

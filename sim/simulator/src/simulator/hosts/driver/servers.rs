@@ -1,0 +1,425 @@
+//! Runs real servers in place of the built-in ones. Each server runs on a simulated machine, called
+//! its *host*. This file handles the servers' life cycle, their client port, and the file
+//! operations that trigger faults. `server` is a zero-based index, which is also the server's host
+//! ID.
+
+use super::backend::HostBackend;
+use crate::environment::external::{ProgramEnd, ProgramEvent, WALL_CLOCK_START_US};
+use crate::environment::network::{Arrival, Item, Node};
+use crate::environment::server_process::NO_ROLE;
+use crate::faults::EventKind;
+use crate::plan::Unsynced;
+use crate::record::trace::{Actor, Entry, describe_program_event};
+use crate::simulator::Simulator;
+use crate::simulator::clients::put_in_order;
+use crate::simulator::hosts::launch::CLIENT_PORT;
+use crate::simulator::hosts::zookeeper::{
+    ClientSocket, LogFiles, ObservedServer, Observer, RunOnce, add_own_entry, server_hosts,
+};
+use crate::simulator::hosts::{Effect, Hosts};
+use crate::simulator::servers::CLOCK_START_US;
+use std::collections::BTreeMap;
+use std::net::{Ipv4Addr, SocketAddrV4};
+use zab::FileName;
+use zabsim_collections::CompactCollect;
+use zabsim_programs::{Input, Output};
+use zabsim_server::{ConnId, Effect as ServerEffect, Input as ServerInput};
+use zabsim_types::run::Topic;
+use zabsim_types::{ServerFrame, diagnosis};
+use zabsim_wire::ClientConnection;
+
+impl Simulator {
+    /// Creates the hosts of the plan's real servers, if it has any. Call it before the run starts.
+    /// `run` executes a training run if the JVM's class archive must be built.
+    pub(crate) fn add_real_servers(&mut self, run: RunOnce) {
+        let Some(spec) = &self.plan.ensemble.foreign else {
+            return;
+        };
+        let checkpoint_use = &self.branches.checkpoint_use;
+        let prepared = Hosts::new(&self.plan, self.seed, checkpoint_use).and_then(|mut hosts| {
+            let machines = server_hosts(&self.plan, spec, self.seed, hosts.directory.path(), run);
+            let machines = machines.map_err(|failure| format!("cannot be started: {failure}"))?;
+            if let ([only], true) = (&machines[..], spec.speaks_zab) {
+                hosts.ensemble.standalone_log = Some(LogFiles::new(&only.launch.folder));
+            }
+            hosts
+                .ensemble
+                .servers
+                .resize_with(machines.len(), ObservedServer::default);
+            hosts.machines = machines.into_iter().map(Some).collect();
+            hosts.assign_tapes(0, checkpoint_use);
+            Ok(hosts)
+        });
+        match prepared {
+            Ok(hosts) => {
+                self.hosts = Some(Box::new(hosts));
+                self.servers.set_backend(&HostBackend);
+                self.checks.disable();
+                self.prepare_servers_for_warm_up();
+            }
+            Err(failure) => self
+                .control
+                .halt_at_limitation("the servers", &format!("they {failure}")),
+        }
+    }
+
+    /// Returns the state that the simulator has inferred about the real servers.
+    pub(super) fn observer(&self) -> &Observer {
+        &self.hosts.as_ref().expect("the run has hosts").ensemble
+    }
+
+    pub(super) fn observed_server(&mut self, server: usize) -> &mut ObservedServer {
+        &mut self.hosts().ensemble.servers[server]
+    }
+
+    /// Takes the output of the real servers, keyed by file name.
+    pub(crate) fn take_server_logs(&mut self) -> BTreeMap<String, Vec<u8>> {
+        let servers = self
+            .hosts
+            .iter_mut()
+            .flat_map(|hosts| &mut hosts.ensemble.servers);
+        let logs = (1_u32..)
+            .zip(servers)
+            .map(|(id, server)| (format!("s{id}.log"), server.output.take_log()));
+        logs.compact_collect()
+    }
+
+    pub(super) fn start_real_server(&mut self, server: usize) {
+        if self.servers[server].incarnation > 0 {
+            // Reset the role explicitly, because a real server does not report it and would
+            // otherwise keep its role from before the crash.
+            self.observe_role(server, NO_ROLE);
+            self.report_log_holes(server);
+        }
+        if self.hosts().ensemble.standalone_log.is_some() {
+            // A standalone server commits whatever it recovers. Make that data durable, so that a
+            // later crash cannot roll back a commit.
+            self.host(server).disk.flush();
+            self.read_standalone_log(LogFiles::read_remaining);
+        }
+        self.observed_server(server).output.restart();
+        self.update_wall_clock(server);
+        let launch = &self.host(server).launch;
+        let prepared =
+            add_own_entry(&launch.folder, &launch.host).map_err(|error| error.to_string());
+        let started = prepared.and_then(|()| {
+            self.start_host(server, 0)
+                .map_err(|error| error.to_string())
+        });
+        if let Err(error) = started {
+            let id = self.servers[server].id;
+            let failure = diagnosis!("server-not-started", "{id} cannot be started: {error}");
+            self.control.halt_at_panic(failure.with_error(&error));
+        }
+    }
+
+    /// Records that a server is serving clients. The first time, all of its files become durable,
+    /// as they would be in a long-running ensemble. ZooKeeper never syncs its first snapshot and
+    /// cannot restart without it, so an early crash would otherwise disable the server.
+    pub(super) fn observe_serving(&mut self, server: usize) {
+        if !std::mem::replace(&mut self.observed_server(server).has_served, true) {
+            self.host(server).disk.flush();
+        }
+    }
+
+    /// Sets the host's wall clock from the server's simulated clock, including its offset, drift
+    /// and jumps.
+    fn update_wall_clock(&mut self, server: usize) {
+        let start_us = self.clients.requested_clock_start_us();
+        let (now, reading_us) = (self.now, self.servers[server].clock.read(self.now));
+        // Unless the run sets a start time, the simulated clock starts at `CLOCK_START_US`. Shift
+        // that reading to the date at which the hosts' wall clocks start.
+        let wall_us = if start_us.is_some() {
+            reading_us
+        } else {
+            reading_us + WALL_CLOCK_START_US - CLOCK_START_US
+        };
+        self.host(server).set_wall_clock(now, wall_us);
+    }
+
+    /// Performs the server's buffered effects (such as sends and file writes) that are due. A fault
+    /// can crash the server between any two.
+    pub(super) fn perform_server_effects(&mut self, server: usize) {
+        let (now, stepping_server) = (self.now, self.servers.replace_stepping(Some(server)));
+        self.update_wall_clock(server);
+        if let Some(shutdown) = self.observed_server(server).shutdown
+            && shutdown.kill_at <= now
+        {
+            self.crash_server(server, Unsynced::Kept, Some(shutdown.downtime_us));
+        }
+        while self.servers[server].is_up() && self.servers[server].pause_count == 0 {
+            let pending = self.servers[server].crash;
+            if let Some(crash) = pending.filter(|crash| crash.after_effects == 0) {
+                self.crash_server(server, crash.unsynced, crash.restart_after_us);
+                break;
+            }
+            match self.host(server).next_effect(now) {
+                None => break,
+                Some(Effect::Output(output)) => self.perform_server_output(server, output),
+                Some(Effect::Exit(end)) => self.server_exited(server, end),
+                Some(event) => {
+                    self.perform(server, event);
+                    continue;
+                }
+            }
+            self.servers.count_effect(server, pending);
+        }
+        self.servers.replace_stepping(stepping_server);
+    }
+
+    /// Handles the exit of a server's process. The exit counts as a fatal error unless a shutdown
+    /// was requested.
+    fn server_exited(&mut self, server: usize, end: ProgramEnd) {
+        let was_orderly = matches!(end, ProgramEnd::Exited(_) | ProgramEnd::Killed(_));
+        let mut reason = describe_program_event(&ProgramEvent::Ends(end));
+        let observed = self.observed_server(server);
+        if let Some(shutdown) = observed.shutdown.filter(|_| was_orderly) {
+            self.log_text(Topic::Process, self.servers[server].id, reason);
+            return self.crash_server(server, Unsynced::Kept, Some(shutdown.downtime_us));
+        }
+        let last = observed.output.last();
+        if !last.is_empty() {
+            reason += &format!("; last output: {last}");
+        }
+        self.server_stopped(server, &reason);
+    }
+
+    fn perform_server_output(&mut self, server: usize, output: Output) {
+        let now = self.now;
+        let observed = self.observed_server(server);
+        match output {
+            Output::Text { bytes, .. } => {
+                observed.output.append(now, &bytes);
+                self.observe_line_landmark(server, &bytes);
+            }
+            Output::Send { connection, .. }
+            | Output::End { connection }
+            | Output::Close { connection }
+                if observed.clients.contains_key(&connection) =>
+            {
+                self.perform_client_output(server, connection, &output);
+            }
+            Output::Synced { .. } | Output::Moved { .. } => {
+                self.observe_file_operation(server, output)
+            }
+            output => {
+                self.observe_quorum_output(server, &output);
+                self.perform_output(server, output);
+            }
+        }
+    }
+
+    /// Handles a server's send, shutdown or close on a client connection.
+    fn perform_client_output(&mut self, server: usize, connection: u32, output: &Output) {
+        let observed = self.observed_server(server);
+        let Some(socket) = observed.clients.get_mut(&connection) else {
+            return;
+        };
+        let link = socket.link;
+        match output {
+            Output::Send { .. } if socket.is_closed => {
+                observed.remove_client(connection);
+                return self.host(server).deliver(Input::Reset { connection });
+            }
+            Output::Send { bytes, .. } => {
+                socket.codec.receive(bytes);
+                self.host(server).deliver(Input::Taken {
+                    connection,
+                    bytes: bytes.len() as u32,
+                });
+                if self.plan.ensemble.is_opaque() {
+                    // If the servers do not use ZAB, a response to a client is the only sign that
+                    // they are serving.
+                    (0..self.servers.len()).for_each(|one| self.observe_serving(one));
+                }
+                return self.forward_responses(server, connection, link);
+            }
+            Output::End { .. } => {
+                socket.is_closed = true;
+                self.host(server).deliver(Input::Ended { connection });
+            }
+            _ => observed.remove_client(connection),
+        }
+        self.net
+            .close_gracefully(&mut self.queue, self.now, link, server as Node);
+    }
+
+    /// Decodes the frames that a server sent to a client and forwards them.
+    fn forward_responses(&mut self, server: usize, connection: u32, link: u32) {
+        let (node, id) = (server as Node, self.servers[server].id);
+        while let Some(socket) = self.observed_server(server).clients.get_mut(&connection) {
+            let mut frame = match socket.codec.poll_frame() {
+                Ok(Some(frame)) => frame,
+                Ok(None) => return,
+                Err(error) => {
+                    let failure = diagnosis!(
+                        "invalid-client-frame",
+                        "{id} sent an invalid frame to a client: {error}"
+                    );
+                    self.control.halt_at_panic(failure.with_error(&error));
+                    return;
+                }
+            };
+            if let ServerFrame::Connected(reply) = &frame {
+                self.observe_connect_reply(server, reply);
+                // A fault that waits for an established leader may have crashed the server.
+                if !self.servers[server].is_up() {
+                    return;
+                }
+            }
+            let client = self.net.other_end(link, node) as usize - self.servers.len();
+            // Sort unordered lists for simulated clients only. External clients receive the
+            // response as the server sent it.
+            if let (ServerFrame::Reply { result, .. }, None) =
+                (&mut frame, &self.clients[client].external)
+            {
+                put_in_order(result);
+            }
+            let effect = ServerEffect::Frame {
+                conn: ConnId(u64::from(link)),
+                frame: Box::new(frame),
+            };
+            self.record(Actor::Server(id.0), &Entry::ServerEffect(&effect));
+            if let ServerEffect::Frame { frame, .. } = effect {
+                self.net
+                    .send(&mut self.queue, self.now, link, node, Item::ToClient(frame));
+            }
+        }
+    }
+
+    /// Handles an arrival from a client.
+    pub(super) fn arrive_at_real_server(&mut self, arrival: Arrival) {
+        let server = arrival.to as usize;
+        let input = match arrival.item {
+            Item::Syn => Some(self.accept_client(server, arrival.link, arrival.from)),
+            item => self.encode_for_server(server, arrival.link, item),
+        };
+        if let Some(input) = input {
+            self.host(server).deliver(input);
+            self.schedule_host(server);
+        }
+    }
+
+    /// Registers a client's new link, and returns the input that announces it to the server's host.
+    fn accept_client(&mut self, server: usize, link: u32, from: Node) -> Input {
+        let address = self.client_address(from).unwrap_or(Ipv4Addr::LOCALHOST);
+        let codec = ClientConnection::new(self.servers[server].id);
+        let connection = self.hosts().network.next_incoming(server);
+        let observed = self.observed_server(server);
+        observed.by_link.insert(link, connection);
+        observed.clients.insert(
+            connection,
+            ClientSocket {
+                link,
+                codec,
+                is_closed: false,
+            },
+        );
+        // Give each connection its own ephemeral port, until the range wraps around.
+        let from = SocketAddrV4::new(address, 32_768 + (link % 28_000) as u16);
+        Input::Incoming {
+            connection,
+            port: CLIENT_PORT,
+            from,
+        }
+    }
+
+    /// Converts a client's frame or close into an input for the server's host. Returns `None` if
+    /// the connection is gone or the frame cannot be encoded.
+    fn encode_for_server(&mut self, server: usize, link: u32, item: Item) -> Option<Input> {
+        let connection = *self.observed_server(server).by_link.get(&link)?;
+        let Item::ToServer(frame) = item else {
+            self.observed_server(server)
+                .clients
+                .get_mut(&connection)?
+                .is_closed = true;
+            return Some(Input::Ended { connection });
+        };
+        let codec = &mut self
+            .observed_server(server)
+            .clients
+            .get_mut(&connection)?
+            .codec;
+        let encoded = codec.send(&frame).ok().map(|_| codec.take_output());
+        let input = ServerInput::ClientFrame {
+            conn: ConnId(u64::from(link)),
+            frame,
+        };
+        self.record(
+            Actor::Server(self.servers[server].id.0),
+            &Entry::ServerInput(&input),
+        );
+        // A frame that cannot be encoded closes the connection, as a malformed request would.
+        if encoded.is_none() {
+            self.observed_server(server).remove_client(connection);
+            self.net
+                .close_gracefully(&mut self.queue, self.now, link, server as Node);
+        }
+        encoded.map(|bytes| Input::Received { connection, bytes })
+    }
+
+    /// Handles a file change or sync, and fires the faults that wait for it.
+    fn observe_file_operation(&mut self, server: usize, change: Output) {
+        if let Output::Synced { file, name } = &change {
+            let end = self.host(server).disk.end_of_unsynced(*file);
+            self.read_standalone_log(|log| log.read_up_to(name, end.unwrap_or(0)));
+        }
+        let done = match &change {
+            Output::Synced { name, .. } => Some(("sync", name.clone())),
+            Output::Moved { to, .. } => {
+                let name = to.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
+                Some(("replace", String::from_utf8_lossy(name).into_owned()))
+            }
+            _ => None,
+        };
+        self.host(server).disk.record(change);
+        let Some((op, name)) = done.filter(|_| self.observes_events()) else {
+            return;
+        };
+        if let Some(file) = file_name(&name) {
+            let file = Some(&file);
+            self.fire_triggers(server, None, EventKind::Disk { op, file });
+        }
+        let note = match (op, name.as_str()) {
+            ("sync", name) if name.starts_with("log.") => "logged",
+            ("replace", "currentEpoch") => "current-epoch",
+            ("replace", "acceptedEpoch") => "accepted-epoch",
+            _ => return,
+        };
+        self.fire_triggers(server, None, EventKind::Note(note));
+    }
+}
+
+/// Maps a ZooKeeper file name to its built-in equivalent, for fault triggers.
+fn file_name(name: &str) -> Option<FileName> {
+    let (word, rest) = name.split_once('.').unwrap_or((name, ""));
+    let zxid = || zab::Zxid(u64::from_str_radix(rest, 16).unwrap_or(0));
+    match word {
+        "log" => Some(FileName::Log {
+            generation: 0,
+            first: zxid(),
+        }),
+        "snapshot" => Some(FileName::Snapshot {
+            generation: 0,
+            zxid: zxid(),
+        }),
+        "currentEpoch" => Some(FileName::CurrentEpoch),
+        "acceptedEpoch" => Some(FileName::AcceptedEpoch),
+        _ => None,
+    }
+}
+
+/// Whether a real server has the client connection `link` or listens for new clients. Always true
+/// for built-in servers.
+pub(in crate::simulator) fn accepts_client(hosts: Option<&Hosts>, server: Node, link: u32) -> bool {
+    hosts.is_none_or(|hosts| {
+        hosts
+            .ensemble
+            .servers
+            .get(server as usize)
+            .is_none_or(|observed| {
+                observed.by_link.contains_key(&link)
+                    || hosts.network.is_listening(server as usize, CLIENT_PORT)
+            })
+    })
+}

@@ -1,0 +1,292 @@
+//! The supervisor of unmodified programs: start order, setup, readiness, restarts and graceful
+//! stops. Each copy of a program runs on its own *host*, and its supervision state is a *unit*. A
+//! *service* is a program that must be running at the end of the run.
+
+use super::CRASH_LOOP_FAILURES;
+use crate::environment::external::{ProgramEnd, ProgramEvent};
+use crate::environment::host_event::{HostEvent, HostOrder};
+use crate::plan::{ProgramKind, Readiness, Unsynced};
+use crate::simulator::Simulator;
+use crate::simulator::hosts::network::HostId;
+use crate::simulator::hosts::programs::{
+    Phase, Placeholders, START_TIMEOUT_US, add_pollers, configure, provision, tap_files,
+};
+use zabsim_types::Time;
+
+const SIGKILL: i32 = 9;
+
+/// Minimum length of the probation period. After a failure, a service is on probation: it must run
+/// for twice its previous uptime to count as recovered.
+const PROBATION_US_MIN: u64 = 1_000_000;
+/// Maximum length of the probation period.
+const PROBATION_US_MAX: u64 = 120_000_000;
+
+impl Simulator {
+    /// Starts the programs whose dependencies have all become ready.
+    pub(crate) fn start_unblocked_programs(&mut self) {
+        let now = self.now;
+        for (number, host) in self.program_hosts().enumerate() {
+            let programs = &mut self.hosts().programs;
+            let unit = &mut programs.units[number];
+            let is_unready = |name: &String| programs.unready.contains_key(name);
+            if unit.phase == Phase::Waiting
+                && unit.options.kind != Some(ProgramKind::Check)
+                && !unit.options.after.iter().any(is_unready)
+            {
+                unit.phase = Phase::Backoff(now);
+                unit.ready_by =
+                    Some(now.plus(unit.options.start_timeout_us.unwrap_or(START_TIMEOUT_US)));
+                self.schedule_host(host);
+            }
+        }
+    }
+
+    /// Returns the time until which the run must continue to detect a crash loop, or `None` if
+    /// every service has either recovered or failed permanently.
+    pub(crate) fn probation_end(&self) -> Option<Time> {
+        let units = self.hosts.iter().flat_map(|hosts| &hosts.programs.units);
+        let undecided = units.filter(|unit| {
+            unit.options.kind == Some(ProgramKind::Service)
+                && unit.phase != Phase::Exited
+                && unit.late_failures < CRASH_LOOP_FAILURES
+        });
+        let end = undecided.map(|unit| unit.probation_until).max()?;
+        (end > self.now && self.has_live_programs()).then_some(end)
+    }
+
+    /// Marks the services that are not ready as overdue. Returns the time by which the restarting
+    /// services must be ready.
+    pub(crate) fn mark_overdue_services(&mut self) -> Time {
+        let now = self.now;
+        let mut deadline = now;
+        for unit in &mut self.hosts().programs.units {
+            unit.is_overdue = unit.options.kind == Some(ProgramKind::Service) && !unit.is_ready;
+            if unit.is_overdue {
+                let timeout_us = unit.options.start_timeout_us.unwrap_or(START_TIMEOUT_US);
+                deadline = deadline.max(unit.next_at().unwrap_or(now).plus(timeout_us));
+            }
+        }
+        deadline
+    }
+
+    /// Whether an overdue service may still become ready.
+    pub(crate) fn has_restarting_services(&self) -> bool {
+        let mut units = self.hosts.iter().flat_map(|hosts| &hosts.programs.units);
+        self.has_live_programs() && units.any(|unit| unit.is_overdue && unit.phase != Phase::Exited)
+    }
+
+    /// Handles the host's deadlines that are due: the kill after SIGTERM, the restart and the start
+    /// timeout.
+    pub(super) fn supervise(&mut self, host: HostId) {
+        let now = self.now;
+        match self.unit(host).phase {
+            Phase::Stopping(at) if at <= now => {
+                self.program_exited(host, ProgramEnd::Killed(SIGKILL))
+            }
+            Phase::Backoff(at) if at <= now => self.start_unit(host),
+            _ => {}
+        }
+        if self.unit(host).ready_by.take_if(|at| *at <= now).is_some() {
+            self.fail_startup(host);
+        }
+        self.continue_rolling_restarts();
+    }
+
+    /// Reports that the program never became ready, if faults are still waiting for it. This ends
+    /// the run, because the faults would otherwise wait forever.
+    fn fail_startup(&mut self, host: HostId) {
+        if self.faults.origin().is_none() {
+            self.hosts().programs.has_failed_to_start = true;
+            self.report(host, HostEvent::NeverReady);
+            if let Some(Readiness::Port(port)) = self.unit(host).options.ready {
+                self.warn(host, format!("nothing listened on port {port}"));
+            }
+        }
+    }
+
+    /// Records the start of the host's program and runs its first command.
+    fn start_unit(&mut self, host: HostId) {
+        self.unit(host).started_at = self.now;
+        let name = self.hosts().names[host].clone();
+        self.report(host, ProgramEvent::Starts(name));
+        self.run_next_command(host);
+    }
+
+    /// Starts the setup command if it has not succeeded yet, and otherwise the program.
+    fn run_next_command(&mut self, host: HostId) {
+        let delay_us = self.unit(host).stagger_us;
+        let prepared = self
+            .prepare_command(host)
+            .map_err(|error| format!("cannot place its files: {error}"));
+        let started = prepared.and_then(|()| {
+            self.start_host(host, delay_us)
+                .map_err(|error| error.to_string())
+        });
+        if let Err(reason) = started {
+            return self.program_exited(
+                host,
+                ProgramEnd::Failed(format!("cannot be started: {reason}")),
+            );
+        }
+        let unit = self.unit(host);
+        if unit.is_set_up && unit.options.ready.is_none() && !unit.is_awaited_job {
+            self.on_program_ready(host);
+        }
+    }
+
+    /// Configures the host to launch its next command. If the host is not set up yet, first places
+    /// its files.
+    fn prepare_command(&mut self, host: HostId) -> std::io::Result<()> {
+        let capture = self.recorder.trace().capture.clone();
+        let servers = self.servers.len();
+        let hosts = self.hosts();
+        let machine = hosts.machines[host]
+            .as_mut()
+            .expect("a program has a machine");
+        let (specs, unit) = (
+            &hosts.programs.specs,
+            &mut hosts.programs.units[host - servers],
+        );
+        let (copy, address) = (
+            (&*hosts.names[host], unit.index),
+            hosts.network.address(host),
+        );
+        let placeholders = Placeholders::new(specs, servers, copy, address);
+        if !unit.is_set_up {
+            machine.disk.flush();
+            let sources = provision(&machine.launch.folder, &unit.options, &placeholders)?;
+            machine.add_files_to_tape();
+            capture.update_activity(|activity| activity.files.extend(sources));
+            unit.is_set_up = unit.options.setup.is_empty();
+        }
+        let spec = &specs[unit.spec];
+        let (phase, argv) = match unit.is_set_up {
+            true => (Phase::Running, &spec.run),
+            false => (Phase::SettingUp, &unit.options.setup),
+        };
+        unit.phase = phase;
+        configure(&mut machine.launch, spec, argv, &placeholders);
+        tap_files(machine, &unit.options, &placeholders);
+        if phase == Phase::Running {
+            add_pollers(machine, &unit.options, &placeholders);
+        }
+        Ok(())
+    }
+
+    /// Marks a copy of a program as ready. Once all copies of that program have been ready, starts
+    /// the programs that wait for it. Once all programs have been ready, faults begin.
+    pub(super) fn on_program_ready(&mut self, host: HostId) {
+        let unit = self.unit(host);
+        if std::mem::replace(&mut unit.is_ready, true) {
+            return;
+        }
+        (unit.ready_by, unit.is_overdue) = (None, false);
+        let (spec, is_first) = (
+            unit.spec,
+            !std::mem::replace(&mut unit.has_been_ready, true),
+        );
+        if unit.options.ready.is_some() {
+            self.report(host, HostEvent::Ready);
+        }
+        let programs = &mut self.hosts().programs;
+        let name = &programs.specs[spec].name;
+        let Some(unready) = programs.unready.get_mut(name).filter(|_| is_first) else {
+            return;
+        };
+        *unready -= 1;
+        if *unready > 0 {
+            return;
+        }
+        programs.unready.remove(name);
+        match (programs.unready.is_empty(), self.faults.origin()) {
+            (true, None) => self.report(host, HostEvent::AllReady),
+            (false, None) => self.start_unblocked_programs(),
+            (_, Some(_)) => {}
+        }
+    }
+
+    /// Handles the exit of a host's command. Runs the program after a successful setup, and
+    /// otherwise schedules a restart or records the final exit.
+    pub(super) fn program_exited(&mut self, host: HostId, end: ProgramEnd) {
+        let (now, has_succeeded) = (self.now, end == ProgramEnd::Exited(0));
+        self.stop_unit(host, Unsynced::Kept);
+        self.unit(host).late_failures += u32::from(self.faults.are_healed() && !has_succeeded);
+        let unit = self.unit(host);
+        if unit.phase == Phase::SettingUp && has_succeeded {
+            unit.is_set_up = true;
+            // The setup models an installation that finished long ago, so its files must survive a
+            // crash.
+            self.host(host).disk.flush();
+            self.report(host, HostEvent::SetUp);
+            return self.run_next_command(host);
+        }
+        if let Some(delay_us) = unit.restart_delay_us(&end) {
+            if !has_succeeded && !matches!(unit.phase, Phase::Stopping(_)) {
+                let uptime_us = now.0 - unit.started_at.0;
+                let probation_us = (2 * uptime_us).clamp(PROBATION_US_MIN, PROBATION_US_MAX);
+                unit.probation_until = now.plus(delay_us).plus(probation_us);
+            }
+            unit.phase = Phase::Backoff(now.plus(delay_us));
+            return self.report(host, ProgramEvent::Stops(end));
+        }
+        (unit.phase, unit.ready_by) = (Phase::Exited, None);
+        let (is_awaited_job, has_been_ready) = (unit.is_awaited_job, unit.has_been_ready);
+        self.hosts().programs.exited += 1;
+        self.report(host, ProgramEvent::Ends(end));
+        if is_awaited_job && has_succeeded {
+            self.on_program_ready(host);
+        } else if !has_been_ready {
+            self.fail_startup(host);
+        }
+    }
+
+    /// Ends a program's processes, connections and claims, and reports its traffic and any lost
+    /// data.
+    fn stop_unit(&mut self, host: HostId, unsynced: Unsynced) {
+        let loss = self
+            .stop_host(host, unsynced)
+            .filter(|_| unsynced != Unsynced::Kept);
+        self.close_ensemble_connections(host);
+        let now = self.now;
+        self.hosts().programs.peer_connections.stop(now, host);
+        self.record_unfinished_lines(host, |_| true);
+        let unit = self.unit(host);
+        unit.is_ready = false;
+        for event in unit.claims.release_all() {
+            self.report(host, event);
+        }
+        let unit = self.unit(host);
+        let power_lost = loss.map(|loss| HostEvent::PowerLost(loss.to_string()));
+        for event in unit.traffic.take_summary().into_iter().chain(power_lost) {
+            self.report(host, event);
+        }
+    }
+
+    /// Executes an order that starts or ends a fault on the host.
+    pub(super) fn execute_order(&mut self, host: HostId, order: HostOrder) {
+        let unit = self.unit(host);
+        match order {
+            // There is no process to kill, and a machine that is off must stay off.
+            HostOrder::Crash(Unsynced::Kept) if unit.phase == Phase::Crashed => {}
+            HostOrder::Crash(unsynced) if unit.phase != Phase::Exited => {
+                let had_process = unit.has_process();
+                unit.phase = Phase::Crashed;
+                self.stop_unit(host, unsynced);
+                if had_process {
+                    self.report(host, ProgramEvent::Stops(ProgramEnd::Killed(SIGKILL)));
+                }
+            }
+            HostOrder::Start if unit.phase == Phase::Crashed => self.start_unit(host),
+            HostOrder::Crash(_) | HostOrder::Start | HostOrder::ServerMoved(_) => {}
+            HostOrder::Wipe => unit.is_set_up = false,
+            HostOrder::NewAddress => self.move_host(host),
+            HostOrder::Restart { injection } => self.queue_restart(injection, host),
+            HostOrder::MoveClock(_) | HostOrder::Drift { .. } if unit.options.history.is_some() => {
+                self.order_host(host, order);
+                self.report(host, HostEvent::ClockFault);
+            }
+            order => self.order_host(host, order),
+        }
+        self.continue_rolling_restarts();
+    }
+}

@@ -1,0 +1,88 @@
+//! Describes how the processes of a program or real server ended, and distinguishes their own
+//! failures from limitations of zabsim.
+
+use crate::environment::external::ProgramEnd;
+use zabsim_programs::{End, Event};
+
+/// The failure message for a program that prints more than the output limit.
+pub(crate) const OUTPUT_LIMIT_MESSAGE: &str = "was killed: it exceeded the output limit";
+
+/// A failure within this many nanoseconds of an unsupported system call is attributed to that call.
+/// Many runtimes probe for optional calls at startup and continue without them, so a later failure
+/// is the program's own.
+const UNSUPPORTED_CALL_WINDOW_NS: u64 = 1_000_000_000;
+
+/// The limitations of zabsim that may explain a program's failure.
+#[derive(Default)]
+pub(super) struct Limitations {
+    /// The fixed limit that most recently made a system call fail, if any.
+    reached_limit: Option<String>,
+    /// The time in nanoseconds and the name of the most recent unsupported call, if any.
+    unsupported_call: Option<(u64, String)>,
+}
+
+impl Limitations {
+    /// Records `event` if it reports a limitation.
+    pub(super) fn observe(&mut self, at_ns: u64, event: &Event) {
+        match event {
+            Event::LimitReached { limit } => self.reached_limit = Some(limit.clone()),
+            Event::Unsupported { call } => self.unsupported_call = Some((at_ns, call.clone())),
+            _ => {}
+        }
+    }
+}
+
+/// Converts the end of a process at `at_ns` to a [`ProgramEnd`]. Returns an error with the reason
+/// if a limitation of zabsim may have ended the process.
+///
+/// These messages are part of the fingerprints that identify failures. If you reword one, also
+/// update `FINGERPRINT_TEXTS` in `simulator/clients/program_events.rs`.
+pub(super) fn program_end(
+    end: End,
+    at_ns: u64,
+    limitations: &Limitations,
+) -> Result<ProgramEnd, String> {
+    if let Some(limit) = &limitations.reached_limit
+        && !matches!(end, End::Exited(0) | End::Unknown(_))
+    {
+        return Err(format!("it failed after it reached {limit}"));
+    }
+    if let Some((called_ns, call)) = &limitations.unsupported_call
+        && at_ns.saturating_sub(*called_ns) < UNSUPPORTED_CALL_WINDOW_NS
+        && matches!(end, End::Exited(1..) | End::Killed(_))
+    {
+        return Err(format!(
+            "it failed immediately after it used {call}, which is not simulated"
+        ));
+    }
+    Ok(match end {
+        End::Exited(code) => ProgramEnd::Exited(code),
+        End::Killed(signal) => ProgramEnd::Killed(signal),
+        End::Unknown(reason) => return Err(reason),
+        End::Flooded => ProgramEnd::Failed(OUTPUT_LIMIT_MESSAGE.to_string()),
+        End::Blocked(call) => {
+            return Err(format!("{call} blocked outside the simulation"));
+        }
+        End::Hung { thread, stack } => ProgramEnd::Hung(format!(
+            "exceeded the CPU watchdog: its thread {thread} makes no system calls{}",
+            format_stack(&stack)
+        )),
+        End::Busy { thread, stack } => ProgramEnd::Hung(format!(
+            "never blocks: its thread {thread} is in a busy loop{}",
+            format_stack(&stack)
+        )),
+    })
+}
+
+/// Formats the function names of a stack trace on one line, without source locations. Returns an
+/// empty string if no name is known.
+fn format_stack(stack: &str) -> String {
+    let lines = stack.lines().map(str::trim);
+    let lines = lines.filter(|line| !line.is_empty() && !line.starts_with("at "));
+    let names = lines.map(|line| line.split_once(": ").map_or(line, |(_, name)| name));
+    let names: Vec<&str> = names.filter(|name| *name != "<unknown>").collect();
+    match names.is_empty() {
+        true => String::new(),
+        false => format!(", in {}", names.join(" < ")),
+    }
+}

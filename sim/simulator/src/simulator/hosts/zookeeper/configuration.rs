@@ -1,0 +1,286 @@
+//! Builds the host, configuration files and command of each real ZooKeeper server. A *host* is a
+//! simulated machine.
+
+use super::class_archive::{self, RunOnce};
+use super::members;
+use super::placeholders::placeholders;
+use super::release::{executable, resolve_class_path};
+use crate::plan::random::Stream;
+use crate::plan::streams;
+use crate::plan::{Plan, RealServerSettings, ServerProgram};
+use crate::simulator::hosts::host::Host;
+use crate::simulator::hosts::launch::{CLIENT_PORT, command, new_host, set_environment};
+use std::collections::BTreeMap;
+use std::fmt::Write;
+use std::path::Path;
+use std::{env, fs, io};
+
+/// Creates the servers' hosts below `root`, each with its configuration and command. `run` executes
+/// a training run if the JVM's class archive must be built.
+pub(crate) fn server_hosts(
+    plan: &Plan,
+    settings: &RealServerSettings,
+    seed: u64,
+    root: &Path,
+    run: RunOnce,
+) -> Result<Vec<Host>, String> {
+    let here = env::current_dir().unwrap_or_default();
+    let argv = command_of(plan, settings, &here, root.parent().unwrap_or(root), run)?;
+    let create = |server: usize| -> io::Result<Host> {
+        let crash_stream = Stream::new(seed, streams::REAL_SERVER_DISK, server as u64);
+        let mut host = new_host(
+            plan,
+            root,
+            &format!("s{}", server + 1),
+            crash_stream,
+            settings.directory_sync,
+        )?;
+        let directory = &host.launch.folder;
+        fs::create_dir(directory.join("data"))?;
+        fs::write(directory.join("data/myid"), format!("{}\n", server + 1))?;
+        fs::write(directory.join("logback.xml"), LOGBACK)?;
+        if let Some(first) = &plan.ensemble.rules.first_configuration {
+            let first: Vec<&str> = members::lines(first).chain([""]).collect();
+            fs::write(directory.join(members::first_file()), first.join("\n"))?;
+        }
+        fs::write(
+            directory.join("zoo.cfg"),
+            to_properties(&zoo_cfg_entries(plan, settings, server)),
+        )?;
+        let values = placeholders(directory, server);
+        host.launch.seed = Stream::new(seed, streams::REAL_SERVER, server as u64).next_u64();
+        host.launch.limits.output_bytes = u64::MAX;
+        host.launch.command = command(&argv, &values, &here);
+        set_environment(&mut host.launch, &settings.environment, &values);
+        Ok(host)
+    };
+    let hosts: io::Result<_> = (0..plan.ensemble.servers() as usize).map(create).collect();
+    hosts.map_err(|error| format!("cannot write their directories: {error}"))
+}
+
+/// Deletes all data of the server in `directory`, except its `myid` file.
+pub(crate) fn wipe_data(directory: &Path) -> io::Result<()> {
+    let data = directory.join("data");
+    let id = fs::read(data.join("myid"));
+    zabsim_programs::empty_directory(&data)?;
+    id.map_or(Ok(()), |id| fs::write(data.join("myid"), id))
+}
+
+/// The Logback configuration for ZooKeeper releases. It logs only errors unless `LOG_LEVEL` is set.
+const LOGBACK: &str = r#"<configuration>
+  <appender name="ERRORS" class="ch.qos.logback.core.ConsoleAppender">
+    <target>System.err</target>
+    <encoder><pattern>%logger{0}: %m%n%ex{short}</pattern></encoder>
+  </appender>
+  <root level="${LOG_LEVEL:-error}"><appender-ref ref="ERRORS"/></root>
+</configuration>
+"#;
+
+/// Returns the `zoo.cfg` entries of the server with the zero-based index `server`.
+fn zoo_cfg_entries(
+    plan: &Plan,
+    settings: &RealServerSettings,
+    server: usize,
+) -> BTreeMap<String, String> {
+    let ensemble = &plan.ensemble;
+    let mut lines = BTreeMap::new();
+    let mut set = |key: &str, value: String| lines.insert(key.to_string(), value);
+    set("tickTime", ensemble.tick_ms.to_string());
+    set("initLimit", ensemble.init_limit.to_string());
+    set("syncLimit", ensemble.sync_limit.to_string());
+    set("dataDir", "data".to_string());
+    set("clientPort", CLIENT_PORT.to_string());
+    set("admin.enableServer", "false".to_string());
+    // Disable the connection limit, because it applies per address and all simulated clients share
+    // one address.
+    set("maxClientCnxns", "0".to_string());
+    set(
+        "globalOutstandingLimit",
+        ensemble.rules.outstanding_max.to_string(),
+    );
+    // The next keys are system properties. ZooKeeper accepts them here, because it turns an unknown
+    // key into a system property with the prefix `zookeeper.`.
+    set("snapCount", ensemble.snap_count.max(2).to_string());
+    set("commitLogCount", ensemble.commit_log_count.to_string());
+    set(
+        "extendedTypesEnabled",
+        ensemble.rules.extended_types.to_string(),
+    );
+    set("enforceQuota", ensemble.rules.enforce_quota.to_string());
+    set("4lw.commands.whitelist", "*".to_string());
+    if ensemble.local_sessions {
+        set("localSessionsEnabled", "true".to_string());
+        let upgrades = ensemble.upgrade_local_sessions;
+        set("localSessionsUpgradingEnabled", upgrades.to_string());
+    }
+    // The time to roll back a log after a crash grows with its preallocation, so use 64 KB instead
+    // of the default 64 MB.
+    set("preAllocSize", "64".to_string());
+    // Disable metrics, because nothing reads them.
+    let none = "org.apache.zookeeper.metrics.impl.NullMetricsProvider";
+    set("metricsProvider.className", none.to_string());
+    if let Some(digest) = &ensemble.rules.super_digest {
+        set(
+            "DigestAuthenticationProvider.superDigest",
+            digest.to_string(),
+        );
+    }
+    if ensemble.rules.first_configuration.is_some() {
+        set("reconfigEnabled", "true".to_string());
+        set(members::FILE_KEY, members::first_file());
+    } else if ensemble.servers() > 1 {
+        let first = plan.first_members();
+        for (key, value) in members::lines(&first).filter_map(|line| line.split_once('=')) {
+            set(key, value.to_string());
+        }
+        if server >= usize::from(ensemble.voters) {
+            set("peerType", "observer".to_string());
+        }
+    }
+    lines.extend(settings.configuration.clone());
+    lines
+}
+
+/// Formats entries as `key=value` lines.
+fn to_properties(lines: &BTreeMap<String, String>) -> String {
+    let mut text = String::new();
+    for (key, value) in lines {
+        let _ = writeln!(text, "{key}={value}");
+    }
+    text
+}
+
+/// Returns the server command, with its placeholders unexpanded. `here` is zabsim's working
+/// directory. `home` is the parent of the runs' directories, where the class archive is cached.
+fn command_of(
+    plan: &Plan,
+    settings: &RealServerSettings,
+    here: &Path,
+    home: &Path,
+    run: RunOnce,
+) -> Result<Vec<String>, String> {
+    match &settings.program {
+        ServerProgram::ZooKeeper(release) => {
+            let class_path = resolve_class_path(release, here)?;
+            let mut argv = java_command(plan, &class_path);
+            // The class archive must be made by the same Java that the servers use.
+            if let Some(java) = executable(settings).map_err(|error| error.to_string())? {
+                argv[0] = java.display().to_string();
+            }
+            if let Some(archive) = class_archive::archive(&argv, &class_path, home, run) {
+                argv.insert(1, format!("-XX:SharedArchiveFile={}", archive.display()));
+            }
+            Ok(argv)
+        }
+        ServerProgram::Command(argv) => Ok(argv.clone()),
+    }
+}
+
+/// The JVM option that delays JIT compilation. In a short-lived JVM, compiling most code would cost
+/// more than it saves.
+const COMPILE_LATE: &str = "-XX:CompileThresholdScaling=20";
+/// The JVM option that restores the normal JIT thresholds during a *warm-up*, the fault-free
+/// beginning that many runs share. All of those runs reuse the compiled code.
+const COMPILE_EARLY: &str = "-XX:CompileThresholdScaling=1";
+
+/// Selects when the JVM compiles code, in a command that `java_command` has built.
+pub(crate) fn tune_compiler(command: &mut [String], is_warming_up: bool) {
+    let (old, new) = match is_warming_up {
+        true => (COMPILE_LATE, COMPILE_EARLY),
+        false => (COMPILE_EARLY, COMPILE_LATE),
+    };
+    if let Some(option) = command.iter_mut().find(|word| *word == old) {
+        *option = new.to_string();
+    }
+}
+
+/// Returns the command that starts an Apache ZooKeeper server with the plan's settings.
+fn java_command(plan: &Plan, class_path: &str) -> Vec<String> {
+    let argv = [
+        "java",
+        // These settings suit a short-lived JVM.
+        "-XX:+UseSerialGC",
+        "-XX:TieredStopAtLevel=1",
+        // Compile only very hot code, and synchronously: a background compiler would be scheduled
+        // only after the work is done.
+        "-Xbatch",
+        COMPILE_LATE,
+        // Do not relocate archived classes, on JVMs that have this option.
+        "-XX:+IgnoreUnrecognizedVMOptions",
+        "-XX:+UnlockDiagnosticVMOptions",
+        "-XX:ArchiveRelocationMode=0",
+        // ZooKeeper 3.9 would otherwise load all of the machine's trusted certificates.
+        "-Djavax.net.ssl.trustStore=NONE",
+        "-XX:-UsePerfData",
+        "-Xmx256m",
+        "-Djava.net.preferIPv4Stack=true",
+        // The default DNS cache of 30 s would hide a new server address for longer than the
+        // ensemble is given to recover after the faults end.
+        "-Dsun.net.inetaddr.ttl=1",
+        "-Dlogback.configurationFile=logback.xml",
+    ];
+    let mut argv: Vec<String> = argv.iter().map(|word| word.to_string()).collect();
+    let environment = plan
+        .ensemble
+        .foreign
+        .iter()
+        .flat_map(|one| &one.environment);
+    let level = environment
+        .filter(|(name, _)| name == "LOG_LEVEL")
+        .map(|(_, level)| level.as_str())
+        .next_back();
+    let level = level.unwrap_or("error");
+    argv.push(format!("-Dorg.slf4j.simpleLogger.defaultLogLevel={level}"));
+    let (ensemble, rules) = (&plan.ensemble, &plan.ensemble.rules);
+    // Enable read-only mode only with local sessions. Without them, a read-only server rejects new
+    // clients with an error that the handshake cannot carry.
+    let is_read_only_enabled = ensemble.read_only_mode && ensemble.local_sessions;
+    argv.extend([
+        format!("-Djute.maxbuffer={}", rules.frame_bytes_max),
+        format!("-Dreadonlymode.enabled={is_read_only_enabled}"),
+        format!(
+            "-Dznode.container.checkIntervalMs={}",
+            ensemble.sweep_interval_ms
+        ),
+        format!(
+            "-Dznode.container.maxNeverUsedIntervalMs={}",
+            rules.unused_container_ms
+        ),
+    ]);
+    let rest = [
+        "-cp",
+        class_path,
+        "org.apache.zookeeper.server.quorum.QuorumPeerMain",
+        "zoo.cfg",
+    ];
+    argv.extend(rest.iter().map(|word| word.to_string()));
+    argv
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn explicit_entries_override_the_derived_configuration() {
+        let mut plan = Plan::of(3, 1);
+        plan.ensemble.observers = 1;
+        let settings = RealServerSettings {
+            configuration: BTreeMap::from([("syncLimit".to_string(), "9".to_string())]),
+            ..RealServerSettings::new(ServerProgram::ZooKeeper("zookeeper".to_string()))
+        };
+        let text = to_properties(&zoo_cfg_entries(&plan, &settings, 3));
+        for line in [
+            "tickTime=500",
+            "syncLimit=9",
+            "server.1=s1:2888:3888:participant",
+            "server.4=s4:2888:3888:observer",
+            "peerType=observer",
+        ] {
+            assert!(text.lines().any(|found| found == line), "{line}: {text}");
+        }
+        assert!(!to_properties(&zoo_cfg_entries(&plan, &settings, 0)).contains("peerType"));
+        let standalone = to_properties(&zoo_cfg_entries(&Plan::of(1, 1), &settings, 0));
+        assert!(!standalone.contains("server.1"), "{standalone}");
+    }
+}

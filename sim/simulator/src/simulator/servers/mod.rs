@@ -1,0 +1,187 @@
+//! The ensemble: its server processes, membership and committed log. `server` is a zero-based index.
+
+pub(super) mod backend;
+mod built_in_backend;
+mod data_loss;
+mod fault_effects;
+mod inspect;
+mod notes;
+mod setup;
+mod steps;
+mod view;
+
+pub(super) use setup::CLOCK_START_US;
+pub(crate) use setup::NOTIFY_TICKS_MAX;
+
+use crate::StartingTree;
+use crate::environment::membership::MembershipHistory;
+use crate::environment::server_process::{ServerProcess, Software};
+use crate::plan::{Plan, quorum_config};
+use crate::record::committed_log::Log;
+use backend::ServerBackend;
+use std::ops::Deref;
+use zabsim_model::CommittedTxn;
+use zabsim_types::{ServerId, SessionId, Zxid};
+
+/// The state of the ensemble. Other subsystems can read the processes as a slice, but can change
+/// them only through methods.
+pub(crate) struct Servers {
+    processes: Vec<ServerProcess>,
+    /// The ensemble's past, active and pending configurations.
+    memberships: MembershipHistory,
+    /// The voters of the active and pending configurations.
+    voters: Vec<ServerId>,
+    /// The servers that are not in `voters`.
+    non_voters: Vec<ServerId>,
+    /// The committed log.
+    log: Log,
+    /// The server whose effects are being performed, if any.
+    stepping_server: Option<usize>,
+    /// The implementation of the servers.
+    backend: &'static dyn ServerBackend,
+    /// Creates the state machine and the initial files of each server.
+    software: Box<dyn Software>,
+    /// The tree that the servers start from, or `None` for an empty database.
+    starting_tree: Option<StartingTree>,
+    /// A reusable buffer for a server's effects.
+    effects: Vec<zabsim_server::Effect>,
+}
+
+impl Deref for Servers {
+    type Target = [ServerProcess];
+
+    fn deref(&self) -> &[ServerProcess] {
+        &self.processes
+    }
+}
+
+impl Servers {
+    /// Creates the plan's servers, none of which has started.
+    pub(super) fn new(plan: &Plan, seed: u64, software: Box<dyn Software>) -> Servers {
+        let (quorum, count) = (quorum_config(plan), plan.ensemble.servers() as u8);
+        let processes = (1..=count)
+            .map(|id| setup::new_server(plan, seed, ServerId(id), &quorum, &*software))
+            .collect();
+        let memberships = MembershipHistory::new(quorum);
+        Servers {
+            processes,
+            voters: memberships.voters(),
+            non_voters: (plan.ensemble.voters + 1..=count).map(ServerId).collect(),
+            memberships,
+            log: Log::default(),
+            stepping_server: None,
+            backend: &built_in_backend::BuiltInBackend,
+            software,
+            starting_tree: None,
+            effects: Vec::new(),
+        }
+    }
+
+    pub(super) fn ids(&self) -> Vec<ServerId> {
+        self.iter().map(|server| server.id).collect()
+    }
+
+    pub(crate) fn backend(&self) -> &'static dyn ServerBackend {
+        self.backend
+    }
+
+    pub(super) fn set_backend(&mut self, backend: &'static dyn ServerBackend) {
+        self.backend = backend;
+    }
+
+    pub(super) fn memberships(&self) -> &MembershipHistory {
+        &self.memberships
+    }
+
+    /// Derives the lists of voters and non-voters from the membership.
+    fn update_voters(&mut self) {
+        self.voters = self.memberships.voters();
+        self.non_voters = self.ids();
+        self.non_voters.retain(|id| !self.voters.contains(id));
+    }
+
+    /// Whether the server's effects are being performed.
+    pub(super) fn is_stepping(&self, server: usize) -> bool {
+        self.stepping_server == Some(server)
+    }
+
+    /// Sets the server whose effects are being performed. Steps can nest, so the caller must
+    /// restore the returned value afterward.
+    pub(super) fn replace_stepping(&mut self, server: Option<usize>) -> Option<usize> {
+        std::mem::replace(&mut self.stepping_server, server)
+    }
+
+    /// Frees the servers' disks and trees.
+    pub(crate) fn release(&mut self) {
+        for server in &mut self.processes {
+            server.state_machine = None;
+            server.disk.release();
+        }
+    }
+}
+
+/// The committed log.
+impl Servers {
+    pub(crate) fn log(&self) -> &Log {
+        &self.log
+    }
+
+    pub(crate) fn take_log(&mut self) -> Log {
+        std::mem::take(&mut self.log)
+    }
+
+    pub(crate) fn is_session_open(&mut self, session: SessionId) -> bool {
+        self.log.is_open(session)
+    }
+
+    pub(crate) fn open_sessions(&mut self) -> Vec<SessionId> {
+        self.log.all_open()
+    }
+
+    /// Forgets the committed transactions, but not which sessions are open.
+    pub(super) fn drop_committed(&mut self) {
+        self.log.drop_committed();
+    }
+
+    /// Like [`Self::drop_committed`], and also frees the memory.
+    pub(super) fn free_committed(&mut self) {
+        self.log.free_committed();
+    }
+}
+
+/// Progress that a built-in server reports in a note, or that a real server's traffic reveals.
+impl Servers {
+    pub(super) fn commit(&mut self, txn: CommittedTxn) {
+        self.log.add(txn);
+    }
+
+    /// Sets the role of a server whose actual role cannot be observed.
+    pub(super) fn assume_role(&mut self, server: usize, role: zab::Role) {
+        self.processes[server].role = role;
+    }
+
+    pub(super) fn set_epoch(&mut self, server: usize, epoch: zab::Epoch) {
+        self.processes[server].role.epoch = epoch;
+    }
+
+    pub(super) fn establish(&mut self, leader: usize, epoch: zab::Epoch) {
+        self.processes[leader].established = Some(epoch);
+    }
+
+    pub(super) fn begin_sync(&mut self, leader: usize, learner: ServerId) {
+        self.processes[leader].synchronizing.insert(learner);
+    }
+
+    pub(super) fn end_sync(&mut self, leader: usize, learner: ServerId) {
+        self.processes[leader].synchronizing.remove(&learner);
+    }
+
+    pub(super) fn set_applied(&mut self, server: usize, zxid: Zxid) {
+        self.processes[server].applied = zxid;
+    }
+
+    /// Makes the next restart after a fatal error as quick as the first one.
+    pub(super) fn reset_backoff(&mut self, server: usize) {
+        self.processes[server].failed_starts = 0;
+    }
+}

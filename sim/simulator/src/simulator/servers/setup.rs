@@ -1,0 +1,160 @@
+//! Builds the initial servers from a plan, and sets their starting tree and clocks.
+
+use crate::StartingTree;
+use crate::environment::clock::Clock;
+use crate::environment::disk::Disk;
+use crate::environment::external::ExternalSettings;
+use crate::environment::server_process::{NO_ROLE, STAGES, ServerProcess, Software, StageSlot};
+use crate::environment::software::PreloadedSoftware;
+use crate::plan::Plan;
+use crate::plan::random::Stream;
+use crate::plan::streams;
+use crate::simulator::Simulator;
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
+use zab::QuorumConfig;
+use zabsim_model::InitialTree;
+use zabsim_types::ServerId;
+
+impl Simulator {
+    /// Makes the servers start from `start`. Call this before any server starts.
+    pub(crate) fn start_from(&mut self, start: StartingTree) {
+        self.servers.software = Box::new(PreloadedSoftware(start.state.clone()));
+        self.servers.starting_tree = Some(start);
+        let clock_start_us = self.clock_start_us();
+        for server in &mut self.servers.processes {
+            server.clock.start_at(clock_start_us, CLOCK_START_US);
+        }
+        self.expect_starting_tree();
+    }
+
+    /// Makes newly created step checks and a new committed log expect the starting tree, if there
+    /// is one.
+    pub(in crate::simulator) fn expect_starting_tree(&mut self) {
+        if let Some(start) = &self.servers.starting_tree {
+            self.checks.start_from(start);
+            self.servers
+                .log
+                .add_open(start.tree().sessions().keys().copied());
+        }
+    }
+
+    /// The tree that the servers started from, or `None` for an empty database.
+    pub(crate) fn initial_tree(&self) -> Option<&Arc<InitialTree>> {
+        self.servers.starting_tree.as_ref().map(StartingTree::tree)
+    }
+
+    /// Returns the servers' default clock reading at time zero, in microseconds. It is not earlier
+    /// than the last change to the starting tree, so that TTL nodes expire and timestamps keep
+    /// increasing.
+    pub(in crate::simulator) fn clock_start_us(&self) -> u64 {
+        let modified_us = self
+            .servers
+            .starting_tree
+            .as_ref()
+            .map(|start| start.modified_us);
+        modified_us.unwrap_or(0).max(CLOCK_START_US)
+    }
+
+    /// Applies the session timeouts and the clock that external clients expect.
+    pub(in crate::simulator) fn configure_servers(&mut self, settings: &ExternalSettings) {
+        let default_start_us = self.clock_start_us();
+        for server in &mut self.servers.processes {
+            if let Some(timeout_range_ms) = settings.session_timeout_ms {
+                server.config.session_timeout_ms = timeout_range_ms;
+            }
+            if let Some(start_us) = settings.clock_start_us {
+                server.clock.start_at(start_us, default_start_us);
+            }
+        }
+    }
+}
+
+/// The maximum backoff for resending election notifications, in ticks. `FastLeaderElection` starts
+/// at 200 ms and stops at 60 s, which is 30 of ZooKeeper's usual 2 s ticks.
+pub(crate) const NOTIFY_TICKS_MAX: u64 = 30;
+
+/// Creates a server that has not started yet. A server outside `quorum` gets a blank disk.
+pub(in crate::simulator) fn new_server(
+    plan: &Plan,
+    seed: u64,
+    id: ServerId,
+    quorum: &QuorumConfig,
+    software: &dyn Software,
+) -> ServerProcess {
+    let ensemble = &plan.ensemble;
+    let index = u64::from(id.0);
+    let tick_us = u64::from(ensemble.tick_ms) * 1_000;
+    let snap_count = u64::from(ensemble.snap_count.max(2));
+    let snap_count =
+        Stream::new(seed, streams::SNAP_COUNT, index).range((snap_count / 2 + 1, snap_count));
+    let config = zabsim_server::Config {
+        zab: zab::Config {
+            id: zab::PeerId(id.0),
+            quorum: quorum.clone(),
+            tick_us,
+            init_limit: ensemble.init_limit,
+            sync_limit: ensemble.sync_limit,
+            // ZooKeeper's `finalizeWait`.
+            finalize_wait_us: 200_000,
+            notify_us: (200_000, NOTIFY_TICKS_MAX * tick_us),
+            commit_log_count: ensemble.commit_log_count as usize,
+            disk_diff_bytes_max: ensemble.disk_diff_bytes_max,
+            snap_count: snap_count as u32,
+            counter_max: ensemble.counter_max,
+            snap_retain: ensemble.snap_retain as usize,
+            bugs: plan.bugs,
+        },
+        // ZooKeeper's default bounds: 2 to 20 ticks.
+        session_timeout_ms: (ensemble.tick_ms * 2, ensemble.tick_ms * 20),
+        apply_batch: 100,
+        snapshot_chunk_nodes: ensemble.snapshot_chunk_nodes as usize,
+        password_salt: Stream::new(seed, streams::PASSWORDS, 0).next_u64(),
+        sweep_interval_ms: ensemble.sweep_interval_ms,
+        rules: ensemble.rules.clone(),
+        local_sessions: ensemble.local_sessions,
+        upgrade_local_sessions: ensemble.upgrade_local_sessions,
+        read_only_mode: ensemble.read_only_mode,
+    };
+    let mut clock_stream = Stream::new(seed, streams::CLOCK, index);
+    let offset_us = clock_stream.range((0, plan.climate.clock_offset_us_max));
+    let drift = u64::from(plan.climate.clock_drift_ppm_max);
+    let ppm = clock_stream.range((0, 2 * drift)) as i64 - drift as i64;
+    ServerProcess {
+        id,
+        config,
+        state_machine: None,
+        incarnation: 0,
+        clock: Clock::new(CLOCK_START_US + offset_us, ppm as i32),
+        disk: Disk::new(
+            match quorum.members().any(|member| member.0 == id.0) {
+                true => software.files(zab::Epoch(ensemble.first_epoch - 1)),
+                false => Vec::new(),
+            },
+            Stream::new(seed, streams::DISK, index),
+        ),
+        timers: Default::default(),
+        stages: STAGES.map(|(_, name)| StageSlot {
+            stream: Stream::new(seed, name, index),
+            delays: Vec::new(),
+        }),
+        pause_count: 0,
+        remaining_effects: VecDeque::new(),
+        inbox: VecDeque::new(),
+        crash: None,
+        role: NO_ROLE,
+        established: None,
+        synchronizing: BTreeSet::new(),
+        fatal: None,
+        damaged: false,
+        stays_broken: false,
+        applied: zabsim_types::Zxid::ZERO,
+        failed_starts: 0,
+        start_at: None,
+        restart_stream: Stream::new(seed, streams::RESTART, index),
+    }
+}
+
+/// The servers' clock reading at the start of a run, in microseconds. It is nonzero to expose code
+/// that treats zero as "never".
+pub(in crate::simulator) const CLOCK_START_US: u64 = 1_000_000_000;
