@@ -1,7 +1,7 @@
 //! A corpus: generated scenarios that reached rare coverage marks, kept for coverage-guided
 //! mutation. A coverage mark names a rarely executed code path.
 //!
-//! A corpus is a directory of scenario files. Each file's name is the hash of its text, and the
+//! A corpus is a directory of scenario files. Each file's name is a hash of its scenario, and the
 //! file lists the marks that its scenario reached as expectations. A run must depend only on the
 //! seed and the corpus's hash, which covers only the file names. A modified or truncated file is
 //! therefore rejected.
@@ -15,6 +15,7 @@
 //! reached together, the campaign adds the run with the fewest events. That choice depends only on
 //! the set of runs, so sharding, order and `--resume` do not affect it.
 
+use super::format::key_names::KeyNames;
 use super::format::{BYTES_MAX, Expect, Scenario};
 use super::library::{has_extension, read_bounded};
 use super::mutation;
@@ -41,7 +42,7 @@ pub struct Corpus {
 /// One file of a corpus.
 #[derive(Clone, Debug)]
 struct Entry {
-    /// The file name, which is the hash of `text` followed by `.toml`.
+    /// The file name, which is the scenario's hash with [`KeyNames::Released`], followed by `.toml`.
     name: String,
     text: String,
     scenario: Scenario,
@@ -172,18 +173,16 @@ impl Entry {
         let shown = file.display();
         let mut text = read_bounded(file, BYTES_MAX, "scenario")
             .map_err(|reason| format!("{shown}: {reason}"))?;
-        if entry_file_name(&text) != name
-            && let Ok(scenario) = Scenario::parse(&name, &text)
-        {
-            // Normalize the text, because an editor may have changed whitespace or line endings.
+        let mut is_intact = entry_file_name(&text) == name;
+        if !is_intact && let Ok(scenario) = Scenario::parse(&name, &text) {
+            // The file uses current keys, or an editor has changed its whitespace or line endings.
+            let released = scenario.to_toml_in(KeyNames::Released);
+            // The first release also wrote `[environment]` as `[climate]`.
+            let first = released.replacen("\n[environment]\n", "\n[climate]\n", 1);
+            is_intact = entry_file_name(&released) == name || entry_file_name(&first) == name;
             text = scenario.to_toml();
-            if entry_file_name(&text) != name {
-                // The first release wrote `[environment]` as `[climate]`, so the file name may be
-                // the hash of that spelling.
-                text = text.replacen("\n[environment]\n", "\n[climate]\n", 1);
-            }
         }
-        if entry_file_name(&text) != name {
+        if !is_intact {
             return Err(format!(
                 "{shown}: not a corpus entry, or damaged: the hash of its text is {}, which \
                  differs from its name\nhint: restore the file or remove it from the corpus",
@@ -227,8 +226,8 @@ pub fn add(dir: &Path, generated: &Scenario, reached: Vec<String>) -> Result<(),
     // Clear the description. Entries are sampled in the order of their hashes, so rewording a
     // description would otherwise change which entry a seed selects.
     scenario.plan.about.clear();
-    let text = scenario.to_toml();
-    replace(&dir.join(entry_file_name(&text)), &text)
+    let name = entry_file_name(&scenario.to_toml_in(KeyNames::Released));
+    replace(&dir.join(name), &scenario.to_toml())
 }
 
 /// Undoes a campaign's additions to the corpus in `dir`. The directory `added` holds a copy of each
@@ -409,5 +408,20 @@ mod tests {
         );
         let error = Corpus::read(&temp_dir.path().join("none")).expect_err("a missing directory");
         assert!(error.contains("cannot read the corpus"), "{error}");
+    }
+
+    #[test]
+    fn an_entry_has_current_keys_and_the_name_of_its_released_spelling() {
+        let script = "name = 'x'\n[[op]]\nclient = 1\nwhen.told = 1\n\
+            do = { create = '/n-', mode = 'ephemeral_sequential' }\n\
+            claims = { what = 'lock', in_turn = true }\n";
+        let scenario = Scenario::parse("x", script).expect("the scenario is valid");
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        add(dir.path(), &scenario, Vec::new()).expect("the directory is writable");
+        let corpus = Corpus::read(dir.path()).expect("the entry is intact");
+        let Entry { name, text, .. } = &corpus.entries[0];
+        assert!(text.contains("notification") && text.contains("when_first"));
+        let released = (text.replace("notification", "told")).replace("when_first", "in_turn");
+        assert_eq!(*name, entry_file_name(&released));
     }
 }

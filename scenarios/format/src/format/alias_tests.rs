@@ -52,3 +52,14 @@ fn a_key_and_its_alias_cannot_be_combined() {
         }
     }
 }
+
+#[test]
+fn a_released_name_is_never_written() {
+    for (fragment, _, released) in ALIASES {
+        let text = format!("name = 'x'\n{}\n", fragment.replace("NAME", released));
+        let scenario = Scenario::parse("x.toml", &text).expect(released);
+        let written = scenario.to_toml();
+        assert!(!written.contains(released), "{written}");
+        assert_eq!(Scenario::parse("x.toml", &written), Ok(scenario));
+    }
+}

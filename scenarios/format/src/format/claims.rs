@@ -2,6 +2,7 @@
 //! client holds a resource once the operation succeeds, and `releases` ends that claim.
 //! `as_holder_of` states that the client assumes it is the holder when it issues the operation.
 
+use super::key_names::KeyNames;
 use super::reader::{FormatError, Table, Value};
 use super::source_locations::{SourceLocations, in_table};
 use super::{Scenario, duration_text, quoted};
@@ -84,11 +85,11 @@ fn read_claimed(value: &Value<'_>, op: &Op) -> Result<Claimed, FormatError> {
 }
 
 /// Appends the claim keys of an `[[op]]` in the form that `read` accepts.
-pub(super) fn write(claim: &ClaimKeys, out: &mut String) {
+pub(super) fn write(claim: &ClaimKeys, names: KeyNames, out: &mut String) {
     if let Some(claimed) = &claim.claims {
         let mut keys = vec![format!("what = {}", quoted(&claimed.what))];
         if claimed.in_turn {
-            keys.push("in_turn = true".to_string());
+            keys.push(format!("{} = true", names.pick("when_first", "in_turn")));
         }
         if let Some(us) = claimed.for_us {
             keys.push(format!("for = \"{}\"", duration_text(us)));

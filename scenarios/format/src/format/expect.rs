@@ -265,7 +265,7 @@ impl Expect {
         for (key, is_set) in [
             ("data_loss", data_loss),
             ("every_trigger", self.every_trigger),
-            ("worked_on_once", self.worked_on_once),
+            ("processed_once", self.worked_on_once),
         ] {
             if is_set {
                 line(format!("{key} = true"));

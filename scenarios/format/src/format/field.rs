@@ -8,8 +8,8 @@ use zabsim_simulator::plan::{Target, Unsynced};
 /// The keywords of a crash's `unsynced` key, which selects what happens to unsynced writes. If a
 /// value has several keywords, the first is written.
 const UNSYNCED: [(&str, Unsynced); 5] = [
-    ("drawn", Unsynced::Drawn),
     ("random", Unsynced::Drawn),
+    ("drawn", Unsynced::Drawn),
     ("lost", Unsynced::Lost),
     ("kept", Unsynced::Kept),
     ("torn", Unsynced::Torn),

@@ -19,6 +19,7 @@ mod expect;
 mod field;
 mod hints;
 mod host;
+pub(crate) mod key_names;
 mod limits;
 #[cfg(test)]
 mod listing;

@@ -2,6 +2,7 @@
 //! `at = "5s"`, `after = "label"` with `delay`, or `when = { send = "NEWLEADER", … }`.
 
 use super::duration_text;
+use super::key_names::KeyNames;
 use super::quoted;
 use super::reader::{FormatError, Table, Value};
 use super::target;
@@ -129,7 +130,7 @@ fn notes() -> Vec<(&'static str, &'static str)> {
 }
 
 /// Appends the lines of a trigger in the form that `read` accepts.
-pub(super) fn write(trigger: &Trigger, out: &mut String) {
+pub(super) fn write(trigger: &Trigger, names: KeyNames, out: &mut String) {
     match trigger {
         Trigger::At(at) => out.push_str(&format!("at = \"{}\"\n", duration_text(at.0))),
         Trigger::After { label, delay_us } => {
@@ -145,7 +146,7 @@ pub(super) fn write(trigger: &Trigger, out: &mut String) {
             not_before,
             after,
         } => {
-            let mut keys = pattern_keys(event);
+            let mut keys = pattern_keys(event, names);
             if *nth != 1 {
                 keys.push(format!("nth = {nth}"));
             }
@@ -161,7 +162,7 @@ pub(super) fn write(trigger: &Trigger, out: &mut String) {
 }
 
 /// Formats an event pattern as the `key = value` entries of `when`.
-fn pattern_keys(event: &EventPattern) -> Vec<String> {
+fn pattern_keys(event: &EventPattern, names: KeyNames) -> Vec<String> {
     let mut keys = Vec::new();
     let filter = |key: &str, target: &Option<Target>, keys: &mut Vec<String>| {
         if let Some(target) = target {
@@ -191,7 +192,10 @@ fn pattern_keys(event: &EventPattern) -> Vec<String> {
             filter("server", at, &mut keys);
         }
         EventPattern::Reply { client } => keys.push(format!("reply = {}", client.unwrap_or(0))),
-        EventPattern::Told { client } => keys.push(format!("told = {}", client.unwrap_or(0))),
+        EventPattern::Told { client } => {
+            let key = names.pick("notification", "told");
+            keys.push(format!("{key} = {}", client.unwrap_or(0)));
+        }
     }
     keys
 }

@@ -1,10 +1,6 @@
 //! Serializes a scenario to TOML.
-//!
-//! Keys that have an alias are written under their originally released names. The reason is the
-//! corpus, which is a directory of generated scenarios. The hash of this text determines a corpus
-//! entry's file name and its position for sampling. Writing other key names would therefore change
-//! which run a seed produces.
 
+use super::key_names::KeyNames;
 use super::{Scenario, action, claims, duration_text, field, outcome, quoted, trigger};
 use zabsim_simulator::plan::Plan;
 use zabsim_simulator::plan::settings::{ENVIRONMENT, SETTINGS, Setting};
@@ -16,6 +12,10 @@ use zabsim_workloads::{MIXED, Workload};
 impl Scenario {
     /// Formats the scenario as TOML. [`Scenario::parse`] reads it back as an equal scenario.
     pub fn to_toml(&self) -> String {
+        self.to_toml_in(KeyNames::Current)
+    }
+
+    pub(crate) fn to_toml_in(&self, names: KeyNames) -> String {
         let plan = &self.plan;
         let mut out = format!(
             "name = {}\nabout = {}\n",
@@ -37,7 +37,7 @@ impl Scenario {
             line(format!("tree = {}", quoted(path)));
         }
         if !self.whole {
-            self.write_plan(&mut out);
+            self.write_plan(names, &mut out);
         }
         if let Some(server) = &plan.ensemble.foreign {
             out.push_str(&super::server::write(server));
@@ -47,9 +47,10 @@ impl Scenario {
         }
         out.push_str(&super::branching::write(&plan.branching()));
         if let Some(profile) = &self.random {
+            let profile = if profile == "calm" { "none" } else { profile };
             out.push_str(&format!("\n[random]\nprofile = {}\n", quoted(profile)));
             if self.whole {
-                out.push_str("whole = true\n");
+                out.push_str("generate_all = true\n");
             }
         }
         self.write_expect(&mut out);
@@ -58,7 +59,7 @@ impl Scenario {
 
     /// Writes the ensemble, settings, workloads and script. Omits defaults, except for `servers`,
     /// `clients` and `duration`, which people expect to see.
-    fn write_plan(&self, out: &mut String) {
+    fn write_plan(&self, names: KeyNames, out: &mut String) {
         let (plan, ensemble) = (&self.plan, &self.plan.ensemble);
         let mut line = |text: String| {
             out.push_str(&text);
@@ -133,19 +134,19 @@ impl Scenario {
         let no_outcomes = Vec::new();
         for (index, scripted) in plan.ops.iter().enumerate() {
             out.push_str(&format!("\n[[op]]\nclient = {}\n", scripted.client));
-            trigger::write(&scripted.at, out);
+            trigger::write(&scripted.at, names, out);
             out.push_str(&format!("do = {}\n", text::op(&scripted.op)));
             let allowed = self.expect.outcomes.get(index).unwrap_or(&no_outcomes);
             if !allowed.is_empty() {
                 out.push_str(&format!("expect = {}\n", outcome::write(allowed)));
             }
             if let Some(claim) = self.beliefs.get(&index) {
-                claims::write(claim, out);
+                claims::write(claim, names, out);
             }
         }
         for fault in &plan.faults {
             out.push_str(&format!("\n[[fault]]\nlabel = {}\n", quoted(&fault.label)));
-            trigger::write(&fault.trigger, out);
+            trigger::write(&fault.trigger, names, out);
             out.push_str(&format!("do = {}\n", action::write(&fault.action)));
             if let Some(duration_us) = fault.lasts_us {
                 out.push_str(&format!("for = \"{}\"\n", duration_text(duration_us)));
