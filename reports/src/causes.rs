@@ -1,5 +1,6 @@
 //! Recognizes common causes of a violation in the timeline, and describes them in a few sentences.
 
+use crate::mentions::mentions;
 use zabsim_types::Time;
 use zabsim_types::run::{RunReport, TimelineEntry, Topic, Verdict, Violation};
 use zabsim_types::timeline::{HoldEnd, HoldKind, TimelineEvent};
@@ -79,7 +80,7 @@ fn crashed_while_holding(events: &Events<'_>, violation: &Violation) -> Option<S
         .rev()
         .find_map(|(index, (_, event))| {
             let (object, end) = held_lock(event)?;
-            (end == HoldEnd::HolderCrashed && violation.message.contains(object))
+            (end == HoldEnd::HolderCrashed && mentions(&violation.message, object))
                 .then_some((index, object))
         })?;
     let (holder, later) = (&events[index].0.who, &events[index + 1..]);
@@ -112,7 +113,7 @@ fn noticed_expiry_late(events: &Events<'_>, violation: &Violation) -> Option<Str
             _ => None,
         })?;
         let was_released = matches!(end, HoldEnd::Released { after_us } if hold.at.plus(*after_us) < expiry.at);
-        (!was_released && violation.message.contains(object)).then(|| {
+        (!was_released && mentions(&violation.message, object)).then(|| {
             format!(
                 "{client}'s session expired at {}, but {client} did not find out until {}.",
                 expiry.at, noticed.at
@@ -219,6 +220,14 @@ mod tests {
             )
         );
         assert_eq!(cause(Verdict::Stuck, "liveness", &timeline), None);
+
+        let events = Vec::from_iter(timeline[..3].iter().map(|entry| (entry, entry.event())));
+        let other_lock = Violation {
+            check: "liveness".into(),
+            at_ms: 50,
+            message: "c2 has waited for the lock /l2".into(),
+        };
+        assert_eq!(crashed_while_holding(&events, &other_lock), None);
     }
 
     #[test]

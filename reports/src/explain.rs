@@ -5,6 +5,7 @@
 use crate::causes::{HOLDER_CHECKS, likely_cause};
 use crate::hosts::lanes::client_name;
 use crate::lead_up::{ClientHistory, lead_up, names_error};
+use crate::mentions::mentions;
 use crate::server_status::{ServerStatus, StateCursor};
 use crate::simplify::{format_operation, simplify};
 use crate::text::{PROGRAM, unexercised_parts};
@@ -421,7 +422,7 @@ fn list_holders(recording: &Recording, violation: &Violation, at: Time, out: &mu
     let holds = recording.holds.iter().filter(|hold| {
         hold.since <= at
             && hold.until.is_none_or(|until| at <= until)
-            && violation.message.contains(&*hold.object)
+            && mentions(&violation.message, &hold.object)
     });
     for hold in holds {
         let verb = match hold.is_term {

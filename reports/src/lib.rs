@@ -32,6 +32,7 @@ mod hosts;
 mod html_head;
 mod lead_up;
 mod leader_terms;
+mod mentions;
 mod numbers;
 mod page;
 mod reproduce;

@@ -12,6 +12,7 @@ mod tests;
 
 use crate::detail::Detail;
 use crate::full_timeline::full_timeline;
+use crate::mentions::mentions;
 use crate::numbers::{counted, grouped};
 use merged_line::{Line, SUBJECT_MAX};
 use std::collections::{BTreeMap, BTreeSet};
@@ -263,7 +264,7 @@ fn mention_skipped_epochs(items: &mut [RankedEntry<'_>]) {
 /// Gives the highest importance to the last acquisitions and operations whose path or claim occurs
 /// in the violation's message. Returns whether there are any.
 fn promote_related(items: &mut [RankedEntry<'_>], message: &str) -> bool {
-    let is_named = |name: &String| name.len() > 1 && message.contains(name);
+    let is_named = |name: &String| name.len() > 1 && mentions(message, name);
     let related = items.iter_mut().rev().filter(|item| match &item.event {
         TimelineEvent::Held {
             kind: HoldKind::Claim,
