@@ -5,10 +5,11 @@
 //! not match the log. This module also runs the history checker (`zabsim check`), which needs no
 //! log and reports which observations contradict each other.
 
+use serde::Deserialize;
 use std::io;
 use zabsim_model::znode::{self, Conflict, Settings};
 use zabsim_types::recording::{Evidence, Place, Recording};
-use zabsim_types::{HistoryEvent, ProcessId, Time, phrases};
+use zabsim_types::{ProcessId, Time, phrases};
 
 /// Maximum number of transactions that the history checker may replay, about a second of work.
 const EFFORT: u64 = 200_000;
@@ -66,9 +67,14 @@ fn evidence(conflict: &Conflict, recording: &Recording, lines: &[&[u8]]) -> Vec<
 
 /// Returns the time of the event on a 1-based line of the history.
 fn time_of(lines: &[&[u8]], line: u64) -> Time {
+    // Reading a whole `HistoryEvent` would compile its large deserializer into this crate too.
+    #[derive(Deserialize)]
+    struct Timed {
+        time_us: Time,
+    }
     let line = lines.get((line as usize).saturating_sub(1));
-    let event = line.and_then(|line| serde_json::from_slice::<HistoryEvent>(line).ok());
-    event.map_or(Time::ZERO, |event| event.time)
+    let event = line.and_then(|line| serde_json::from_slice::<Timed>(line).ok());
+    event.map_or(Time::ZERO, |event| event.time_us)
 }
 
 /// Describes the conflict, referring to its parts by number, as in `(2)`.
