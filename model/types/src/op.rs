@@ -345,6 +345,7 @@ impl Op {
     }
 
     /// Whether the operation is an update. See [`OpKind::is_update`].
+    #[inline]
     pub const fn is_update(&self) -> bool {
         self.kind().is_update()
     }

@@ -13,4 +13,3 @@ pub fn describe(error: &io::Error) -> String {
         _ => error.to_string(),
     }
 }
-

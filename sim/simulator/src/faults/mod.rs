@@ -68,6 +68,8 @@ pub(crate) struct Nemesis {
     /// For each event class, the faults that have not started counting, each with the time at which
     /// it starts.
     dormant: [BinaryHeap<Reverse<(Time, FaultIndex)>>; CLASSES],
+    /// The number of faults in `dormant`. Every event needs it, and scanning the classes is slow.
+    dormant_count: usize,
     /// The faults and operations that wait for each label, in plan order.
     dependents: Lookup<String, Dependents>,
     /// For each event class, the earliest time at which any fault counts events of that class.
@@ -122,6 +124,7 @@ impl Nemesis {
             faults,
             armed: Vec::new(),
             dormant: std::array::from_fn(|_| BinaryHeap::new()),
+            dormant_count: 0,
             dependents: Lookup::new(),
             counts_from: [NEVER; CLASSES],
             ops: ops.collect(),
@@ -163,6 +166,7 @@ impl Nemesis {
         self.origin = None;
         self.armed.clear();
         self.dormant.iter_mut().for_each(BinaryHeap::clear);
+        self.dormant_count = 0;
     }
 
     /// Arms the triggers again, with their times counted from `now`.
@@ -210,6 +214,7 @@ impl Nemesis {
         {
             let class = class_of(event);
             self.dormant[class].push(Reverse((*not_before, index)));
+            self.dormant_count += 1;
             self.counts_from[class] = self.counts_from[class].min(*not_before);
         }
     }
@@ -237,7 +242,7 @@ impl Nemesis {
 
     /// Whether any fault is waiting for an event.
     pub(crate) fn has_event_triggers(&self) -> bool {
-        !self.armed.is_empty() || self.dormant.iter().any(|class| !class.is_empty())
+        !self.armed.is_empty() || self.dormant_count > 0
     }
 
     /// Whether an event of this kind at `now` could count toward a trigger.
@@ -258,6 +263,7 @@ impl Nemesis {
             && not_before <= event.at
         {
             dormant.pop();
+            self.dormant_count -= 1;
             self.armed.push((class, index));
         }
         let mut counts_from = dormant.peek().map_or(NEVER, |Reverse((at, _))| *at);

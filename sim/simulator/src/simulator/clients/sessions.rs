@@ -362,7 +362,15 @@ impl Simulator {
     }
 
     /// Runs the woken programs and performs their commands until all of them are blocked.
+    #[inline]
     pub(in crate::simulator) fn run_programs(&mut self) {
+        if self.clients.has_runnable_tasks {
+            self.run_woken_programs();
+        }
+    }
+
+    #[inline(never)]
+    fn run_woken_programs(&mut self) {
         let mut rounds = 0;
         while std::mem::take(&mut self.clients.has_runnable_tasks) {
             rounds += 1;

@@ -91,6 +91,7 @@ impl Simulator {
     }
 
     /// Completes the requests that are waiting for a leader, if one is established.
+    #[inline(always)]
     pub(in crate::simulator) fn complete_leader_requests(&mut self) {
         if self
             .clients

@@ -8,6 +8,7 @@ use crate::simulator::Simulator;
 
 impl Simulator {
     /// Passes a trace entry to the recorder.
+    #[inline(never)]
     pub(in crate::simulator) fn feed_recorder(&mut self, actor: Actor, entry: &Entry<'_>) {
         let (session_link, probe_link) = match actor {
             Actor::Client(id) => {
@@ -38,6 +39,7 @@ impl Simulator {
 
     /// Records each server's zxids and epochs, and the blocked network paths. Call it after each
     /// event.
+    #[inline]
     pub(in crate::simulator) fn record_server_states(&mut self) {
         if let Some(mut recorder) = self.recorder.diagram.take() {
             self.feed_server_states(&mut recorder);
@@ -45,6 +47,7 @@ impl Simulator {
         }
     }
 
+    #[inline(never)]
     fn feed_server_states(&mut self, recorder: &mut Recorder) {
         for (index, server) in self.servers.iter().enumerate() {
             recorder.state(

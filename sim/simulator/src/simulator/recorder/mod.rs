@@ -165,7 +165,7 @@ impl Simulator {
     }
 
     /// Adds an entry to the trace, and to the diagram if one is recorded.
-    #[inline]
+    #[inline(always)]
     pub(super) fn record(&mut self, actor: Actor, entry: &Entry<'_>) {
         self.recorder.trace.record(self.now, actor, entry);
         if self.recorder.diagram.is_some() {

@@ -89,7 +89,7 @@ impl Simulator {
 
     /// Schedules the hosts whose network state has changed. Also schedules
     /// [`Event::DeliverToPrograms`] if it is needed.
-    #[inline]
+    #[inline(always)]
     pub(in crate::simulator) fn schedule_hosts(&mut self) {
         if let Some(hosts) = &mut self.hosts {
             for host in hosts.network.take_changed() {
