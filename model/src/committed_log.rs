@@ -28,4 +28,3 @@ pub(crate) fn partition_near<T>(all: &[T], hint: usize, is_before: impl Fn(&T) -
     }
     all.partition_point(is_before)
 }
-

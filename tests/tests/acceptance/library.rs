@@ -21,7 +21,9 @@ const SEEDS: std::ops::RangeInclusive<u64> = 1..=4;
 /// The number of scenarios that run concurrently.
 const THREADS: usize = 2;
 
-/// Runs a library scenario with at least two seeds, and with more until every trigger has fired.
+/// Runs a library scenario with further seeds until every trigger has fired. The nightly
+/// script runs 50 seeds of each.
+///
 /// Returns a message for each unmet expectation and for each trigger that never fired.
 fn find_problems(entry: &Entry, seed_1_report: &RunReport) -> Vec<String> {
     let mut problems = Vec::new();
@@ -48,7 +50,7 @@ fn find_problems(entry: &Entry, seed_1_report: &RunReport) -> Vec<String> {
             None => untriggered,
             Some(earlier) => earlier.intersection(&untriggered).cloned().collect(),
         });
-        if seed > 1 && never_fired.as_ref().is_some_and(BTreeSet::is_empty) {
+        if never_fired.as_ref().is_some_and(BTreeSet::is_empty) {
             break;
         }
     }

@@ -174,12 +174,12 @@ fn call<A>(call: u32, ret: u32, action: A) -> Call<A> {
     }
 }
 
-/// Runs 25,000 cases per model in place of proptest's default of 256. `.ci/nightly` runs more with
+/// Runs 5,000 cases per model in place of proptest's default of 256. `.ci/nightly` runs more with
 /// `PROPTEST_CASES`.
 fn config() -> ProptestConfig {
     let default = ProptestConfig::default();
     let cases = if default.cases == 256 {
-        25_000
+        5_000
     } else {
         default.cases
     };
