@@ -8,3 +8,9 @@ mod samples;
 mod saved;
 mod saved_0efd9edc;
 mod saved_4983420;
+
+#[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+#[expect(unused_imports, reason = "the test is that the imports compile")]
+mod paths_0efd9edc {
+    include!("../../../data/released-0efd9edc/paths.rs");
+}
