@@ -52,7 +52,7 @@ run_step() {
     local name=$1 TIMEFORMAT='%0R %0U %0S' code wall user system result=ok
     # Bash ignores `set -e` inside a condition, so the subshell must not be part of one.
     set +e
-    { time (set -e; "step_${name//-/_}" 2>&3 3>&-); } 3>&2 2>"$logs/$name.time"
+    { time { (set -e; "step_${name//-/_}") 2>&3 3>&-; }; } 3>&2 2>"$logs/$name.time"
     code=$?
     set -e
     ((code == 0)) || result="FAILED with exit code $code"

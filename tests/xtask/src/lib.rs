@@ -4,6 +4,8 @@
 //! one with the caller's arguments and working directory. It exits with the script's exit code.
 //! The crate has no dependencies, so it compiles in a second.
 
+#[cfg(all(test, target_os = "linux"))]
+mod steps_tests;
 mod tasks;
 
 use std::ffi::OsString;
