@@ -184,9 +184,8 @@ impl Entry {
         }
         if !is_intact {
             return Err(format!(
-                "{shown}: not a corpus entry, or damaged: the hash of its text is {}, which \
-                 differs from its name\nhint: restore the file or remove it from the corpus",
-                entry_file_name(&text)
+                "{shown}: not a corpus entry, or damaged: its hash differs from its name\n\
+                 hint: restore the file or remove it from the corpus"
             ));
         }
         let scenario =

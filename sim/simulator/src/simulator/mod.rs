@@ -1,7 +1,7 @@
 //! The simulator, which consists of an event loop and subsystems.
 //!
-//! Each directory is a subsystem. Its state is one field of [`Simulator`], whose own fields are
-//! private to that directory. A handler that involves several subsystems is a method of
+//! Each directory is a subsystem, and its state is one field of [`Simulator`]. The fields of that
+//! state are private to the directory. A handler that involves several subsystems is a method of
 //! `Simulator`, because calls can nest: a server's effect can trigger a fault that crashes that
 //! server. The handler is in the directory whose state it changes, and uses methods for the others.
 //!

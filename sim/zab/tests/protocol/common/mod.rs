@@ -26,7 +26,7 @@ pub use transcript::{describe, describe_effect};
 use events::Event;
 use links::Link;
 use std::collections::{BTreeMap, VecDeque};
-use zab::{Config, Input, LinkId, MemoryDisk, Note, Peer, PeerId, QuorumConfig};
+use zab::{Config, Input, LinkId, MemoryDisk, Peer, PeerId, QuorumConfig};
 
 /// The simulator: servers, links and an event queue.
 pub struct Bus {

@@ -4,8 +4,8 @@ use super::{config, describe, describe_effect, s};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use zab::{
-    Config, Delivery, DiskOp, Effect, Epoch, Input, LinkId, MemoryDisk, Message, Notification,
-    Peer, PeerId, PeerState, QuorumConfig, Time, Timer, Vote, Zxid,
+    Config, DiskOp, Effect, Epoch, Input, LinkId, MemoryDisk, Message, Notification, Peer, PeerId,
+    PeerState, QuorumConfig, Time, Timer, Vote, Zxid,
 };
 
 /// Server s1 of three, with a disk and an application that respond immediately.
