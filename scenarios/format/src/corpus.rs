@@ -384,10 +384,7 @@ mod tests {
         fs::write(&file, &text[..text.len() / 2]).expect("the write succeeds");
         let error = Corpus::read(temp_dir.path()).expect_err("a truncated file");
         assert!(error.contains(&found.entries[0].name), "{error}");
-        assert!(
-            error.contains("damaged: the hash of its text is"),
-            "{error}"
-        );
+        assert!(error.contains("damaged: its hash differs"), "{error}");
         fs::remove_file(&file).expect("the file exists");
         for (text, reason) in [
             ("servers = 0\n", "name"),

@@ -88,7 +88,7 @@ fn a_corpus_is_frozen_while_a_campaign_runs_and_grows_when_it_is_over() {
     fs::write(&damaged, "name = \"other\"\n").expect("the file is writable");
     test_dir.assert_rejected(
         "campaign swarm --seeds 1..2 --corpus corpus --out refused",
-        "or damaged: the hash of its text is",
+        "or damaged: its hash differs",
     );
     assert!(!test_dir.path("refused").exists());
     for name in files(&frozen) {

@@ -119,9 +119,13 @@ pub(super) fn assert_real_run_opens(samples: &str) {
 }
 
 /// Asserts that `campaign`, `programs` and `night` can be reported, and merged without a loss.
-pub(super) fn assert_campaigns_merge(samples: &str) {
-    // `merge` exits with 1 if the campaign has a failure.
-    for (campaign, exit_code) in [("campaign", 1), ("programs", 1), ("night", 0)] {
+/// `programs_exit_code` is the exit code of the campaign `programs`.
+pub(super) fn assert_campaigns_merge(samples: &str, programs_exit_code: u8) {
+    for (campaign, exit_code) in [
+        ("campaign", 1),
+        ("programs", programs_exit_code),
+        ("night", 0),
+    ] {
         let copy = SampleCopy::from_samples(samples, &[campaign]);
         for format in ["html", "sqlite"] {
             copy.assert_succeeds(&format!("report /{campaign} --format {format}"));

@@ -3,6 +3,7 @@
 
 use super::samples::{SampleCopy, report_of};
 use std::fs;
+use zabsim_format::corpus::Corpus;
 use zabsim_tests::zabsim;
 
 const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/data/released");
@@ -185,4 +186,21 @@ fn old_failures_shrink_but_old_campaigns_do_not_resume() {
     let ran = copy.call("campaign --resume --out /campaign");
     assert_eq!(ran.code, 2, "{ran:?}");
     assert!(ran.err.contains("its commit is 2759423"), "{}", ran.err);
+}
+
+/// An entry with current keys is verified by writing it with the released ones, so that text must
+/// never change.
+#[test]
+fn a_corpus_keeps_its_file_names_with_the_current_keys() {
+    let copy = SampleCopy::from_samples(RELEASED, &["corpus"]);
+    let hash = || Corpus::read(&copy.path("corpus")).map(|corpus| corpus.hash());
+    let (before, mut renamed) = (hash().expect("the corpus is intact"), 0);
+    for entry in fs::read_dir(copy.path("corpus")).expect("the corpus exists") {
+        let file = entry.expect("the directory is readable").path();
+        let text = fs::read_to_string(&file).expect("the file is readable");
+        renamed += text.matches("{ told = ").count();
+        fs::write(file, text.replace("{ told = ", "{ notification = ")).expect("it is writable");
+    }
+    assert!(renamed > 0);
+    assert_eq!(hash(), Ok(before));
 }

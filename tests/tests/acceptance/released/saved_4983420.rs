@@ -132,7 +132,7 @@ fn a_run_of_real_servers_opens_without_the_servers() {
 
 #[test]
 fn campaigns_are_reported_and_merged() {
-    assert_campaigns_merge(SAMPLES);
+    assert_campaigns_merge(SAMPLES, 1);
 }
 
 #[test]
