@@ -42,7 +42,7 @@ pub struct Corpus {
 /// One file of a corpus.
 #[derive(Clone, Debug)]
 struct Entry {
-    /// The file name, which is the scenario's hash with [`KeyNames::Released`], followed by `.toml`.
+    /// The file name: the scenario's hash with [`KeyNames::Released`], followed by `.toml`.
     name: String,
     text: String,
     scenario: Scenario,

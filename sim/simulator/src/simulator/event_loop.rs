@@ -1,4 +1,4 @@
-//! The event loop. It advances virtual time, and passes each event to the subsystem that handles it.
+//! The event loop. It advances virtual time, and passes each event to its subsystem.
 
 use super::{Simulator, hosts};
 use crate::environment::event_queue::Event;

@@ -1,4 +1,4 @@
-//! Passes the servers' and clients' events to the *nemesis*, and fires the faults that they trigger.
+//! Passes server and client events to the *nemesis*, and fires the faults that they trigger.
 //! `server` and `client` are zero-based indexes.
 
 use crate::environment::network::Node;

@@ -1,4 +1,5 @@
-//! The ensemble: its server processes, membership and committed log. `server` is a zero-based index.
+//! The ensemble: its server processes, membership and committed log.
+//! `server` is a zero-based index.
 
 pub(super) mod backend;
 mod built_in_backend;
