@@ -2,7 +2,7 @@
 
 use crate::mentions::mentions;
 use zabsim_types::Time;
-use zabsim_types::run::{RunReport, TimelineEntry, Topic, Verdict, Violation};
+use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, Verdict, Violation};
 use zabsim_types::timeline::{HoldEnd, HoldKind, TimelineEvent};
 
 /// The checks that detect too many holders.
@@ -90,7 +90,7 @@ fn crashed_while_holding(events: &Events<'_>, violation: &Violation) -> Option<S
     }
     let mut later = later.iter();
     let (crash, _) =
-        later.find(|(entry, _)| entry.topic == Topic::Death && entry.who == *holder)?;
+        later.find(|(entry, _)| entry.topic == Topic::Crash && entry.who == *holder)?;
     let (expiry, _) = later.find(|(_, event)| expires_session_of(event, holder))?;
     Some(format!(
         "{holder} crashed at {} while holding {object}. Its session expired at {}, but that did \
@@ -136,7 +136,7 @@ mod tests {
         entry(
             ms,
             who,
-            Topic::Turn,
+            Topic::Hold,
             TimelineEvent::Held { kind, object, end },
         )
     }
@@ -203,7 +203,7 @@ mod tests {
             entry(
                 20,
                 "c1",
-                Topic::Death,
+                Topic::Crash,
                 TimelineEvent::Crashed {
                     disk: None,
                     in_flight: 0,

@@ -13,8 +13,8 @@ use crate::violation::{cause, failed_process, is_self_explanatory, sentence, tim
 use crate::{leader_terms, visible};
 use std::fmt::Write;
 use zabsim_types::Time;
+use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, Verdict, Violation};
 use zabsim_types::recording::{Evidence, Lane, Operation, Recording};
-use zabsim_types::run::{RunReport, TimelineEntry, Topic, Verdict, Violation};
 use zabsim_types::text::by_name;
 use zabsim_types::timeline::TimelineEvent;
 
@@ -306,7 +306,7 @@ fn list_preceding_events(report: &RunReport, at: Time, out: &mut String) {
     let lines = report.timeline.iter();
     let lines = lines.filter(|line| {
         let is_shown_elsewhere =
-            matches!(line.topic, Topic::Turn | Topic::Fault | Topic::Violation);
+            matches!(line.topic, Topic::Hold | Topic::Fault | Topic::Violation);
         line.at <= at && (!is_shown_elsewhere || line.is_claim())
     });
     let lines: Vec<_> = lines.collect();

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Seek, Write};
 use std::path::{Path, PathBuf};
+use zabsim_types::internal::run::RunReport;
 use zabsim_types::internal::write_error;
-use zabsim_types::run::RunReport;
 
 /// The maximum size of a `run.json` that is written or read. A busy ten-minute run has about 7 MB.
 pub const RUN_BYTES_MAX: u64 = 256 << 20;
@@ -53,7 +53,7 @@ pub struct Saved<'a> {
     /// The contents of `trace.txt`, if the run recorded a trace.
     pub trace: Option<&'a str>,
     /// The output files of the run's programs, by name.
-    pub left: &'a BTreeMap<String, Vec<u8>>,
+    pub files: &'a BTreeMap<String, Vec<u8>>,
 }
 
 /// The names of a saved run's files.
@@ -279,7 +279,7 @@ fn stage_all_files(
     stage_file(dir, "scenario.toml", staged, |out| {
         out.write_all(run.scenario.as_bytes())
     })?;
-    for (name, bytes) in run.left {
+    for (name, bytes) in run.files {
         stage_file(dir, name, staged, |out| out.write_all(bytes))?;
     }
     for (name, write) in extra_files {
@@ -328,7 +328,7 @@ mod tests {
             history: &|out| out.write_all(b"{}\n"),
             scenario: "name = \"x\"\n",
             trace: None,
-            left: &NO_PROGRAM_FILES,
+            files: &NO_PROGRAM_FILES,
         }
     }
 

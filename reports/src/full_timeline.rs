@@ -10,8 +10,8 @@
 //! - `event`: the description of the event.
 
 use crate::server_status::StateCursor;
+use zabsim_types::internal::run::{TimelineEntry, Topic};
 use zabsim_types::recording::{Connection, ProgramLane, Recording};
-use zabsim_types::run::{TimelineEntry, Topic};
 use zabsim_types::{ProcessId, ServerId, Time};
 
 /// The cells of one line, in the order that the module documentation lists.
@@ -120,17 +120,14 @@ mod tests {
 
     #[test]
     fn every_line_has_the_same_columns() {
-        let entry = |us, who: &str, topic, what: &str| TimelineEntry {
-            at: Time(us),
-            who: who.to_string(),
-            topic,
-            what: what.to_string(),
+        let entry = |us, who: &str, topic, what: &str| {
+            TimelineEntry::from_stored_text(Time(us), who.to_string(), topic, what.to_string())
         };
         let entries = [
             entry(1_700, "s2", Topic::Role, "follows s1"),
             entry(2_000, "c1", Topic::Session, "opens its session, at s1"),
             entry(5_000, "", Topic::Fault, "first: crashes s2"),
-            entry(5_000, "s2", Topic::Death, "dies; nothing was unsynced"),
+            entry(5_000, "s2", Topic::Crash, "dies; nothing was unsynced"),
         ];
         insta::assert_snapshot!(full_timeline(&entries, &handshake()).join("\n"));
     }

@@ -22,6 +22,7 @@
 mod campaign;
 mod causes;
 mod chrome;
+mod compat;
 mod detail;
 mod explain;
 mod failover;
@@ -30,6 +31,8 @@ mod full_timeline;
 mod history;
 mod hosts;
 mod html_head;
+#[doc(hidden)]
+pub mod internal;
 mod lead_up;
 mod leader_terms;
 mod mentions;
@@ -47,25 +50,16 @@ mod text;
 mod timeline;
 mod violation;
 
-pub use campaign::{CampaignPage, campaign_page, junit, render_campaign};
-pub use chrome::chrome_trace;
-pub use detail::Detail;
-pub use explain::{explain, explain_with_history};
-pub use failover::{Scene, render_failover};
-pub use files::{
-    ExtraFile, RUN_BYTES_MAX, SaveError, Saved, overwrite_error, save, save_with,
-    write_error_message,
+pub use compat::{
+    RunPage, Saved, explain, explain_with_history, partial_run_page, reason, render,
+    render_without_hints, run_page, save, save_with, timeline_excerpt,
 };
-pub use history::{Bar, HistoryPage, Tone, history_page};
-pub use lead_up::ClientHistory;
-pub use page::{RunPage, partial_run_page, run_page, trim_recording};
-pub use reproduce::{seed, typed};
-pub use shiviz::{SHIVIZ_PARSER, shiviz};
-pub use sqlite::{RunId, RunRow, Tables, ViolationRow, sqlite};
-pub use text::{RECORD, render, render_without_hints};
-pub use timeline::excerpt::timeline_excerpt;
-pub use violation::{in_words, reason};
-pub use zabsim_types::visible::{shown, visible};
+pub use internal::{
+    Bar, CampaignPage, ClientHistory, Detail, ExtraFile, HistoryPage, RECORD, RUN_BYTES_MAX, RunId,
+    RunRow, SHIVIZ_PARSER, SaveError, Scene, Tables, Tone, ViolationRow, campaign_page,
+    chrome_trace, history_page, in_words, junit, overwrite_error, render_campaign, render_failover,
+    seed, shiviz, shown, sqlite, trim_recording, typed, visible, write_error_message,
+};
 
 /// The results of the last `zabsim bugs hunt`, as JSON.
 pub const BUGS: &str = include_str!("../bugs.json");

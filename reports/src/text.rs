@@ -6,7 +6,7 @@ use crate::reproduce::{seed, typed};
 use crate::violation::{cause, failed_process, sentence, timed_out, waits};
 use crate::{stored, timeline, visible};
 use std::fmt::Write;
-use zabsim_types::run::{
+use zabsim_types::internal::run::{
     CheckReport, HOLDERS_NOT_JUDGED, RunReport, TimelineEntry, Topic, Verdict, checks_holders,
 };
 use zabsim_types::{Time, phrases};
@@ -238,7 +238,7 @@ fn write_outcome(report: &RunReport, out: &mut String) {
             "{:<9}  {} {}",
             std::mem::take(&mut label),
             entry.who,
-            entry.what
+            entry.text()
         );
     }
     if !report.untriggered.is_empty() {
@@ -341,7 +341,7 @@ const SKIPPED_FAULTS_MAX: usize = 5;
 /// Describes the scripted faults that the simulator skipped, with the reasons.
 fn skipped_faults(report: &RunReport) -> Vec<String> {
     let refused = report.refused.iter();
-    let scripted = refused.filter(|refused| !refused.fault.starts_with("random-"));
+    let scripted = refused.filter(|refused| !refused.generated);
     let mut lines: Vec<String> = scripted
         .map(|refused| {
             let at = Time::from_ms(refused.at_ms);
@@ -391,8 +391,9 @@ fn describe_verdict(report: &RunReport) -> String {
             "undecided: the recorded part passed, and the rest was not checked"
         }
         Verdict::Undecided
-            if (report.violation.as_ref())
-                .is_some_and(|violation| violation.check == zabsim_types::run::LIMITATION) =>
+            if (report.violation.as_ref()).is_some_and(|violation| {
+                violation.check == zabsim_types::internal::run::LIMITATION
+            }) =>
         {
             "undecided: a limitation of zabsim stopped the run"
         }
@@ -433,8 +434,8 @@ fn format_seconds(ms: u64) -> String {
 pub(crate) mod tests {
     use super::*;
     use zabsim_types::Time;
+    use zabsim_types::internal::run::*;
     use zabsim_types::recording::Recording;
-    use zabsim_types::run::*;
 
     /// Returns the report of a failed run with 60 timeline entries, one skipped fault and one
     /// untriggered fault.
@@ -472,6 +473,7 @@ pub(crate) mod tests {
                 fault: "too much".into(),
                 kind: "wipe".into(),
                 reason: "s1: would leave no quorum".into(),
+                generated: false,
             }],
             untriggered: vec!["late".into()],
             reached: vec![Reached {
@@ -479,15 +481,17 @@ pub(crate) mod tests {
                 count: 2,
             }],
             timeline: (0..60)
-                .map(|i| TimelineEntry {
-                    at: Time::from_ms(i * 500),
-                    who: "s1".into(),
-                    topic: match i % 6 {
-                        0 => Topic::Fault,
-                        1 => Topic::Leader,
-                        _ => Topic::Recovery,
-                    },
-                    what: format!("event {i}"),
+                .map(|i| {
+                    TimelineEntry::from_stored_text(
+                        Time::from_ms(i * 500),
+                        "s1".into(),
+                        match i % 6 {
+                            0 => Topic::Fault,
+                            1 => Topic::Leader,
+                            _ => Topic::Recovery,
+                        },
+                        format!("event {i}"),
+                    )
                 })
                 .collect(),
             checks: vec![
@@ -496,12 +500,14 @@ pub(crate) mod tests {
                     ok: false,
                     examined: 12,
                     detail: "s1 and s2 differ".into(),
+                    cause: None,
                 },
                 CheckReport {
                     name: "multi-atomicity".into(),
                     ok: true,
                     examined: 0,
                     detail: String::new(),
+                    cause: None,
                 },
             ]
             .into_iter()
@@ -510,6 +516,7 @@ pub(crate) mod tests {
                 ok: true,
                 examined: n * 1_000,
                 detail: "things".into(),
+                cause: None,
             }))
             .collect(),
             violation: Some(Violation {
@@ -517,8 +524,8 @@ pub(crate) mod tests {
                 at_ms: 6_100,
                 message: "s1 and s2 differ".into(),
             }),
-            planted: Vec::new(),
-            consulted: Vec::new(),
+            injected_bugs: Vec::new(),
+            reached_bugs: Vec::new(),
             reproduce: "cargo run --release -- run leader-crash --seed 0x0000000000000007".into(),
             inputs: None,
             scenario_toml: String::new(),

@@ -120,10 +120,12 @@ use search::search;
 use seeds::{Seeds, choose_seeds};
 use std::future::Future;
 use std::time::Duration;
-use zabsim_simulator::plan::Plan;
-use zabsim_simulator::{DirectedTest, Rules, RunOutcome};
+use zabsim_simulator::internal::spec::Plan;
+use zabsim_simulator::internal::{
+    DirectedTest, Rules, RunOptions, RunOutcome, ambient, generate_faults, run_test,
+};
 use zabsim_types::Time;
-use zabsim_types::run::{Topic, Verdict};
+use zabsim_types::internal::run::{Topic, Verdict};
 
 /// Runs `test` on a three-server ensemble, once for each seed.
 ///
@@ -143,7 +145,7 @@ where
 /// Starts configuring an ensemble with the given number of voting servers.
 pub fn ensemble(voters: u8) -> Setup {
     Setup {
-        plan: DirectedTest::plan(voters),
+        plan: Plan::for_test(voters),
         // The `calm` profile has no random faults.
         profile: "calm".to_string(),
     }
@@ -214,9 +216,9 @@ impl Setup {
     {
         let this = &self;
         let reporter = Reporter::of_this_test(|_, line| match line.topic {
-            // `Topic::Turn` entries record that a client acquired a resource. Show them only for
+            // `Topic::Hold` entries record that a client acquired a resource. Show them only for
             // claims.
-            Topic::Turn => line.is_claim(),
+            Topic::Hold => line.is_claim(),
             // Omit recovery and synchronization from a failure's timeline, because they are
             // routine.
             topic => topic != Topic::Recovery,
@@ -224,7 +226,7 @@ impl Setup {
         match choose_seeds(seeds) {
             Seeds::List(seeds) => {
                 for seed in seeds {
-                    let outcome = self.outcome(seed, &test);
+                    let outcome = self.run(seed, DirectedTest::by(&test), false);
                     if outcome.report.verdict != Verdict::Pass {
                         // Recording for the HTML report is slow, so only a failed seed is run again
                         // with recording enabled.
@@ -246,19 +248,24 @@ impl Setup {
     }
 
     /// Runs `test` with one seed, and returns the outcome instead of panicking on a failure.
-    pub fn outcome<F, Fut>(&self, seed: u64, test: F) -> RunOutcome
+    pub fn outcome<F, Fut>(&self, seed: u64, test: F) -> crate::RunOutcome
     where
         F: FnOnce(Sim) -> Fut,
         Fut: Future<Output = ()> + Send + 'static,
     {
-        self.run(seed, DirectedTest::by(test), false)
+        self.run(seed, DirectedTest::by(test), false).into()
     }
 
     /// Executes one seed. If `record` is set, the outcome includes a recording for the HTML report.
     fn run(&self, seed: u64, test: DirectedTest, record: bool) -> RunOutcome {
         let mut plan = self.plan.clone();
-        plan.faults = crate::generate_faults(seed, &self.profile, &plan);
-        test.run(&plan, seed, record)
+        plan.faults = generate_faults(seed, &self.profile, &plan);
+        let options = RunOptions {
+            record,
+            context: ambient::context(),
+            ..RunOptions::default()
+        };
+        run_test(test, &plan, seed, options)
     }
 }
 

@@ -6,7 +6,7 @@
 //!
 //! Codes, field names and field values are stable: changing one makes a known failure look new.
 //!
-//! [`RunReport::cause`](crate::run::RunReport::cause) returns the cause of a run's violation.
+//! [`RunReport::cause`](crate::report::RunReport::cause) returns the cause of a run's violation.
 
 mod last_output;
 
@@ -207,17 +207,6 @@ impl Diagnosis {
 
 /// The context key for the ensemble's phase at the time of the violation.
 pub(crate) const PHASE: &str = "phase";
-
-/// The JSON form of a `CheckReport`.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct StoredCheck {
-    pub(crate) name: String,
-    pub(crate) ok: bool,
-    pub(crate) examined: u64,
-    pub(crate) detail: String,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) cause: Option<Cause>,
-}
 
 #[cfg(test)]
 mod tests {

@@ -6,7 +6,8 @@
 //! and does not depend on the wording of any message.
 
 use crate::cause::{Cause, PHASE};
-use crate::run::{ELECTED, RunReport, TimelineEntry, Topic, Verdict};
+use crate::report::timeline::TimelineEvent;
+use crate::report::{RunReport, TimelineEntry, Topic, Verdict};
 use crate::text_shape;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -57,28 +58,30 @@ impl EnsemblePhase {
     }
 }
 
-impl Fingerprint {
+impl RunReport {
     /// The fingerprint of a failed run, or `None` if it passed or has no violation.
     ///
     /// A report that was stored before violations had codes keeps its original fingerprint, which
     /// is made from its message.
-    pub fn of(report: &RunReport) -> Option<Fingerprint> {
-        let violation = match report.verdict {
+    pub fn fingerprint(&self) -> Option<Fingerprint> {
+        let violation = match self.verdict {
             Verdict::Pass => return None,
-            _ => report.violation.as_ref()?,
+            _ => self.violation.as_ref()?,
         };
-        let Some(cause) = report.cause() else {
+        let Some(cause) = self.cause() else {
             return Some(Fingerprint {
                 check: violation.check.clone(),
                 shape: text_shape::shape(&violation.check, &violation.message),
-                phase: phase_at(&report.timeline, violation.at_ms),
+                phase: phase_at(&self.timeline, violation.at_ms),
             });
         };
         let phase = cause.context.get(PHASE).map_or("", String::as_str);
         let phase = EnsemblePhase::from_word(phase);
         Some(Fingerprint::of_cause(&violation.check, &cause, phase))
     }
+}
 
+impl Fingerprint {
     /// The fingerprint of a violation of `check` with this cause.
     pub fn of_cause(check: &str, cause: &Cause, phase: EnsemblePhase) -> Fingerprint {
         Fingerprint {
@@ -110,9 +113,6 @@ impl fmt::Display for Fingerprint {
     }
 }
 
-/// The wording of [`ELECTED`] in runs that were stored before violations had codes.
-const ELECTED_IN_STORED_RUNS: &str = "is elected";
-
 /// The ensemble's phase at `at_ms`, according to the timeline.
 pub(crate) fn phase_at(timeline: &[TimelineEntry], at_ms: u64) -> EnsemblePhase {
     let mut leading: BTreeMap<&str, EnsemblePhase> = BTreeMap::new();
@@ -122,11 +122,11 @@ pub(crate) fn phase_at(timeline: &[TimelineEntry], at_ms: u64) -> EnsemblePhase 
             Topic::Leader => {
                 leading.insert(who, EnsemblePhase::Broadcast);
             }
-            Topic::Role if line.what == ELECTED || line.what == ELECTED_IN_STORED_RUNS => {
+            Topic::Role if line.event() == TimelineEvent::Elected => {
                 leading.insert(who, EnsemblePhase::Synchronization);
             }
             // Any other role, or a crash, ends the server's leadership.
-            Topic::Role | Topic::Death => {
+            Topic::Role | Topic::Crash => {
                 leading.remove(who);
             }
             _ => {}

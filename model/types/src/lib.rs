@@ -11,8 +11,10 @@ pub mod authentication;
 pub mod campaign;
 pub mod cause;
 mod claim;
+mod compat;
 pub mod discovery;
 mod error;
+mod fault_labels;
 pub mod fingerprint;
 mod frame;
 mod history;
@@ -26,9 +28,9 @@ pub mod pipeline;
 pub mod presentation;
 mod recipe_step;
 pub mod recording;
+mod report;
 mod report_cause;
 pub mod routing;
-pub mod run;
 mod stat;
 pub mod text;
 mod text_shape;
@@ -38,6 +40,7 @@ pub mod workflow;
 
 pub use acl::{Acl, AclEntry, Id, Perms};
 pub use claim::{ClaimEnd, ClaimEvent, GRACE_US, UNLIMITED_GRACE_US, Unaware};
+pub use compat::run;
 pub use error::ErrorCode;
 pub use frame::{
     ClientFrame, ConnectReply, ConnectRequest, FRAME_BYTES_MAX, ServerFrame, WatchEvent, WatchKind,
@@ -50,7 +53,7 @@ pub use ids::{ServerId, SessionId, Time, Xid, Zxid};
 pub use op::{CreateMode, Data, Op, OpKind, OpResult, Reply, SyncMode};
 pub use path::{CONFIG_NODE, PathError, ZPath, parent_of, validate};
 pub use recipe_step::RecipeStep;
-pub use run::timeline;
+pub use report::timeline;
 pub use stat::Stat;
 pub use watch::{AddWatchMode, WatcherType};
 

@@ -3,8 +3,8 @@
 
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
+use zabsim_types::internal::run::{RunReport, Topic};
 use zabsim_types::recording::{Connection, Lane, Recording};
-use zabsim_types::run::{RunReport, Topic};
 use zabsim_types::timeline::{ConnectionEnd, HoldEnd, HoldKind, TimelineEvent};
 use zabsim_types::{ProcessId, ServerId, SessionId, Time};
 
@@ -126,7 +126,7 @@ fn indexes(hosts: &[Host]) -> BTreeMap<String, usize> {
 fn add_claims(hosts: &mut Vec<Host>, report: &RunReport, run_end: Time) {
     let mut indexes = indexes(hosts);
     let entries = report.timeline.iter();
-    for entry in entries.filter(|entry| entry.topic == Topic::Turn) {
+    for entry in entries.filter(|entry| entry.topic == Topic::Hold) {
         let TimelineEvent::Held {
             kind: HoldKind::Claim,
             object,

@@ -12,8 +12,8 @@ use crate::text::PROGRAM;
 use std::ops::RangeInclusive;
 use zabsim_types::Time;
 use zabsim_types::internal::committed_log::TxnKind;
+use zabsim_types::internal::run::{TimelineEntry, Topic};
 use zabsim_types::recording::Lane;
-use zabsim_types::run::{TimelineEntry, Topic};
 use zabsim_types::text::{quoted, rounded_duration};
 use zabsim_types::timeline::TimelineEvent;
 

@@ -20,8 +20,8 @@ pub(crate) use host_events::names_error;
 
 use facts::Facts;
 use run::Run;
+use zabsim_types::internal::run::{RunReport, Violation};
 use zabsim_types::recording::Recording;
-use zabsim_types::run::{RunReport, Violation};
 
 /// Renders the timeline and the state, each after an empty line. Returns an empty string if no
 /// recorded fact qualifies.

@@ -6,9 +6,9 @@ use crate::leader_terms::{Term, terms};
 use crate::violation::cause;
 use std::collections::BTreeMap;
 use zabsim_types::cause::Cause;
+use zabsim_types::internal::run::{RunReport, Verdict, Violation};
 use zabsim_types::presentation::Presentation;
 use zabsim_types::recording::{FaultSpan, Lane, Operation, Recording};
-use zabsim_types::run::{RunReport, Verdict, Violation};
 use zabsim_types::{ProcessId, ProgramId, SessionId, Time, Zxid};
 
 /// The codes of violations in which something failed to happen. Their checks wait for a deadline,

@@ -5,9 +5,9 @@ use super::run::program_lane;
 use super::{ClientHistory, lead_up};
 use zabsim_types::cause::{Cause, Diagnosis};
 use zabsim_types::internal::committed_log::{CommittedLog, CommittedTxn, TxnKind};
+use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, Violation};
 use zabsim_types::recording::{Connection, FaultSpan, Lane, ProgramLane};
 use zabsim_types::recording::{Recording, RoleChange, Znode};
-use zabsim_types::run::{RunReport, TimelineEntry, Topic, Violation};
 use zabsim_types::timeline::{HoldEnd, HoldKind, TimelineEvent};
 use zabsim_types::{CallId, CreateMode, ErrorCode, HistoryEvent, HistoryKind, Op, OpResult};
 use zabsim_types::{ProcessId, Reply, ServerId, SessionId, Time, Xid, Zxid};
@@ -146,7 +146,7 @@ impl Run {
             object: "office".into(),
             end: HoldEnd::EndOfRun,
         };
-        self.event(ms, who, Topic::Turn, held);
+        self.event(ms, who, Topic::Hold, held);
     }
 
     /// Adds a fault on `target` with the description `what`.

@@ -29,8 +29,8 @@ use sha2::{Digest, Sha256};
 use std::io::{self, Write};
 use std::ops::RangeInclusive;
 use zabsim_types::Time;
+use zabsim_types::internal::run::{RunReport, Topic, Verdict};
 use zabsim_types::recording::Recording;
-use zabsim_types::run::{RunReport, Topic, Verdict};
 
 const TEMPLATE: &str = include_str!("../../page/run.html");
 const STYLE: &[&str] = &[
@@ -143,7 +143,7 @@ fn encode_report(report: &RunReport, window: &RangeInclusive<Time>) -> Value {
     let timeline = report.timeline.iter().filter(|line| {
         let is_frequent = matches!(
             line.topic,
-            Topic::Turn | Topic::RecipeLoss | Topic::Operation | Topic::Output | Topic::ErrorOutput
+            Topic::Hold | Topic::RecipeLoss | Topic::Operation | Topic::Output | Topic::ErrorOutput
         );
         !is_frequent || window.contains(&line.at)
     });
@@ -210,7 +210,7 @@ fn split_description(report: &RunReport) -> (&str, Vec<&str>) {
     let first_marker = [" Injected: ", " Planted: "]
         .into_iter()
         .find_map(|marker| {
-            let first = report.planted.first()?;
+            let first = report.injected_bugs.first()?;
             Some((marker, report.about.find(&format!("{marker}{first}, "))?))
         });
     let Some((marker, begin)) = first_marker else {
@@ -234,7 +234,7 @@ mod tests {
         let mut report = report();
         assert_eq!(split_description(&report), ("The leader dies.", vec![]));
         report.about += " Planted: fear#3, one. Planted: fear#34, setData accepts any version.";
-        report.planted = vec!["fear#3".to_string(), "fear#34".to_string()];
+        report.injected_bugs = vec!["fear#3".to_string(), "fear#34".to_string()];
         let injected = vec!["fear#3, one", "fear#34, setData accepts any version"];
         assert_eq!(
             split_description(&report),

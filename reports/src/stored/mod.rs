@@ -7,7 +7,7 @@ mod summary;
 pub(crate) use summary::summary;
 
 use zabsim_types::cause::Cause;
-use zabsim_types::run::{RunReport, Verdict};
+use zabsim_types::internal::run::{RunReport, Verdict};
 
 /// The phrase by which earlier releases reported processed queue elements in the detail of the
 /// `at-least-once` check.

@@ -3,7 +3,7 @@
 
 use super::RankedEntry;
 use std::fmt;
-use zabsim_types::run::{RunReport, Topic};
+use zabsim_types::internal::run::{RunReport, Topic};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{SessionId, Time};
 
@@ -36,10 +36,10 @@ impl Line {
 
     /// Whether this type of event can share a line with others.
     pub(super) fn can_merge(&self) -> bool {
-        use Topic::{Connection, Death, Expiry, RecipeLoss, Role, Session};
+        use Topic::{Connection, Crash, Expiry, RecipeLoss, Role, Session};
         let is_topic = matches!(
             self.topic,
-            Role | Death | Expiry | Session | Connection | RecipeLoss
+            Role | Crash | Expiry | Session | Connection | RecipeLoss
         );
         self.text.is_none() && (is_topic || self.events[0] == TimelineEvent::Restarted)
     }

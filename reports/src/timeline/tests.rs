@@ -2,8 +2,8 @@
 //! cover the parser for that wording.
 
 use super::*;
+use zabsim_types::internal::run::{LONE_CHECK, STARTS_AGAIN, Violation};
 use zabsim_types::recording::Recording;
-use zabsim_types::run::{LONE_CHECK, STARTS_AGAIN, Violation};
 
 /// Renders `timeline` for a run with three servers and six clients.
 fn lines(
@@ -21,12 +21,7 @@ fn lines(
 }
 
 fn entry(ms: u64, who: &str, topic: Topic, what: &str) -> TimelineEntry {
-    TimelineEntry {
-        at: Time::from_ms(ms),
-        who: who.into(),
-        topic,
-        what: what.into(),
-    }
+    TimelineEntry::from_stored_text(Time::from_ms(ms), who.into(), topic, what.into())
 }
 
 /// Returns a timeline with an election, 40 lock acquisitions and a crash of the leader.
@@ -41,12 +36,12 @@ fn sample_timeline() -> Vec<TimelineEntry> {
     ];
     for n in 0..40 {
         let what = "holds /locks/ledger; for 3 ms";
-        entries.push(entry(500 + n, "c1", Topic::Turn, what));
+        entries.push(entry(500 + n, "c1", Topic::Hold, what));
     }
     let lost = |count: &str| format!("loses its connection to s1; {count} unanswered");
     entries.extend([
         entry(900, "", Topic::Fault, "first: crashes s1"),
-        entry(900, "s1", Topic::Death, "dies; nothing was unsynced"),
+        entry(900, "s1", Topic::Crash, "dies; nothing was unsynced"),
         entry(900, "c1", Topic::Connection, &lost("1 request")),
         entry(900, "c2", Topic::Connection, &lost("2 requests")),
         entry(950, "s2", Topic::Role, "follows s3"),
@@ -237,8 +232,8 @@ fn session_expiries_by_one_leader_share_a_line() {
     // Previous and current sessions do not share a line.
     let former = |n, who: &str| {
         let entry = expires(n, who);
-        let what = entry.what.replace("session", "former session");
-        TimelineEntry { what, ..entry }
+        let what = entry.text().replace("session", "former session");
+        TimelineEntry::from_stored_text(entry.at, entry.who, entry.topic, what)
     };
     assert_eq!(
         lines(
@@ -280,7 +275,7 @@ fn new_sessions_after_a_mass_expiry_are_shown() {
 /// Two crashes merge into `s1 s2  crash; …`, with no space before the semicolon.
 #[test]
 fn merged_crashes_use_the_plural() {
-    let crash = |n, who| entry(n, who, Topic::Death, "dies; nothing was unsynced");
+    let crash = |n, who| entry(n, who, Topic::Crash, "dies; nothing was unsynced");
     assert_eq!(
         lines(&[crash(1, "s1"), crash(2, "s2")], Detail::Short, None),
         ["      0.001s  s1 s2  crash; nothing was unsynced"]
@@ -312,7 +307,7 @@ fn a_long_timeline_omits_the_least_important_events_first() {
         ));
         entries.push(entry(at, "s1", Topic::Role, &format!("follows s{n}")));
         entries.push(entry(at + 9, "s1", Topic::Recovery, "has read its disk"));
-        entries.push(entry(at + 10, "c1", Topic::Turn, "holds /locks/ledger"));
+        entries.push(entry(at + 10, "c1", Topic::Hold, "holds /locks/ledger"));
     }
     let short = lines(&entries, Detail::Short, None);
     assert_eq!(short.len(), 31);
@@ -413,11 +408,11 @@ fn an_unlabeled_fault_shows_its_action() {
 fn merging_preserves_each_subjects_order() {
     let looking = "looks for a leader again: the link to the leader broke";
     let timeline = [
-        entry(10, "s3", Topic::Death, "dies"),
+        entry(10, "s3", Topic::Crash, "dies"),
         entry(10, "s1", Topic::Role, looking),
         entry(10, "s2", Topic::Role, looking),
-        entry(11, "s1", Topic::Death, "dies"),
-        entry(12, "s2", Topic::Death, "dies"),
+        entry(11, "s1", Topic::Crash, "dies"),
+        entry(12, "s2", Topic::Crash, "dies"),
     ];
     assert_eq!(
         lines(&timeline, Detail::Short, None),

@@ -11,13 +11,13 @@ use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use zabsim_format::format::Scenario;
-use zabsim_runner::run::display_seed;
-use zabsim_runner::shrink::{self, BUDGET, Kept, Request, sizes};
+use zabsim_format::internal::format::Scenario;
+use zabsim_runner::internal::run::display_seed;
+use zabsim_runner::internal::shrink::{self, BUDGET, Kept, Request, sizes};
 use zabsim_support::atomic_file::replace;
 use zabsim_support::clock;
 use zabsim_types::campaign::Summary;
-use zabsim_types::run::Verdict;
+use zabsim_types::internal::run::Verdict;
 use zabsim_types::visible::shown;
 
 /// The time limit for saving failed runs after a stop request.
@@ -164,7 +164,7 @@ pub(super) fn shrink_all(
             named: &run.named,
             seed: run.seed,
             budget: BUDGET,
-            hands: &shrink_runs,
+            runner: &shrink_runs,
         };
         let (number, seed) = (at + 1, display_seed(run.seed));
         let label = format!("shrinking {number} of {total}: {}, seed {seed}", run.named);
@@ -196,7 +196,7 @@ fn shrink_into(
     label: &str,
     log: &mut dyn Write,
 ) -> Option<String> {
-    let mut kept = Kept::new(file, request.hands);
+    let mut kept = Kept::new(file, request.runner);
     let (mut error, mut reported_at) = (None, clock::now());
     let _ = writeln!(log, "{label}");
     let shrunk = shrink::shrink(request, &mut |best| {
@@ -218,10 +218,10 @@ fn shrink_into(
                 shrunk.runs,
                 sizes(&shrunk.scenario)
             );
-            let verified = || shrunk.verify_without_checkpoint(request.hands);
+            let verified = || shrunk.verify_without_checkpoint(request.runner);
             error.or_else(|| verified().and_then(|()| kept.put(&shrunk)).err())
         }
-        Err(_) if request.hands.is_over() => None,
+        Err(_) if request.runner.is_over() => None,
         Err(reason) => Some(format!("{label}: {reason}")),
     }
 }

@@ -7,9 +7,9 @@
 use super::journal::JOURNAL;
 use std::fs::{self, File, TryLockError};
 use std::path::{Path, PathBuf};
-use zabsim_format::library::read_bounded;
+use zabsim_format::internal::library::read_bounded;
 use zabsim_model::intake::json;
-use zabsim_reports::{junit, render_campaign};
+use zabsim_reports::internal::{junit, render_campaign};
 use zabsim_support::atomic_file::replace;
 use zabsim_types::campaign::{CAMPAIGN_SCHEMA, Summary};
 use zabsim_types::visible::{shown, visible_json};

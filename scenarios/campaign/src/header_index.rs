@@ -3,14 +3,14 @@
 
 use super::corpus_snapshot;
 use super::journal::RunLine;
-use super::spec::{CampaignScenario, CampaignSpec};
+use super::spec::CampaignSpec;
 use super::unexercised::HeaderSubjects;
 use std::path::Path;
 use std::sync::Arc;
-use zabsim_format::format::Scenario;
-use zabsim_runner::run::{added_to, reproduce};
-use zabsim_simulator::plan::Plan;
-use zabsim_simulator::seed_text;
+use zabsim_format::internal::format::Scenario;
+use zabsim_runner::internal::run::{added_to, reproduce};
+use zabsim_simulator::internal::seed_text;
+use zabsim_simulator::internal::spec::Plan;
 use zabsim_types::campaign::FailedRun;
 
 /// Resolves the scenario and mark indices in run lines against one journal header.
@@ -42,7 +42,7 @@ impl HeaderIndex {
     /// Builds the lookup tables for a header.
     pub fn of(spec: &CampaignSpec) -> HeaderIndex {
         let names = spec.scenarios.iter().map(|subject| subject.name.clone());
-        let parsed = spec.scenarios.iter().map(CampaignScenario::scenario);
+        let parsed = spec.scenarios.iter().map(crate::spec::parse_scenario);
         let parsed: Vec<Option<Scenario>> = parsed.map(Result::ok).collect();
         let plans = || parsed.iter().map(|one| Some(&one.as_ref()?.plan));
         let bugs = |plan: &Plan| plan.bugs.iter().map(|bug| bug.to_string()).collect();
@@ -52,7 +52,7 @@ impl HeaderIndex {
             corpus: spec.corpus.as_ref().map(|corpus| corpus.hash.clone()),
             is_fully_generated: parsed
                 .iter()
-                .map(|one| one.as_ref().is_some_and(|one| one.whole))
+                .map(|one| one.as_ref().is_some_and(|one| one.generate_all))
                 .collect(),
             injected_bugs: plans()
                 .map(|plan| plan.map(bugs).unwrap_or_default())

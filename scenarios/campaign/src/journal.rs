@@ -22,9 +22,9 @@ use zabsim_model::intake::json;
 use zabsim_model::intake::json_error_message;
 use zabsim_model::intake::json_lines::{JsonLines, is_surrounding_text};
 use zabsim_model::intake::text::Utf8;
-use zabsim_reports::write_error_message;
+use zabsim_reports::internal::write_error_message;
 use zabsim_types::campaign::CAMPAIGN_SCHEMA;
-use zabsim_types::run::Verdict;
+use zabsim_types::internal::run::Verdict;
 
 /// The journal's name in a campaign's directory.
 pub const JOURNAL: &str = "campaign.jsonl";

@@ -11,8 +11,8 @@ use super::merge::merge;
 use super::merge::upgrade::SavedRuns;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use zabsim_format::library::read_bounded;
-use zabsim_runner::stored;
+use zabsim_format::internal::library::read_bounded;
+use zabsim_runner::internal::stored;
 use zabsim_types::campaign::{Failure, Summary};
 use zabsim_types::cause::Cause;
 

@@ -24,11 +24,14 @@
 //! campaign writes its summary first, saves failures for at most ten seconds, and leaves shrinking
 //! to `--resume`.
 
+mod compat;
 mod cpu_wait;
 mod failures;
 mod files;
 mod header_index;
 mod hunt;
+#[doc(hidden)]
+pub mod internal;
 mod journal;
 pub mod known;
 mod landmark_filter;
@@ -49,6 +52,7 @@ mod unexercised;
 mod worker;
 mod worker_process;
 
+pub use compat::failure;
 pub use files::{SUMMARY, WHY, journal_in, read_summary};
 pub use header_index::HeaderIndex;
 pub use hunt::{Catch, Hunt, MAJORITY, RANGES};
@@ -62,7 +66,6 @@ pub use spec::{CampaignScenario, CampaignSpec, CorpusSnapshot};
 pub use stop::Stop;
 pub use subject_marks::is_subject_mark;
 pub use test_failure::TestFailure;
-pub use worker::failure;
 pub use worker::serve;
 
 // Former names, kept for compatibility.
@@ -78,15 +81,16 @@ use journal::Journal;
 use pool::Job;
 use progress::{Goal, Progress, ResumePoint};
 use seeds::{Intervals, Item, Items};
+use spec::parse_scenario;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use totals::Totals;
 use worker_process::WorkerConfig;
-use zabsim_format::corpus::{self, Corpus};
-use zabsim_format::format::{Scenario, duration_text};
-use zabsim_runner::run::warnings::ReportedWarnings;
-use zabsim_simulator::Stream;
+use zabsim_format::internal::corpus::{self, Corpus};
+use zabsim_format::internal::format::{Scenario, duration_text};
+use zabsim_runner::internal::run::warnings::ReportedWarnings;
+use zabsim_simulator::internal::Stream;
 use zabsim_support::clock;
 use zabsim_support::streams;
 use zabsim_types::campaign::Summary;
@@ -517,8 +521,8 @@ impl Campaign {
     /// Generates the concrete scenario for `seed`, using the corpus if there is one.
     fn generate(&self, scenario: &Scenario, seed: u64) -> Scenario {
         match &self.corpus {
-            Some(corpus) => corpus.draw(scenario, seed),
-            None => scenario.draw(seed),
+            Some(corpus) => scenario.generate_with_corpus(&corpus, seed),
+            None => scenario.generate(seed),
         }
     }
 
@@ -562,7 +566,7 @@ impl Campaign {
         let mut scenarios = self.spec.scenarios.iter().enumerate();
         let found = scenarios.find(|(_, scenario)| scenario.name == name);
         let (index, subject) = found.ok_or("the run's scenario is not in the journal's header")?;
-        Ok((index, subject.scenario()?))
+        Ok((index, parse_scenario(subject)?))
     }
 }
 

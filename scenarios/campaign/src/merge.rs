@@ -20,13 +20,13 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use upgrade::SavedRuns;
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
-use zabsim_format::corpus::Corpus;
-use zabsim_runner::host_files;
-use zabsim_runner::run::fingerprint::{EnsemblePhase, Fingerprint};
-use zabsim_simulator::seed_text;
+use zabsim_format::internal::corpus::Corpus;
+use zabsim_runner::internal::host_files;
+use zabsim_runner::internal::run::fingerprint::{EnsemblePhase, Fingerprint};
+use zabsim_simulator::internal::seed_text;
 use zabsim_types::campaign::Summary;
 use zabsim_types::cause::Cause;
-use zabsim_types::run::Verdict;
+use zabsim_types::internal::run::Verdict;
 
 /// The result of a merge.
 #[derive(Clone, Debug)]

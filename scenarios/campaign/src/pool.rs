@@ -12,14 +12,15 @@ use super::worker::{DerivedRun, Request, Response, RunResult, failure_of};
 use super::worker_process::{
     Outcome, POLL_INTERVAL, Worker, WorkerConfig, WorkerFailure, timeout_failure,
 };
+use crate::spec::parse_scenario;
 use std::path::PathBuf;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
-use zabsim_format::format::Scenario;
-use zabsim_runner::run::warnings::Warning;
-use zabsim_simulator::plan::limits::Landmark;
+use zabsim_format::internal::format::Scenario;
+use zabsim_runner::internal::run::warnings::Warning;
+use zabsim_simulator::internal::spec::limits::Landmark;
 use zabsim_support::clock;
 
 /// The verdict of a run that exceeded its wall-clock limit.
@@ -111,11 +112,11 @@ fn supervise(
     let mut worker: Option<Worker> = None;
     // A run with a warm-up or branch points gets twice the time limit, because the worker may
     // execute it twice. That happens if the run cannot use its checkpoint, or if it fails.
-    let has_branching = |it: Scenario| it.has_processes() && !it.plan.branching().is_empty();
+    let has_branching = |it: Scenario| it.has_processes() && !it.plan.branching.is_empty();
     let may_be_repeated = config
         .scenarios
         .iter()
-        .map(|it| it.scenario().is_ok_and(has_branching));
+        .map(|it| parse_scenario(it).is_ok_and(has_branching));
     let may_be_repeated: Vec<bool> = may_be_repeated.collect();
     while let Some(job) = next() {
         let mut active = match worker.take() {

@@ -7,7 +7,7 @@ use super::seeds::{Intervals, Item, Items};
 use super::totals::Totals;
 use super::{Campaign, CampaignOptions, CampaignSpec, HeaderIndex, corpus_snapshot};
 use std::path::Path;
-use zabsim_format::corpus::Corpus;
+use zabsim_format::internal::corpus::Corpus;
 use zabsim_support::clock;
 
 impl Campaign {

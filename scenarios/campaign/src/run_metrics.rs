@@ -4,8 +4,8 @@
 
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_runner::run::Finished;
-use zabsim_types::run::{FaultRecord, TimelineEntry, Topic};
+use zabsim_runner::internal::run::Finished;
+use zabsim_types::internal::run::{FaultRecord, TimelineEntry, Topic};
 use zabsim_types::{HistoryEvent, HistoryKind, Time};
 
 /// The metrics of one run.
@@ -29,18 +29,18 @@ pub struct Measures {
     pub assertions: BTreeMap<String, u64>,
 }
 
-impl Measures {
-    /// Computes the metrics of a finished run.
-    pub fn of(finished: &Finished) -> Measures {
-        let report = &finished.report;
-        Measures {
-            ops: report.client_ops.ok + report.client_ops.failed,
-            election_ms: leaderless_periods_ms(&report.timeline),
-            recovery_ms: recovery_times_ms(&report.faults, &finished.history),
-            assertions: BTreeMap::new(),
-        }
+/// Computes the metrics of a finished run.
+pub fn measure(finished: &Finished) -> Measures {
+    let report = &finished.report;
+    Measures {
+        ops: report.client_ops.ok + report.client_ops.failed,
+        election_ms: leaderless_periods_ms(&report.timeline),
+        recovery_ms: recovery_times_ms(&report.faults, &finished.history),
+        assertions: BTreeMap::new(),
     }
+}
 
+impl Measures {
     /// Whether nothing was measured, as for a run that hung or aborted.
     pub fn is_empty(&self) -> bool {
         *self == Measures::default()
@@ -58,7 +58,7 @@ fn leaderless_periods_ms(timeline: &[TimelineEntry]) -> Vec<u64> {
                 gaps.extend(since.take().map(|since| line.at.since(since) / 1_000));
             }
             // A leader stops leading when it changes its role or crashes.
-            Topic::Role | Topic::Death if leading.remove(&line.who) && leading.is_empty() => {
+            Topic::Role | Topic::Crash if leading.remove(&line.who) && leading.is_empty() => {
                 since = Some(line.at);
             }
             _ => {}
@@ -116,16 +116,11 @@ fn first_acknowledged(history: &[HistoryEvent]) -> Vec<(u64, u64)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use zabsim_format::library;
-    use zabsim_runner::run::run_scenario;
+    use zabsim_format::internal::library;
+    use zabsim_runner::internal::run::run_scenario;
 
     fn line(ms: u64, who: &str, topic: Topic) -> TimelineEntry {
-        TimelineEntry {
-            at: Time::from_ms(ms),
-            who: who.to_string(),
-            topic,
-            what: String::new(),
-        }
+        TimelineEntry::from_stored_text(Time::from_ms(ms), who.to_string(), topic, String::new())
     }
 
     #[test]
@@ -135,13 +130,13 @@ mod tests {
             line(30, "s1", Topic::Leader),
             // s1 already leads, so a reconfiguration does not count as an election.
             line(40, "s1", Topic::Leader),
-            line(50, "s2", Topic::Death),
+            line(50, "s2", Topic::Crash),
             // s1 is a stale leader that does not know about s3 yet.
             line(60, "s3", Topic::Leader),
             line(70, "s1", Topic::Role),
-            line(80, "s3", Topic::Death),
+            line(80, "s3", Topic::Crash),
             line(95, "s2", Topic::Leader),
-            line(99, "s2", Topic::Death),
+            line(99, "s2", Topic::Crash),
         ];
         assert_eq!(leaderless_periods_ms(&timeline), [30, 15]);
     }
@@ -151,7 +146,7 @@ mod tests {
     fn writes_wait_for_the_failover_after_a_leader_crash() {
         let scenario = library::find("leader-crash").expect("the scenario is in the library");
         let finished = run_scenario(&scenario, "leader-crash", 3, false);
-        let measures = Measures::of(&finished);
+        let measures = measure(&finished);
         let ops = finished.report.client_ops;
         assert_eq!(measures.ops, ops.ok + ops.failed);
         let [first, second, ..] = measures.election_ms[..] else {

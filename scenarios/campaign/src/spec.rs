@@ -7,8 +7,8 @@ use super::seeds::{Items, Seeds, Shard};
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 use xxhash_rust::xxh3::xxh3_64;
-use zabsim_format::format::Scenario;
-use zabsim_runner::version::COMMIT;
+use zabsim_format::internal::format::Scenario;
+use zabsim_runner::internal::version::COMMIT;
 use zabsim_types::campaign::CAMPAIGN_SCHEMA;
 
 /// The definition of a campaign, and the header of its journal.
@@ -58,11 +58,15 @@ pub struct CampaignScenario {
     pub toml: String,
 }
 
+/// Parses a campaign's scenario.
+pub fn parse_scenario(stored: &CampaignScenario) -> Result<Scenario, String> {
+    Scenario::parse(&stored.location(), &stored.toml).map_err(|error| error.to_string())
+}
+
 impl CampaignScenario {
-    /// Parses the scenario.
-    pub fn scenario(&self) -> Result<Scenario, String> {
-        let location = format!("{} (as stored in the journal)", self.name);
-        Scenario::parse(&location, &self.toml).map_err(|error| error.to_string())
+    /// The file name that errors show for this scenario.
+    pub(crate) fn location(&self) -> String {
+        format!("{} (as stored in the journal)", self.name)
     }
 }
 
@@ -70,9 +74,11 @@ impl CampaignSpec {
     /// Verifies that the scenarios' programs exist. Otherwise every seed would be recorded as
     /// crashed.
     pub(super) fn check_programs(&self) -> Result<(), String> {
-        let mut scenarios = self.scenarios.iter().flat_map(CampaignScenario::scenario);
+        let mut scenarios = self.scenarios.iter().flat_map(parse_scenario);
         scenarios
-            .try_for_each(|scenario| zabsim_simulator::ProgramSpec::check_all(&scenario.programs))
+            .try_for_each(|scenario| {
+                zabsim_simulator::internal::ProgramSpec::check_all(&scenario.programs)
+            })
             .map_err(|error| error.to_string())
     }
 
@@ -84,11 +90,11 @@ impl CampaignSpec {
         shard: Shard,
         recheck: u32,
     ) -> CampaignSpec {
-        let marks = zabsim_simulator::marks().into_iter();
+        let marks = zabsim_simulator::internal::marks().into_iter();
         let marks = marks.map(|(name, _)| name.to_string());
         let probes = marks
             .chain(super::subject_marks::mark_names(
-                scenarios.iter().flat_map(CampaignScenario::scenario),
+                scenarios.iter().flat_map(parse_scenario),
             ))
             .collect();
         CampaignSpec {

@@ -17,10 +17,10 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use zabsim_format::corpus::Corpus;
-use zabsim_reports::typed;
-use zabsim_runner::shrink::is_minimal;
-use zabsim_simulator::{parse_seed, seed_text};
+use zabsim_format::internal::corpus::Corpus;
+use zabsim_reports::internal::typed;
+use zabsim_runner::internal::shrink::is_minimal;
+use zabsim_simulator::internal::{parse_seed, seed_text};
 use zabsim_types::campaign::{
     CAMPAIGN_SCHEMA, FailedRun, Failure, SEEDS_KEPT, SLOWEST_KEPT, ScenarioSummary, SlowRun,
     Spread, Summary,

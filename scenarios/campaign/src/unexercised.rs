@@ -2,7 +2,7 @@
 //! a scenario, such as a fault, an operation or a claim.
 //!
 //! A run's journal line lists the subjects that the run missed as marks named `not-exercised-N`,
-//! where N is the index in [`Subject::all`]. Because the journal stores this information, it
+//! where N is the index in [`subjects_of`]. Because the journal stores this information, it
 //! survives `--resume` and `merge`. Journals of earlier releases have no such marks and yield no
 //! such failures.
 
@@ -10,21 +10,22 @@ use super::journal::RunLine;
 use super::spec::{CampaignScenario, CampaignSpec};
 use super::subject_marks::is_subject_mark;
 use super::worker::failure_of;
+use crate::spec::parse_scenario;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use zabsim_runner::run::fingerprint::{EnsemblePhase, Fingerprint};
-use zabsim_runner::run::subjects::Subject;
-use zabsim_simulator::NOT_EXERCISED;
+use zabsim_runner::internal::run::fingerprint::{EnsemblePhase, Fingerprint};
+use zabsim_runner::internal::run::subjects::{Subject, subjects_of};
+use zabsim_simulator::internal::NOT_EXERCISED;
 use zabsim_types::campaign::{FailedRun, Failure};
-use zabsim_types::run::Verdict;
+use zabsim_types::internal::run::Verdict;
 
 /// Maximum number of failures reported for one scenario.
 const FAILURES_MAX: usize = 20;
 
 /// Returns the subjects of `scenario`, or none if it does not parse.
 fn subjects(scenario: &CampaignScenario) -> Vec<Subject> {
-    let scenario = scenario.scenario();
-    scenario.map_or(Vec::new(), |scenario| Subject::all(&scenario))
+    let scenario = parse_scenario(scenario);
+    scenario.map_or(Vec::new(), |scenario| subjects_of(&scenario))
 }
 
 /// The subjects of the scenarios in one journal header.

@@ -13,9 +13,9 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
-use zabsim_format::format::duration_text;
-use zabsim_runner::run::fingerprint::{EnsemblePhase, Fingerprint};
-use zabsim_runner::version::COMMIT;
+use zabsim_format::internal::format::duration_text;
+use zabsim_runner::internal::run::fingerprint::{EnsemblePhase, Fingerprint};
+use zabsim_runner::internal::version::COMMIT;
 use zabsim_support::clock;
 use zabsim_types::Time;
 use zabsim_types::cause::Cause;
@@ -314,7 +314,7 @@ impl Drop for Worker {
         self.requests = None;
         // A worker that was killed or has crashed could not remove its hosts' files.
         if !self.process.wait().is_ok_and(|status| status.success()) {
-            zabsim_simulator::remove_abandoned_run_directories();
+            zabsim_simulator::internal::remove_abandoned_run_directories();
         }
     }
 }

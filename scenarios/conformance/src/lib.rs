@@ -30,11 +30,12 @@ use zabsim_model::Settings;
 use zabsim_model::conformance::{
     Action, Case, Connect, Difference, Mismatch, Outcome, block_on, recorded_settings, run_steps,
 };
-use zabsim_serve::served::serve_in_steps;
-use zabsim_simulator::plan::{Environment, Plan};
-use zabsim_simulator::{DirectedTest, Rules};
+use zabsim_serve::internal::served::serve_in_steps;
+use zabsim_simulator::internal::spec::{Environment, Plan};
+use zabsim_simulator::internal::{DirectedTest, Rules};
+use zabsim_simulator::internal::{RunOptions, run_test};
 use zabsim_types::ServerId;
-use zabsim_types::run::{RunReport, Verdict};
+use zabsim_types::internal::run::{RunReport, Verdict};
 
 /// The servers' tick. A server grants no session timeout below two ticks, so the tick must not
 /// exceed half of the shortest timeout that a case requests (500 ms).
@@ -169,7 +170,7 @@ fn run_once(case: &Case, rules: &Rules, attempt: Attempt) -> AttemptResult {
     let use_frames = replay_mode::needs_frames(case);
     let found: Arc<Mutex<Vec<Difference>>> = Arc::default();
     let (differences, replayed) = (found.clone(), Arc::new(case.clone()));
-    let mut plan = DirectedTest::plan(3);
+    let mut plan = Plan::for_test(3);
     plan.ensemble.tick_ms = if use_frames { frame_replay::TICK } else { TICK }.as_millis() as u32;
     plan.ensemble.sweep_interval_ms = SWEEP_INTERVAL.as_millis() as u32;
     plan.ensemble.rules = rules.clone();
@@ -187,7 +188,7 @@ fn run_once(case: &Case, rules: &Rules, attempt: Attempt) -> AttemptResult {
             run_steps(&mut backend, &replayed, report).await;
         }
     });
-    let outcome = test.run(&plan, attempt.seed, false);
+    let outcome = run_test(test, &plan, attempt.seed, RunOptions::default());
     let differences = found.lock().unwrap_or_else(PoisonError::into_inner).clone();
     with_verdict(case, differences, &outcome.report)
 }
@@ -202,7 +203,7 @@ fn run_once_over_tcp(case: &Case, rules: &Rules, attempt: Attempt) -> AttemptRes
         // The requests of a race can overlap only if the simulation has delays, which
         // `zabsim serve` disables by default. Enable delays in every other attempt.
         if case.racy && attempt.seed.is_multiple_of(2) {
-            plan.climate = Environment::default();
+            plan.environment = Environment::default();
         }
     };
     let replayed = serve_in_steps(change, attempt.seed, |served| {

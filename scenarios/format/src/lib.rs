@@ -1,14 +1,8 @@
 //! Scenarios: the TOML format, the built-in library, and generation from a seed.
 
-pub mod corpus;
-pub mod derive;
-pub mod edit;
-pub mod format;
-mod generate;
-pub mod library;
-mod mutation;
-pub(crate) mod random;
-pub mod situations;
-mod text_file;
+mod compat;
+#[doc(hidden)]
+pub mod internal;
 
-pub use generate::Family;
+pub use compat::{corpus, derive, edit, format, library, situations};
+pub use internal::Family;

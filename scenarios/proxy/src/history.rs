@@ -379,7 +379,7 @@ impl<W: Write> Recorder<W> {
             ) => {
                 self.counts.answers += 1;
                 let is_closed = closes_session && result == Ok(Reply::Closed);
-                zabsim_simulator::put_in_order(&mut result);
+                zabsim_simulator::internal::put_in_order(&mut result);
                 self.record(
                     session,
                     HistoryKind::answered(call, (xid, conn, zxid), result),

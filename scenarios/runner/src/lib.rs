@@ -2,11 +2,9 @@
 //! minimal one that fails in the same way ([`shrink`]), and finds when a failure became likely
 //! ([`cause`]).
 
-pub mod cause;
-pub mod divergence;
-mod header;
-pub mod host_files;
-pub mod run;
-pub mod shrink;
-pub mod stored;
-pub mod version;
+mod compat;
+#[doc(hidden)]
+pub mod internal;
+
+pub use compat::{cause, divergence, host_files, run, shrink, stored};
+pub use internal::version;

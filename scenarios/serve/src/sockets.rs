@@ -26,7 +26,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use zabsim_security::Security;
-use zabsim_simulator::{ConnectionId, ExternalInput, ExternalOutput, Live};
+use zabsim_simulator::internal::{ConnectionId, ExternalInput, ExternalOutput, Live};
 use zabsim_support::clock;
 use zabsim_types::ServerId;
 use zabsim_wire::{Event, Limits, Word};
@@ -172,7 +172,7 @@ impl Sockets {
     }
 
     /// Serves until the run ends or `is_over` returns true for the elapsed wall-clock time.
-    pub fn serve(&mut self, live: &mut Live<'_>, is_over: &dyn Fn(Duration) -> bool) {
+    pub(crate) fn serve_until(&mut self, live: &mut Live<'_>, is_over: &dyn Fn(Duration) -> bool) {
         let mut pace = Pace::new(live.now(), self.steps.clone());
         let mut events = Events::with_capacity(1_024);
         let mut outputs = Vec::new();

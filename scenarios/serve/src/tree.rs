@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 use toml::{Table, Value};
-use zabsim_format::format::not_toml;
-use zabsim_format::library::read_bounded;
+use zabsim_format::internal::format::not_toml;
+use zabsim_format::internal::library::read_bounded;
 use zabsim_types::text::quoted;
 use zabsim_types::{CONFIG_NODE, Data, ZPath, parent_of, validate};
 

@@ -9,10 +9,12 @@
 use super::remove_seed_dependence;
 use super::scripts::{self, MUST_FAIL, SEEDS, with_bugs};
 use zab::{Bug, InjectedBugs};
-use zabsim_format::format::{Expect, Scenario};
-use zabsim_runner::run::display_seed;
-use zabsim_runner::run::fingerprint::Fingerprint;
-use zabsim_runner::shrink::{self, Attempt, FailingRun, NotShrunk, Request, Runner, State, sizes};
+use zabsim_format::internal::format::{Expect, Scenario};
+use zabsim_runner::internal::run::display_seed;
+use zabsim_runner::internal::run::fingerprint::Fingerprint;
+use zabsim_runner::internal::shrink::{
+    self, Attempt, FailingRun, NotShrunk, Request, Runner, State, sizes,
+};
 
 /// A run that exposes a bug.
 #[derive(Clone, Debug)]
@@ -59,7 +61,7 @@ pub(crate) fn script(
         named: &exposing.named,
         seed: exposing.seed,
         budget,
-        hands: &requires_bug,
+        runner: &requires_bug,
     };
     let from = format!("{}, seed {}", exposing.named, display_seed(exposing.seed));
     let not_shrunk = |reason: NotShrunk| format!("{from}: {reason}");
@@ -98,7 +100,7 @@ pub(crate) fn script(
         let request = Request {
             scenario: &best,
             seed,
-            hands: &robust,
+            runner: &robust,
             ..request
         };
         let again = shrink::shrink(&request, &mut |_| true);

@@ -6,9 +6,9 @@
 //! scripted events, so each draft also shifts those times to try a different interleaving. If a
 //! draft fails with one seed, it fails with nearly all.
 
-use zabsim_format::format::Scenario;
-use zabsim_simulator::Stream;
-use zabsim_simulator::plan::{Action, Fault, Plan, Target, Trigger, Unsynced};
+use zabsim_format::internal::format::Scenario;
+use zabsim_simulator::internal::Stream;
+use zabsim_simulator::internal::spec::{Action, Fault, Plan, Target, Trigger, Unsynced};
 use zabsim_support::streams;
 use zabsim_types::{ServerId, Time};
 
@@ -23,7 +23,7 @@ const CLIENT_MOVE_TIMES_US: [u64; 2] = [1_000, 700_000];
 pub(super) fn drafts(scenario: &Scenario) -> Vec<Scenario> {
     let drafts = (0..DRAFTS).map(|number| draft(scenario, number));
     drafts
-        .filter(|draft| zabsim_simulator::validate(&draft.plan).is_ok())
+        .filter(|draft| zabsim_simulator::internal::validate(&draft.plan).is_ok())
         .collect()
 }
 
@@ -41,7 +41,7 @@ fn draft(scenario: &Scenario, number: u64) -> Scenario {
 /// Narrows each delay range to one value. Sometimes also removes clock skew and the randomness in
 /// snapshot timing.
 fn pin_delays(plan: &mut Plan, stream: &mut Stream) {
-    let environment = &mut plan.climate;
+    let environment = &mut plan.environment;
     for range in environment.ranges_mut() {
         let delay = stream.range(*range);
         *range = (delay, delay);
@@ -97,6 +97,7 @@ fn pin_client_servers(plan: &mut Plan, stream: &mut Stream) {
                 to: Some(Target::Server(server)),
             },
             lasts_us: None,
+            generated: false,
         });
     }
 }

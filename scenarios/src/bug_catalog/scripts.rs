@@ -7,12 +7,12 @@ use super::results::Results;
 use std::fmt;
 use std::ops::RangeInclusive;
 use zab::{Bug, InjectedBugs};
-use zabsim_format::format::Scenario;
-use zabsim_runner::run::run_scenario;
+use zabsim_format::internal::format::Scenario;
+use zabsim_runner::internal::run::run_scenario;
 use zabsim_support::parallel::spread;
-use zabsim_types::run::{RunReport, Verdict};
+use zabsim_types::internal::run::{RunReport, Verdict};
 
-pub(crate) use zabsim_format::library::BUG_SCRIPTS as SCRIPTS;
+pub(crate) use zabsim_format::internal::library::BUG_SCRIPTS as SCRIPTS;
 
 /// The directory of the scripts, relative to the repository root.
 pub(crate) const DIRECTORY: &str = "scenarios/bugs";
@@ -122,7 +122,7 @@ impl Verification {
             true => self.detections += 1,
             false => self.undetected.push(description()),
         }
-        if is_detected && !report.consulted.contains(&bug.to_string()) {
+        if is_detected && !report.reached_bugs.contains(&bug.to_string()) {
             self.unreached.push(seed);
         }
     }
@@ -172,7 +172,7 @@ pub(crate) fn is_reached(bug: Bug) -> Result<bool, String> {
     let mut seeds = 1..=REACH_RUNS_MAX;
     Ok(seeds.any(|seed| {
         let report = run_scenario(&home, home_scenarios::name(bug), seed, false).report;
-        report.consulted.contains(&bug.to_string())
+        report.reached_bugs.contains(&bug.to_string())
     }))
 }
 
@@ -192,7 +192,7 @@ pub(crate) fn expected_check(bug: Bug, results: &Results) -> Result<String, Stri
 mod tests {
     use super::*;
     use crate::bug_catalog::results::Results;
-    use zabsim_format::library;
+    use zabsim_format::internal::library;
 
     #[test]
     fn scripts_are_named_after_their_bugs_and_inject_nothing() {

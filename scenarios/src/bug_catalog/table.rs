@@ -6,7 +6,7 @@ use super::results::{Measurement, Results};
 use std::fmt::Write;
 use zab::Bug;
 use zabsim_bugs::{Kind, Room};
-use zabsim_format::library::GENERATOR;
+use zabsim_format::internal::library::GENERATOR;
 
 /// The marker line before the table in a Markdown file.
 pub(crate) const BEGIN: &str =

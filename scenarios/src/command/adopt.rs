@@ -5,16 +5,16 @@ use super::saved_run::reject_campaign;
 use super::{MEMORY_MIB, Output, require_directory};
 use std::path::{Path, PathBuf};
 use zabsim_campaign::{MINIMAL, ShrinkRuns, Stop};
-use zabsim_format::format::{BYTES_MAX, Scenario};
-use zabsim_format::library::{has_extension, read_bounded};
-use zabsim_reports::in_words;
-use zabsim_runner::run::shell_word;
-use zabsim_runner::shrink::CAUSE_REMARK;
-use zabsim_runner::shrink::{
+use zabsim_format::internal::format::{BYTES_MAX, Scenario};
+use zabsim_format::internal::library::{has_extension, read_bounded};
+use zabsim_reports::internal::in_words;
+use zabsim_runner::internal::run::shell_word;
+use zabsim_runner::internal::shrink::CAUSE_REMARK;
+use zabsim_runner::internal::shrink::{
     Attempt, FailingRun, Runner, Threads, comment, header_fingerprint, remarks,
 };
-use zabsim_runner::stored::legacy_header_describes;
-use zabsim_simulator::parse_seed;
+use zabsim_runner::internal::stored::legacy_header_describes;
+use zabsim_simulator::internal::parse_seed;
 use zabsim_support::atomic_file::replace;
 
 #[derive(clap::Args)]

@@ -11,13 +11,13 @@ use zabsim_campaign::known::Known;
 use zabsim_campaign::{
     self as campaign, CampaignOptions, CampaignScenario, Ended, Seeds, Shard, TestFailure,
 };
-use zabsim_format::library::GENERATOR;
-use zabsim_reports::render_campaign;
-use zabsim_runner::run::shell_word;
-use zabsim_simulator::plan::{SEEDS_PER_COLD_RUN, SEEDS_PER_WARM_UP};
-use zabsim_simulator::{parse_seed, parse_seeds};
+use zabsim_format::internal::library::GENERATOR;
+use zabsim_reports::internal::render_campaign;
+use zabsim_runner::internal::run::shell_word;
+use zabsim_simulator::internal::spec::{SEEDS_PER_COLD_RUN, SEEDS_PER_WARM_UP};
+use zabsim_simulator::internal::{parse_seed, parse_seeds};
 use zabsim_types::campaign::{Failure, Summary};
-use zabsim_types::run::Verdict;
+use zabsim_types::internal::run::Verdict;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -192,7 +192,9 @@ fn parse_options(
     let jobs = arguments.workers.jobs()?;
     let scenarios = load_scenarios(arguments, output)?;
     if let (Some(_), Some(loaded)) = (&arguments.corpus, &scenarios)
-        && !loaded.iter().any(|s| s.scenario().is_ok_and(|s| s.whole))
+        && !loaded
+            .iter()
+            .any(|s| zabsim_campaign::internal::parse_scenario(s).is_ok_and(|s| s.generate_all))
     {
         return Err(format!(
             "--corpus requires a fully generated scenario\n\

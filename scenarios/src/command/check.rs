@@ -18,7 +18,7 @@ use zabsim_model::intake::InputError;
 use zabsim_model::intake::bind::Object;
 use zabsim_model::intake::locks::CountingLock;
 use zabsim_support::atomic_file::replace;
-use zabsim_types::run::Verdict;
+use zabsim_types::internal::run::Verdict;
 
 #[derive(clap::Args)]
 #[command(after_help = after_help())]

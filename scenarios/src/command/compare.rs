@@ -9,12 +9,12 @@ use super::scenario_setup::{remarks, select_servers};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fmt::Write;
-use zabsim_format::format::Scenario;
-use zabsim_format::library;
-use zabsim_reports::{reason, typed};
-use zabsim_runner::run::{Finished, RunSettings, display_seed, run_as};
-use zabsim_simulator::parse_seeds;
-use zabsim_types::run::RunReport;
+use zabsim_format::internal::format::Scenario;
+use zabsim_format::internal::library;
+use zabsim_reports::internal::{reason, typed};
+use zabsim_runner::internal::run::{Finished, RunSettings, display_seed, run_as};
+use zabsim_simulator::internal::parse_seeds;
+use zabsim_types::internal::run::RunReport;
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{HistoryEvent, HistoryKind, Reply, SessionChange, Time};
 
@@ -45,7 +45,7 @@ pub(super) fn compare(arguments: &Arguments, output: &mut Output<'_>) -> Result<
     real.expect.reach.clear();
     real.expect.examine.clear();
     let mut simulated = real.clone();
-    if simulated.plan.ensemble.foreign.take().is_none() {
+    if simulated.plan.ensemble.real_servers.take().is_none() {
         return Err(format!(
             "{name} has no real servers to compare with\n\
              hint: pass --zookeeper PATH, or add a [server] table to the scenario"

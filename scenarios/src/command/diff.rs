@@ -4,11 +4,12 @@ use super::Output;
 use super::saved_run::{Reopened, SavedRun, counts, first_difference};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use zabsim_reports::in_words;
-use zabsim_runner::run::RunSettings;
-use zabsim_simulator::TraceLine;
-use zabsim_simulator::plan::limits::{Capture, Captured, TRACE_CHECKPOINT_EVENTS};
-use zabsim_types::run::{RunReport, TimelineEntry};
+use zabsim_reports::internal::in_words;
+use zabsim_runner::internal::run::RunSettings;
+use zabsim_simulator::internal::RunContext;
+use zabsim_simulator::internal::TraceLine;
+use zabsim_simulator::internal::spec::limits::{Capture, Captured, TRACE_CHECKPOINT_EVENTS};
+use zabsim_types::internal::run::{RunReport, TimelineEntry};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{CallId, HistoryEvent, HistoryKind, Op, ProcessId, Time, text};
 
@@ -80,15 +81,17 @@ pub(super) fn diff(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
 fn rerun(runs: &[SavedRun; 2], end: u64) -> [(Reopened, Captured); 2] {
     let start = end - TRACE_WINDOW_EVENTS;
     runs.each_ref().map(|run| {
-        let options = RunSettings {
-            keep_trace: true,
-            ..RunSettings::default()
-        };
         // Both traces must begin at the event `start`, so keep fewer lines of a run that ends
         // before `end`.
         let lines = run.report.events.min(end).saturating_sub(start);
         let capture = Capture::default().trace_lines(lines as usize, end);
-        capture.during(|| run.reopen(options))
+        let reopened = run.reopen(RunSettings {
+            keep_trace: true,
+            context: RunContext::default().capturing(capture),
+            ..RunSettings::default()
+        });
+        let captured = reopened.finished.captured.clone();
+        (reopened, captured)
     })
 }
 

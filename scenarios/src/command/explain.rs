@@ -6,8 +6,8 @@ use super::Output;
 use super::saved_run::excerpt;
 use super::saved_run::{Reopened, SavedRun, describe_writes, recording_of, violated_guarantee};
 use std::path::PathBuf;
-use zabsim_reports::{ClientHistory, explain_with_history, seed, typed};
-use zabsim_runner::run::shell_word;
+use zabsim_reports::internal::{ClientHistory, explain_with_history, seed, typed};
+use zabsim_runner::internal::run::shell_word;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

@@ -4,9 +4,9 @@
 use super::Output;
 use std::path::{Path, PathBuf};
 use zabsim_explore::{Bounds, Counterexample, Options, Verdict};
-use zabsim_format::format::bug_named;
-use zabsim_format::library::read_bounded;
-use zabsim_runner::run::shell_word;
+use zabsim_format::internal::format::bug_named;
+use zabsim_format::internal::library::read_bounded;
+use zabsim_runner::internal::run::shell_word;
 use zabsim_support::atomic_file;
 
 /// The maximum size of a counterexample file. Real files have a few kilobytes.

@@ -8,10 +8,10 @@ use super::Output;
 use observations::Observations;
 use starter::DURATION;
 use std::path::PathBuf;
-use zabsim_format::format::Scenario;
-use zabsim_runner::run::{run_scenario, shell_word};
-use zabsim_simulator::ProgramSpec;
-use zabsim_types::run::Verdict;
+use zabsim_format::internal::format::Scenario;
+use zabsim_runner::internal::run::{run_scenario, shell_word};
+use zabsim_simulator::internal::ProgramSpec;
+use zabsim_types::internal::run::Verdict;
 use zabsim_types::text::quoted;
 
 #[derive(clap::Args)]

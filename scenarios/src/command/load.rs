@@ -3,10 +3,10 @@
 use super::{Output, options};
 use std::ffi::OsString;
 use std::path::PathBuf;
-use zabsim_format::library;
+use zabsim_format::internal::library;
 use zabsim_load::{self as load, Setup, Statistics};
-use zabsim_runner::run::{programs_of, shell_word};
-use zabsim_simulator::parse_seed;
+use zabsim_runner::internal::run::{programs_of, shell_word};
+use zabsim_simulator::internal::parse_seed;
 use zabsim_support::servers;
 use zabsim_workloads as workload;
 
@@ -50,12 +50,11 @@ pub(super) fn load(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
     let scenario = library::find_named(&arguments.name).map_err(|error| error.to_string())?;
     let seed = parse_seed(&arguments.seed)?;
     let duration = options::duration("--for", &arguments.duration)?;
-    let mut generated = scenario.draw(seed);
+    let mut generated = scenario.generate(seed);
     // Generating the plan may have enabled the client option `varied`, with which some requests
     // assume the built-in servers. Restore the scenario's own client options.
-    (generated.plan).set_client_options(scenario.plan.client_options());
-    generated.take_tree_source();
-    generated.plan = workload::allowed(&generated.workloads, generated.plan);
+    generated.plan.client_options = scenario.plan.client_options;
+    generated.plan = workload::internal::allowed(&generated.workloads, generated.plan);
     let (programs, held) = programs_of(&generated, &generated.plan);
     if generated.workloads.is_empty() {
         return Err(format!(
@@ -75,7 +74,7 @@ pub(super) fn load(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
     out.map_or(Ok(()), |out| servers::may_write(out, arguments.force))?;
     // A plan with a `first_configuration` reconfigures the ensemble. A reconfiguration cannot be
     // confined to a subtree, so such a plan needs servers that hold no data.
-    let chroot = match generated.plan.first_configuration() {
+    let chroot = match generated.plan.ensemble.rules.first_configuration {
         Some(_) => load::check_servers(&setup, &|| stop.is_set()).map(|()| None)?,
         None => load::chroot_if_used(&servers, &|| stop.is_set())?,
     };

@@ -6,7 +6,7 @@ use std::io::Write;
 use std::path::PathBuf;
 use zabsim_campaign::known::Known;
 use zabsim_campaign::{Merged, merge as join};
-use zabsim_reports::render_campaign;
+use zabsim_reports::internal::render_campaign;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

@@ -13,7 +13,7 @@ use zabsim_model::InitialTree;
 use zabsim_proxy::faults::Command;
 use zabsim_proxy::history::Recorder;
 use zabsim_proxy::proxy::Proxy;
-use zabsim_runner::run::shell_word;
+use zabsim_runner::internal::run::shell_word;
 use zabsim_security::{Relay, Stream};
 use zabsim_serve::http::{self, Rejection};
 use zabsim_support::clock;

@@ -5,9 +5,10 @@ use super::saved_run::excerpt;
 use super::saved_run::{Evidence, Rerun, SavedRun, first_difference};
 use std::fs;
 use std::path::PathBuf;
-use zabsim_runner::divergence;
-use zabsim_runner::run::{RunSettings, commands};
-use zabsim_types::run::Verdict;
+use zabsim_runner::internal::divergence;
+use zabsim_runner::internal::run::{RunSettings, commands};
+use zabsim_simulator::internal::RunContext;
+use zabsim_types::internal::run::Verdict;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -21,15 +22,14 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     commands::resolve(&run.pinned_scenario()).map_err(|error| error.to_string())?;
     let saved = &run.report;
     let trace_file = run.file.with_file_name("trace.txt");
+    let capture = excerpt::trace_file().host_activity();
     let options = RunSettings {
         keep_trace: trace_file.exists(),
         // Execute the programs instead of replaying their recorded input, to verify that they are
         // deterministic.
-        ..run.with_programs()
+        ..run.with_programs(RunContext::default().capturing(capture))
     };
-    let capture = excerpt::trace_file().host_activity();
-    let (again, captured) = capture.during(|| run.rerun(options));
-    let (finished, reason) = match again {
+    let (finished, reason) = match run.rerun(options) {
         Rerun::Reproduced { finished, by } => {
             let by = match by {
                 Evidence::TraceHash => format!("trace hash {}", saved.trace_hash),
@@ -44,6 +44,7 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
         }
         Rerun::Diverged { finished, reason } => (finished, reason),
     };
+    let captured = &finished.captured;
     output.print(&format!(
         "DIVERGED: saved trace hash {} ({} events), now {} ({} events)\n",
         saved.trace_hash, saved.events, finished.report.trace_hash, finished.report.events

@@ -13,9 +13,9 @@ use std::io::Read;
 use std::num::NonZeroUsize;
 use std::path::{Component, Path, PathBuf};
 use zabsim_campaign::{SUMMARY, journal_in};
-use zabsim_format::format::time_span_us;
-use zabsim_format::library::has_extension;
-use zabsim_reports::{SHIVIZ_PARSER, Scene};
+use zabsim_format::internal::format::time_span_us;
+use zabsim_format::internal::library::has_extension;
+use zabsim_reports::internal::{SHIVIZ_PARSER, Scene};
 use zabsim_support::atomic_file::replace_with;
 
 #[derive(clap::Args)]

@@ -6,16 +6,16 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
-use zabsim_format::corpus::Corpus;
-use zabsim_format::format::Scenario;
-use zabsim_format::library;
-use zabsim_reports::{Detail, overwrite_error, reason, render};
-use zabsim_runner::run::subjects::Subject;
-use zabsim_runner::run::warnings::{ReportedWarnings, Warning};
-use zabsim_runner::run::{Finished, RunSettings, run_as, shell_word};
-use zabsim_runner::{divergence, host_files};
-use zabsim_simulator::{Checkpoints, parse_seeds, seed_text, unchecked_lock};
-use zabsim_types::run::Verdict;
+use zabsim_format::internal::corpus::Corpus;
+use zabsim_format::internal::format::Scenario;
+use zabsim_format::internal::library;
+use zabsim_reports::internal::{Detail, overwrite_error, reason, render};
+use zabsim_runner::internal::run::subjects::{Subject, missed_subjects, subjects_of};
+use zabsim_runner::internal::run::warnings::{ReportedWarnings, Warning, warnings_of};
+use zabsim_runner::internal::run::{Finished, RunSettings, run_as, shell_word};
+use zabsim_runner::internal::{divergence, host_files};
+use zabsim_simulator::internal::{Checkpoints, RunContext, parse_seeds, seed_text, unchecked_lock};
+use zabsim_types::internal::run::Verdict;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -78,17 +78,18 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, 
         output.note(&remark);
     }
     let corpus = arguments.corpus.as_deref().map(Corpus::read).transpose()?;
-    if corpus.is_some() && !scenario.whole {
+    if corpus.is_some() && !scenario.generate_all {
         return Err(format!(
             "--corpus requires a fully generated scenario, and {} is not one\n\
              hint: run `swarm`, or omit --corpus",
             name
         ));
     }
-    let run = |seed| {
+    let run = |seed, context| {
         let options = RunSettings {
+            context,
             keep_trace: arguments.trace,
-            draw: arguments.verbose,
+            record: arguments.verbose,
             corpus: corpus.as_ref(),
             ..RunSettings::default()
         };
@@ -97,7 +98,9 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, 
     match &arguments.seeds {
         Some(range) => {
             let checkpoints = Checkpoints::new(1);
-            let run = |seed| checkpoints.during(|| run(seed));
+            let run = |seed| {
+                RunContext::with_checkpoints(Some(&checkpoints), |context| run(seed, context))
+            };
             let code = run_several(arguments, &scenario, &run, parse_seeds(range)?, output);
             if let Some(reason) = checkpoints.take_refusal() {
                 output.warning(&Warning::of_refused_checkpoint(&reason).message);
@@ -112,7 +115,7 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, 
 fn run_one(
     arguments: &Arguments,
     scenario: &Scenario,
-    run: &dyn Fn(u64) -> Finished,
+    run: &dyn Fn(u64, RunContext) -> Finished,
     output: &mut Output<'_>,
 ) -> Result<u8, String> {
     let seed = options::seed(arguments.seed.as_deref(), scenario)?;
@@ -127,21 +130,23 @@ fn run_one(
     // The verbose timeline needs only the servers' roles and states from the recording, and none of
     // their individual steps. Keep one step, which is the minimum.
     let capture = super::saved_run::excerpt::trace_file().steps(1, zabsim_types::Time::ZERO);
-    let (finished, captured) = match arguments.out {
-        Some(_) => divergence::record(capture.host_directories(), || run(seed)),
-        None => capture.during(|| run(seed)),
+    let mut finished = match arguments.out {
+        Some(_) => divergence::record(capture.host_directories(), |context| run(seed, context)),
+        None => run(seed, RunContext::default().capturing(capture)),
     };
-    if let Some(note) = super::saved_run::excerpt::trace_note(&captured) {
+    if let Some(note) = super::saved_run::excerpt::trace_note(&finished.captured) {
         output.note(&note);
     }
     let (mut kept_files, mut stacks): (Option<host_files::Summary>, _) = (None, None);
     if let Some(dir) = &arguments.out {
         let saved = finished.save(dir);
         saved.map_err(|error| error.to_string())?;
-        match host_files::save(dir, &finished.report, captured.host_directories) {
+        let hosts = finished.captured.host_directories.take();
+        match host_files::save(dir, &finished.report, hosts) {
             Ok(kept) => {
                 kept_files = kept;
-                let saved = host_files::save_stacks(dir, &finished, || run(seed));
+                let saved =
+                    host_files::save_stacks(dir, &finished, |context| drop(run(seed, context)));
                 stacks = saved
                     .inspect_err(|reason| output.warning(reason))
                     .unwrap_or(None);
@@ -156,7 +161,7 @@ fn run_one(
         output.print_json(&json(&finished)?);
     } else {
         let detail = finished
-            .picture
+            .recording
             .as_ref()
             .map_or(Detail::Short, Detail::Full);
         output.print(&render(&finished.report, detail));
@@ -227,7 +232,7 @@ fn run_several(
 ) -> Result<u8, String> {
     let mut first_failure_code = 0;
     let mut verdicts: BTreeMap<&str, u64> = BTreeMap::new();
-    let subjects = Subject::all(scenario);
+    let subjects = subjects_of(scenario);
     // Indices of the scenario's parts, such as faults and operations, that no run has exercised so
     // far.
     let mut missed: Vec<usize> = (0..subjects.len()).collect();
@@ -243,13 +248,13 @@ fn run_several(
         wall_ms += report.wall_ms;
         *verdicts.entry(report.verdict.word()).or_default() += 1;
         if !missed.is_empty() {
-            let in_this_run = Subject::missed(&subjects, report, &finished.history);
+            let in_this_run = missed_subjects(&subjects, report, &finished.history);
             missed.retain(|index| in_this_run.binary_search(index).is_ok());
         }
         unexpected += u64::from(!report.as_expected);
-        for warning in Warning::all(report, finished.inputs.as_ref()) {
+        for warning in warnings_of(report, finished.inputs.as_ref()) {
             if reported.insert(&warning) {
-                let seed = zabsim_reports::seed(&report.seed);
+                let seed = zabsim_reports::internal::seed(&report.seed);
                 output.warning(&format!("seed {seed}: {}", warning.message));
             }
         }
@@ -257,11 +262,12 @@ fn run_several(
         if arguments.json {
             is_stdout_open = output.print_json(&json(&finished)?);
         } else if !report.as_expected {
-            reproduce_command.get_or_insert_with(|| zabsim_reports::typed(&report.reproduce));
+            reproduce_command
+                .get_or_insert_with(|| zabsim_reports::internal::typed(&report.reproduce));
             let cause = reason(report);
             is_stdout_open = output.print(&format!(
                 "seed {}  {}  {cause}\n",
-                zabsim_reports::seed(&report.seed),
+                zabsim_reports::internal::seed(&report.seed),
                 report.verdict.word()
             ));
         }

@@ -11,22 +11,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use zabsim_campaign::{JOURNAL, WHY};
-use zabsim_format::format::Scenario;
-use zabsim_format::library::read_bounded;
+use zabsim_format::internal::format::Scenario;
+use zabsim_format::internal::library::read_bounded;
 use zabsim_model::intake::json;
 use zabsim_model::{Options, znode};
-use zabsim_reports::RUN_BYTES_MAX;
-use zabsim_runner::run::znodes::znodes;
-use zabsim_runner::run::{Finished, InputSource, RunSettings, run_as, shell_word};
-use zabsim_runner::run::{commands, inputs};
-use zabsim_runner::version::build;
-use zabsim_simulator::PICTURE;
-use zabsim_simulator::plan::limits::{
+use zabsim_reports::internal::RUN_BYTES_MAX;
+use zabsim_runner::internal::run::znodes::znodes;
+use zabsim_runner::internal::run::{Finished, InputSource, RunSettings, run_as, shell_word};
+use zabsim_runner::internal::run::{commands, inputs};
+use zabsim_runner::internal::version::build;
+use zabsim_simulator::internal::PICTURE;
+use zabsim_simulator::internal::RunContext;
+use zabsim_simulator::internal::spec::limits::{
     Capture, HISTORY_LIMIT_CHECK, HISTORY_LIMIT_VARIABLE, StepWindow,
 };
-use zabsim_simulator::{RecordedInputs, parse_seed, recording_of_saved_run};
+use zabsim_simulator::internal::{RecordedInputs, parse_seed, recording_of_saved_run};
+use zabsim_types::internal::run::{RUN_SCHEMA, RunReport};
 use zabsim_types::recording::Recording;
-use zabsim_types::run::{RUN_SCHEMA, RunReport};
 use zabsim_types::{ProcessId, SessionId, Time, Zxid};
 
 /// The `scenario_toml` of a run that a test saved through `zabsim::check`.
@@ -115,8 +116,8 @@ impl SavedRun {
         )?;
         // Use the run's own copy of the tree, because the original may have changed.
         let history = file.with_file_name("history.jsonl");
-        if scenario.tree_source().is_some() && history.exists() {
-            scenario.set_tree_source(&history.to_string_lossy());
+        if scenario.tree.is_some() && history.exists() {
+            scenario.tree = Some(history.to_string_lossy().into_owned());
         }
         scenario.load_tree()?;
         let seed = parse_seed(&report.seed).map_err(|reason| format!("{name}: {reason}"))?;
@@ -139,11 +140,11 @@ impl SavedRun {
     }
 
     /// Executes the run again and compares the results. Replays the recorded external input unless
-    /// `options.outside` is set.
+    /// `options.input` is set.
     pub(super) fn rerun(&self, options: RunSettings<'_>) -> Rerun {
         let recorded = || self.inputs.clone().map(InputSource::Recorded);
         let options = RunSettings {
-            outside: options.outside.or_else(recorded),
+            input: options.input.or_else(recorded),
             ..options
         };
         let finished = run_as(
@@ -176,9 +177,10 @@ impl SavedRun {
     }
 
     /// Returns options that execute the scenario's programs instead of replaying their input.
-    pub(super) fn with_programs(&self) -> RunSettings<'static> {
+    pub(super) fn with_programs(&self, context: RunContext) -> RunSettings<'static> {
         RunSettings {
-            outside: (!self.scenario.programs.is_empty()).then_some(InputSource::Programs),
+            context,
+            input: (!self.scenario.programs.is_empty()).then_some(InputSource::Programs),
             ..RunSettings::default()
         }
     }
@@ -319,12 +321,12 @@ impl SavedRun {
         focus: Time,
     ) -> (Reopened, Option<StepWindow>) {
         let options = RunSettings {
-            draw: true,
+            record: true,
+            context: RunContext::default().capturing(Capture::default().steps(events_max, focus)),
             ..RunSettings::default()
         };
-        let capture = Capture::default().steps(events_max, focus);
-        let (reopened, captured) = capture.during(|| self.reopen(options));
-        let window = captured.window.filter(|_| reopened.remark.is_none());
+        let reopened = self.reopen(options);
+        let window = reopened.finished.captured.window;
         (reopened, window)
     }
 
@@ -361,10 +363,11 @@ impl SavedRun {
             },
             log,
             trace: None,
-            picture: Some(recording),
-            left: BTreeMap::new(),
-            drawn: self.scenario.clone(),
+            recording: Some(recording),
+            files: BTreeMap::new(),
+            generated: self.scenario.clone(),
             inputs: self.inputs.clone(),
+            captured: Default::default(),
         }
     }
 }
@@ -442,14 +445,14 @@ fn read_report(file: &Path) -> Result<RunReport, String> {
 
 /// Returns the recording of a run from [`SavedRun::recorded`].
 pub(super) fn recording_of(finished: &Finished) -> Result<&Recording, String> {
-    let recording = finished.picture.as_ref();
+    let recording = finished.recording.as_ref();
     recording.ok_or_else(|| "the run has no recording".to_string())
 }
 
 /// Returns the one-sentence description of the violated check, if any.
 pub(super) fn violated_guarantee(report: &RunReport) -> Option<&'static str> {
     let violation = report.violation.as_ref()?;
-    let mut checks = zabsim_simulator::checks().into_iter();
+    let mut checks = zabsim_simulator::internal::checks().into_iter();
     let violated = violation.check.split(':').next()?;
     checks.find_map(|(name, about)| (name == violated).then_some(about))
 }
@@ -461,7 +464,8 @@ const WRITES_MAX: usize = 3;
 /// a response are skipped, which leaves session transactions, writes without a response, and
 /// uncommitted proposals.
 pub(super) fn describe_writes(finished: &Finished) -> Vec<String> {
-    let (Some(violation), Some(recording)) = (&finished.report.violation, &finished.picture) else {
+    let (Some(violation), Some(recording)) = (&finished.report.violation, &finished.recording)
+    else {
         return Vec::new();
     };
     let message = &violation.message;

@@ -4,11 +4,11 @@ use super::Output;
 use std::ffi::OsStr;
 use zabsim_bugs::{Bug, Component};
 use zabsim_campaign::CampaignScenario;
-use zabsim_format::format::Scenario;
-use zabsim_format::format::bug_named;
-use zabsim_format::library;
-use zabsim_simulator::plan::{Action, Fault, Plan, RealServerSettings, ServerProgram};
-use zabsim_simulator::{RANDOM_PREFIX, find_servers};
+use zabsim_format::internal::format::Scenario;
+use zabsim_format::internal::format::bug_named;
+use zabsim_format::internal::library;
+use zabsim_simulator::internal::find_servers;
+use zabsim_simulator::internal::spec::{Action, Fault, Plan, RealServerSettings, ServerProgram};
 
 /// The options with which a campaign or search prepares a scenario for its workers.
 pub(super) struct WorkerSetup<'a> {
@@ -57,7 +57,7 @@ pub(super) fn select_servers(
     scenario: &mut Scenario,
     zookeeper: Option<&str>,
 ) -> Result<(), String> {
-    let real_server = &mut scenario.plan.ensemble.foreign;
+    let real_server = &mut scenario.plan.ensemble.real_servers;
     if let Some(home) = zookeeper {
         let program = ServerProgram::ZooKeeper(home.to_string());
         match real_server {
@@ -65,12 +65,12 @@ pub(super) fn select_servers(
             none => *none = Some(RealServerSettings::new(program)),
         }
         // Validate again, because real servers support fewer features than simulated ones.
-        zabsim_simulator::validate(&scenario.plan)?;
+        zabsim_simulator::internal::validate(&scenario.plan)?;
     }
     scenario.load_tree()?;
-    zabsim_simulator::ProgramSpec::check_all(&scenario.programs)
+    zabsim_simulator::internal::ProgramSpec::check_all(&scenario.programs)
         .map_err(|error| error.to_string())?;
-    let real_server = scenario.plan.ensemble.foreign.as_ref();
+    let real_server = scenario.plan.ensemble.real_servers.as_ref();
     real_server.map_or(Ok(()), find_servers)
 }
 
@@ -92,7 +92,7 @@ pub(super) fn remarks(scenario: &Scenario) -> impl Iterator<Item = String> {
 /// switches to its own seed only at that point, so the seed would change neither faults nor
 /// workloads.
 fn late_branch_warning(scenario: &Scenario) -> Option<String> {
-    let last = scenario.plan.branching().points.pop()?;
+    let last = scenario.plan.branching.points.last()?;
     (last.at_us >= scenario.plan.safety_us).then(|| {
         "the last [[branch]] is not before the end of `duration`, so seeds differ only in the \
          recovery, if at all"
@@ -103,7 +103,7 @@ fn late_branch_warning(scenario: &Scenario) -> Option<String> {
 /// Warns about settings that have no effect on real servers.
 fn ignored_settings_warning(scenario: &Scenario) -> Option<String> {
     let (configured, defaults) = (&scenario.plan.ensemble, Plan::of(1, 1).ensemble);
-    configured.foreign.as_ref()?;
+    configured.real_servers.as_ref()?;
     let client_components = [Component::Client, Component::Recipe, Component::Application];
     let is_server_bug = |bug: Bug| !client_components.contains(&bug.entry().room);
     // Each setting, and whether the scenario uses it.
@@ -159,10 +159,9 @@ fn ignored_settings_warning(scenario: &Scenario) -> Option<String> {
 /// crashes and their runs must not change.
 fn client_crash_duration_warning(scenario: &Scenario) -> Option<String> {
     let expects_restart = |fault: &&Fault| {
-        let is_scripted = !fault.label.starts_with(RANDOM_PREFIX);
         matches!(fault.action, Action::ClientCrash { .. })
             && fault.lasts_us.is_some()
-            && is_scripted
+            && !fault.generated
     };
     let label = &scenario.plan.faults.iter().find(expects_restart)?.label;
     Some(format!(

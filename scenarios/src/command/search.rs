@@ -12,9 +12,9 @@ use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
 use zabsim_campaign::search::{self, SearchOptions};
 use zabsim_campaign::{CampaignScenario, DEFAULT_DURATION};
-use zabsim_format::library::GENERATOR;
-use zabsim_simulator::parse_seed;
-use zabsim_types::run::Verdict;
+use zabsim_format::internal::library::GENERATOR;
+use zabsim_simulator::internal::parse_seed;
+use zabsim_types::internal::run::Verdict;
 
 /// The parent of the numbered directories that searches use without `--out`.
 const DEFAULT_PARENT: &str = "searches";

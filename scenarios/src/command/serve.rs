@@ -16,19 +16,20 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::channel;
 use std::time::Duration;
 use zabsim_campaign::stop::Stop;
-use zabsim_format::format::Scenario;
-use zabsim_reports::{Detail, RECORD, in_words, overwrite_error, render};
-use zabsim_runner::run::{Finished, InputSource, RunSettings, run_as, shell_word};
+use zabsim_format::internal::format::Scenario;
+use zabsim_reports::internal::{Detail, RECORD, in_words, overwrite_error, render};
+use zabsim_runner::internal::run::{Finished, InputSource, RunSettings, run_as, shell_word};
 use zabsim_security::{Requirement, Security, Settings};
+use zabsim_serve::internal::setup::{self, Overrides, Setup};
+use zabsim_serve::internal::{ServeEvent, drive};
 use zabsim_serve::limits::ConnectionLimits;
-use zabsim_serve::setup::{self, Overrides, Setup};
 use zabsim_serve::sockets::Sockets;
-use zabsim_serve::{RECORD_BYTES_MAX, Ready, ServeEvent, drive, tree};
-use zabsim_simulator::{ExternalSettings, Live, RecordedInputs, seed_text};
+use zabsim_serve::{RECORD_BYTES_MAX, Ready, tree};
+use zabsim_simulator::internal::{ExternalSettings, Live, RecordedInputs, seed_text};
 use zabsim_support::clock;
 use zabsim_types::Time;
 use zabsim_types::cause::Cause;
-use zabsim_types::run::{RunReport, Verdict, Violation};
+use zabsim_types::internal::run::{RunReport, Verdict, Violation};
 
 /// The default for `--out`.
 const DEFAULT_OUT_DIR: &str = "zabsim-serve";
@@ -141,7 +142,7 @@ impl ServedRun<'_> {
     /// Replays, checks and saves the input that was recorded before the size limit was reached.
     fn check_recorded(&self, recorded: RecordedInputs) -> Result<Finished, String> {
         let options = RunSettings {
-            outside: Some(InputSource::Recorded(recorded)),
+            input: Some(InputSource::Recorded(recorded)),
             ..RunSettings::default()
         };
         let mut finished = run_as(self.scenario, self.named, self.seed, options);
@@ -204,7 +205,7 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
         session_timeout_ms: Some(SESSION_TIMEOUT_MS),
         clock_start_us: Some(Time::micros(clock::unix_time())),
         first_configuration: Some(
-            initial_configuration(arguments, &plan_without_tree(&scenario), &addresses)?.into(),
+            initial_configuration(arguments, &scenario.plan, &addresses)?.into(),
         ),
         // Loading the tree must not count toward the recording limit.
         record_bytes_max: (arguments.record_limit << 20) + tree::record_bytes(&nodes),
@@ -221,17 +222,19 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
         let _ = failures.send(ServeEvent::Warning(reason));
     });
     let record_full_sender = sender.clone();
-    let drive = move |live: &mut Live<'_>| {
+    let drive = move |mut live: Live<'_>| {
         live.continue_past_record_limit(move |recorded| {
             let _ = record_full_sender.send(ServeEvent::RecordFull(recorded));
         });
         let is_over = |elapsed: Duration| {
             stop.is_set() || duration.is_some_and(|duration| elapsed >= duration)
         };
-        drive(live, sockets, nodes, &is_over, (began, sender));
+        drive(&mut live, sockets, nodes, &is_over, began, |ready| {
+            drop(sender.send(ServeEvent::Ready(ready)))
+        });
     };
     let options = RunSettings {
-        outside: Some(InputSource::Live(settings, Box::new(drive))),
+        input: Some(InputSource::Live(settings, Box::new(drive))),
         ..RunSettings::default()
     };
     let named = arguments.scenario.as_deref().map(OsStr::to_string_lossy);
@@ -318,22 +321,16 @@ fn read_tree(
 ) -> Result<tree::Nodes, String> {
     if let Some(path) = &arguments.tree {
         if !path.is_dir() && !zabsim_datadir::is_server_data(path) {
-            scenario.take_tree_source();
+            scenario.tree = None;
             return tree::read(path, scenario.plan.ensemble.rules.frame_bytes_max);
         }
         let invalid = || format!("{}: the path is not valid UTF-8", path.display());
-        scenario.set_tree_source(path.to_str().ok_or_else(invalid)?);
+        scenario.tree = Some(path.to_str().ok_or_else(invalid)?.to_owned());
     }
     if let Some(loaded) = scenario.load_tree()? {
         loaded.warnings.iter().for_each(|text| output.warning(text));
     }
     Ok(tree::Nodes::new())
-}
-
-fn plan_without_tree(scenario: &Scenario) -> zabsim_simulator::plan::Plan {
-    let mut scenario = scenario.clone();
-    scenario.take_tree_source();
-    scenario.plan
 }
 
 /// Turns a pass into an undecided verdict, because only the part before `end` was checked. The
@@ -418,7 +415,7 @@ fn out_dir(arguments: &Arguments, scenario: &str, seed: u64) -> Result<PathBuf, 
 /// because Curator connects to them.
 fn initial_configuration(
     arguments: &Arguments,
-    plan: &zabsim_simulator::plan::Plan,
+    plan: &zabsim_simulator::internal::spec::Plan,
     addresses: &[SocketAddr],
 ) -> Result<String, String> {
     if let Some(bad) = arguments.advertise.iter().find(|text| !is_address(text)) {
@@ -440,7 +437,9 @@ fn initial_configuration(
     };
     let reconfigurable = plan.clone().reconfigurable();
     let text = reconfigurable
-        .first_configuration()
+        .ensemble
+        .rules
+        .first_configuration
         .expect("a reconfigurable plan has a configuration");
     let with_clients = |line: &str| {
         let server = line

@@ -7,14 +7,15 @@ use super::{MEMORY_MIB, Output, cores, options};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use zabsim_campaign::{MINIMAL, ShrinkRuns, Stop};
-use zabsim_format::format::Scenario;
-use zabsim_format::library;
-use zabsim_reports::in_words;
-use zabsim_runner::run::fingerprint::Fingerprint;
-use zabsim_runner::run::{display_seed, shell_word};
-use zabsim_runner::shrink::{self, BUDGET, Kept, Request, Runner, Shrunk, State, Threads, sizes};
-use zabsim_runner::stored;
-use zabsim_simulator::seed_text;
+use zabsim_format::internal::format::Scenario;
+use zabsim_format::internal::library;
+use zabsim_reports::internal::in_words;
+use zabsim_runner::internal::run::{display_seed, shell_word};
+use zabsim_runner::internal::shrink::{
+    self, BUDGET, Kept, Request, Runner, Shrunk, State, Threads, sizes,
+};
+use zabsim_runner::internal::stored;
+use zabsim_simulator::internal::seed_text;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -116,7 +117,7 @@ fn shrink_with(
         named: &failure.named,
         seed: failure.seed,
         budget,
-        hands: runner,
+        runner: runner,
     };
     let mut kept = Kept::new(file, runner);
     let mut error = None;
@@ -239,7 +240,7 @@ fn load_failure(arguments: &Arguments) -> Result<Failure, String> {
     }
     // A run that another build saved may diverge on this build. That is acceptable if the run still
     // fails in the same way.
-    if let Rerun::Diverged { finished, reason } = run.rerun(run.with_programs())
+    if let Rerun::Diverged { finished, reason } = run.rerun(run.with_programs(Default::default()))
         && (run.is_from_this_build() || !stored::has_same_failure(&run.report, &finished.report))
     {
         return Err(format!(
@@ -252,7 +253,10 @@ fn load_failure(arguments: &Arguments) -> Result<Failure, String> {
         named: run.report.scenario.clone(),
         scenario: run.scenario,
         seed: run.seed,
-        check: Fingerprint::of(&run.report).map(|fingerprint| fingerprint.check),
+        check: run
+            .report
+            .fingerprint()
+            .map(|fingerprint| fingerprint.check),
         file: run.file.with_file_name(MINIMAL),
     })
 }

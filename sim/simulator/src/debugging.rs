@@ -6,16 +6,10 @@
 //! methods of [`StoppedRun`] that take `&mut self` can change it.
 
 use crate::environment::external::ExternalInput;
-use std::cell::RefCell;
 use zabsim_types::Time;
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 pub use zabsim_programs::{Program, debug as programs};
-
-thread_local! {
-    /// The debugger for the next run that this thread starts, if any.
-    static PENDING: RefCell<Option<Debugger>> = const { RefCell::new(None) };
-}
 
 /// Handles a stop. Returns the time of the next stop, which must be later. `None` abandons the run
 /// and makes its verdict meaningless.
@@ -53,25 +47,6 @@ impl Debugger {
             is_stopping: false,
             variable: None,
         }
-    }
-
-    /// Calls `run`, and attaches this debugger to the first run that it starts on this thread.
-    pub fn during<T>(self, run: impl FnOnce() -> T) -> T {
-        /// Discards an unused debugger when dropped, even if `run` panics.
-        struct Discard;
-        impl Drop for Discard {
-            fn drop(&mut self) {
-                PENDING.take();
-            }
-        }
-        PENDING.set(Some(self));
-        let _discard = Discard;
-        run()
-    }
-
-    /// Takes the debugger for a run that this thread is starting.
-    pub(crate) fn take_pending() -> Option<Box<Debugger>> {
-        PENDING.take().map(Box::new)
     }
 }
 

@@ -13,6 +13,7 @@
 
 pub(crate) mod catalog;
 pub(crate) mod commands;
+pub(crate) mod context;
 pub(crate) mod fault_origin;
 mod history_checks;
 mod inspect;
@@ -32,11 +33,11 @@ use crate::environment::program::Program;
 use crate::environment::real_time;
 use crate::environment::server_process::Software;
 use crate::environment::software::{BuiltInSoftware, PlaceholderSoftware};
-use crate::environment::starting_tree::StartingTree;
-use crate::plan::limits::Capture;
-use crate::plan::{Branching, Ensemble, Plan};
 use crate::record::trace::TraceLine;
-use crate::simulator::{Branches, Checkpoints, Ending, Finding, NOTIFY_TICKS_MAX, Simulator};
+use crate::simulator::{Branches, Ending, Finding, NOTIFY_TICKS_MAX, Simulator};
+use crate::spec::limits::Captured;
+use crate::spec::{Ensemble, Plan};
+use context::RunContext;
 use report::conclude;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -44,8 +45,8 @@ use std::panic::AssertUnwindSafe;
 use zabsim_model::{CommittedLog, Options};
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
+use zabsim_types::internal::run::{RunReport, Violation};
 use zabsim_types::recording::Recording;
-use zabsim_types::run::{RunReport, Violation};
 use zabsim_types::{HistoryEvent, Time};
 
 /// The async runtime for client programs. The trace is the same on each.
@@ -62,14 +63,16 @@ pub enum Runtime {
 }
 
 /// Options that control how a plan runs and what is kept.
-#[derive(Clone, Debug, Default)]
+#[derive(Default)]
 pub struct RunOptions {
     /// The async runtime for client programs.
     pub runtime: Runtime,
     /// Whether to keep the readable trace. The trace hash is always computed.
     pub keep_trace: bool,
     /// Whether to record the run's diagram.
-    pub draw: bool,
+    pub record: bool,
+    /// The resources of this execution.
+    pub context: RunContext,
 }
 
 /// The results of a run.
@@ -86,13 +89,15 @@ pub struct RunOutcome {
     pub log: Option<CommittedLog>,
     /// The trace, or `None` unless `keep_trace` was set.
     pub trace: Option<Trace>,
-    /// The run's diagram, or `None` unless `draw` was set.
-    pub picture: Option<Recording>,
+    /// The run's diagram, or `None` unless `record` was set.
+    pub recording: Option<Recording>,
     /// The inputs of external clients, from which the run can be replayed. `None` if the run did
     /// not accept external clients.
     pub inputs: Option<RecordedInputs>,
     /// The output of real servers, keyed by file name, such as `s1.log`.
     pub server_logs: BTreeMap<String, Vec<u8>>,
+    /// The data that the context's capture left out or collected.
+    pub captured: Captured,
 }
 
 /// The simulator's events in readable form. `Display` prints one per line.
@@ -147,7 +152,7 @@ pub(crate) fn simulate_live(
     assert_clients_for(plan, &programs);
     let mut plan = plan.clone();
     if let Some(configuration) = &external.settings.first_configuration {
-        plan.set_first_configuration(Some(configuration));
+        plan.ensemble.rules.first_configuration = Some(configuration.clone());
     }
     simulate_with(
         &plan,
@@ -190,22 +195,25 @@ fn simulate_with(
     has_programs: bool,
     driver: Driver,
 ) -> RunOutcome {
-    if let Err(problem) = crate::validate(plan) {
+    if let Err(problem) = crate::faults::validate(plan) {
         panic!("invalid plan '{}': {problem}", plan.name);
     }
-    let (mut plan, capture) = (plan.clone(), Capture::current());
-    let branching = plan.branching().for_seed(seed);
-    plan.set_branching(&Branching::default());
+    let RunContext {
+        capture,
+        debugger,
+        starting_tree,
+        checkpoints,
+    } = options.context;
+    let (mut plan, capture) = (plan.clone(), capture.for_new_run());
+    let branching = std::mem::take(&mut plan.branching).for_seed(seed);
     let mut branches = Branches::new(&branching, seed, has_programs);
-    if let Some(checkpoints) = Checkpoints::current() {
+    if let Some(checkpoints) = checkpoints {
         let checkpoint_use = checkpoints.begin(&plan, &branching);
         branches.use_cache(checkpoints, checkpoint_use);
     }
-    let debugger = crate::debugging::Debugger::take_pending();
-    let starting_tree = StartingTree::current();
     if let Some(start) = &starting_tree {
         let ensemble = &mut plan.ensemble;
-        assert!(ensemble.foreign.is_none(), "real servers start empty");
+        assert!(ensemble.real_servers.is_none(), "real servers start empty");
         ensemble.first_epoch = ensemble.first_epoch.max(start.tree().zxid().epoch() + 1);
     }
     on_new_thread(move || {
@@ -227,16 +235,20 @@ fn simulate_with(
         simulator.add_real_servers(|plan, program| {
             run(plan, 1, vec![program], RunOptions::default());
         });
-        simulator.control.set_debugger(debugger);
-        simulator.recorder.set_capture(capture, options.draw);
+        simulator.control.set_debugger(debugger.map(Box::new));
+        simulator
+            .recorder
+            .set_capture(capture.clone(), options.record);
         let ending = catch_panic(&mut simulator, driver);
-        conclude(simulator, ending, started)
+        let mut outcome = conclude(simulator, ending, started);
+        outcome.captured = capture.update(std::mem::take);
+        outcome
     })
 }
 
 /// Returns the software to run on the ensemble's servers.
 fn software(ensemble: &Ensemble) -> Box<dyn Software> {
-    match ensemble.foreign {
+    match ensemble.real_servers {
         Some(_) => Box::new(PlaceholderSoftware),
         None => Box::new(BuiltInSoftware),
     }

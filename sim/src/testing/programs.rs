@@ -16,17 +16,19 @@ use std::future::Future;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
-use zabsim_simulator::plan::limits::{PROCESSES_MAX, PatternBudget, RESTART_US_MIN};
-use zabsim_simulator::{
+use zabsim_simulator::internal::spec::limits::{PROCESSES_MAX, PatternBudget, RESTART_US_MIN};
+use zabsim_simulator::internal::{
     COPIES_MAX, ClaimSpec, ProgramSpec, PropertyCheck, RequiredHolder, check_properties,
     check_required_holders, run_with_programs,
 };
-use zabsim_simulator::{
+use zabsim_simulator::internal::{
     Lapse, Unclaimed, generate_host_faults, validate_host_targets, validate_programs,
 };
-use zabsim_simulator::{RunOptions, RunOutcome};
+use zabsim_simulator::internal::{
+    RunContext, RunOptions, RunOutcome, ambient, generate_faults, property_checks,
+};
 use zabsim_types::Time;
-use zabsim_types::run::{RunReport, TimelineEntry, Topic, Verdict};
+use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, Verdict};
 
 /// Starts configuring a test of unmodified programs.
 ///
@@ -108,6 +110,7 @@ impl Programs {
             environment: Vec::new(),
             restart_us: None,
             claims: Vec::new(),
+            host: Default::default(),
         });
         self.named(name)
     }
@@ -332,7 +335,7 @@ impl Programs {
         let claims = self.specs.iter().flat_map(|spec| &spec.claims);
         let unexercised = Mutex::new(Unexercised {
             claims: Unclaimed::new(claims.filter(|claim| claim.what.is_some())),
-            properties: PropertyCheck::all(&self.specs),
+            properties: property_checks(&self.specs),
             marks: BTreeMap::new(),
         });
         let runs = match wanted {
@@ -345,7 +348,8 @@ impl Programs {
             Seeds::Search { seeds, time } => search(seeds, time, &reporter, |seed| {
                 let (unexercised, reporter) = (&unexercised, &reporter);
                 Box::new(move || {
-                    let outcome = reporter.run_with_hosts(seed, || self.outcome(seed));
+                    let outcome =
+                        reporter.run_with_hosts(seed, |context| self.execute(seed, context));
                     let mut unexercised = unexercised.lock().expect("the mutex is not poisoned");
                     unexercised.see(&outcome);
                     outcome
@@ -364,13 +368,19 @@ impl Programs {
     }
 
     /// Runs the test with one seed, and returns the outcome instead of panicking on a failure.
-    pub fn outcome(&self, seed: u64) -> RunOutcome {
+    pub fn outcome(&self, seed: u64) -> crate::RunOutcome {
+        self.execute(seed, ambient::context()).into()
+    }
+
+    fn execute(&self, seed: u64, context: RunContext) -> RunOutcome {
         let (profile, mut plan) = (&self.setup.profile, self.setup.plan.clone());
         let program_faults = generate_host_faults(seed, profile, &plan, &self.specs);
-        plan.faults
-            .extend(crate::generate_faults(seed, profile, &plan));
+        plan.faults.extend(generate_faults(seed, profile, &plan));
         plan.faults.extend(program_faults);
-        let options = RunOptions::default();
+        let options = RunOptions {
+            context,
+            ..RunOptions::default()
+        };
         let specs = self.specs.clone();
         let mut outcome = run_with_programs(&plan, seed, Vec::new(), options, specs, &self.held);
         check_properties(&self.specs, &mut outcome);
@@ -397,7 +407,8 @@ impl Programs {
                         let Some(seed) = seeds.get(index) else {
                             return;
                         };
-                        let outcome = reporter.run_with_hosts(*seed, || self.outcome(*seed));
+                        let outcome =
+                            reporter.run_with_hosts(*seed, |context| self.execute(*seed, context));
                         if outcome.report.verdict == Verdict::Pass {
                             reporter.warn_once(&outcome);
                             let mut unexercised =
@@ -450,7 +461,7 @@ impl Unexercised {
         }
         self.claims.see(&outcome.history);
         self.properties
-            .retain(|check| check.is_idle(&outcome.report));
+            .retain(|check| !outcome.report.has_examined(check.name()));
     }
 
     /// Describes the first unexercised claim or property, if there is one.
@@ -462,15 +473,15 @@ impl Unexercised {
 
 /// Whether a failure message shows the timeline entry `line`. The entry must concern one of the
 /// programs in `names`, and must not be later than the failure. Entries about holding a resource
-/// (`Topic::Turn`) and the output of Rust's test harness are omitted.
+/// (`Topic::Hold`) and the output of Rust's test harness are omitted.
 fn is_relevant(names: &[String], report: &RunReport, line: &TimelineEntry) -> bool {
     let end_ms = report.violation.as_ref().map(|found| found.at_ms);
     let is_before = end_ms.is_none_or(|end_ms| line.at.as_ms() <= end_ms);
     let is_harness_output = ["prints: ", "prints: running 1 test"]
         .iter()
-        .any(|suffix| line.what.ends_with(suffix));
+        .any(|suffix| line.text().ends_with(suffix));
     let concerns = |name: &String| line.who == *name || line.text().contains(name.as_str());
-    is_before && line.topic != Topic::Turn && !is_harness_output && names.iter().any(concerns)
+    is_before && line.topic != Topic::Hold && !is_harness_output && names.iter().any(concerns)
 }
 
 #[cfg(all(test, target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]

@@ -10,10 +10,12 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, OnceLock};
 use zabsim_model::znode;
-use zabsim_simulator::plan::Hint;
-use zabsim_simulator::plan::limits::{Capture, HostActivity};
-use zabsim_simulator::{PICTURE, RunOutcome, divergence, parse_seed, short_seed, unchecked_lock};
-use zabsim_types::run::{RunReport, TimelineEntry, Verdict};
+use zabsim_simulator::internal::spec::limits::{Capture, HostActivity};
+use zabsim_simulator::internal::spec::{Hint, hint_warnings};
+use zabsim_simulator::internal::{
+    PICTURE, RunContext, RunOutcome, divergence, parse_seed, short_seed, unchecked_lock,
+};
+use zabsim_types::internal::run::{RunReport, TimelineEntry, Verdict};
 use zabsim_types::text::by_name;
 
 /// Selects the timeline entries that a failure message shows.
@@ -145,9 +147,13 @@ impl Reporter {
 
     /// Executes a run with programs. If the run fails, keeps a record of what the programs did. If
     /// `ZABSIM_SEED` selects the seed of a saved run and this run differs, prints the differences.
-    pub(super) fn run_with_hosts(&self, seed: u64, run: impl FnOnce() -> RunOutcome) -> RunOutcome {
-        let (outcome, captured) = Capture::default().host_activity().during(run);
-        let activity = captured.host_activity;
+    pub(super) fn run_with_hosts(
+        &self,
+        seed: u64,
+        run: impl FnOnce(RunContext) -> RunOutcome,
+    ) -> RunOutcome {
+        let mut outcome = run(RunContext::default().capturing(Capture::default().host_activity()));
+        let activity = std::mem::take(&mut outcome.captured.host_activity);
         if env_var(SEED_VARIABLE).is_some()
             && let Some(problem) = self.explain_divergence(seed, &outcome.report, &activity)
         {
@@ -237,7 +243,7 @@ impl Reporter {
 
     /// Prints a passing run's hints and what it left unchecked. Each warning appears once per test.
     pub(super) fn warn_once(&self, outcome: &RunOutcome) {
-        for (hint, warning) in Hint::warnings(&outcome.report) {
+        for (hint, warning) in hint_warnings(&outcome.report) {
             if self
                 .hinted
                 .lock()
@@ -318,7 +324,7 @@ fn save_into(
         outcome.log.as_ref(),
     )?;
     file.flush()?;
-    if let Some(recording) = &outcome.picture {
+    if let Some(recording) = &outcome.recording {
         let mut file = BufWriter::new(File::create(location.join(PICTURE))?);
         serde_json::to_writer(&mut file, recording)?;
         file.flush()?;
@@ -430,7 +436,7 @@ mod tests {
         let unchecked_lock = |mode, claims| {
             let outcome = ensemble(3).outcome(1, move |sim| contend_for_node(sim, mode, claims));
             assert_eq!(outcome.report.verdict.word(), "pass");
-            unchecked_lock(&outcome.report, &outcome.history)
+            crate::unchecked_lock(&outcome.report, &outcome.history)
         };
         assert_eq!(
             unchecked_lock(CreateMode::Ephemeral, false).as_deref(),

@@ -8,10 +8,10 @@ use std::sync::mpsc::sync_channel;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use zabsim_collections::{CompactSort, Lookup};
-use zabsim_simulator::RunOutcome;
-use zabsim_simulator::wall;
+use zabsim_simulator::internal::RunOutcome;
+use zabsim_simulator::internal::wall;
 use zabsim_types::fingerprint::Fingerprint;
-use zabsim_types::run::Verdict;
+use zabsim_types::internal::run::Verdict;
 
 /// A prepared run that any worker thread can execute.
 pub(super) type Job<'a> = Box<dyn FnOnce() -> RunOutcome + Send + 'a>;
@@ -94,7 +94,9 @@ impl SearchResults {
             reporter.warn_once(outcome);
             return;
         }
-        let fingerprint = Fingerprint::of(&outcome.report)
+        let fingerprint = outcome
+            .report
+            .fingerprint()
             .unwrap_or_else(|| Fingerprint::from_outside(outcome.report.verdict.word(), ""));
         match self.failures.get_mut(&fingerprint) {
             Some((run_count, first)) => {
@@ -151,8 +153,13 @@ mod tests {
     use super::*;
     use std::panic::AssertUnwindSafe;
     use std::sync::Condvar;
+    use zabsim_simulator::internal::DirectedTest;
     use zabsim_simulator::panics;
     use zabsim_types::CreateMode;
+
+    fn run(seed: u64) -> RunOutcome {
+        ensemble(1).run(seed, DirectedTest::by(|sim| test(seed, sim)), false)
+    }
 
     /// A test that fails in one way if `seed` is a multiple of three, and in another way if it is a
     /// multiple of five.
@@ -166,9 +173,7 @@ mod tests {
 
     fn run_search(seeds: RangeInclusive<u64>) -> Result<(), String> {
         let reporter = Reporter::of_this_test(|_, _| true);
-        let prepare_job = |seed| -> Job<'static> {
-            Box::new(move || ensemble(1).outcome(seed, move |sim| test(seed, sim)))
-        };
+        let prepare_job = |seed| -> Job<'static> { Box::new(move || run(seed)) };
         panics::caught(AssertUnwindSafe(|| {
             search(seeds, None, &reporter, prepare_job)
         }))
@@ -179,7 +184,7 @@ mod tests {
     fn a_time_limit_that_is_already_over_still_runs_one_seed() {
         let reporter = Reporter::of_this_test(|_, _| true);
         let runs = search(1..=9, Some(Duration::ZERO), &reporter, |seed| {
-            Box::new(move || ensemble(1).outcome(seed, move |sim| test(seed, sim)))
+            Box::new(move || run(seed))
         });
         assert_eq!(runs, 1);
     }
@@ -216,7 +221,7 @@ mod tests {
                 let (count, _) = waited.expect("the mutex is not poisoned");
                 assert_eq!(*count, 2, "the other run has not started");
                 drop(count);
-                ensemble(1).outcome(1, |sim| test(1, sim))
+                run(1)
             })
         });
     }

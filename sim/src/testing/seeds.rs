@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
-use zabsim_simulator::{parse_seed, parse_seeds};
+use zabsim_simulator::internal::{parse_seed, parse_seeds};
 use zabsim_types::text::parse_duration;
 
 /// The environment variable that selects a single seed.

@@ -1,4 +1,12 @@
 //! Items that are public only for zabsim's other crates. Any release can change them.
 
 pub mod committed_log;
+pub mod released;
 pub mod write_error;
+
+pub use crate::fault_labels::{RANDOM_PREFIX, implies_generated};
+
+/// The engine's report of a run.
+pub mod run {
+    pub use crate::report::*;
+}

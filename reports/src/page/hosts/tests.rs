@@ -8,8 +8,8 @@ use crate::hosts::lanes::{Period, ServerCut};
 use serde_json::json;
 use std::collections::BTreeSet;
 use zabsim_types::cause::Cause;
+use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, Verdict, Violation};
 use zabsim_types::recording::{Connection, Cut, FaultSpan, Lane, ProgramLane, Recording};
-use zabsim_types::run::{RunReport, TimelineEntry, Topic, Verdict, Violation};
 use zabsim_types::timeline::{ConnectionEnd, HoldEnd, HoldKind, TimelineEvent};
 use zabsim_types::{ProcessId, ServerId, SessionId, Time};
 
@@ -65,7 +65,7 @@ impl Run {
     fn claim(&mut self, at: u64, who: &str, object: &str, end: HoldEnd) {
         let (kind, object) = (HoldKind::Claim, object.into());
         let held = TimelineEvent::Held { kind, object, end };
-        self.event(at, who, Topic::Turn, held);
+        self.event(at, who, Topic::Hold, held);
     }
 
     /// Connects a client to s1. The session's ID is the client's number.

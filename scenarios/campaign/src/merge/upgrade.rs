@@ -16,13 +16,13 @@ use crate::worker::failure_of;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use zabsim_format::library::read_bounded;
+use zabsim_format::internal::library::read_bounded;
 use zabsim_model::intake::json;
-use zabsim_reports::RUN_BYTES_MAX;
-use zabsim_runner::stored;
+use zabsim_reports::internal::RUN_BYTES_MAX;
+use zabsim_runner::internal::stored;
 use zabsim_types::cause::Cause;
-use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
-use zabsim_types::run::RunReport;
+use zabsim_types::fingerprint::EnsemblePhase;
+use zabsim_types::internal::run::RunReport;
 
 /// The runs that one or more campaigns saved.
 #[derive(Debug, Default)]
@@ -77,7 +77,7 @@ impl SavedRuns {
             let key = format!("{seed}-{}", identity.get(..IDENTITY_DIGITS)?);
             let dir = self.dirs_by_run_key.get(&key)?;
             let report = read_report(dir)?;
-            let is_this_failure = Fingerprint::of(&report)?.id() == failure.fingerprint;
+            let is_this_failure = report.fingerprint()?.id() == failure.fingerprint;
             stored::fingerprint_of_report(&report).filter(|_| is_this_failure)
         };
         let fingerprint = stored::fingerprint_of_message(&failure.check, &failure.message, phase);

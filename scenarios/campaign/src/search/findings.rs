@@ -20,10 +20,10 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
-use zabsim_format::format::Scenario;
+use zabsim_format::internal::format::Scenario;
 use zabsim_support::atomic_file::replace;
 use zabsim_support::clock;
-use zabsim_types::run::Verdict;
+use zabsim_types::internal::run::Verdict;
 
 /// The subdirectory with the scenarios of each failure's first runs.
 const FAILED_RUNS: &str = "failed-runs";

@@ -11,10 +11,10 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 use zabsim_collections::Lookup;
-use zabsim_format::derive::CrashPoint;
-use zabsim_format::format::Scenario;
-use zabsim_simulator::Stream;
-use zabsim_simulator::plan::limits::Landmark;
+use zabsim_format::internal::derive::CrashPoint;
+use zabsim_format::internal::format::Scenario;
+use zabsim_simulator::internal::Stream;
+use zabsim_simulator::internal::spec::limits::Landmark;
 
 /// The maximum number of states. A search ignores further ones, which bounds its memory.
 const STATES_MAX: usize = 200_000;
@@ -152,8 +152,8 @@ fn tournament(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use zabsim_format::library;
-    use zabsim_simulator::plan::limits::{LandmarkEvent, Process};
+    use zabsim_format::internal::library;
+    use zabsim_simulator::internal::spec::limits::{LandmarkEvent, Process};
 
     fn landmark(site: u64, state: u64, events_before: u64) -> Landmark {
         Landmark {

@@ -2,7 +2,7 @@
 //!
 //! A campaign's runs are independent, so it can be sharded, resumed and merged. A search gives that
 //! up for feedback. Each run reports its *landmarks*, the first occurrences of abstract states
-//! (`zabsim_simulator::plan::limits::Landmark`). Later runs return to a rare landmark and differ
+//! (`zabsim_simulator::internal::spec::limits::Landmark`). Later runs return to a rare landmark and differ
 //! from there on. The design follows greybox fuzzers for distributed systems, such as Mallory (Meng
 //! et al., CCS 2023), and CrashFuzz (Gao et al., ICSE 2023).
 //!
@@ -31,6 +31,7 @@ use super::seeds::Item;
 use super::worker::DerivedRun;
 use super::worker_process::WorkerConfig;
 use super::{CampaignScenario, Stop};
+use crate::spec::parse_scenario;
 use findings::Findings;
 use planner::{PlannedRun, Planner};
 use std::collections::BTreeMap;
@@ -38,11 +39,11 @@ use std::io::Write;
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
-use zabsim_format::derive::earliest_branch_us;
-use zabsim_format::format::{Scenario, duration_text};
-use zabsim_runner::run::warnings::ReportedWarnings;
-use zabsim_simulator::ProgramSpec;
-use zabsim_simulator::plan::limits::Landmark;
+use zabsim_format::internal::derive::earliest_branch_us;
+use zabsim_format::internal::format::{Scenario, duration_text};
+use zabsim_runner::internal::run::warnings::ReportedWarnings;
+use zabsim_simulator::internal::ProgramSpec;
+use zabsim_simulator::internal::spec::limits::Landmark;
 use zabsim_support::atomic_file::replace;
 use zabsim_support::clock;
 
@@ -86,7 +87,7 @@ pub fn search(
     options: &SearchOptions,
     log: &mut dyn Write,
 ) -> Result<(SearchSummary, Vec<String>), String> {
-    let subject = options.scenario.scenario()?;
+    let subject = parse_scenario(&options.scenario)?;
     check_subject(&options.scenario.name, &subject)?;
     let stop = Stop::on_signals()?;
     let config = WorkerConfig {

@@ -6,12 +6,12 @@
 use super::frontier::Frontier;
 use super::strategy::{Strategy, Yields};
 use std::sync::Arc;
-use zabsim_format::Family;
-use zabsim_format::derive::Deriver;
-use zabsim_format::format::Scenario;
-use zabsim_simulator::Stream;
-use zabsim_simulator::plan::SEEDS_PER_WARM_UP;
-use zabsim_simulator::plan::limits::Landmark;
+use zabsim_format::internal::Family;
+use zabsim_format::internal::derive::Deriver;
+use zabsim_format::internal::format::Scenario;
+use zabsim_simulator::internal::Stream;
+use zabsim_simulator::internal::spec::SEEDS_PER_WARM_UP;
+use zabsim_simulator::internal::spec::limits::Landmark;
 use zabsim_support::streams;
 
 /// A concrete scenario to run, and the strategy that produced it.
@@ -37,13 +37,13 @@ impl Planner {
     /// Creates the planner of the search that starts with `first_seed`.
     pub(super) fn new(mut subject: Scenario, first_seed: u64) -> Planner {
         // Give all runs the same warm-up seed, so that they can all continue from one checkpoint.
-        let mut branching = subject.plan.branching();
+        let mut branching = subject.plan.branching.clone();
         if let Some(warm_up) = &mut branching.warm_up {
             warm_up.seed.get_or_insert(first_seed / SEEDS_PER_WARM_UP);
         }
-        subject.plan.set_branching(&branching);
+        subject.plan.branching = branching;
         // The search may change settings only if the subject is fully generated (`whole`).
-        let mut strategies = match subject.whole {
+        let mut strategies = match subject.generate_all {
             true => Strategy::ALL.to_vec(),
             false => Strategy::KEEPING_SETTINGS.to_vec(),
         };

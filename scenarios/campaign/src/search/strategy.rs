@@ -7,7 +7,7 @@
 //! when another strategy reaches new states.
 
 use serde::Serialize;
-use zabsim_simulator::Stream;
+use zabsim_simulator::internal::Stream;
 
 /// The exponential decay of a strategy's totals. Before a run is added, each total is reduced to
 /// this many thousandths of its value.

@@ -6,8 +6,8 @@ use crate::seeds::hex;
 use serde::Serialize;
 use std::fmt;
 use std::path::PathBuf;
-use zabsim_reports::shown;
-use zabsim_runner::run::shell_word;
+use zabsim_reports::internal::shown;
+use zabsim_runner::internal::run::shell_word;
 use zabsim_types::text::rounded_duration;
 
 /// The results of a search.

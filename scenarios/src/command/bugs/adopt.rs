@@ -10,11 +10,11 @@ use crate::bug_catalog::scripts::{self, with_bugs};
 use std::path::{Component, MAIN_SEPARATOR, Path, PathBuf};
 use zab::{Bug, InjectedBugs};
 use zabsim_campaign::{ShrinkRuns, Stop};
-use zabsim_format::format::Scenario;
-use zabsim_format::library::{self, LIBRARY};
-use zabsim_runner::shrink::{Attempt, Runner};
+use zabsim_format::internal::format::Scenario;
+use zabsim_format::internal::library::{self, LIBRARY};
+use zabsim_runner::internal::shrink::{Attempt, Runner};
 use zabsim_support::atomic_file::replace;
-use zabsim_types::run::Verdict;
+use zabsim_types::internal::run::Verdict;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -164,14 +164,14 @@ fn exposing_runs(
     });
     let mut all: Vec<_> = caught.collect();
     for entry in LIBRARY {
-        let scenario = entry.scenario().map_err(|error| error.to_string())?;
+        let scenario = library::parse(entry).map_err(|error| error.to_string())?;
         let by_check = |check: &str| {
             measurement
                 .check
                 .as_deref()
                 .is_none_or(|known| known == check)
         };
-        if !scenario.whole
+        if !scenario.generate_all
             && scenario.expect.verdict == Verdict::Pass
             && let Some((exposing, check)) = first_exposing_run(bug, entry.name, &scenario, runner)
             && by_check(&check)

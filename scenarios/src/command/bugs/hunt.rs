@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use zab::{Bug, InjectedBugs};
 use zabsim_campaign::{CampaignScenario, Catch, Hunt, MAJORITY, RANGES, Stop};
-use zabsim_runner::run::display_seed;
-use zabsim_runner::version::COMMIT;
+use zabsim_runner::internal::run::display_seed;
+use zabsim_runner::internal::version::COMMIT;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {

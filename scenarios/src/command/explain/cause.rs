@@ -11,9 +11,11 @@ use crate::command::saved_run::{Rerun, SavedRun};
 use crate::command::{MEMORY_MIB, Output, cores};
 use std::path::Path;
 use zabsim_campaign::ShrinkRuns;
-use zabsim_runner::cause::{Analysis, BUDGET_MAX, BUDGET_MIN, Request, analyze, default_budget};
-use zabsim_runner::run::{Finished, RunSettings, shell_word};
-use zabsim_runner::shrink::{Runner, Threads};
+use zabsim_runner::internal::cause::{
+    Analysis, BUDGET_MAX, BUDGET_MIN, Request, analyze, default_budget,
+};
+use zabsim_runner::internal::run::{Finished, RunSettings, shell_word};
+use zabsim_runner::internal::shrink::{Runner, Threads};
 use zabsim_support::atomic_file;
 
 /// The name of the saved branch in the run's directory.

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 use zabsim_model::TxnKind;
-use zabsim_reports::{reason, visible};
-use zabsim_runner::run::Finished;
-use zabsim_simulator::{ExternalInput, HostEvent, ProgramEnd, ProgramEvent};
+use zabsim_reports::internal::{reason, visible};
+use zabsim_runner::internal::run::Finished;
+use zabsim_simulator::internal::{ExternalInput, HostEvent, ProgramEnd, ProgramEvent};
 use zabsim_types::text::{quoted, short};
 use zabsim_types::{Time, parent_of};
 
@@ -61,15 +61,13 @@ impl<'a> Observations<'a> {
 
     /// Records a listening port, a warning, a line of output or a successful exit.
     fn add_event(&mut self, at: Time, event: &'a ProgramEvent) {
-        match (event, HostEvent::of(event)) {
-            (_, Some(HostEvent::Listening(port))) if port < FIRST_DYNAMIC_PORT => {
-                self.ports.push(port)
+        match event {
+            ProgramEvent::Host(HostEvent::Listening(port)) if *port < FIRST_DYNAMIC_PORT => {
+                self.ports.push(*port)
             }
-            (_, Some(HostEvent::Warning(warning))) => self.warnings.push(warning),
-            (ProgramEvent::Prints(line) | ProgramEvent::PrintsError(line), _) => {
-                self.lines.push(line)
-            }
-            (ProgramEvent::Ends(ProgramEnd::Exited(0)), _) => self.finished_at = Some(at),
+            ProgramEvent::Host(HostEvent::Warning(warning)) => self.warnings.push(warning.clone()),
+            ProgramEvent::Prints(line) | ProgramEvent::PrintsError(line) => self.lines.push(line),
+            ProgramEvent::Ends(ProgramEnd::Exited(0)) => self.finished_at = Some(at),
             _ => {}
         }
     }

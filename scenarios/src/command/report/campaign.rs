@@ -10,8 +10,8 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{cmp, fs};
 use zabsim_campaign::{MINIMAL, SUMMARY, merge, read_summary};
-use zabsim_format::library::read_bounded;
-use zabsim_reports::{CampaignPage, campaign_page};
+use zabsim_format::internal::library::read_bounded;
+use zabsim_reports::internal::{CampaignPage, campaign_page};
 use zabsim_support::atomic_file::replace;
 use zabsim_types::campaign::Summary;
 

@@ -3,10 +3,10 @@
 use crate::command::saved_run::excerpt::window_note;
 use crate::command::saved_run::{SavedRun, describe_writes, recording_of, violated_guarantee};
 use zabsim_campaign::MINIMAL;
-use zabsim_format::library::read_bounded;
-use zabsim_reports::{RunPage, partial_run_page, run_page, trim_recording};
-use zabsim_runner::run::Finished;
-use zabsim_simulator::plan::limits::StepWindow;
+use zabsim_format::internal::library::read_bounded;
+use zabsim_reports::internal::{RunPage, partial_run_page, run_page, trim_recording};
+use zabsim_runner::internal::run::Finished;
+use zabsim_simulator::internal::spec::limits::StepWindow;
 
 /// Renders the HTML report. `finished` and `window` come from [`SavedRun::recorded`]. `window` is
 /// the period that was recorded in detail, or `None` for the whole run.
@@ -43,7 +43,7 @@ pub(super) fn page(
 /// Frees the history, the log, and the part of the recording that is outside `window`.
 pub(super) fn trim(finished: &mut Finished, window: Option<StepWindow>) {
     (finished.history, finished.log) = (Vec::new(), None);
-    if let (Some(recording), Some(window)) = (&mut finished.picture, window) {
+    if let (Some(recording), Some(window)) = (&mut finished.recording, window) {
         trim_recording(recording, &(window.from..=window.until));
     }
 }

@@ -6,15 +6,16 @@ use crate::command::saved_run::excerpt;
 use crate::command::saved_run::{Reopened, SavedRun};
 use std::collections::BTreeMap;
 use std::path::Path;
+use zabsim_campaign::internal::{failure, measure};
 use zabsim_campaign::{
-    FailureLine, HeaderIndex, Line, Measures, RunLine, SUMMARY, failure, is_subject_mark,
-    read_journal, read_summary, without_runs,
+    FailureLine, HeaderIndex, Line, Measures, RunLine, SUMMARY, is_subject_mark, read_journal,
+    read_summary, without_runs,
 };
-use zabsim_reports::{RunId, RunRow, Tables, ViolationRow, sqlite};
-use zabsim_runner::run::Finished;
-use zabsim_runner::version::{COMMIT, build};
-use zabsim_simulator::plan::limits::StepWindow;
-use zabsim_simulator::seed_text;
+use zabsim_reports::internal::{RunId, RunRow, Tables, ViolationRow, sqlite};
+use zabsim_runner::internal::run::Finished;
+use zabsim_runner::internal::version::{COMMIT, build};
+use zabsim_simulator::internal::seed_text;
+use zabsim_simulator::internal::spec::limits::StepWindow;
 
 /// Exports one run with its recorded events. `window` is `None` if the whole run was recorded.
 pub(super) fn export_run(
@@ -110,7 +111,7 @@ fn add_events(
     if let Some(window) = window {
         tables.add_window(run, window.from, window.until)?;
     }
-    match &finished.picture {
+    match &finished.recording {
         Some(recording) => tables.add_recording(run, recording),
         None => Ok(()),
     }
@@ -118,7 +119,7 @@ fn add_events(
 
 fn row_of_run(finished: &Finished) -> RunRow {
     let report = &finished.report;
-    let measures = Measures::of(finished);
+    let measures = measure(finished);
     let probes = report.reached.iter();
     RunRow {
         scenario: report.scenario.clone(),

@@ -17,9 +17,9 @@ use zabsim_campaign::stop::Stop;
 use zabsim_serve::control_sockets::CLIENTS_MAX;
 use zabsim_serve::limits::ConnectionLimits;
 use zabsim_serve::sockets::Sockets;
-use zabsim_simulator::plan::Plan;
-use zabsim_simulator::{ExternalSettings, RunOptions, run_live};
-use zabsim_types::run::Verdict;
+use zabsim_simulator::internal::spec::Plan;
+use zabsim_simulator::internal::{ExternalSettings, RunOptions, run_live};
+use zabsim_types::internal::run::Verdict;
 use zabsim_types::{
     Acl, ClientFrame, ConnectRequest, CreateMode, ErrorCode, Op, OpResult, Reply, ServerFrame,
     ServerId, SessionId, Xid, Zxid,
@@ -57,12 +57,12 @@ fn with_server_and_control(
     let stop = is_over.clone();
     let run = std::thread::spawn(move || {
         let (plan, options) = (Plan::of(1, 0), RunOptions::default());
-        run_live(&plan, 1, Vec::new(), options, settings, move |live| {
+        run_live(&plan, 1, Vec::new(), options, settings, move |mut live| {
             while !live.all_serve() {
                 let next = live.next_at().expect("there is an election");
                 live.advance(next);
             }
-            sockets.serve(live, &|_| stop.load(Ordering::Relaxed));
+            sockets.serve(&mut live.into(), &|_| stop.load(Ordering::Relaxed));
         })
     });
     test(address, control);

@@ -6,10 +6,10 @@ pub(crate) mod raw_connection;
 pub(crate) mod sim;
 
 use crate::environment::executor::{self, BoxFuture};
-use crate::plan::Plan;
 use crate::run::{RunOptions, RunOutcome, Runtime, finish, simulate};
 use crate::simulator::Simulator;
 use crate::simulator::test_requests::TestChannel;
+use crate::spec::Plan;
 use sim::Sim;
 use std::future::Future;
 
@@ -35,10 +35,12 @@ impl DirectedTest {
         }));
         DirectedTest { channel, body }
     }
+}
 
+impl Plan {
     /// Returns the default plan for a test with `voters` servers. Snapshots are frequent enough for
     /// a short test to cause them, and clients are created on demand.
-    pub fn plan(voters: u8) -> Plan {
+    pub fn for_test(voters: u8) -> Plan {
         let mut plan = Plan::of(voters, 0);
         plan.name = "test".to_string();
         plan.ensemble.snap_count = 1_000;
@@ -46,36 +48,34 @@ impl DirectedTest {
         plan.safety_us = 1;
         plan
     }
+}
 
-    /// Runs the test to its verdict. If `draw` is set, the outcome includes the data for rendering
-    /// the run's diagram.
-    ///
-    /// # Panics
-    /// Panics if [`validate`](crate::validate) rejects the plan.
-    pub fn run(self, plan: &Plan, seed: u64, draw: bool) -> RunOutcome {
-        assert!(
-            plan.ensemble.servers() > 0,
-            "invalid ensemble: an ensemble needs at least one voter"
-        );
-        if let Err(problem) = crate::validate(plan) {
-            panic!("invalid ensemble: {problem}");
-        }
-        let options = RunOptions {
-            draw,
-            // A placeholder, which `drive` replaces with the test's executor. The first madsim
-            // runtime on a thread fixes that thread's hash keys. The placeholder must not be
-            // madsim, so that the test's seeded runtime comes first.
-            runtime: Runtime::Bare,
-            ..RunOptions::default()
-        };
-        let drive = move |simulator: &mut Simulator| {
-            simulator.clients.set_executor(executor::for_test(seed));
-            simulator.start(Vec::new());
-            match simulator.run_test(self.channel, self.body, TEST_US_MAX) {
-                Ok(()) => finish(simulator),
-                Err(ending) => ending,
-            }
-        };
-        simulate(plan, seed, options, Box::new(drive))
+/// Runs a test to its verdict, on the runtime for tests.
+///
+/// # Panics
+/// Panics if [`validate`](crate::faults::validate) rejects the plan.
+pub fn run_test(test: DirectedTest, plan: &Plan, seed: u64, options: RunOptions) -> RunOutcome {
+    assert!(
+        plan.ensemble.servers() > 0,
+        "invalid ensemble: an ensemble needs at least one voter"
+    );
+    if let Err(problem) = crate::faults::validate(plan) {
+        panic!("invalid ensemble: {problem}");
     }
+    let options = RunOptions {
+        // A placeholder, which `drive` replaces with the test's executor. The first madsim
+        // runtime on a thread fixes that thread's hash keys. The placeholder must not be
+        // madsim, so that the test's seeded runtime comes first.
+        runtime: Runtime::Bare,
+        ..options
+    };
+    let drive = move |simulator: &mut Simulator| {
+        simulator.clients.set_executor(executor::for_test(seed));
+        simulator.start(Vec::new());
+        match simulator.run_test(test.channel, test.body, TEST_US_MAX) {
+            Ok(()) => finish(simulator),
+            Err(ending) => ending,
+        }
+    };
+    simulate(plan, seed, options, Box::new(drive))
 }

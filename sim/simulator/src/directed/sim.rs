@@ -1,8 +1,8 @@
 //! The API through which a test controls its simulation.
 
 use super::raw_connection::RawConnection;
-use crate::plan::{Action, Target, Unsynced};
 use crate::simulator::test_requests::{PendingRequest, TestChannel, TestRequest, TestResponse};
+use crate::spec::{Action, Target, Unsynced};
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -70,19 +70,19 @@ impl Sim {
             after_effects: 0,
             unsynced: Unsynced::Drawn,
         };
-        self.fault(action, Some(FOREVER)).await;
+        self.inject(action, Some(FOREVER)).await;
     }
 
     /// Restarts a server that is down.
     pub async fn restart(&self, server: u8) {
         let target = Target::Server(ServerId(server));
-        self.fault(Action::Restart { target }, None).await;
+        self.inject(Action::Restart { target }, None).await;
     }
 
     /// Pauses a server for `duration`, as a long garbage collection would.
     pub async fn pause(&self, server: u8, duration: Duration) {
         let target = Target::Server(ServerId(server));
-        self.fault(Action::Pause { target }, Some(duration)).await;
+        self.inject(Action::Pause { target }, Some(duration)).await;
     }
 
     /// Cuts the links between groups of servers until [`heal`](Self::heal). A server that is in two
@@ -93,7 +93,7 @@ impl Sim {
             ids.collect::<Vec<_>>()
         };
         let groups = groups.iter().map(servers).collect();
-        self.fault(Action::Partition { groups }, None).await;
+        self.inject(Action::Partition { groups }, None).await;
     }
 
     /// Partitions a client from all servers for `duration`.
@@ -136,9 +136,9 @@ impl Sim {
             .await;
     }
 
-    /// Injects any fault that a [`plan`](crate::plan) can contain. `lasts` is its duration, if it
-    /// has one. Returns a description of its effect, or `None` if it had no target.
-    pub async fn fault(&self, action: Action, lasts: Option<Duration>) -> Option<String> {
+    /// Injects a fault. `lasts` is its duration, if it has one.
+    /// Returns a description of its effect, or `None` if it had no target.
+    pub(crate) async fn inject(&self, action: Action, lasts: Option<Duration>) -> Option<String> {
         let lasts_us = lasts.map(Time::micros);
         match self
             .request(TestRequest::Fault(Box::new(action), lasts_us))
@@ -151,7 +151,7 @@ impl Sim {
 
     /// Ends all active faults and restarts every server that is down.
     pub async fn heal(&self) {
-        self.fault(Action::Heal, None).await;
+        self.inject(Action::Heal, None).await;
     }
 
     /// Opens a [`RawConnection`] to `server`.

@@ -2,7 +2,7 @@
 //! machine of a program or real server. An *action* is an effect of the host's processes on the
 //! console, the network or the disk.
 
-use crate::plan::limits::HostAction;
+use crate::spec::limits::HostAction;
 use std::collections::BTreeMap;
 
 /// Describes the earliest difference, or returns `None` if there is none. Each host's actions are

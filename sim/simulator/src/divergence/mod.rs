@@ -7,7 +7,7 @@
 mod actions;
 mod files;
 
-use crate::plan::limits::{HostAction, HostActivity};
+use crate::spec::limits::{HostAction, HostActivity};
 use serde::de::Error as _;
 use serde::{Deserialize, Serialize};
 

@@ -4,7 +4,7 @@
 use crate::environment::executor::Outcome;
 use crate::environment::external::ConnectionId;
 use crate::environment::server_process::TimerSlot;
-use crate::plan::history_id;
+use crate::spec::history_id;
 use std::collections::VecDeque;
 use zabsim_client::{Input, Port, Session};
 use zabsim_types::{CallId, ProcessId, ProgramId, ServerId, SessionId};

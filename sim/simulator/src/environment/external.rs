@@ -13,8 +13,9 @@
 //! time, including their output and exit status ([`ProgramEvent`]). Between inputs, the driver
 //! calls [`Live::advance`](crate::Live::advance). The size of these steps does not affect the run.
 
-use crate::plan::Action;
-use crate::plan::programs::Lapse;
+use super::host_event::{HostEvent, HostOrder};
+use crate::spec::Action;
+use crate::spec::programs::Lapse;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
@@ -124,6 +125,15 @@ pub enum ProgramEvent {
     Ends(ProgramEnd),
     /// The program ends and will restart.
     Stops(ProgramEnd),
+    /// An event of the program's host. Saved inputs store it as a line of its own kind.
+    #[serde(skip)]
+    Host(HostEvent),
+}
+
+impl From<HostEvent> for ProgramEvent {
+    fn from(event: HostEvent) -> ProgramEvent {
+        ProgramEvent::Host(event)
+    }
 }
 
 /// An instruction to the driver of an unmodified program, issued when a fault starts or ends.
@@ -141,6 +151,22 @@ pub enum ProgramOrder {
     MoveClock(i64),
     /// Resolve this server's hostname to a new address, and refuse connections to the old one.
     NewAddress(ServerId),
+}
+
+impl HostOrder {
+    /// Converts the order for a caller that runs its own programs. Returns `None` if such a caller
+    /// has no equivalent order.
+    pub(crate) fn for_external_driver(self) -> Option<ProgramOrder> {
+        Some(match self {
+            HostOrder::Crash(_) => ProgramOrder::Kill,
+            HostOrder::Start => ProgramOrder::Start,
+            HostOrder::Pause => ProgramOrder::Pause,
+            HostOrder::Resume => ProgramOrder::Resume,
+            HostOrder::MoveClock(by_us) => ProgramOrder::MoveClock(by_us),
+            HostOrder::ServerMoved(server) => ProgramOrder::NewAddress(server),
+            _ => return None,
+        })
+    }
 }
 
 /// How an unmodified program ended.

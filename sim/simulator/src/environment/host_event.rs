@@ -5,10 +5,9 @@
 //! must influence the simulator only through recorded inputs, so that a saved run can replay
 //! without its programs.
 
-use super::external::{ProgramEvent, ProgramOrder};
-use crate::plan::{Hint, HintLevel, Unsynced};
+use crate::spec::{Hint, HintLevel, Unsynced};
 use serde::{Deserialize, Serialize};
-use zabsim_types::run::{TimelineEntry, Topic};
+use zabsim_types::internal::run::{TimelineEntry, Topic};
 use zabsim_types::timeline::{ConnectionEnd, TimelineEvent};
 use zabsim_types::{ServerId, Time, Zxid};
 
@@ -148,29 +147,6 @@ impl PeerPeriod {
     }
 }
 
-/// The prefix that marks a `ProgramEvent::Misses` as a JSON-encoded host event. No address starts
-/// with it. This encoding is needed because `ProgramEvent` was released as an exhaustive enum and
-/// cannot gain a variant.
-const MARKER: char = '\0';
-
-impl From<HostEvent> for ProgramEvent {
-    fn from(event: HostEvent) -> ProgramEvent {
-        let json = serde_json::to_string(&event).expect("host events contain no maps");
-        ProgramEvent::Misses(format!("{MARKER}{json}"))
-    }
-}
-
-impl HostEvent {
-    /// Decodes the host event that `event` was converted from. Returns `None` for an ordinary
-    /// program event.
-    pub fn of(event: &ProgramEvent) -> Option<HostEvent> {
-        match event {
-            ProgramEvent::Misses(text) => serde_json::from_str(text.strip_prefix(MARKER)?).ok(),
-            _ => None,
-        }
-    }
-}
-
 /// An instruction that applies a fault to a program's host. `injection` is the ID of the fault
 /// injection, by which `Restore` later ends a lasting effect.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -214,22 +190,6 @@ pub(crate) enum HostOrder {
     Restore {
         injection: u32,
     },
-}
-
-impl HostOrder {
-    /// Converts the order for a caller that runs its own programs. Returns `None` if such a caller
-    /// has no equivalent order.
-    pub(crate) fn for_external_driver(self) -> Option<ProgramOrder> {
-        Some(match self {
-            HostOrder::Crash(_) => ProgramOrder::Kill,
-            HostOrder::Start => ProgramOrder::Start,
-            HostOrder::Pause => ProgramOrder::Pause,
-            HostOrder::Resume => ProgramOrder::Resume,
-            HostOrder::MoveClock(by_us) => ProgramOrder::MoveClock(by_us),
-            HostOrder::ServerMoved(server) => ProgramOrder::NewAddress(server),
-            _ => return None,
-        })
-    }
 }
 
 /// A fault's effect on the network path from one host to another.

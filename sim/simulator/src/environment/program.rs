@@ -3,8 +3,8 @@
 
 use crate::environment::executor::BoxFuture;
 use crate::environment::scripted_ops::{ScriptedOpWatch, ScriptedOps};
-use crate::plan::random::Stream;
-use crate::plan::streams;
+use crate::spec::random::Stream;
+use crate::spec::streams;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use zabsim_client::{Client, Port};

@@ -1,6 +1,5 @@
 //! Starts the built-in servers from an existing tree instead of an empty one.
 
-use std::cell::RefCell;
 use std::sync::Arc;
 use zabsim_model::{InitialNode, InitialTree, Life};
 use zabsim_server::{InitialState, Owner};
@@ -9,11 +8,6 @@ use zabsim_types::{SessionId, Stat};
 /// Upper bound for the clock reading at which a run starts, in milliseconds since the Unix epoch
 /// (the year 2200).
 const CLOCK_MS_MAX: i64 = 7_258_118_400_000;
-
-thread_local! {
-    /// The tree that `StartingTree::during` has set for this thread, if any.
-    static CURRENT: RefCell<Option<StartingTree>> = const { RefCell::new(None) };
-}
 
 /// A data tree from which any number of runs can start. Clones share the nodes.
 ///
@@ -60,25 +54,6 @@ impl StartingTree {
     /// The nodes and sessions.
     pub fn tree(&self) -> &Arc<InitialTree> {
         &self.tree
-    }
-
-    /// Calls `run`. Every simulation that the closure starts on this thread starts from this tree,
-    /// and must use built-in servers.
-    pub fn during<T>(&self, run: impl FnOnce() -> T) -> T {
-        /// Restores the thread's previous tree when dropped, even if `run` panics.
-        struct Restore(Option<StartingTree>);
-        impl Drop for Restore {
-            fn drop(&mut self) {
-                CURRENT.set(self.0.take());
-            }
-        }
-        let _restore = Restore(CURRENT.replace(Some(self.clone())));
-        run()
-    }
-
-    /// The tree that applies to a run started on this thread, if any.
-    pub(crate) fn current() -> Option<StartingTree> {
-        CURRENT.with_borrow(Clone::clone)
     }
 }
 

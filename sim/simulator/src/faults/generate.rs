@@ -22,15 +22,15 @@ mod programs;
 mod races;
 mod templates;
 
-use super::RANDOM_PREFIX;
-use crate::plan::limits::RANDOM_FAULT_TICKS_MAX;
-use crate::plan::programs::ProgramSpec;
-use crate::plan::random::Stream;
-use crate::plan::streams;
-use crate::plan::{Action, Fault, Plan, RestartPolicy, Target, Trigger, Unsynced};
+use crate::spec::limits::RANDOM_FAULT_TICKS_MAX;
+use crate::spec::programs::ProgramSpec;
+use crate::spec::random::Stream;
+use crate::spec::streams;
+use crate::spec::{Action, Fault, Plan, RestartPolicy, Target, Trigger, Unsynced};
 use templates::{KINDS, Template};
 use xxhash_rust::xxh3::xxh3_64;
 use zabsim_collections::CompactSort;
+use zabsim_types::internal::RANDOM_PREFIX;
 use zabsim_types::{ServerId, Time};
 
 /// The names of the random fault profiles, each with a one-sentence description.
@@ -141,9 +141,9 @@ pub fn generate_host_faults(
     plan: &Plan,
     programs: &[ProgramSpec],
 ) -> Vec<Fault> {
-    let unprotected = programs.iter().filter(|program| !program.host().protected);
+    let unprotected = programs.iter().filter(|program| !program.host.protected);
     let restarting = unprotected.clone().filter(|program| {
-        let policy = program.host().restart_on;
+        let policy = program.host.restart_on;
         program.restart_us.is_some()
             && matches!(policy, RestartPolicy::Failure | RestartPolicy::Always)
     });
@@ -428,6 +428,7 @@ impl Generator<'_> {
             trigger,
             action,
             lasts_us,
+            generated: true,
         };
         self.out.push(GeneratedFault {
             sort_time_us,

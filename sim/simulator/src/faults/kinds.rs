@@ -1,7 +1,7 @@
 //! Fault kinds, which are the categories in reports and in `zabsim list`. A kind is more specific
 //! than an [`Action`]. For example, a crash that tears the log is a kind of its own.
 
-use crate::plan::{Action, EventPattern, Fault, Target, Trigger, Unsynced};
+use crate::spec::{Action, EventPattern, Fault, Target, Trigger, Unsynced};
 
 /// The names of all fault kinds, each with a one-sentence description.
 pub const FAULT_KINDS: &[(&str, &str)] = Action::KINDS;

@@ -37,8 +37,8 @@ pub(crate) use target::View;
 pub(crate) use validate::validate_command;
 pub use validate::{Invalid, Part, PlanEntry, SERVERS_MAX, validate, validate_entries};
 
-use crate::plan::fields::{Field, Unnamed};
-use crate::plan::{EventPattern, Fault, Plan, Target, Trigger};
+use crate::spec::fields::{Field, Unnamed};
+use crate::spec::{EventPattern, Fault, Plan, Target, Trigger};
 use pattern::{CLASSES, class_of, names_match};
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -48,9 +48,6 @@ use zabsim_types::{ServerId, Time};
 
 /// The index of a fault in the plan.
 pub(crate) type FaultIndex = usize;
-
-/// The label prefix of generated faults. Reports do not list generated faults that never fired.
-pub const RANDOM_PREFIX: &str = "random-";
 
 /// Delay before retrying a fault that had no target, in microseconds.
 pub(crate) const RETRY_US: u64 = 20_000;
@@ -393,8 +390,8 @@ impl Nemesis {
     pub(crate) fn untriggered(&self) -> Vec<String> {
         let unfired = self.faults.iter().filter(|entry| entry.fired_at.is_none());
         unfired
+            .filter(|entry| !entry.fault.generated)
             .map(|entry| entry.fault.label.clone())
-            .filter(|label| !label.starts_with(RANDOM_PREFIX))
             .collect()
     }
 }
@@ -428,7 +425,7 @@ impl Entry {
             EventPattern::Disk { at, .. } | EventPattern::Note { at, .. } => {
                 matches_target(at, Some(event.server))
             }
-            EventPattern::Reply { .. } | EventPattern::Told { .. } => true,
+            EventPattern::Reply { .. } | EventPattern::Notified { .. } => true,
         };
         self.seen += u32::from(matches);
         matches && self.seen == *nth

@@ -2,7 +2,7 @@
 //! because users write the patterns. A *note* is a named event that a server reports, and a
 //! *coverage mark* is a note for a rarely executed code path.
 
-use crate::plan::EventPattern;
+use crate::spec::EventPattern;
 use zab::{DiskOp, FileName, SyncKind, SyncSource};
 use zabsim_types::{ServerId, Time};
 
@@ -108,7 +108,7 @@ pub(super) fn class_of(pattern: &EventPattern) -> usize {
         EventPattern::Disk { op, .. } => class(2, op),
         EventPattern::Note { note, .. } => class(3, note),
         EventPattern::Reply { .. } => class(4, ""),
-        EventPattern::Told { .. } => class(5, ""),
+        EventPattern::Notified { .. } => class(5, ""),
     }
 }
 
@@ -127,7 +127,7 @@ pub(super) fn names_match(pattern: &EventPattern, event: &EventKind<'_>) -> bool
         }
         (EventPattern::Note { note, .. }, EventKind::Note(name)) => note == name,
         (EventPattern::Reply { client }, EventKind::Reply { client: to })
-        | (EventPattern::Told { client }, EventKind::Notified { client: to }) => {
+        | (EventPattern::Notified { client }, EventKind::Notified { client: to }) => {
             client.is_none_or(|client| client == *to)
         }
         _ => false,

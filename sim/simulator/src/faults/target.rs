@@ -5,9 +5,9 @@
 //! therefore see the same order, and are always complementary.
 
 use super::pattern::Ends;
-use crate::plan::random::Stream;
-use crate::plan::streams;
-use crate::plan::{Action, Fault, HostTarget, Target};
+use crate::spec::random::Stream;
+use crate::spec::streams;
+use crate::spec::{Action, Fault, HostTarget, Target};
 use std::collections::BTreeSet;
 use xxhash_rust::xxh3::xxh3_64;
 use zabsim_collections::CompactSort;
@@ -125,10 +125,8 @@ impl Resolver {
             ),
             // A `Several` can encode a `HostTarget`. `HostTarget::Servers` selects all servers, and
             // the other host targets select none.
-            Target::Several(_) if target.as_hosts() == Some(HostTarget::Servers) => {
-                all_servers(view)
-            }
-            Target::Several(_) if target.as_hosts().is_some() => Vec::new(),
+            Target::Hosts(HostTarget::Servers) => all_servers(view),
+            Target::Hosts(_) => Vec::new(),
             Target::Several(targets) => {
                 let mut taken = taken.clone();
                 let mut servers = Vec::new();
@@ -247,6 +245,7 @@ impl Resolver {
                 servers.iter().take(usize::from(*n)).any(|&s| s == server)
             }
             Target::Several(targets) => targets.iter().any(|t| self.includes(t, server, view)),
+            Target::Hosts(hosts) => *hosts == HostTarget::Servers,
             // Validation rejects these in a pattern, because they depend on the matched event.
             Target::Sender | Target::Receiver | Target::Rest => false,
         }
@@ -257,7 +256,7 @@ impl Resolver {
 fn is_random(target: &Target) -> bool {
     match target {
         Target::Random(_) | Target::AnyFollower | Target::Learner => true,
-        Target::Several(targets) => target.as_hosts().is_none() && targets.iter().any(is_random),
+        Target::Several(targets) => targets.iter().any(is_random),
         _ => false,
     }
 }

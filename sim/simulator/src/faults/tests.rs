@@ -7,7 +7,7 @@ mod triggers;
 mod validation;
 
 use super::*;
-use crate::plan::Action;
+use crate::spec::Action;
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Nemesis {
@@ -76,6 +76,7 @@ fn fault(label: &str, trigger: Trigger, action: Action) -> Fault {
         trigger,
         action,
         lasts_us: None,
+        generated: false,
     }
 }
 

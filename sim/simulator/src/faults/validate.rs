@@ -5,9 +5,9 @@
 mod configuration;
 
 use super::pattern::{DISK_OPS, FILE_PREFIXES, MESSAGES, NOTES};
-use crate::plan::fields::Field;
-use crate::plan::limits::FLAP_CYCLES_MAX;
-use crate::plan::{Action, EventPattern, Fault, Plan, Target, Trigger};
+use crate::spec::fields::Field;
+use crate::spec::limits::FLAP_CYCLES_MAX;
+use crate::spec::{Action, EventPattern, Fault, Plan, Target, Trigger};
 use configuration::{check_ensemble, check_environment, check_settings};
 use zabsim_collections::Lookup;
 
@@ -71,11 +71,11 @@ pub fn validate_entries(plan: &Plan) -> Result<(), Invalid> {
     };
     // A plan without servers or simulated clients is valid, because its programs may implement
     // their own consensus.
-    if plan.ensemble.servers() > 0 || plan.clients > 0 || plan.ensemble.foreign.is_some() {
+    if plan.ensemble.servers() > 0 || plan.clients > 0 || plan.ensemble.real_servers.is_some() {
         check_ensemble(&plan.ensemble).map_err(plan_error)?;
     }
     check_settings(plan).map_err(plan_error)?;
-    check_environment(&plan.climate).map_err(plan_error)?;
+    check_environment(&plan.environment).map_err(plan_error)?;
     // Servers never grant a session timeout below two ticks. A client that assumes a shorter
     // timeout times out on every connection.
     let min_ms = plan.ensemble.tick_ms.saturating_mul(2);
@@ -147,6 +147,7 @@ pub(crate) fn validate_command(
         trigger: Trigger::At(zabsim_types::Time(0)),
         action: action.clone(),
         lasts_us,
+        generated: false,
     };
     scope.check_fault(&fault).map_err(|(_, problem)| problem)
 }
@@ -273,7 +274,7 @@ impl Scope<'_> {
                     event,
                     EventPattern::Disk { .. }
                         | EventPattern::Reply { .. }
-                        | EventPattern::Told { .. }
+                        | EventPattern::Notified { .. }
                 ),
             ),
             _ => (false, false),
@@ -362,7 +363,7 @@ impl Scope<'_> {
                 check_note_or_mark(note)?;
                 check_filter(at)
             }
-            EventPattern::Reply { client } | EventPattern::Told { client } => {
+            EventPattern::Reply { client } | EventPattern::Notified { client } => {
                 client.map_or(Ok(()), |client| self.check_client(client))
             }
         }
@@ -391,7 +392,7 @@ impl Scope<'_> {
         let (voters, observers) = (ensemble.voters, ensemble.observers);
         let servers = ensemble.servers() as u8;
         match target {
-            _ if target.as_hosts().is_some() => require(context.programs, || {
+            Target::Hosts(_) => require(context.programs, || {
                 "events can be filtered only by servers".into()
             }),
             _ if servers == 0

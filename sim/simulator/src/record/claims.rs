@@ -4,7 +4,7 @@
 
 use zabsim_collections::Lookup;
 use zabsim_model::checks::excused_overlaps;
-use zabsim_types::run::{TimelineEntry, Topic};
+use zabsim_types::internal::run::{TimelineEntry, Topic};
 use zabsim_types::timeline::{HoldEnd, HoldKind, TimelineEvent};
 use zabsim_types::{HistoryEvent, HistoryKind, ProcessId, Unaware};
 
@@ -24,19 +24,23 @@ pub(crate) fn lines(history: &[HistoryEvent], unaware: &[Unaware]) -> Vec<Timeli
             ProcessId(0) => claim.who.to_string(),
             ProcessId(client) => format!("c{client}"),
         };
-        let entry = |at, end| {
+        let entry = |at, who, end| {
             let held = TimelineEvent::Held {
                 kind: HoldKind::Claim,
                 object: claim.what.to_string(),
                 end,
             };
-            TimelineEntry::new(at, who, Topic::Turn, &held)
+            TimelineEntry::new(at, who, Topic::Hold, &held)
         };
         if !claim.held {
             if let Some(line) = open.remove(&(&*claim.who, &*claim.what)) {
                 let since = lines[line].at;
                 let after_us = event.time.since(since);
-                lines[line].what = entry(since, HoldEnd::Released { after_us }).what;
+                lines[line] = entry(
+                    since,
+                    lines[line].who.clone(),
+                    HoldEnd::Released { after_us },
+                );
             }
         } else if !open.contains_key(&(&*claim.who, &*claim.what)) {
             open.insert((&claim.who, &claim.what), lines.len());
@@ -44,7 +48,7 @@ pub(crate) fn lines(history: &[HistoryEvent], unaware: &[Unaware]) -> Vec<Timeli
                 Some(_) => HoldEnd::Lease,
                 None => HoldEnd::EndOfRun,
             };
-            lines.push(entry(event.time, end));
+            lines.push(entry(event.time, who, end));
         }
     }
     if !lines.is_empty() {

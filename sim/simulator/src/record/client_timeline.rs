@@ -9,12 +9,12 @@
 //! Only the operations that the scenario scripts are shown, with one exception. The deletion of
 //! another holder's node is always shown, because it lets a third client acquire the resource.
 
-use crate::plan::FIRST_SCRIPTED_CALL;
 use crate::record::operation_text::{describe_op, describe_reply};
+use crate::spec::FIRST_SCRIPTED_CALL;
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
+use zabsim_types::internal::run::{TimelineEntry, Topic};
 use zabsim_types::recording::ProgramLane;
-use zabsim_types::run::{TimelineEntry, Topic};
 use zabsim_types::timeline::{HoldEnd, HoldKind, TimelineEvent};
 use zabsim_types::{
     CallId, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId, RecipeEvent, RecipeStep, Reply,
@@ -502,7 +502,7 @@ impl<'a> TimelineBuilder<'a> {
                     true => self.push_event(
                         at,
                         who,
-                        Topic::Death,
+                        Topic::Crash,
                         TimelineEvent::Crashed {
                             disk: None,
                             in_flight: unanswered,
@@ -538,7 +538,7 @@ impl<'a> TimelineBuilder<'a> {
             SessionChange::Closed => {
                 client.had_session = true;
                 client.disconnect = None;
-                self.push_note(at, who, Topic::Turn, "closes its session");
+                self.push_note(at, who, Topic::Hold, "closes its session");
             }
             SessionChange::WatchesSet { .. } | SessionChange::WatchesNamed(_) => {}
         }
@@ -593,7 +593,7 @@ impl<'a> TimelineBuilder<'a> {
                     paths: vec![object.to_string()],
                     summary: format!("applies {object}"),
                 };
-                self.push_event(at, who, Topic::Turn, event);
+                self.push_event(at, who, Topic::Hold, event);
             }
             // Only holds and applied effects appear in the timeline.
             _ => {}
@@ -606,7 +606,7 @@ impl<'a> TimelineBuilder<'a> {
         let line = self.push_event(
             at,
             who,
-            Topic::Turn,
+            Topic::Hold,
             TimelineEvent::Held { kind, object, end },
         );
         let client = self.clients.entry(who).or_default();

@@ -1,7 +1,7 @@
 //! Detects locks that a run used but whose holders were not checked.
 
 use zabsim_collections::Lookup;
-use zabsim_types::run::{RunReport, checks_holders};
+use zabsim_types::internal::run::{RunReport, checks_holders};
 use zabsim_types::{
     CallId, CreateMode, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId, ZPath, parent_of,
 };

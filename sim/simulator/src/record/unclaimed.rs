@@ -2,7 +2,7 @@
 //! program reports that it holds a resource. With a typo in the pattern, every run would pass
 //! without checking mutual exclusion.
 
-use crate::plan::programs::{ClaimSpec, regex};
+use crate::spec::programs::{ClaimSpec, regex};
 use regex::Regex;
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::text::quoted;

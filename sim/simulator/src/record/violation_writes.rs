@@ -7,7 +7,7 @@ use crate::record::client_timeline::{is_scripted, paths_of};
 use crate::record::operation_text::{describe_op, describe_reply};
 use std::collections::BTreeMap;
 use zabsim_collections::Lookup;
-use zabsim_types::run::{TimelineEntry, Topic, Violation};
+use zabsim_types::internal::run::{TimelineEntry, Topic, Violation};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{
     CallId, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId, Reply, Time, ZPath, Zxid,

@@ -1,9 +1,9 @@
 //! Determines when the faults of a finished run began. The times of faults and branch points count
 //! from then. A run in progress learns this time from its events, in `simulator/branches.rs`.
 
-use crate::environment::external::ExternalInput;
+use crate::environment::external::{ExternalInput, ProgramEvent};
 use crate::environment::host_event::HostEvent;
-use crate::plan::Plan;
+use crate::spec::Plan;
 use zabsim_types::Time;
 
 /// Returns the virtual time at which faults begin in the run of `plan` with `seed`. `inputs` are
@@ -16,16 +16,16 @@ pub fn faults_begin(plan: &Plan, seed: u64, inputs: &[(Time, ExternalInput)]) ->
         let ExternalInput::Program(_, event) = input else {
             continue;
         };
-        match HostEvent::of(event) {
-            Some(HostEvent::Declared { delays_faults, .. }) => {
+        match event {
+            ProgramEvent::Host(HostEvent::Declared { delays_faults, .. }) => {
                 has_programs = true;
                 waits |= delays_faults;
             }
-            Some(HostEvent::AllReady) => ready = ready.or(Some(*at)),
+            ProgramEvent::Host(HostEvent::AllReady) => ready = ready.or(Some(*at)),
             _ => {}
         }
     }
-    let warm_up = plan.branching().for_seed(seed).warm_up;
+    let warm_up = plan.branching.clone().for_seed(seed).warm_up;
     waits |= has_programs && warm_up.is_some();
     let start = if waits { ready? } else { Time::ZERO };
     Some(start.plus(warm_up.map_or(0, |it| it.delay_us(has_programs))))
@@ -34,7 +34,7 @@ pub fn faults_begin(plan: &Plan, seed: u64, inputs: &[(Time, ExternalInput)]) ->
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::{Branching, WarmUp};
+    use crate::spec::{Branching, WarmUp};
     use zabsim_types::ProgramId;
 
     #[test]
@@ -65,10 +65,10 @@ mod tests {
         );
 
         let mut warm = Plan::of(3, 1);
-        warm.set_branching(&Branching {
+        warm.branching = Branching {
             warm_up: Some(WarmUp::default()),
             points: Vec::new(),
-        });
+        };
         assert_eq!(faults_begin(&warm, 1, &[]), Some(Time::from_ms(10_000)));
         assert_eq!(
             faults_begin(&warm, 1, &[declared(false), ready()]),

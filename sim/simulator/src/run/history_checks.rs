@@ -2,12 +2,12 @@
 //! ZooKeeper, and applies them to a run's history or to a segment of it.
 
 use super::{lost_ensembles, violation_of};
-use crate::plan::Plan;
 use crate::simulator::{Ending, Finding, Simulator};
+use crate::spec::Plan;
 use zabsim_model::checks::Pieces;
 use zabsim_model::{CommittedLog, Options, Settings, Staleness, znode};
 use zabsim_types::diagnosis;
-use zabsim_types::run::CheckReport;
+use zabsim_types::internal::run::CheckReport;
 use zabsim_types::{Id, Time};
 
 /// Returns the maximum staleness of a response in the absence of faults, in microseconds.
@@ -17,7 +17,7 @@ use zabsim_types::{Id, Time};
 /// network, disk and pipeline latencies, two ticks of slack, and clock drift.
 fn staleness_bound_us(plan: &Plan) -> u64 {
     let tick_us = u64::from(plan.ensemble.tick_ms) * 1_000;
-    let environment = &plan.climate;
+    let environment = &plan.environment;
     let latencies = [
         environment.link_us,
         environment.client_link_us,
@@ -46,12 +46,12 @@ fn model_settings(plan: &Plan) -> Settings {
         outstanding_max: _,
     } = plan.ensemble.rules.clone();
     // Real servers cannot be configured with initial sequence and version numbers.
-    let (first_sequence, first_version) = match plan.ensemble.foreign {
+    let (first_sequence, first_version) = match plan.ensemble.real_servers {
         Some(_) => (0, 1),
         None => (first_sequence, first_version),
     };
     // A real ensemble publishes its members even if reconfiguration is disabled.
-    let is_real_ensemble = plan.ensemble.foreign.is_some() && plan.ensemble.servers() > 1;
+    let is_real_ensemble = plan.ensemble.real_servers.is_some() && plan.ensemble.servers() > 1;
     let fixed_members = is_real_ensemble.then(|| plan.first_members().into());
     Settings {
         extended_types,
@@ -75,7 +75,7 @@ pub(super) fn check_options(simulator: &Simulator, ending: &Ending) -> Options {
     let mut options = Options {
         // A real leader responds to its own clients' syncs from its applied tree, which can lag a
         // follower's tree. The checks allow this lag only for an ensemble of real servers.
-        leader_may_lag: ensemble.foreign.is_some() && ensemble.servers() > 1,
+        leader_may_lag: ensemble.real_servers.is_some() && ensemble.servers() > 1,
         // If the servers do not use ZAB, zabsim cannot tell whether every response and watch event
         // has been delivered.
         quiet_end: !ensemble.is_opaque() && *ending == Ending::Finished { all_returned: true },
@@ -86,8 +86,8 @@ pub(super) fn check_options(simulator: &Simulator, ending: &Ending) -> Options {
         settings: model_settings(&simulator.plan),
         identities: vec![Id::new("ip", zabsim_server::CLIENT_ADDRESS)],
         unaware: simulator.unaware(),
-        own_writes_first: simulator.plan.ensemble.foreign.is_none(),
-        events_name_changes: simulator.plan.ensemble.foreign.is_none()
+        own_writes_first: simulator.plan.ensemble.real_servers.is_none(),
+        events_name_changes: simulator.plan.ensemble.real_servers.is_none()
             || znode::name_changes(simulator.recorder.history()),
         ..Options::default()
     };
@@ -182,6 +182,9 @@ pub(super) fn check_history(
         cited_events.clone_from(&first.report.about);
         (violation.clone(), first.cause.clone().unwrap_or_default())
     });
-    checks.extend(all.into_iter().map(|item| CheckReport::from(item.report)));
+    checks.extend(
+        all.into_iter()
+            .map(|item| zabsim_types::run::CheckReport::from(item.report).into()),
+    );
     found
 }

@@ -2,7 +2,7 @@
 
 use super::live::Live;
 use crate::environment::server_status::ServerStatus;
-use crate::plan::Ensemble;
+use crate::spec::Ensemble;
 use zabsim_server::NodeState;
 use zabsim_types::{CONFIG_NODE, ServerId};
 

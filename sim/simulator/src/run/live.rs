@@ -5,16 +5,16 @@
 //! and has a size limit.
 
 use crate::environment::external::{
-    ConnectionId, ExternalInput, ExternalOutput, ExternalSettings, ProgramOrder, RecordedInputs,
-    ServerView,
+    ConnectionId, ExternalInput, ExternalOutput, ExternalSettings, ProgramEvent, ProgramOrder,
+    RecordedInputs, ServerView,
 };
 use crate::environment::host_event::HostEvent;
 use crate::environment::program::Program;
 use crate::faults::validate_command;
-use crate::plan::{Action, Plan};
 use crate::run::history_checks::check_segment;
 use crate::run::{ExternalClients, RunOptions, RunOutcome, simulate_live};
 use crate::simulator::Simulator;
+use crate::spec::{Action, Plan};
 use std::time::Duration;
 use zabsim_model::checks::{Pieces, Report as CheckReport};
 use zabsim_types::{ProgramId, ServerId, SessionId, Time};
@@ -104,8 +104,13 @@ impl<'a> Live<'a> {
     pub fn input(&mut self, at: Time, input: ExternalInput) -> Option<Result<String, String>> {
         // Apply the programs' declarations before any event, even one at time zero, because a
         // declaration can postpone the faults until the programs are ready.
-        let is_declaration = matches!(&input, ExternalInput::Program(_, event)
-            if matches!(HostEvent::of(event), Some(HostEvent::Declared { .. } | HostEvent::HintLevels(_))));
+        let is_declaration = matches!(
+            &input,
+            ExternalInput::Program(
+                _,
+                ProgramEvent::Host(HostEvent::Declared { .. } | HostEvent::HintLevels(_))
+            )
+        );
         if !is_declaration {
             self.advance(at.max(self.now()));
         }
@@ -242,9 +247,9 @@ pub fn run_live(
     programs: Vec<Program>,
     options: RunOptions,
     settings: ExternalSettings,
-    drive: impl FnOnce(&mut Live<'_>) + Send + 'static,
+    drive: impl FnOnce(Live<'_>) + Send + 'static,
 ) -> RunOutcome {
-    let drive = move |simulator: &mut Simulator| drive(&mut Live::new(simulator));
+    let drive = move |simulator: &mut Simulator| drive(Live::new(simulator));
     let external = ExternalClients {
         settings,
         has_programs: false,
@@ -284,22 +289,4 @@ pub fn run_recorded(
         }
         live.advance(recorded.end);
     })
-}
-
-// Former names, kept for compatibility.
-impl<'a> Live<'a> {
-    #[doc(hidden)]
-    pub fn judge(&mut self, since: Time) -> (Vec<CheckReport>, bool) {
-        self.check_since(since)
-    }
-
-    #[doc(hidden)]
-    pub fn is_at_rest(&mut self) -> bool {
-        self.is_quiescent()
-    }
-
-    #[doc(hidden)]
-    pub fn outlive_record(&mut self, on_full: impl FnMut(RecordedInputs) + 'a) {
-        self.continue_past_record_limit(on_full)
-    }
 }

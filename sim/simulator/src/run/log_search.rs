@@ -5,7 +5,7 @@
 use crate::simulator::{Finding, Simulator};
 use zabsim_model::znode::{self, Settings};
 use zabsim_model::{CommittedLog, Options};
-use zabsim_types::run::{CheckReport, Verdict, Violation};
+use zabsim_types::internal::run::{CheckReport, Verdict, Violation};
 
 /// The result of the search for a log.
 pub(super) enum SearchOutcome {
@@ -33,7 +33,7 @@ pub(super) fn search(
     let search_result = znode::check(&file[..], &settings, &mut |_| {})
         .expect("a history that zabsim wrote is valid");
     for report in &search_result.reports {
-        let mut check = CheckReport::from(report.clone());
+        let mut check = CheckReport::from(zabsim_types::run::CheckReport::from(report.clone()));
         match search_result.verdict_of(report) {
             Verdict::Undecided => (check.ok, check.examined) = (true, 0),
             verdict => check.ok = verdict == Verdict::Pass,

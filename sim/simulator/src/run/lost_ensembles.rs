@@ -9,7 +9,7 @@ use std::sync::Arc;
 use zabsim_collections::Lookup;
 use zabsim_model::checks::{Diagnosed, Pieces};
 use zabsim_model::{CommittedLog, InitialTree, Options, TxnKind};
-use zabsim_types::run::CheckReport;
+use zabsim_types::internal::run::CheckReport;
 use zabsim_types::{HistoryEvent, HistoryKind, SessionId, Time};
 
 /// Runs every history check on each ensemble of the run, and returns one merged report for each

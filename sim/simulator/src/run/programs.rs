@@ -7,14 +7,14 @@ use crate::environment::external::{
 };
 use crate::environment::host_event::HostEvent;
 use crate::environment::program::Program;
-use crate::plan::programs::{ProgramSpec, RequiredHolder, validate_programs};
-use crate::plan::{Expectation, Plan, ProgramKind};
 use crate::run::live::Live;
 use crate::run::{ExternalClients, RunOptions, RunOutcome, simulate_live};
 use crate::simulator::Simulator;
+use crate::spec::programs::{ProgramSpec, RequiredHolder, validate_programs};
+use crate::spec::{Expectation, Plan, ProgramKind};
 use zabsim_model::holders;
 use zabsim_types::diagnosis;
-use zabsim_types::run::Verdict;
+use zabsim_types::internal::run::Verdict;
 use zabsim_types::text::quoted;
 use zabsim_types::{ProgramId, Time, Zxid};
 
@@ -50,7 +50,7 @@ pub fn run_with_programs(
         panic!("{error}");
     }
     let settings = ExternalSettings {
-        link_us: plan.climate.client_link_us,
+        link_us: plan.environment.client_link_us,
         session_timeout_ms: None,
         clock_start_us: Some(WALL_CLOCK_START_US),
         first_configuration: None,
@@ -74,7 +74,7 @@ fn run_phases(live: &mut Live<'_>, programs: Vec<ProgramSpec>, recovery_us: u64)
     let examines_tree = live.ensemble().servers() > 0
         && !live.ensemble().is_opaque()
         && expectations(&programs).any(|expectation| expectation.path().is_some());
-    let is_check = |program: &ProgramSpec| program.host().kind == Some(ProgramKind::Check);
+    let is_check = |program: &ProgramSpec| program.host.kind == Some(ProgramKind::Check);
     let has_only_checks = programs.iter().all(is_check);
     if let Err(reason) = live.simulator.add_programs(programs) {
         let failed = HostEvent::Limitation(format!("it {reason}")).into();
@@ -143,17 +143,17 @@ fn record_commit(live: &mut Live<'_>, recorded: &mut Option<Zxid>) {
     }
 }
 
-fn expectations(programs: &[ProgramSpec]) -> impl Iterator<Item = Expectation> {
+fn expectations(programs: &[ProgramSpec]) -> impl Iterator<Item = &Expectation> {
     programs
         .iter()
-        .flat_map(|program| program.host().expectations)
+        .flat_map(|program| &program.host.expectations)
 }
 
 /// Records an input at time zero that declares each copy of a program, and another with its hint
 /// levels if it has any.
 fn declare(live: &mut Live<'_>, programs: &[ProgramSpec]) {
     let declarations = programs.iter().flat_map(|program| {
-        let host = program.host();
+        let host = &program.host;
         program
             .names()
             .into_iter()
@@ -169,7 +169,7 @@ fn declare(live: &mut Live<'_>, programs: &[ProgramSpec]) {
     }
     let levels = programs
         .iter()
-        .flat_map(|program| vec![program.host().hints; program.copies as usize]);
+        .flat_map(|program| vec![program.host.hints.clone(); program.copies as usize]);
     for (id, levels) in (1..).map(ProgramId).zip(levels) {
         if !levels.is_empty() {
             let event = HostEvent::HintLevels(levels);

@@ -16,10 +16,10 @@ use std::time::{Duration, Instant};
 use zabsim_types::Time;
 use zabsim_types::cause::Cause;
 use zabsim_types::diagnosis;
-use zabsim_types::recording::ProgramLane;
-use zabsim_types::run::{
+use zabsim_types::internal::run::{
     CheckReport, RUN_SCHEMA, Reached, RunReport, TimelineEntry, Topic, Verdict,
 };
+use zabsim_types::recording::ProgramLane;
 use zabsim_types::timeline::TimelineEvent;
 
 /// Performs the end-of-run checks and builds the report. `started` is the real time at which the
@@ -38,7 +38,13 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
     let limit = simulator.history_limit_violation();
     let mut undecided = limit.map(|limit| (limit, Cause::new("history-limit")));
     if matches!(ending, Ending::Panicked(_)) || !simulator.recorder.is_recording() {
-        checks = simulator.checks.invariants().reports();
+        checks = simulator
+            .checks
+            .invariants()
+            .reports()
+            .into_iter()
+            .map(Into::into)
+            .collect::<Vec<_>>();
     } else {
         let check_result = panics::caught(AssertUnwindSafe(|| {
             simulator
@@ -50,7 +56,13 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
                 .invariants()
                 .violation()
                 .zip(simulator.checks.invariants().cause());
-            checks = simulator.checks.invariants().reports();
+            checks = simulator
+                .checks
+                .invariants()
+                .reports()
+                .into_iter()
+                .map(Into::into)
+                .collect::<Vec<_>>();
             lost_ensembles::add_invariant_counts(&simulator.servers.log().lost, &mut checks);
             // Make room for the history checks.
             simulator.servers.release();
@@ -97,8 +109,8 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
     checks.push(liveness_report(&simulator, &ending));
     let at_ms = simulator.now.as_ms();
     let limitation = simulator.control.limitation().cloned();
-    let limitation =
-        limitation.map(|diagnosis| violation_of(zabsim_types::run::LIMITATION, at_ms, diagnosis));
+    let limitation = limitation
+        .map(|diagnosis| violation_of(zabsim_types::internal::run::LIMITATION, at_ms, diagnosis));
     let (verdict, found) = match (violation, ending) {
         (_, Ending::Panicked(diagnosis)) => (
             Verdict::Crashed,
@@ -195,8 +207,8 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
         scenario: plan.name,
         about: plan.about,
         seed,
-        planted: bug_ids(plan.bugs),
-        consulted: bug_ids(zab::reached_bugs()),
+        injected_bugs: bug_ids(plan.bugs),
+        reached_bugs: bug_ids(zab::reached_bugs()),
         as_expected: verdict == Verdict::Pass,
         unmet: Vec::new(),
         verdict,
@@ -239,9 +251,10 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
         options,
         log,
         trace: lines.map(|lines| Trace { lines }),
-        picture: recording,
+        recording: recording,
         inputs,
         server_logs,
+        captured: Default::default(),
     }
 }
 
@@ -280,5 +293,6 @@ fn liveness_report(simulator: &Simulator, ending: &Ending) -> CheckReport {
         ok,
         examined,
         detail,
+        cause: None,
     }
 }

@@ -7,13 +7,13 @@
 use super::{CheckpointUse, Checkpoints, Simulator};
 use crate::environment::event_queue::Event;
 use crate::environment::program::Program;
-use crate::plan::random::reseed_streams;
-use crate::plan::seed::short_seed;
-use crate::plan::{BranchPoint, Branching};
+use crate::spec::random::reseed_streams;
+use crate::spec::seed::short_seed;
+use crate::spec::{BranchPoint, Branching};
 use std::collections::VecDeque;
 use std::mem::take;
 use zabsim_types::Time;
-use zabsim_types::run::Topic;
+use zabsim_types::internal::run::Topic;
 
 /// A time that no run reaches.
 const NEVER: Time = Time(u64::MAX);

@@ -10,16 +10,10 @@
 //! *execution* is discarded and the run is executed again. The cache therefore never changes a
 //! result.
 
-use crate::plan::{Branching, Plan};
 use crate::simulator::{CheckpointUse, HostsCheckpoint};
-use std::cell::RefCell;
+use crate::spec::{Branching, Plan};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-
-thread_local! {
-    /// The cache that `Checkpoints::during` has set for this thread, if any.
-    static CURRENT: RefCell<Option<Checkpoints>> = const { RefCell::new(None) };
-}
 
 /// The name and the branching of a plan. Only plans with the same key can share a checkpoint.
 type Key = (String, Branching);
@@ -76,17 +70,9 @@ impl Checkpoints {
         self.lock().is_for_warm_ups
     }
 
-    /// Calls `run` with this cache enabled. `run` must execute one simulation, and is called again
-    /// if the simulation turns out not to match the checkpoint that it tried.
-    pub fn during<T>(&self, mut run: impl FnMut() -> T) -> T {
-        /// Restores the thread's previous cache when dropped, even if `run` panics.
-        struct Restore(Option<Checkpoints>);
-        impl Drop for Restore {
-            fn drop(&mut self) {
-                CURRENT.set(self.0.take());
-            }
-        }
-        let _restore = Restore(CURRENT.replace(Some(self.clone())));
+    /// Calls `run`, which must execute one simulation with this cache. Calls it again if the
+    /// simulation turns out not to match the checkpoint that it tried.
+    pub(crate) fn until_matched<T>(&self, mut run: impl FnMut() -> T) -> T {
         self.lock().tried = 0;
         loop {
             let result = run();
@@ -114,11 +100,6 @@ impl Checkpoints {
 
     fn lock(&self) -> MutexGuard<'_, Cache> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// The cache that applies to a run started on this thread, if any.
-    pub(crate) fn current() -> Option<Checkpoints> {
-        CURRENT.with_borrow(Clone::clone)
     }
 
     /// Decides how an execution of `plan` with `branching` uses the cache.

@@ -46,7 +46,7 @@ use crate::environment::executor::Executor;
 use crate::environment::network::Net;
 use crate::environment::program::Program;
 use crate::environment::server_process::Software;
-use crate::plan::{ClientOptions, Plan};
+use crate::spec::Plan;
 use checks::StepChecks;
 use clients::Clients;
 use control::Control;
@@ -55,13 +55,13 @@ use recorder::Recorder;
 use servers::Servers;
 use zabsim_types::Time;
 use zabsim_types::cause::Cause;
-use zabsim_types::run::Violation;
+use zabsim_types::internal::run::Violation;
 
 /// A simulated ensemble with its clients.
 pub(crate) struct Simulator {
     pub(crate) plan: Plan,
     /// The seed with which the run started. This field is not updated when the run changes its
-    /// seed, because each random stream then rekeys itself (see `plan/random.rs`).
+    /// seed, because each random stream then rekeys itself (see `spec/random.rs`).
     pub(crate) seed: u64,
     /// The progress through the run's warm-up and its changes of seed.
     pub(crate) branches: Branches,
@@ -88,9 +88,8 @@ impl Simulator {
         executor: Box<dyn Executor>,
         keep_trace: bool,
     ) -> Simulator {
-        let mut plan = plan.with_ops_marked().with_first_configuration();
-        let encodes_frames = plan.client_options().wire && plan.ensemble.foreign.is_none();
-        plan.set_client_options(ClientOptions::default());
+        let plan = plan.with_ops_marked().with_first_configuration();
+        let encodes_frames = plan.client_options.wire && plan.ensemble.real_servers.is_none();
         let ensemble = &plan.ensemble;
         let servers = ensemble.servers();
         let connect_timeout_us =
@@ -99,7 +98,7 @@ impl Simulator {
             seed,
             servers,
             plan.clients,
-            &plan.climate,
+            &plan.environment,
             connect_timeout_us,
         );
         let mut simulator = Simulator {

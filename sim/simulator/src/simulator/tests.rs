@@ -4,15 +4,15 @@ use super::*;
 use crate::environment::executor::Bare;
 use crate::environment::server_process::StateMachine;
 use crate::environment::software::BuiltInSoftware;
-use crate::plan::{Action, Fault, ScriptedOp, Trigger};
 use crate::record::trace::test_support::hashed_during;
 use crate::run::{Runtime, executor};
+use crate::spec::{Action, Fault, ScriptedOp, Trigger};
 use std::future::poll_fn;
 use std::sync::{Arc, Mutex};
 use std::task::{Poll, Waker};
 use std::time::Duration;
 use zabsim_server::{Effect, Input};
-use zabsim_types::run::Topic;
+use zabsim_types::internal::run::Topic;
 use zabsim_types::{
     Acl, ClientFrame, ConnectReply, CreateMode, HistoryEvent, HistoryKind, Op, Reply, ServerFrame,
     ServerId, SessionId, Zxid,
@@ -294,6 +294,7 @@ fn programs_that_wake_others_have_the_same_trace_bare_and_under_madsim() {
         trigger: Trigger::At(Time(5_000_000)),
         action: Action::ClientCrash { clients: vec![1] },
         lasts_us: None,
+        generated: false,
     });
     let (_, _, history) = run_on_both_executors(&plan, 1, programs);
     let completed = history
@@ -334,7 +335,7 @@ fn a_crash_between_two_effects_performs_only_the_first() {
             0,
             crate::environment::server_process::PendingCrash {
                 after_effects,
-                unsynced: crate::plan::Unsynced::Kept,
+                unsynced: crate::spec::Unsynced::Kept,
                 restart_after_us: None,
             },
         );
@@ -390,7 +391,7 @@ impl Software for SpinningSoftware {
 #[test]
 fn an_event_livelock_is_detected() {
     let mut plan = plan(1, 0);
-    plan.climate.stage_us = (0, 0);
+    plan.environment.stage_us = (0, 0);
     let executor = Box::new(Bare::default());
     let mut simulator = Simulator::new(plan, 1, Box::new(SpinningSoftware), executor, false);
     simulator.start(Vec::new());
@@ -412,7 +413,7 @@ fn an_event_livelock_is_detected() {
 #[test]
 fn the_trace_hash_covers_no_prose() {
     let mut plan = Plan::of(3, 2);
-    plan.faults = crate::generate_faults(3, "swarm", &plan);
+    plan.faults = crate::faults::generate_faults(3, "swarm", &plan);
     let executor = Box::new(Bare::default());
     let mut simulator = Simulator::new(plan, 3, Box::new(BuiltInSoftware), executor, true);
     let hashed = hashed_during(|| {
@@ -438,7 +439,7 @@ fn the_trace_hash_covers_no_prose() {
     let with_topic = |topic| lines.clone().filter(move |line| line.topic == topic);
     let mut sentences: Vec<&str> = records.faults.iter().map(|fault| &*fault.what).collect();
     assert!(sentences.len() > 3, "the run has faults");
-    let texts: Vec<String> = with_topic(Topic::Death)
+    let texts: Vec<String> = with_topic(Topic::Crash)
         .chain(with_topic(Topic::Role))
         .map(|line| line.text())
         .collect();

@@ -4,18 +4,19 @@
 
 use super::Programs;
 use std::time::Duration;
-use zabsim_simulator::plan::{
-    Action, Fault, FileSource, Hint, HintLevel, HostOptions, ProgramKind, Readiness, RestartPolicy,
-    Trigger,
+use zabsim_simulator::internal::spec::{
+    Fault, FileSource, Hint, HintLevel, HostOptions, ProgramKind, Readiness, RestartPolicy, Trigger,
 };
+use zabsim_simulator::plan::Action;
 use zabsim_types::Time;
+use zabsim_types::internal::released::Released;
 
 impl Programs {
     /// Changes any setting of the program's hosts, including those without a method of their own.
     pub fn host(mut self, change: impl FnOnce(&mut HostOptions)) -> Programs {
-        let mut host = self.last().host();
+        let mut host = std::mem::take(&mut self.last().host);
         change(&mut host);
-        self.last().set_host(&host);
+        self.last().set_host(host);
         self
     }
 
@@ -98,7 +99,8 @@ impl Programs {
         faults.push(Fault {
             label: format!("fault-{}", faults.len() + 1),
             trigger: Trigger::At(Time(Time::micros(at))),
-            action,
+            action: action.to_engine(),
+            generated: false,
             lasts_us: lasts.map(Time::micros),
         });
         self

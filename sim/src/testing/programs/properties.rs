@@ -3,7 +3,7 @@
 //! declaration.
 
 use super::Programs;
-use zabsim_simulator::plan::{
+use zabsim_simulator::internal::spec::{
     ClaimOptions, Expectation, HistorySpec, Poll, ProgramKind, Readiness,
 };
 

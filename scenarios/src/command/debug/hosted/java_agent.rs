@@ -7,8 +7,10 @@
 use super::target::Target;
 use super::tool::failed;
 use std::fs;
-use zabsim_simulator::debugging::programs::{Channel, JAVA_OPTION_VARIABLE, Language, Process};
-use zabsim_simulator::debugging::{HostVariable, StoppedRun};
+use zabsim_simulator::internal::debugging::programs::{
+    Channel, JAVA_OPTION_VARIABLE, Language, Process,
+};
+use zabsim_simulator::internal::debugging::{HostVariable, StoppedRun};
 
 /// The port on which the agent listens inside the host. It is below the ephemeral range.
 const PORT: u16 = 31_517;

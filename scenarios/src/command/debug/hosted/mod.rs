@@ -23,11 +23,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 use survey::{Stop, Survey};
 use target::Target;
 use tool::{Next, Tool};
-use zabsim_runner::host_files::dump_stacks;
-use zabsim_runner::run::{commands, shell_word};
-use zabsim_simulator::debugging::{Debugger, HostState, HostVariable, StoppedRun};
+use zabsim_runner::internal::host_files::dump_stacks;
+use zabsim_runner::internal::run::{commands, shell_word};
+use zabsim_simulator::internal::RunContext;
+use zabsim_simulator::internal::debugging::{Debugger, HostState, HostVariable, StoppedRun};
 use zabsim_types::Time;
-use zabsim_types::run::Verdict;
+use zabsim_types::internal::run::Verdict;
 
 /// Examines `saved` with the tool that `arguments` select, and returns the exit code.
 pub(super) fn debug(
@@ -210,7 +211,7 @@ fn execute(
     };
     let mut debugger = Debugger::new(stop_at, Box::new(on_stop));
     debugger.variable = variable;
-    debugger.during(|| saved.rerun(saved.with_programs()))
+    saved.rerun(saved.with_programs(RunContext::default().debugging(debugger)))
 }
 
 /// Describes the end of a run that continued under a debugger.

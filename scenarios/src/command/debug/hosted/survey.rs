@@ -4,9 +4,10 @@
 
 use crate::command::saved_run::{Rerun, SavedRun};
 use std::sync::mpsc;
-use zabsim_runner::host_files::default_stop;
-use zabsim_simulator::debugging::programs::{Inspector, Process};
-use zabsim_simulator::debugging::{Debugger, HostState, StoppedRun};
+use zabsim_runner::internal::host_files::default_stop;
+use zabsim_simulator::internal::RunContext;
+use zabsim_simulator::internal::debugging::programs::{Inspector, Process};
+use zabsim_simulator::internal::debugging::{Debugger, HostState, StoppedRun};
 use zabsim_types::Time;
 
 /// The maximum time by which [`survey`] moves the default stop back, in microseconds. It exceeds
@@ -66,7 +67,9 @@ pub(super) fn survey(
         Some(stop_at)
     };
     let debugger = Debugger::new(first, Box::new(on_stop));
-    if let Rerun::Diverged { reason, .. } = debugger.during(|| saved.rerun(saved.with_programs())) {
+    if let Rerun::Diverged { reason, .. } =
+        saved.rerun(saved.with_programs(RunContext::default().debugging(debugger)))
+    {
         return Ok(Survey::Diverged(reason));
     }
     // Only some stops list the processes, so keep the most recent list.

@@ -1,10 +1,10 @@
 //! Selects the host and the process that a tool examines, and gives the tool access to them.
 
 use super::tool::failed;
-use zabsim_format::format::Scenario;
-use zabsim_simulator::ProgramSpec;
-use zabsim_simulator::debugging::programs::{Inspector, Process};
-use zabsim_simulator::debugging::{HostState, StoppedRun};
+use zabsim_format::internal::format::Scenario;
+use zabsim_simulator::internal::ProgramSpec;
+use zabsim_simulator::internal::debugging::programs::{Inspector, Process};
+use zabsim_simulator::internal::debugging::{HostState, StoppedRun};
 use zabsim_types::Time;
 
 /// The timeout of [`Target::wait_for`], in microseconds of virtual time.
@@ -19,7 +19,7 @@ pub(super) fn select_host(
     is_required: bool,
 ) -> Result<Option<String>, String> {
     let ensemble = &scenario.plan.ensemble;
-    let servers = (1..=ensemble.servers()).filter(|_| ensemble.foreign.is_some());
+    let servers = (1..=ensemble.servers()).filter(|_| ensemble.real_servers.is_some());
     let mut hosts: Vec<String> = servers.map(|id| format!("s{id}")).collect();
     hosts.extend(scenario.programs.iter().flat_map(ProgramSpec::names));
     let hint = format!("hint: pass --host with one of {}", hosts.join(", "));

@@ -1,6 +1,6 @@
 //! A simulated file: its durable bytes, its unsynced appends, and the effect of a crash on them.
 
-use crate::plan::random::Stream;
+use crate::spec::random::Stream;
 use std::ops::Range;
 use zab::{FileName, Payload};
 

@@ -37,9 +37,9 @@ mod file;
 #[cfg(test)]
 mod tests;
 
-use crate::plan::random::Stream;
-use crate::plan::streams;
-use crate::plan::{Environment, Unsynced};
+use crate::spec::random::Stream;
+use crate::spec::streams;
+use crate::spec::{Environment, Unsynced};
 use crash_report::CrashReport;
 pub(crate) use file::SECTOR;
 use file::{CrashEffect, File};

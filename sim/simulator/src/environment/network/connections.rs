@@ -3,8 +3,8 @@
 
 use super::{Net, Node};
 use crate::environment::event_queue::{Event, Queue};
-use crate::plan::random::Stream;
-use crate::plan::streams;
+use crate::spec::random::Stream;
+use crate::spec::streams;
 use std::collections::VecDeque;
 use zabsim_collections::CompactSort;
 use zabsim_types::{ClientFrame, ServerFrame, Time};

@@ -5,8 +5,8 @@
 
 use super::{Net, Node};
 use crate::environment::event_queue::{Event, Queue};
-use crate::plan::random::Stream;
-use crate::plan::streams;
+use crate::spec::random::Stream;
+use crate::spec::streams;
 use zabsim_types::Time;
 
 /// An in-flight election message.

@@ -25,7 +25,7 @@ pub(crate) use connections::{Arrival, Item, LinkKind, Termination};
 pub(crate) use datagrams::Datagram;
 
 use crate::environment::event_queue::Queue;
-use crate::plan::Environment;
+use crate::spec::Environment;
 use connections::Connections;
 use datagrams::Datagrams;
 use paths::Paths;

@@ -1,9 +1,9 @@
 //! Directed paths between processes, each with its latency and its active faults.
 
 use super::{Datagram, Node};
-use crate::plan::Environment;
-use crate::plan::random::Stream;
-use crate::plan::streams;
+use crate::spec::Environment;
+use crate::spec::random::Stream;
+use crate::spec::streams;
 
 /// The path from one process to another.
 #[derive(Debug, Default)]

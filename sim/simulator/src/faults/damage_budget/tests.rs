@@ -3,7 +3,7 @@
 //! not be lost.
 
 use super::*;
-use crate::plan::random::Stream;
+use crate::spec::random::Stream;
 use zab::{Epoch, Note, PeerId};
 
 /// Returns the zxid with this counter in epoch 1.

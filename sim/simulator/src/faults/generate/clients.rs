@@ -2,7 +2,7 @@
 //! ZooKeeper's `tickTime`. For a move or a cut, an empty list of clients selects all of them.
 
 use super::{Generator, random_client};
-use crate::plan::{Action, Target};
+use crate::spec::{Action, Target};
 
 pub(super) fn client_crash(g: &mut Generator<'_>) {
     if let Some(clients) = random_client(g) {

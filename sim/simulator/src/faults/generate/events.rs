@@ -6,7 +6,7 @@
 //! *millitick* is a thousandth of ZooKeeper's `tickTime`.
 
 use super::{Generator, crash_action};
-use crate::plan::{Action, EventPattern, Target, Trigger, Unsynced};
+use crate::spec::{Action, EventPattern, Target, Trigger, Unsynced};
 use zabsim_types::Time;
 
 /// The messages of the discovery and synchronization phases. `NEWLEADER` is listed twice so that it

@@ -7,7 +7,7 @@
 use super::clients::beyond_session_timeout;
 use super::templates::{Template, timed};
 use super::{Generator, crash_action};
-use crate::plan::{Action, HostTarget, Target, Unsynced};
+use crate::spec::{Action, HostTarget, Target, Unsynced};
 
 /// Faults in the network between hosts. `host-isolate` separates a program from its peers but not
 /// from ZooKeeper. `program-cut` in `programs.rs` does the opposite.

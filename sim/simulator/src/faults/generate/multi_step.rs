@@ -6,7 +6,7 @@
 //! as `later`, key random streams and must not change.
 
 use super::{Generator, crash_action, random_client};
-use crate::plan::{Action, EventPattern, Target, Trigger, Unsynced};
+use crate::spec::{Action, EventPattern, Target, Trigger, Unsynced};
 use zabsim_types::Time;
 
 /// Returns a trigger that fires `delay_us` after this fault's first step.
@@ -27,7 +27,7 @@ fn followers(from: u8, to: u8) -> Target {
 /// but not before the fault labeled `after` has fired.
 fn on_notification(client: u32, nth: u32, at: u64, after: Option<String>) -> Trigger {
     Trigger::On {
-        event: EventPattern::Told {
+        event: EventPattern::Notified {
             client: Some(client),
         },
         nth,

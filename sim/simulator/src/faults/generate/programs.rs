@@ -6,7 +6,7 @@
 use super::Generator;
 use super::clients::{beyond_session_timeout, near_session_timeout};
 use super::templates::{Template, timed};
-use crate::plan::{Action, ProgramFault};
+use crate::spec::{Action, ProgramFault};
 
 /// All program fault templates. The numbers are the probabilities, per 1,000, that a seed enables
 /// the fault and that it fires in a burst of faults. Faults that expire a session without the

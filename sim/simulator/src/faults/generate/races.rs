@@ -8,7 +8,7 @@
 //! and must not change.
 
 use super::{Generator, crash_action};
-use crate::plan::{Action, EventPattern, Target, Trigger, Unsynced};
+use crate::spec::{Action, EventPattern, Target, Trigger, Unsynced};
 use zabsim_types::Time;
 
 /// Returns a pattern that matches the named note (server event) on any server.

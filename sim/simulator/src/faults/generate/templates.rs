@@ -3,7 +3,7 @@
 //! each burst. A *millitick* is a thousandth of ZooKeeper's `tickTime`.
 
 use super::{Generator, clients, crash_action, events, multi_step, races, random_client};
-use crate::plan::{Action, EventPattern, Target, Trigger, Unsynced};
+use crate::spec::{Action, EventPattern, Target, Trigger, Unsynced};
 use zabsim_types::{ServerId, Time};
 
 /// The template for one kind of random fault.

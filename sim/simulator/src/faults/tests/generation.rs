@@ -1,7 +1,7 @@
 //! Tests of random fault generation.
 
 use super::*;
-use crate::plan::Trigger;
+use crate::spec::Trigger;
 
 /// Generates the faults of the `standard` profile for five voters and five clients.
 fn standard(seed: u64) -> Vec<Fault> {
@@ -127,11 +127,9 @@ fn generated_faults_are_valid_sorted_and_uniquely_labeled() {
                         .map(|f| start_time(f, &plan.faults))
                         .collect();
                     assert!(start_times.is_sorted());
-                    assert!(
-                        plan.faults
-                            .iter()
-                            .all(|f| f.label.starts_with(RANDOM_PREFIX))
-                    );
+                    assert!(plan.faults.iter().all(
+                        |f| f.generated && zabsim_types::internal::implies_generated(&f.label)
+                    ));
                     for (place, fault) in plan.faults.iter().enumerate() {
                         if let Trigger::After { label, .. } = &fault.trigger {
                             let before = &plan.faults[..place];

@@ -152,7 +152,7 @@ fn every_event_type_matches_its_pattern() {
         at: None,
     };
     let reply = |client| EventPattern::Reply { client };
-    let notified = |client| EventPattern::Told { client };
+    let notified = |client| EventPattern::Notified { client };
     let patterns = [
         disk("replace", Some("currentEpoch")),
         disk("append", Some("log")),
@@ -207,7 +207,7 @@ fn every_event_type_matches_its_pattern() {
 #[test]
 fn operations_are_due_at_a_fixed_time_or_after_a_fault() {
     let mut plan = plan(3, 0, 2, vec![fault("cut", at_ms(5), Action::Heal)]);
-    let op = |at| crate::plan::ScriptedOp {
+    let op = |at| crate::spec::ScriptedOp {
         client: 1,
         at,
         op: zabsim_types::Op::Exists {
@@ -230,13 +230,16 @@ fn operations_are_due_at_a_fixed_time_or_after_a_fault() {
 }
 
 #[test]
-fn an_untriggered_random_fault_is_not_reported() {
+fn an_untriggered_fault_is_reported_unless_it_is_generated() {
     let trunc = || on(send("TRUNC", None, None), 1);
     let faults = vec![
-        fault("random-crash-at-effect-1", trunc(), Action::Mark),
-        fault("cut", trunc(), Action::Mark),
+        Fault {
+            generated: true,
+            ..fault("cut", trunc(), Action::Mark)
+        },
+        fault("random-crash-1", trunc(), Action::Mark),
     ];
-    assert_eq!(nemesis(faults).untriggered(), ["cut"]);
+    assert_eq!(nemesis(faults).untriggered(), ["random-crash-1"]);
 }
 
 /// The names listed in error messages match the protocol's names.

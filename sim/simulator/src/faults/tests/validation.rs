@@ -42,7 +42,7 @@ fn an_error_identifies_the_invalid_part() {
     };
     assert_eq!(second(lasting), in_second_fault(Part::Lasts));
 
-    let op = |client, at| crate::plan::ScriptedOp {
+    let op = |client, at| crate::spec::ScriptedOp {
         client,
         at,
         op: zabsim_types::Op::Exists {
@@ -290,8 +290,8 @@ fn invalid_ensembles_are_rejected() {
         target_env = "gnu"
     )) {
         let lone_voter = error_of(|p| {
-            let release = crate::plan::ServerProgram::ZooKeeper("3.9.5".into());
-            p.ensemble.foreign = Some(crate::plan::RealServerSettings::new(release));
+            let release = crate::spec::ServerProgram::ZooKeeper("3.9.5".into());
+            p.ensemble.real_servers = Some(crate::spec::RealServerSettings::new(release));
             p.ensemble.voters = 1;
         });
         assert!(lone_voter.contains("a single voter"), "{lone_voter}");
@@ -331,7 +331,7 @@ fn invalid_ensembles_are_rejected() {
         nothing,
         "all voters have weight 0, so no quorum is possible"
     );
-    let fast = error_of(|p| p.climate.client_link_us = (10, 20));
+    let fast = error_of(|p| p.environment.client_link_us = (10, 20));
     assert_eq!(
         fast,
         "the client link latency starts at 10 µs, but the minimum is 1,000 µs"

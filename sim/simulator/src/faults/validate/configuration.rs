@@ -1,10 +1,10 @@
 //! Validates a plan's ensemble, settings and environment. In a plan, `climate` is the environment
-//! (latencies and clocks), and `ensemble.foreign` has the settings of real servers, if any.
+//! (latencies and clocks), and `ensemble.real_servers` has the settings of real servers, if any.
 
 use super::{CheckResult, SERVERS_MAX, TICK_MS_MAX, check_range, require};
-use crate::plan::fields::Field;
-use crate::plan::settings::{ENVIRONMENT, SETTINGS};
-use crate::plan::{Ensemble, Environment, Plan};
+use crate::spec::fields::Field;
+use crate::spec::settings::{ENVIRONMENT, SETTINGS};
+use crate::spec::{Ensemble, Environment, Plan};
 use std::collections::BTreeSet;
 use zabsim_types::ServerId;
 
@@ -17,7 +17,7 @@ pub(super) fn check_ensemble(ensemble: &Ensemble) -> CheckResult {
     require(servers <= SERVERS_MAX, || {
         format!("the ensemble has {servers} servers, and the limit is {SERVERS_MAX}")
     })?;
-    let has_real_servers = ensemble.foreign.is_some();
+    let has_real_servers = ensemble.real_servers.is_some();
     let runs_programs = cfg!(all(
         target_os = "linux",
         target_arch = "x86_64",
@@ -105,7 +105,7 @@ pub(super) fn check_settings(plan: &Plan) -> CheckResult {
     let mut defaults = Plan::of(plan.ensemble.voters, plan.clients);
     let mut given = Plan {
         ensemble: plan.ensemble.clone(),
-        climate: plan.climate.clone(),
+        environment: plan.environment.clone(),
         ..defaults.clone()
     };
     // `setting.of` borrows the setting's field from a plan. Zero is invalid for a duration whose

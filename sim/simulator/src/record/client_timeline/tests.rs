@@ -64,12 +64,12 @@ fn recipe_step(step: RecipeStep) -> HistoryKind {
 /// Merges `history` into a timeline that has one fault at 20 ms, and renders each entry.
 fn rendered(history: &[HistoryEvent], crashed: &[u32]) -> Vec<String> {
     let crashed = crashed.iter().map(|client| ProcessId(*client)).collect();
-    let simulator = vec![TimelineEntry {
-        at: Time::from_ms(20),
-        who: String::new(),
-        topic: Topic::Fault,
-        what: "first: crashes s1".into(),
-    }];
+    let simulator = vec![TimelineEntry::from_stored_text(
+        Time::from_ms(20),
+        String::new(),
+        Topic::Fault,
+        "first: crashes s1".into(),
+    )];
     merge(simulator, history, &crashed, &[])
         .into_iter()
         .map(|line| format!("{} {} {}", line.at.as_ms(), line.who, line.text()))

@@ -4,7 +4,7 @@
 
 use crate::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
 use crate::environment::host_event::HostEvent;
-use crate::plan::{Hint, HintLevel};
+use crate::spec::{Hint, HintLevel};
 use std::collections::BTreeMap;
 use zabsim_model::{CommittedLog, CommittedTxn, TxnKind};
 use zabsim_types::recording::ProgramLane;
@@ -178,14 +178,16 @@ impl<'a> Activity<'a> {
                 continue;
             };
             let host = &mut self.hosts[id.0 as usize - 1];
-            match (event, HostEvent::of(event)) {
-                (_, Some(HostEvent::Declared { program, .. })) => host.program = program,
-                (_, Some(HostEvent::HintLevels(levels))) => host.levels = levels,
-                (ProgramEvent::Starts(_), _) => {
+            match event {
+                ProgramEvent::Host(HostEvent::Declared { program, .. }) => {
+                    host.program.clone_from(program)
+                }
+                ProgramEvent::Host(HostEvent::HintLevels(levels)) => host.levels.clone_from(levels),
+                ProgramEvent::Starts(_) => {
                     host.starts.push(*at);
                     host.is_running = true;
                 }
-                (ProgramEvent::Stops(_) | ProgramEvent::Ends(_), _) => host.is_running = false,
+                ProgramEvent::Stops(_) | ProgramEvent::Ends(_) => host.is_running = false,
                 _ => {}
             }
         }

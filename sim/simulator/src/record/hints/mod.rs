@@ -12,12 +12,12 @@ mod retried_create;
 mod watches;
 
 use crate::environment::external::RecordedInputs;
-use crate::plan::{Hint, HintLevel};
+use crate::spec::{Hint, HintLevel};
 use activity::{Activity, Findings, path_shape};
 use std::collections::BTreeSet;
 use zabsim_model::CommittedLog;
+use zabsim_types::internal::run::{CheckReport, RunReport, TimelineEntry, Topic, Verdict};
 use zabsim_types::recording::ProgramLane;
-use zabsim_types::run::{CheckReport, RunReport, TimelineEntry, Topic, Verdict};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{HistoryEvent, diagnosis};
 
@@ -46,6 +46,7 @@ pub(crate) fn add_to_report(
             ok: true,
             examined: findings.examined,
             detail: hint.unit().into(),
+            cause: None,
         });
         raised.extend(findings.misuses.into_iter().map(|misuse| (hint, misuse)));
     }

@@ -15,8 +15,8 @@ mod window;
 
 use crate::environment::network::{Net, Node};
 use crate::environment::server_process::{stage_slot, timer_slot};
-use crate::plan::limits::Capture;
 use crate::record::trace::{Actor, Entry, ProcessEvent, describe_program_event};
+use crate::spec::limits::Capture;
 use labels::Label;
 pub use saved::{PICTURE, recording_of_saved_run};
 use std::collections::{BTreeMap, VecDeque};

@@ -4,8 +4,8 @@
 
 use super::Recorder;
 use zabsim_collections::CompactSort;
+use zabsim_types::internal::run::{RunReport, Topic};
 use zabsim_types::recording::{Lane, Life, Liveness, Recording, RoleChange};
-use zabsim_types::run::{RunReport, Topic};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{HistoryEvent, ProcessId, ServerId, Time};
 
@@ -62,7 +62,7 @@ fn infer_liveness(report: &RunReport) -> Vec<Life> {
             state: Liveness::Up,
         });
         for line in report.timeline.iter().filter(|line| line.who == name) {
-            let is_up = line.topic != Topic::Death;
+            let is_up = line.topic != Topic::Crash;
             if is_up != up {
                 up = is_up;
                 let state = if up { Liveness::Up } else { Liveness::Down };
@@ -92,7 +92,7 @@ fn infer_roles(report: &RunReport) -> Vec<RoleChange> {
                 TimelineEvent::Observing { leader } => ("observing", "broadcast", Some(leader)),
                 _ => ("looking", "election", None),
             },
-            Topic::Death => ("looking", "stopped", None),
+            Topic::Crash => ("looking", "stopped", None),
             _ => continue,
         };
         let before = roles.iter().rev().find(|role| Some(role.server) == leader);
@@ -115,21 +115,21 @@ fn infer_roles(report: &RunReport) -> Vec<RoleChange> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::Plan;
-    use crate::{RunOptions, run};
+    use crate::run::{RunOptions, run};
+    use crate::spec::Plan;
 
     /// The inferred leaders match those in the run's own recording.
     #[test]
     fn a_saved_timeline_identifies_the_leaders() {
         let options = RunOptions {
-            draw: true,
+            record: true,
             ..RunOptions::default()
         };
         let mut plan = Plan::of(3, 0);
         plan.safety_us = 20_000_000;
-        plan.faults = crate::generate_faults(4, "standard", &plan);
+        plan.faults = crate::faults::generate_faults(4, "standard", &plan);
         let outcome = run(&plan, 4, Vec::new(), options);
-        let recorded = outcome.picture.expect("recording was enabled");
+        let recorded = outcome.recording.expect("recording was enabled");
         let rebuilt = recording_of_saved_run(&outcome.report, &outcome.history);
         let leaders = |recording: &Recording| -> Vec<(Time, ServerId, u32)> {
             let mut leaders: Vec<_> = (recording.roles.iter())

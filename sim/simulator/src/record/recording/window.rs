@@ -5,7 +5,7 @@
 //! While the run executes, each item keeps the index (`Place`) that it would have in a complete
 //! recording. [`Window::finish`] renumbers the items that remain.
 
-use crate::plan::limits::{Capture, StepWindow};
+use crate::spec::limits::{Capture, StepWindow};
 use std::collections::VecDeque;
 use zabsim_types::Time;
 use zabsim_types::recording::{DiskWork, Message, Place, Recording, Step, StepInput};

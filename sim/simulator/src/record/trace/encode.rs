@@ -8,8 +8,9 @@
 
 use super::{FaultStage, ProcessEvent};
 use crate::environment::external::{ProgramEnd, ProgramEvent};
-use crate::plan::Action;
-use crate::plan::programs::Lapse;
+use crate::environment::host_event::HostEvent;
+use crate::spec::Action;
+use crate::spec::programs::Lapse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use zabsim_types::{
@@ -295,6 +296,14 @@ impl Encode for ProgramEnd {
     }
 }
 
+/// Shares its number with `ProgramEvent::Misses`, and differs from any address by its leading NUL.
+impl Encode for HostEvent {
+    fn encode(&self, out: &mut Vec<u8>) {
+        let json = serde_json::to_string(self).expect("host events contain no maps");
+        format!("\0{json}").encode(out);
+    }
+}
+
 enums! {
     Lapse { 0 AfterUs(us), 1 WithSession }
     ProgramEvent {
@@ -306,6 +315,7 @@ enums! {
         5 Claims { what, line, grace_us, lapse },
         6 Releases(what),
         7 Stops(end),
+        3 Host(event),
     }
     CreateMode {
         0 Persistent,

@@ -13,8 +13,8 @@ mod render;
 pub(crate) mod test_support;
 
 use crate::environment::external::ProgramEvent;
-use crate::plan::Action;
-use crate::plan::limits::{Capture, TRACE_CHECKPOINT_EVENTS};
+use crate::spec::Action;
+use crate::spec::limits::{Capture, TRACE_CHECKPOINT_EVENTS};
 use encode::Encode;
 pub(crate) use render::{
     describe_message, describe_notification, program_event as describe_program_event,

@@ -46,10 +46,8 @@ pub(super) fn describe(entry: &Entry<'_>) -> String {
 
 /// Renders an unmodified program's event for the timeline.
 pub(crate) fn program_event(event: &ProgramEvent) -> String {
-    if let Some(event) = HostEvent::of(event) {
-        return host_event(&event);
-    }
     match event {
+        ProgramEvent::Host(event) => host_event(event),
         ProgramEvent::Starts(_) => "starts".to_string(),
         ProgramEvent::Prints(line) => format!("prints: {}", short(line.clone(), LINE_MAX)),
         ProgramEvent::PrintsError(line) => format!("stderr: {}", short(line.clone(), LINE_MAX)),

@@ -8,13 +8,13 @@
 
 mod observe;
 
-use crate::plan::programs::{ProgramSpec, regex};
-use crate::plan::{HostOptions, ProgramKind};
 use crate::run::RunOutcome;
+use crate::spec::ProgramKind;
+use crate::spec::programs::{ProgramSpec, regex};
 use std::collections::BTreeMap;
 use zabsim_properties::history::Model;
 use zabsim_properties::{Evaluation, Expectation, HistorySpec, assertions, expectations};
-use zabsim_types::run::{CheckReport, Reached, RunReport, TimelineEntry, Topic, Verdict};
+use zabsim_types::internal::run::{CheckReport, Reached, RunReport, TimelineEntry, Topic, Verdict};
 use zabsim_types::timeline::TimelineEvent;
 
 /// A property that a scenario or a test declares.
@@ -32,15 +32,12 @@ enum Property<'a> {
     FencingTokens,
 }
 
-/// Lists the properties that the programs declare, as (check name, property). `hosts[i]` holds the
-/// options of `programs[i]`. A repeated name gets the suffix `:2`, `:3` and so on.
-fn declared_properties<'a>(
-    programs: &'a [ProgramSpec],
-    hosts: &'a [HostOptions],
-) -> Vec<(String, Property<'a>)> {
+/// Lists the properties that the programs declare, as (check name, property). A repeated name gets
+/// the suffix `:2`, `:3` and so on.
+fn declared_properties(programs: &[ProgramSpec]) -> Vec<(String, Property<'_>)> {
     let mut properties = Vec::new();
     let mut histories: Vec<(&HistorySpec, Vec<&str>)> = Vec::new();
-    for (ProgramSpec { name, .. }, host) in programs.iter().zip(hosts) {
+    for ProgramSpec { name, host, .. } in programs {
         for expectation in &host.expectations {
             properties.push((
                 format!("{}:{name}", expectation.kind()),
@@ -63,7 +60,7 @@ fn declared_properties<'a>(
             Property::History(spec, program_names),
         ));
     }
-    let claims = || hosts.iter().flat_map(|host| &host.claims);
+    let claims = || programs.iter().flat_map(|program| &program.host.claims);
     if claims().any(|claim| claim.allows_overlap()) {
         properties.push(("holders".into(), Property::Holders));
     }
@@ -90,52 +87,41 @@ pub struct PropertyCheck {
     hint: &'static str,
 }
 
-impl PropertyCheck {
-    /// Lists the checks of the properties that `programs` declare. The list omits `never_prints`
-    /// expectations, because a correct program may print nothing and so give them no lines to
-    /// examine.
-    pub fn all(programs: &[ProgramSpec]) -> Vec<PropertyCheck> {
-        let hosts: Vec<_> = programs.iter().map(ProgramSpec::host).collect();
-        let hint = |property| match property {
-            Property::History(..) => "append operations, including reads, to $ZABSIM_HISTORY",
-            Property::CheckCommand(_) => "the run ended before the command finished",
-            Property::Expectation(_, Expectation::Znode { .. }) => {
-                "it needs ZooKeeper servers that use ZAB"
-            }
-            Property::Expectation(_, Expectation::View { .. }) => {
-                "it needs ZooKeeper, and a running copy whose output matches"
-            }
-            _ => "compare its patterns with the program's output",
-        };
-        let properties =
-            declared_properties(programs, &hosts)
-                .into_iter()
-                .filter(|(_, property)| {
-                    !matches!(
-                        property,
-                        Property::Expectation(_, Expectation::NeverPrints(_))
-                    )
-                });
-        properties
-            .map(|(name, property)| PropertyCheck {
-                name,
-                hint: hint(property),
-            })
-            .collect()
-    }
+/// Lists the checks of the properties that `programs` declare. The list omits `never_prints`
+/// expectations, because a correct program may print nothing and so give them no lines to
+/// examine.
+pub fn property_checks(programs: &[ProgramSpec]) -> Vec<PropertyCheck> {
+    let hint = |property| match property {
+        Property::History(..) => "append operations, including reads, to $ZABSIM_HISTORY",
+        Property::CheckCommand(_) => "the run ended before the command finished",
+        Property::Expectation(_, Expectation::Znode { .. }) => {
+            "it needs ZooKeeper servers that use ZAB"
+        }
+        Property::Expectation(_, Expectation::View { .. }) => {
+            "it needs ZooKeeper, and a running copy whose output matches"
+        }
+        _ => "compare its patterns with the program's output",
+    };
+    let properties = declared_properties(programs)
+        .into_iter()
+        .filter(|(_, property)| {
+            !matches!(
+                property,
+                Property::Expectation(_, Expectation::NeverPrints(_))
+            )
+        });
+    properties
+        .map(|(name, property)| PropertyCheck {
+            name,
+            hint: hint(property),
+        })
+        .collect()
+}
 
+impl PropertyCheck {
     /// Returns the name of this check in [`RunReport::checks`].
     pub fn name(&self) -> &str {
         &self.name
-    }
-
-    /// Whether this check is missing from `report`, or examined no items (such as output lines or
-    /// operations) in that run.
-    pub fn is_idle(&self, report: &RunReport) -> bool {
-        !report
-            .checks
-            .iter()
-            .any(|check| check.name == self.name && check.examined > 0)
     }
 
     /// Returns the one-line message for a check that examined nothing.
@@ -153,15 +139,14 @@ pub fn check_properties(programs: &[ProgramSpec], outcome: &mut RunOutcome) {
     let Some(inputs) = outcome.inputs.as_ref().filter(|_| !programs.is_empty()) else {
         return;
     };
-    let hosts: Vec<_> = programs.iter().map(ProgramSpec::host).collect();
-    let needs_output = hosts.iter().any(|host| !host.expectations.is_empty());
+    let needs_output = programs.iter().any(|it| !it.host.expectations.is_empty());
     let (mut run, claim_events) = observe::observe(inputs, outcome, needs_output);
     let jobs = programs
         .iter()
-        .zip(&hosts)
+        .map(|program| (program, &program.host))
         .filter(|(_, host)| host.kind == Some(ProgramKind::Job));
     run.jobs = jobs.map(|(program, _)| program.name.clone()).collect();
-    let claims = observe::claim_periods(&run, claim_events, (programs, &hosts), &outcome.history);
+    let claims = observe::claim_periods(&run, claim_events, programs, &outcome.history);
     let evaluate = |property| match property {
         Property::Expectation(program, expectation) => {
             expectations::check(&run, program, expectation, regex)
@@ -179,7 +164,7 @@ pub fn check_properties(programs: &[ProgramSpec], outcome: &mut RunOutcome) {
             Evaluation::new(finished.count(), "finished commands")
         }
     };
-    let declared = declared_properties(programs, &hosts).into_iter();
+    let declared = declared_properties(programs).into_iter();
     let mut results: Vec<_> = declared
         .map(|(name, property)| (name, evaluate(property)))
         .collect();
@@ -239,6 +224,7 @@ fn add_results(report: &mut RunReport, results: &[(String, Evaluation)]) {
             detail: (result.failures.first())
                 .map_or(&result.detail, |first| &first.diagnosis.message)
                 .clone(),
+            cause: None,
         }
     }));
     let failures = results
@@ -252,7 +238,7 @@ fn add_results(report: &mut RunReport, results: &[(String, Evaluation)]) {
         (None, _) => true,
         // If the existing violation is a limitation of zabsim, keep it. The limitation stopped the
         // programs before they could meet their expectations.
-        (Some(existing), _) if existing.check == zabsim_types::run::LIMITATION => false,
+        (Some(existing), _) if existing.check == zabsim_types::internal::run::LIMITATION => false,
         // A program often exits because of the violation that it has just reported. A property
         // failure therefore replaces a program failure, unless the program failed first.
         (Some(existing), Verdict::Fail) if existing.check == "program" => {

@@ -6,14 +6,13 @@ use crate::environment::external::{
     ExternalInput, ProgramEnd, ProgramEvent, RecordedInputs, WALL_CLOCK_START_US,
 };
 use crate::environment::host_event::{ClaimChange, HostEvent};
-use crate::plan::HostOptions;
-use crate::plan::programs::{Lapse, ProgramSpec, without_escapes};
 use crate::run::RunOutcome;
+use crate::spec::programs::{Lapse, ProgramSpec, without_escapes};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_model::holders::calm;
 use zabsim_properties::claims::{Claims, Holder};
 use zabsim_properties::{Instance, Observed};
-use zabsim_types::run::Verdict;
+use zabsim_types::internal::run::Verdict;
 use zabsim_types::{GRACE_US, HistoryEvent, HistoryKind, Time};
 
 /// The starts and ends of claims, each with its time and the index of the program copy that
@@ -42,35 +41,43 @@ pub(super) fn observe<'a>(
             }
             _ => continue,
         };
-        match (HostEvent::of(event), event) {
-            (Some(HostEvent::Declared { name, program, .. }), _) => {
-                run.instances.push(Instance::new(name, program))
-            }
+        match event {
+            ProgramEvent::Host(HostEvent::Declared { name, program, .. }) => run
+                .instances
+                .push(Instance::new(name.clone(), program.clone())),
             // Ignore the events of undeclared copies. They come from runs of earlier releases,
             // which had no properties.
             _ if index >= run.instances.len() => {}
-            (Some(HostEvent::AllReady), _) => begin = Some(at),
-            (Some(HostEvent::Assertion(text)), _) => run.assertions.push(run.line(at, index, text)),
-            (Some(HostEvent::Operation(text)), _) => run.operations.push(run.line(at, index, text)),
-            (Some(HostEvent::CutAssertion(text)), _) => {
-                run.assertions.push(run.line(at, index, text).cut_if(true))
+            ProgramEvent::Host(HostEvent::AllReady) => begin = Some(at),
+            ProgramEvent::Host(HostEvent::Assertion(text)) => {
+                run.assertions.push(run.line(at, index, text.clone()))
             }
-            (Some(HostEvent::UnfinishedLine { text, is_cut }), _) => run
+            ProgramEvent::Host(HostEvent::Operation(text)) => {
+                run.operations.push(run.line(at, index, text.clone()))
+            }
+            ProgramEvent::Host(HostEvent::CutAssertion(text)) => run
+                .assertions
+                .push(run.line(at, index, text.clone()).cut_if(true)),
+            ProgramEvent::Host(HostEvent::UnfinishedLine { text, is_cut }) => run
                 .output
-                .push(run.line(at, index, plain(&text)).cut_if(is_cut)),
-            (Some(HostEvent::ClockFault), _) => run.instances[index].has_clock_fault = true,
-            (Some(HostEvent::Terminating), _) => _ = terminating.insert(index),
-            (Some(HostEvent::Committed(zxid)), _) => run.commits.push((at, zxid)),
-            (Some(HostEvent::Claim(change)), _) => claims.push((at, index, change)),
-            (_, ProgramEvent::Prints(text) | ProgramEvent::PrintsError(text)) if needs_output => {
+                .push(run.line(at, index, plain(text)).cut_if(*is_cut)),
+            ProgramEvent::Host(HostEvent::ClockFault) => {
+                run.instances[index].has_clock_fault = true
+            }
+            ProgramEvent::Host(HostEvent::Terminating) => _ = terminating.insert(index),
+            ProgramEvent::Host(HostEvent::Committed(zxid)) => run.commits.push((at, *zxid)),
+            ProgramEvent::Host(HostEvent::Claim(change)) => {
+                claims.push((at, index, change.clone()))
+            }
+            ProgramEvent::Prints(text) | ProgramEvent::PrintsError(text) if needs_output => {
                 run.output.push(run.line(at, index, plain(text)));
             }
-            (_, ProgramEvent::Starts(_)) => {
+            ProgramEvent::Starts(_) => {
                 begin.get_or_insert(at);
                 run.instances[index].starts += 1;
                 run.instances[index].running_since = Some(at);
             }
-            (_, ProgramEvent::Stops(end) | ProgramEvent::Ends(end)) => {
+            ProgramEvent::Stops(end) | ProgramEvent::Ends(end) => {
                 let copy = &mut run.instances[index];
                 copy.running_since = None;
                 copy.exited_at = matches!(event, ProgramEvent::Ends(_)).then_some(at);
@@ -100,7 +107,7 @@ pub(super) fn observe<'a>(
 pub(super) fn claim_periods<'a>(
     run: &'a Observed<'_>,
     events: ClaimEvents,
-    (programs, hosts): (&[ProgramSpec], &'a [HostOptions]),
+    programs: &'a [ProgramSpec],
     history: &[HistoryEvent],
 ) -> Claims<'a> {
     // The times of the history's claim events, by (holder, resource, whether the event acquires the
@@ -114,7 +121,7 @@ pub(super) fn claim_periods<'a>(
                 .push(event.time);
         }
     }
-    let owners = programs.iter().zip(hosts);
+    let owners = programs.iter().map(|program| (program, &program.host));
     let owners: Vec<_> = owners
         .flat_map(|owner| std::iter::repeat_n(owner, owner.0.copies as usize))
         .collect();

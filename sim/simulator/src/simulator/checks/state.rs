@@ -1,11 +1,11 @@
 //! The state of the step checks, and the measurement of their cost, which never affects the run.
 
-use crate::StartingTree;
 use crate::environment::membership::non_members;
 use crate::environment::real_time;
 use crate::environment::server_process::StateMachine;
-use crate::plan::{Plan, quorum_config};
+use crate::environment::starting_tree::StartingTree;
 use crate::record::committed_log::Log;
+use crate::spec::{Plan, quorum_config};
 use zabsim_invariants::{Checks, Facts, Files, Observed, ServiceFacts};
 use zabsim_types::{ServerId, Time};
 

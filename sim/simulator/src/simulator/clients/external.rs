@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, VecDeque};
 use zab::PeerState;
 use zabsim_collections::Lookup;
 use zabsim_server::{ConnId, Monitor, Serves};
-use zabsim_types::run::Topic;
+use zabsim_types::internal::run::Topic;
 use zabsim_types::{
     CallId, ClientFrame, ConnectRequest, ProgramId, ServerId, SessionId, Time, Xid, Zxid,
 };

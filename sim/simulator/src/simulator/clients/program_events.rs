@@ -6,14 +6,14 @@ use super::claims::{Claimant, Terms};
 use crate::environment::external::{ConnectionId, ProgramEnd, ProgramEvent, ProgramOrder};
 use crate::environment::host_event::{HostEvent, Impairment, PeerPeriod};
 use crate::environment::network::Node;
-use crate::plan::programs::Lapse;
 use crate::record::trace::{Actor, Entry, describe_program_event};
 use crate::simulator::Finding;
 use crate::simulator::Simulator;
+use crate::spec::programs::Lapse;
 use std::sync::Arc;
 use zabsim_types::cause::{Cause, Diagnosis, LastOutput, without_copy_number};
+use zabsim_types::internal::run::{TimelineEntry, Topic, Verdict, Violation};
 use zabsim_types::recording::ProgramLane;
-use zabsim_types::run::{TimelineEntry, Topic, Verdict, Violation};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{ClaimEnd, ProcessId, ProgramId, Time};
 
@@ -119,8 +119,8 @@ impl ProgramProcess {
 impl Simulator {
     /// Handles a program's start, output, claim or exit.
     pub(in crate::simulator) fn program_event(&mut self, id: ProgramId, event: &ProgramEvent) {
-        if let Some(host_event) = HostEvent::of(event) {
-            return self.host_event(id, host_event, event);
+        if let ProgramEvent::Host(host_event) = event {
+            return self.host_event(id, host_event.clone(), event);
         }
         let (now, is_healed) = (self.now, self.faults.are_healed());
         let programs = &mut self.clients.external_mut().programs;
@@ -144,6 +144,7 @@ impl Simulator {
                 Topic::ErrorOutput
             }
             ProgramEvent::Misses(_) => Topic::Connection,
+            ProgramEvent::Host(_) => unreachable!("`host_event` handles host events"),
             ProgramEvent::Starts(_) => {
                 program.has_started = true;
                 program.output = LastOutput::default();

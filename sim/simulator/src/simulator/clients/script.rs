@@ -2,8 +2,8 @@
 
 use crate::environment::client_process::DeferredEvent;
 use crate::environment::event_queue::Event;
-use crate::plan::scripted_call;
 use crate::simulator::Simulator;
+use crate::spec::scripted_call;
 use zabsim_client::Input;
 use zabsim_types::Time;
 

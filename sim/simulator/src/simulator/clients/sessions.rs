@@ -8,10 +8,10 @@ use crate::environment::executor::Outcome;
 use crate::environment::network::{Arrival, Item, LinkKind, Node, Termination};
 use crate::environment::wire_connection::WireConnection;
 use crate::faults::EventKind;
-use crate::plan::FIRST_SCRIPTED_CALL;
 use crate::record::trace::{Actor, Entry, ProcessEvent};
 use crate::simulator::Simulator;
 use crate::simulator::clients::Claimant;
+use crate::spec::FIRST_SCRIPTED_CALL;
 use zabsim_client::{Command, Effect, Input, Outcome as CallOutcome};
 use zabsim_collections::CompactSort;
 use zabsim_types::{

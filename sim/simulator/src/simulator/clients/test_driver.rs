@@ -6,13 +6,13 @@ mod executor_clock;
 use crate::environment::event_queue::Event;
 use crate::environment::executor::{BoxFuture, Outcome, guarded};
 use crate::environment::network::{Item, LinkKind, Node};
-use crate::plan::Action;
 use crate::record::trace::{Actor, Entry};
 use crate::simulator::clients::test_requests::{Mailbox, TestChannel, TestRequest, TestResponse};
 use crate::simulator::{Ending, Simulator};
+use crate::spec::Action;
 use zabsim_client::{Client, Input};
 use zabsim_types::diagnosis;
-use zabsim_types::run::{FaultRecord, Topic};
+use zabsim_types::internal::run::{FaultRecord, Topic};
 use zabsim_types::{ClientFrame, ServerId};
 
 /// The simulator's state for a running test.

@@ -1,7 +1,7 @@
 //! Carries requests from a test to the simulator, and the results back.
 
 use crate::environment::executor::BoxFuture;
-use crate::plan::Action;
+use crate::spec::Action;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::future::Future;

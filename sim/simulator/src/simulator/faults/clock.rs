@@ -3,8 +3,8 @@
 
 use super::{FaultContext, Undo};
 use crate::environment::host_event::HostOrder;
-use crate::plan::Target;
 use crate::simulator::Simulator;
+use crate::spec::Target;
 use zabsim_types::text::rounded_duration;
 
 impl Simulator {

@@ -6,8 +6,8 @@ use super::{FaultContext, FaultOutcome, Undo};
 use crate::environment::disk::DiskFault;
 use crate::environment::host_event::HostOrder;
 use crate::faults::damage_budget::{Damage, Decision};
-use crate::plan::{Action, Target, Unsynced};
 use crate::simulator::Simulator;
+use crate::spec::{Action, Target, Unsynced};
 use zabsim_types::recording::Lane;
 
 impl Simulator {

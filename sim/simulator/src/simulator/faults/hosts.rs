@@ -9,9 +9,9 @@ use super::{FaultContext, Undo};
 use crate::environment::event_queue::Event;
 use crate::environment::host_event::{HostOrder, Impairment};
 use crate::environment::network::Node;
-use crate::plan::{Action, HostTarget, Target, Unsynced};
 use crate::simulator::Simulator;
 use crate::simulator::clients::PathFault;
+use crate::spec::{Action, HostTarget, Target, Unsynced};
 use std::collections::BTreeSet;
 use zabsim_types::ProgramId;
 use zabsim_types::text::duration;
@@ -167,7 +167,7 @@ impl Simulator {
     fn crash_host(&mut self, context: FaultContext, program: usize, unsynced: Unsynced) {
         self.crash_program(context, program, unsynced);
         if self.plan.faults[context.fault].lasts_us.is_none() {
-            let (min_us, max_us) = self.plan.climate.restart_us;
+            let (min_us, max_us) = self.plan.environment.restart_us;
             let extra_us = self
                 .faults
                 .nemesis

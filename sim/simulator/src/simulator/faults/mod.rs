@@ -25,14 +25,14 @@ use crate::environment::event_queue::Event;
 use crate::environment::host_event::HostOrder;
 use crate::environment::network::Node;
 use crate::faults::damage_budget::Damage;
-use crate::faults::{Ends, RANDOM_PREFIX, RETRY_US};
-use crate::plan::{Action, Fault, Trigger};
+use crate::faults::{Ends, RETRY_US};
 use crate::record::trace::{Actor, Entry, FaultStage};
+use crate::spec::{Action, Fault, Trigger};
 use clients::Disruption;
 use network::Flap;
 pub(super) use state::Faults;
+use zabsim_types::internal::run::{FaultRecord, RefusalRecord, TimelineEntry, Topic};
 use zabsim_types::recording::Lane;
-use zabsim_types::run::{FaultRecord, RefusalRecord, TimelineEntry, Topic};
 use zabsim_types::timeline::TimelineEvent;
 
 /// One injection of a fault.
@@ -243,6 +243,7 @@ impl Simulator {
             trigger: Trigger::At(self.now),
             action,
             lasts_us,
+            generated: false,
         };
         let index = self.faults.nemesis.add(fault.clone(), self.seed);
         self.plan.faults.push(fault);
@@ -329,6 +330,7 @@ impl Simulator {
             fault: fault.label.clone(),
             kind: fault.kind().to_string(),
             reason: reason.to_string(),
+            generated: fault.generated,
         });
         format!("{} is skipped: {reason}", fault.label)
     }
@@ -606,9 +608,11 @@ impl Simulator {
     pub(crate) fn untriggered(&self) -> Vec<String> {
         let mut labels = self.faults.nemesis.untriggered();
         for (_, fault) in self.faults.damage_budget.deferred_damage() {
-            let label = &self.plan.faults[fault].label;
+            let Fault {
+                label, generated, ..
+            } = &self.plan.faults[fault];
             let known = self.faults.applied.contains(&fault) || labels.contains(label);
-            if !known && !label.starts_with(RANDOM_PREFIX) {
+            if !known && !generated {
                 labels.push(label.clone());
             }
         }

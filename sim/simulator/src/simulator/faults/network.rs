@@ -7,8 +7,8 @@ use super::{FaultContext, Undo};
 use crate::environment::event_queue::Event;
 use crate::environment::host_event::Impairment;
 use crate::environment::network::Node;
-use crate::plan::Target;
 use crate::simulator::Simulator;
+use crate::spec::Target;
 use std::collections::BTreeSet;
 
 /// The state of *flapping* links, which go down and up repeatedly.

@@ -5,8 +5,8 @@ use super::{FaultContext, Undo};
 use crate::environment::event_queue::Event;
 use crate::environment::host_event::HostOrder;
 use crate::environment::server_process::{PendingCrash, STAGES};
-use crate::plan::{Action, Target, Unsynced, streams};
 use crate::simulator::Simulator;
+use crate::spec::{Action, Target, Unsynced, streams};
 
 impl Simulator {
     /// Crashes the target servers, each after it has performed `after_effects` more effects, such

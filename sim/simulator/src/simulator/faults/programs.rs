@@ -7,9 +7,9 @@ use super::targets::{format_range, join_names};
 use super::{FaultContext, Undo};
 use crate::environment::host_event::{HostOrder, Impairment};
 use crate::environment::network::Node;
-use crate::plan::{ProgramFault, Unsynced};
 use crate::simulator::Simulator;
 use crate::simulator::clients::Claimant;
+use crate::spec::{ProgramFault, Unsynced};
 use zabsim_types::text::duration;
 
 /// Ends one effect of a fault on a program.

@@ -3,8 +3,8 @@
 
 use super::FaultContext;
 use crate::environment::network::Node;
-use crate::plan::Target;
 use crate::simulator::Simulator;
+use crate::spec::Target;
 use std::collections::BTreeSet;
 use zabsim_collections::CompactSort;
 use zabsim_types::recording::Lane;

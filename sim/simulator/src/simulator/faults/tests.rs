@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::environment::executor::Bare;
-use crate::plan::{Target, Trigger};
 use crate::simulator::tests::{EchoSoftware, plan};
+use crate::spec::{Target, Trigger};
 use zabsim_types::{ServerId, Time};
 
 /// One second, in microseconds.
@@ -76,6 +76,7 @@ fn inject_twice(action: &Action, times: [(u64, u64); 2]) -> Simulator {
             trigger: Trigger::At(Time(from * SEC / 10)),
             action: action.clone(),
             lasts_us: Some((until - from) * SEC / 10),
+            generated: false,
         });
     }
     let mut simulator = Simulator::new(
@@ -147,7 +148,7 @@ fn pending_faults_do_not_fire_after_the_heal() {
         Action::Crash {
             target,
             after_effects: 7,
-            unsynced: crate::plan::Unsynced::Kept,
+            unsynced: crate::spec::Unsynced::Kept,
         },
     ];
     for action in armed {
@@ -181,7 +182,7 @@ fn the_timeline_lists_the_cause_before_the_effect() {
     let crash = Action::Crash {
         target: Target::Server(ServerId(1)),
         after_effects: 0,
-        unsynced: crate::plan::Unsynced::Kept,
+        unsynced: crate::spec::Unsynced::Kept,
     };
     let mut simulator = inject_twice(&crash, [(10, 20), (50, 60)]);
     simulator.run_until(Time(2 * SEC));
@@ -207,6 +208,7 @@ fn a_long_list_of_all_clients_is_shown_as_a_count() {
             trigger: Trigger::At(Time(SEC)),
             action: Action::ClientCrash { clients },
             lasts_us: None,
+            generated: false,
         });
         let executor = Box::new(Bare::default());
         let mut simulator = Simulator::new(plan, 1, Box::new(EchoSoftware), executor, false);

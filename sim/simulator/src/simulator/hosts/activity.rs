@@ -7,7 +7,7 @@
 //! collected. These reports never become simulator events.
 
 use super::shared_files::SharedFiles;
-use crate::plan::limits::{Capture, HOST_ACTIONS_MAX, HostAction};
+use crate::spec::limits::{Capture, HOST_ACTIONS_MAX, HostAction};
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::path::PathBuf;

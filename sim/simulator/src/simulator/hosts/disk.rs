@@ -13,8 +13,8 @@
 //! Renames and file creations become durable in order. Files outside the host's directory are
 //! never rolled back.
 
-use crate::plan::Unsynced;
-use crate::plan::random::Stream;
+use crate::spec::Unsynced;
+use crate::spec::random::Stream;
 use std::fmt;
 use std::fs::{self, File, OpenOptions};
 use std::io;

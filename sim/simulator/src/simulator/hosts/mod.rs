@@ -28,8 +28,8 @@ pub(super) use driver::accepts_client;
 pub(crate) use exit::OUTPUT_LIMIT_MESSAGE;
 pub(crate) use host::{Effect, Host};
 
-use crate::plan::Plan;
-use crate::plan::limits::HostDirectories;
+use crate::spec::Plan;
+use crate::spec::limits::HostDirectories;
 use directory::{RunDirectory, VOLUMES, scratch_name};
 use network::{HostId, Network, Timeouts};
 use std::net::Ipv4Addr;
@@ -79,7 +79,7 @@ impl Hosts {
             machines: Vec::new(),
             names: Vec::new(),
             scheduled: Vec::new(),
-            network: Network::new(seed, plan.climate.link_us),
+            network: Network::new(seed, plan.environment.link_us),
             early_timeouts: Lookup::new(),
             session_closers: Lookup::new(),
             aborting: LookupSet::new(),

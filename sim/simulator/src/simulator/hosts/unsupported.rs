@@ -5,8 +5,8 @@ use super::Simulator;
 use crate::environment::host_event::{HostOrder, Impairment};
 use crate::environment::network::{Arrival, Node};
 use crate::environment::program::Program;
-use crate::plan::Plan;
-use crate::plan::programs::ProgramSpec;
+use crate::spec::Plan;
+use crate::spec::programs::ProgramSpec;
 use std::collections::BTreeMap;
 
 /// Uninhabited, because hosts cannot exist on this platform.

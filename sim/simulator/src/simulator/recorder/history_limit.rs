@@ -1,11 +1,11 @@
 //! Stops injecting faults and ends the run early when its history reaches the size limit, so that
 //! the run does not exhaust memory.
 
-use crate::plan::limits::{HISTORY_LIMIT_CHECK, HISTORY_LIMIT_VARIABLE, history_limit_mib};
 use crate::simulator::Simulator;
 use crate::simulator::recorder::record_size;
+use crate::spec::limits::{HISTORY_LIMIT_CHECK, HISTORY_LIMIT_VARIABLE, history_limit_mib};
 use zabsim_types::Time;
-use zabsim_types::run::{Topic, Violation};
+use zabsim_types::internal::run::{Topic, Violation};
 
 /// The estimated size of a run's history and timeline.
 #[derive(Debug)]

@@ -14,8 +14,8 @@
 
 use crate::environment::server_process::ServerProcess;
 use crate::faults::{EventKind, file_prefix};
-use crate::plan::limits::{LANDMARKS_MAX, Landmark, LandmarkEvent, Process};
 use crate::simulator::Simulator;
+use crate::spec::limits::{LANDMARKS_MAX, Landmark, LandmarkEvent, Process};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 use zab::{PeerState, Phase};
 use zabsim_collections::{Lookup, LookupSet};

@@ -6,12 +6,12 @@ pub(super) mod landmarks;
 mod overflow;
 pub(super) mod record_size;
 
-use crate::plan::limits::Capture;
 use crate::record::recording::Recorder as Diagram;
 use crate::record::trace::{Actor, Entry, Trace, TraceLine};
 use crate::simulator::Simulator;
+use crate::spec::limits::Capture;
 use std::collections::BTreeMap;
-use zabsim_types::run::{ClientOps, FaultRecord, RefusalRecord, TimelineEntry, Topic};
+use zabsim_types::internal::run::{ClientOps, FaultRecord, RefusalRecord, TimelineEntry, Topic};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{HistoryEvent, HistoryKind, Time};
 

@@ -43,7 +43,7 @@ pub(in crate::simulator) fn of_frame(frame: &ClientFrame) -> u64 {
 pub(in crate::simulator) fn of_program(event: &ProgramEvent) -> u64 {
     // Skip `PeerConnections` events, which have their own limit. Only reports use them, so they
     // must not end a run earlier.
-    if matches!(HostEvent::of(event), Some(HostEvent::PeerConnections(_))) {
+    if matches!(event, ProgramEvent::Host(HostEvent::PeerConnections(_))) {
         return 0;
     }
     let line = match event {

@@ -3,9 +3,9 @@
 
 use crate::environment::network::{Arrival, Item, LinkKind, Termination};
 use crate::environment::server_process::ServerProcess;
-use crate::plan::Unsynced;
 use crate::simulator::Simulator;
 use crate::simulator::servers::backend::{Crash, ServerBackend};
+use crate::spec::Unsynced;
 use zab::PeerId;
 use zabsim_server::{ConnId, Input, Serves};
 use zabsim_types::recording::ServerState;

@@ -9,12 +9,12 @@
 //! to each ensemble separately. None of this applies while any server still has its data.
 
 use crate::environment::membership::MembershipHistory;
-use crate::plan::{Unsynced, quorum_config};
 use crate::record::committed_log::LostEnsemble;
 use crate::simulator::Simulator;
+use crate::spec::{Unsynced, quorum_config};
 use zabsim_invariants::Observed;
 use zabsim_model::{CommittedLog, CommittedTxn, TxnKind};
-use zabsim_types::run::Topic;
+use zabsim_types::internal::run::Topic;
 use zabsim_types::{Xid, Zxid};
 
 impl Simulator {
@@ -43,7 +43,13 @@ impl Simulator {
         let lost = LostEnsemble {
             history_len: self.recorder.history().len(),
             log: self.close_log(),
-            checks: self.checks.invariants().reports(),
+            checks: self
+                .checks
+                .invariants()
+                .reports()
+                .into_iter()
+                .map(Into::into)
+                .collect::<Vec<_>>(),
         };
         self.servers.log.lost.push(lost);
 

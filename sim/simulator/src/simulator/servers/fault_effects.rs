@@ -10,7 +10,7 @@ use crate::faults::damage_budget::Damage;
 use crate::simulator::Simulator;
 use zabsim_invariants::Observed;
 use zabsim_types::ServerId;
-use zabsim_types::run::Topic;
+use zabsim_types::internal::run::Topic;
 
 impl Servers {
     pub(in crate::simulator) fn disk(&mut self, server: usize) -> &mut Disk {
@@ -94,7 +94,7 @@ impl Simulator {
         server: usize,
         lasts_us: Option<u64>,
     ) -> u64 {
-        let range = self.plan.climate.restart_us;
+        let range = self.plan.environment.restart_us;
         lasts_us.unwrap_or_else(|| self.servers.processes[server].restart_stream.range(range))
     }
 

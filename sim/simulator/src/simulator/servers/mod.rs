@@ -14,11 +14,11 @@ mod view;
 pub(super) use setup::CLOCK_START_US;
 pub(crate) use setup::NOTIFY_TICKS_MAX;
 
-use crate::StartingTree;
 use crate::environment::membership::MembershipHistory;
 use crate::environment::server_process::{ServerProcess, Software};
-use crate::plan::{Plan, quorum_config};
+use crate::environment::starting_tree::StartingTree;
 use crate::record::committed_log::Log;
+use crate::spec::{Plan, quorum_config};
 use backend::ServerBackend;
 use std::ops::Deref;
 use zabsim_model::CommittedTxn;

@@ -1,15 +1,15 @@
 //! Builds the initial servers from a plan, and sets their starting tree and clocks.
 
-use crate::StartingTree;
 use crate::environment::clock::Clock;
 use crate::environment::disk::Disk;
 use crate::environment::external::ExternalSettings;
 use crate::environment::server_process::{NO_ROLE, STAGES, ServerProcess, Software, StageSlot};
 use crate::environment::software::PreloadedSoftware;
-use crate::plan::Plan;
-use crate::plan::random::Stream;
-use crate::plan::streams;
+use crate::environment::starting_tree::StartingTree;
 use crate::simulator::Simulator;
+use crate::spec::Plan;
+use crate::spec::random::Stream;
+use crate::spec::streams;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use zab::QuorumConfig;
@@ -117,8 +117,8 @@ pub(in crate::simulator) fn new_server(
         read_only_mode: ensemble.read_only_mode,
     };
     let mut clock_stream = Stream::new(seed, streams::CLOCK, index);
-    let offset_us = clock_stream.range((0, plan.climate.clock_offset_us_max));
-    let drift = u64::from(plan.climate.clock_drift_ppm_max);
+    let offset_us = clock_stream.range((0, plan.environment.clock_offset_us_max));
+    let drift = u64::from(plan.environment.clock_drift_ppm_max);
     let ppm = clock_stream.range((0, 2 * drift)) as i64 - drift as i64;
     ServerProcess {
         id,

@@ -10,16 +10,16 @@ use crate::environment::network::{Datagram, Item, LinkKind};
 use crate::environment::server_process::{
     DeferredEvent, PendingCrash, STAGES, TIMERS, stage_slot, timer_slot,
 };
-use crate::plan::Unsynced;
 use crate::record::trace::{Actor, Entry, ProcessEvent};
 use crate::simulator::Simulator;
 use crate::simulator::servers::backend::Crash;
+use crate::spec::Unsynced;
 use std::collections::VecDeque;
 use zab::PeerId;
 use zabsim_invariants::Observed;
 use zabsim_server::{Effect, Input};
 use zabsim_types::diagnosis;
-use zabsim_types::run::Topic;
+use zabsim_types::internal::run::Topic;
 use zabsim_types::timeline::TimelineEvent;
 
 impl Simulator {
@@ -211,7 +211,7 @@ impl Simulator {
             Effect::Schedule(stage) => {
                 let process = &mut self.servers.processes[server];
                 let slot = &mut process.stages[stage_slot(stage)];
-                let mut delay = slot.stream.range(self.plan.climate.stage_us);
+                let mut delay = slot.stream.range(self.plan.environment.stage_us);
                 for (_, extra) in &slot.delays {
                     delay += slot.stream.range(*extra);
                 }
@@ -266,7 +266,7 @@ impl Simulator {
             }
             zab::Effect::Disk(op) => {
                 let process = &mut self.servers.processes[server];
-                if let Some(due) = process.disk.submit(now, op, &self.plan.climate) {
+                if let Some(due) = process.disk.submit(now, op, &self.plan.environment) {
                     let event = Event::DiskCompletion {
                         server: server as u8,
                         incarnation: process.incarnation,
@@ -300,7 +300,7 @@ impl Simulator {
         // The backoff starts from at least 1 ms, and doubles with each of the first 8 failures.
         let restart = process
             .restart_stream
-            .range(self.plan.climate.restart_us)
+            .range(self.plan.environment.restart_us)
             .max(1_000);
         let wait = restart << process.failed_starts.min(8);
         self.log_text(Topic::Process, id, format!("stops: {reason}"));
@@ -337,7 +337,7 @@ impl Simulator {
             disk: Some(disk),
             in_flight: 0,
         };
-        self.log_event(Topic::Death, id, &event);
+        self.log_event(Topic::Crash, id, &event);
         self.check_observation(server, &Observed::Crashed);
         self.check_disk_after_crash(server);
         if let Some(after) = restart_after_us {

@@ -2,13 +2,13 @@
 //! and real servers. This module starts the clients that warm up real servers, takes or restores
 //! checkpoints, and reseeds the processes. `plan/branching.rs` defines the terms.
 
-use crate::plan::random::Stream;
-use crate::plan::{ServerProgram, streams};
 use crate::simulator::hosts::Host;
 use crate::simulator::hosts::launch::HOST_DIRECTORY;
 use crate::simulator::hosts::programs::preemptions_per_mille;
 use crate::simulator::hosts::zookeeper::{tune_compiler, warm_up_requests};
 use crate::simulator::{CheckpointUse, Simulator};
+use crate::spec::random::Stream;
+use crate::spec::{ServerProgram, streams};
 use std::mem::take;
 use zabsim_types::{ServerId, Time};
 
@@ -16,7 +16,7 @@ impl Simulator {
     /// If the servers are real, starts one client for each voter. The clients send requests until
     /// `end`.
     pub(in crate::simulator) fn start_warm_up_clients(&mut self, end: Time) {
-        if self.plan.ensemble.foreign.is_none() {
+        if self.plan.ensemble.real_servers.is_none() {
             return;
         }
         for id in (1..=self.plan.ensemble.voters).map(ServerId) {
@@ -28,7 +28,12 @@ impl Simulator {
     /// Returns the hosts of Apache ZooKeeper servers. It is empty for other real servers, whose
     /// options and data directory zabsim does not know.
     fn apache_servers(&mut self) -> impl Iterator<Item = &mut Host> {
-        let program = self.plan.ensemble.foreign.as_ref().map(|it| &it.program);
+        let program = self
+            .plan
+            .ensemble
+            .real_servers
+            .as_ref()
+            .map(|it| &it.program);
         let count = match program {
             Some(ServerProgram::ZooKeeper(_)) => self.servers.len(),
             _ => 0,

@@ -57,7 +57,7 @@ impl Simulator {
             self.plan.ensemble.rules.frame_bytes_max,
         );
         self.hosts().programs.sockets.insert(id, (host, number));
-        let is_real = self.plan.ensemble.foreign.is_some();
+        let is_real = self.plan.ensemble.real_servers.is_some();
         let security = &self.unit(host).security;
         let sasl = match is_real {
             true => Sasl::Relay,

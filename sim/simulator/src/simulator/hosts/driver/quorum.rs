@@ -13,7 +13,7 @@ use zab::{Epoch, Note, PeerId, PeerState, Phase, Role};
 use zabsim_model::CommittedTxn;
 use zabsim_server::Effect;
 use zabsim_types::diagnosis;
-use zabsim_types::run::{CheckReport, Topic, Violation};
+use zabsim_types::internal::run::{CheckReport, Topic, Violation};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{ConnectReply, ServerId, Zxid};
 use zabsim_wire::{QuorumPacket, QuorumPacketKind as Kind, Txn};
@@ -167,6 +167,7 @@ impl Simulator {
                 Some((lost, _)) => lost.message.clone(),
                 None => "each new leader had all committed transactions".to_string(),
             },
+            cause: None,
         };
         (report, lost)
     }

@@ -29,7 +29,7 @@ impl Simulator {
         let servers = self
             .plan
             .ensemble
-            .foreign
+            .real_servers
             .as_ref()
             .filter(|real| real.speaks_zab);
         let setting = servers.and_then(|real| real.configuration.get("observerMasterPort"));

@@ -8,7 +8,6 @@ use crate::environment::external::{ProgramEnd, ProgramEvent, WALL_CLOCK_START_US
 use crate::environment::network::{Arrival, Item, Node};
 use crate::environment::server_process::NO_ROLE;
 use crate::faults::EventKind;
-use crate::plan::Unsynced;
 use crate::record::trace::{Actor, Entry, describe_program_event};
 use crate::simulator::Simulator;
 use crate::simulator::clients::put_in_order;
@@ -18,13 +17,14 @@ use crate::simulator::hosts::zookeeper::{
 };
 use crate::simulator::hosts::{Effect, Hosts};
 use crate::simulator::servers::CLOCK_START_US;
+use crate::spec::Unsynced;
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use zab::FileName;
 use zabsim_collections::CompactCollect;
 use zabsim_programs::{Input, Output};
 use zabsim_server::{ConnId, Effect as ServerEffect, Input as ServerInput};
-use zabsim_types::run::Topic;
+use zabsim_types::internal::run::Topic;
 use zabsim_types::{ServerFrame, diagnosis};
 use zabsim_wire::ClientConnection;
 
@@ -32,7 +32,7 @@ impl Simulator {
     /// Creates the hosts of the plan's real servers, if it has any. Call it before the run starts.
     /// `run` executes a training run if the JVM's class archive must be built.
     pub(crate) fn add_real_servers(&mut self, run: RunOnce) {
-        let Some(spec) = &self.plan.ensemble.foreign else {
+        let Some(spec) = &self.plan.ensemble.real_servers else {
             return;
         };
         let checkpoint_use = &self.branches.checkpoint_use;

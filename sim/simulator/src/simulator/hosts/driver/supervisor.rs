@@ -5,12 +5,12 @@
 use super::CRASH_LOOP_FAILURES;
 use crate::environment::external::{ProgramEnd, ProgramEvent};
 use crate::environment::host_event::{HostEvent, HostOrder};
-use crate::plan::{ProgramKind, Readiness, Unsynced};
 use crate::simulator::Simulator;
 use crate::simulator::hosts::network::HostId;
 use crate::simulator::hosts::programs::{
     Phase, Placeholders, START_TIMEOUT_US, add_pollers, configure, provision, tap_files,
 };
+use crate::spec::{ProgramKind, Readiness, Unsynced};
 use zabsim_types::Time;
 
 const SIGKILL: i32 = 9;

@@ -11,8 +11,8 @@ pub(crate) use resolve::resolve;
 use super::disk::Disk;
 use super::host::Host;
 use crate::environment::setup_error::SetupError;
-use crate::plan::Plan;
-use crate::plan::random::Stream;
+use crate::spec::Plan;
+use crate::spec::random::Stream;
 use std::path::Path;
 use std::{env, fs, io};
 use zabsim_programs::{DiskSetup, Launch, Options};
@@ -25,10 +25,10 @@ pub(crate) const HOST_DIRECTORY: &str = "/host";
 
 /// Returns the shortest time from any sender to a host, in microseconds.
 pub(crate) fn min_latency_us(plan: &Plan) -> u64 {
-    plan.climate
+    plan.environment
         .link_us
         .0
-        .min(plan.climate.client_link_us.0)
+        .min(plan.environment.client_link_us.0)
         .max(1)
 }
 
@@ -48,7 +48,7 @@ pub(super) fn new_host(
     let scratch = root.join(super::directory::scratch_name(name));
     super::directory::create_for_host(&directory)?;
     [&kept, &scratch].into_iter().try_for_each(fs::create_dir)?;
-    let (min_us, max_us) = plan.climate.fsync_us;
+    let (min_us, max_us) = plan.environment.fsync_us;
     let launch = Launch {
         host: name.to_string(),
         answer_after_ns: min_latency_us(plan) * 1_000,

@@ -3,8 +3,8 @@
 
 use super::HostId;
 use crate::environment::host_event::Impairment;
-use crate::plan::random::Stream;
-use crate::plan::streams;
+use crate::spec::random::Stream;
+use crate::spec::streams;
 use zabsim_collections::Lookup;
 use zabsim_types::Time;
 

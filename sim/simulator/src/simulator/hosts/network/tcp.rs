@@ -19,7 +19,7 @@ const FIRST_INCOMING_SOCKET: u32 = 1 << 31;
 /// The number of low bits in a connection's ID that hold the initiator's host ID.
 const HOST_BITS: u32 = 10;
 const _: () = assert!(
-    crate::plan::limits::PROCESSES_MAX + crate::faults::SERVERS_MAX as usize <= 1 << HOST_BITS
+    crate::spec::limits::PROCESSES_MAX + crate::faults::SERVERS_MAX as usize <= 1 << HOST_BITS
 );
 
 /// A receiver reopens the window in steps of at least this many bytes.

@@ -6,8 +6,8 @@
 use super::taps::END_OF_POLL;
 use crate::environment::external::ProgramEvent;
 use crate::environment::host_event::{ClaimChange, HostEvent};
-use crate::plan::programs::{ClaimSpec, Lapse, WHAT, regex, without_escapes};
-use crate::plan::{ClaimOptions, HostOptions};
+use crate::spec::programs::{ClaimSpec, Lapse, WHAT, regex, without_escapes};
+use crate::spec::{ClaimOptions, HostOptions};
 use regex::Regex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -3,8 +3,8 @@
 
 use super::placeholders::Placeholders;
 use crate::environment::setup_error::SetupError;
-use crate::plan::{FileSource, HostOptions};
 use crate::simulator::hosts::directory;
+use crate::spec::{FileSource, HostOptions};
 use std::fs::{self, Permissions};
 use std::io;
 use std::os::unix::fs::{PermissionsExt, symlink};

@@ -3,11 +3,11 @@
 
 use super::files::{placed_executable, volume_directory};
 use super::placeholders::Placeholders;
-use crate::plan::programs::ProgramSpec;
-use crate::plan::random::Stream;
-use crate::plan::{HostOptions, Plan, streams};
 use crate::simulator::hosts::host::Host;
 use crate::simulator::hosts::launch::{HOST_DIRECTORY, command, new_host, set, set_environment};
+use crate::spec::programs::ProgramSpec;
+use crate::spec::random::Stream;
+use crate::spec::{HostOptions, Plan, streams};
 use std::path::Path;
 use std::time::Duration;
 use std::{env, io};
@@ -85,7 +85,7 @@ pub(crate) fn configure(
         .map(|word| placeholders.expand_lists(word))
         .collect();
     if let Some(executable) = argv.first_mut()
-        && let Some(placed) = placed_executable(executable, &spec.host())
+        && let Some(placed) = placed_executable(executable, &spec.host)
     {
         *executable = format!("{HOST_DIRECTORY}/{}", placed.display());
     }
@@ -97,7 +97,7 @@ pub(crate) fn configure(
     {
         *executable = launch.folder.join(own).display().to_string();
     }
-    let mut variables = spec.variables();
+    let mut variables = spec.environment.clone();
     for (_, value) in &mut variables {
         *value = placeholders.expand_lists(value);
     }

@@ -20,9 +20,9 @@ pub(crate) use taps::{Tap, add_pollers, log_streams, tap_files};
 use super::network::HostId;
 use super::zookeeper::EnsembleConnection;
 use crate::environment::external::{ConnectionId, ProgramEnd};
-use crate::plan::programs::{ProgramSpec, regex, without_escapes};
-use crate::plan::random::Stream;
-use crate::plan::{HostOptions, ProgramKind, Readiness, RestartPolicy, streams};
+use crate::spec::programs::{ProgramSpec, regex, without_escapes};
+use crate::spec::random::Stream;
+use crate::spec::{HostOptions, ProgramKind, Readiness, RestartPolicy, streams};
 use regex::Regex;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -145,7 +145,10 @@ pub(crate) struct Unit {
 impl Programs {
     /// Creates the state of every copy. The `seed` determines the order in which they start.
     pub(crate) fn new(specs: Vec<ProgramSpec>, seed: u64) -> Programs {
-        let options: Vec<_> = specs.iter().map(|spec| Arc::new(spec.host())).collect();
+        let options: Vec<_> = specs
+            .iter()
+            .map(|spec| Arc::new(spec.host.clone()))
+            .collect();
         let awaited: BTreeSet<&String> = options.iter().flat_map(|host| &host.after).collect();
         let claims = specs
             .iter()

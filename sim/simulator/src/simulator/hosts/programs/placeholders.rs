@@ -1,8 +1,8 @@
 //! The placeholders in a program's commands, environment and files.
 
 use crate::environment::setup_error::SetupError;
-use crate::plan::programs::ProgramSpec;
 use crate::simulator::hosts::launch::{CLIENT_PORT, HOST_DIRECTORY, check_placeholders, expand};
+use crate::spec::programs::ProgramSpec;
 use regex::{Captures, Regex};
 use std::env;
 use std::net::Ipv4Addr;
@@ -114,6 +114,7 @@ mod tests {
             environment: Vec::new(),
             restart_us: None,
             claims: Vec::new(),
+            host: Default::default(),
         }];
         let address = Ipv4Addr::new(10, 0, 1, 2);
         let placeholders = Placeholders::new(&programs, 2, ("db-2", 2), address);

@@ -2,7 +2,7 @@
 
 use crate::environment::external::WALL_CLOCK_START_US;
 use crate::environment::setup_error::SetupError;
-use crate::plan::HostOptions;
+use crate::spec::HostOptions;
 use std::time::Duration;
 use zabsim_security::Security;
 

@@ -5,9 +5,9 @@
 //! `/dev/shm`, where no disk fault affects them.
 
 use super::placeholders::Placeholders;
-use crate::plan::HostOptions;
 use crate::simulator::hosts::host::Host;
 use crate::simulator::hosts::launch::{HOST_DIRECTORY, command, set};
+use crate::spec::HostOptions;
 use std::env;
 use std::path::{Path, PathBuf};
 use zabsim_programs::FIRST_TAPPED_STREAM;

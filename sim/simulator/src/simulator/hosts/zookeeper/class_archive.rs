@@ -5,7 +5,7 @@
 //! change the run.
 
 use crate::environment::program::Program;
-use crate::plan::{Plan, RealServerSettings, ServerProgram};
+use crate::spec::{Plan, RealServerSettings, ServerProgram};
 use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::fs::{self, File};
@@ -116,7 +116,7 @@ fn loaded_classes(command: &[String], base_path: &Path, run: RunOnce) -> io::Res
     );
     let mut plan = Plan::of(3, 1);
     plan.safety_us = TRAINING_US;
-    plan.ensemble.foreign = Some(RealServerSettings::new(ServerProgram::Command(command)));
+    plan.ensemble.real_servers = Some(RealServerSettings::new(ServerProgram::Command(command)));
     let training: Program = Box::new(|context| {
         Box::pin(async move {
             // Errors are harmless: a class that is missing from the archive is loaded on demand.

@@ -5,11 +5,11 @@ use super::class_archive::{self, RunOnce};
 use super::members;
 use super::placeholders::placeholders;
 use super::release::{executable, resolve_class_path};
-use crate::plan::random::Stream;
-use crate::plan::streams;
-use crate::plan::{Plan, RealServerSettings, ServerProgram};
 use crate::simulator::hosts::host::Host;
 use crate::simulator::hosts::launch::{CLIENT_PORT, command, new_host, set_environment};
+use crate::spec::random::Stream;
+use crate::spec::streams;
+use crate::spec::{Plan, RealServerSettings, ServerProgram};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::path::Path;
@@ -222,7 +222,7 @@ fn java_command(plan: &Plan, class_path: &str) -> Vec<String> {
     let mut argv: Vec<String> = argv.iter().map(|word| word.to_string()).collect();
     let environment = plan
         .ensemble
-        .foreign
+        .real_servers
         .iter()
         .flat_map(|one| &one.environment);
     let level = environment

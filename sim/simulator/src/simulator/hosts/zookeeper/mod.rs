@@ -30,7 +30,7 @@ pub(crate) use warm_up::warm_up_requests;
 
 use zabsim_collections::Lookup;
 use zabsim_types::cause::Cause;
-use zabsim_types::run::Violation;
+use zabsim_types::internal::run::Violation;
 use zabsim_types::{Time, Zxid};
 use zabsim_wire::{ClientConnection, QuorumStream};
 

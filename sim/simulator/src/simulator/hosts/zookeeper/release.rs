@@ -3,8 +3,8 @@
 
 use super::placeholders::placeholders;
 use crate::environment::setup_error::SetupError;
-use crate::plan::{RealServerSettings, ServerProgram};
 use crate::simulator::hosts::launch::{check_placeholders, resolve};
+use crate::spec::{RealServerSettings, ServerProgram};
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 use zabsim_collections::CompactSort;

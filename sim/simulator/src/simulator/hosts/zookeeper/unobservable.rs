@@ -1,7 +1,7 @@
 //! Rejects server settings that hide the committed log from zabsim, which would otherwise report
 //! false violations. With `zab = false`, zabsim does not observe the log and accepts any setting.
 
-use crate::plan::RealServerSettings;
+use crate::spec::RealServerSettings;
 
 /// The rejected settings, as (name, value, what the setting prevents zabsim from doing).
 const UNOBSERVABLE: [(&str, &str, &str); 3] = [
@@ -36,7 +36,7 @@ pub(super) fn check_settings(servers: &RealServerSettings) -> Result<(), String>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::ServerProgram;
+    use crate::spec::ServerProgram;
 
     fn servers_with(name: &str, value: &str) -> RealServerSettings {
         let mut servers = RealServerSettings::new(ServerProgram::ZooKeeper("3.9.5".into()));

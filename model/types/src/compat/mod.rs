@@ -1,0 +1,6 @@
+//! The released types that the engine has replaced with its own. They convert to and from the
+//! engine's types, and no other module of this crate uses them.
+
+mod check_report;
+pub mod run;
+mod timeline_entry;

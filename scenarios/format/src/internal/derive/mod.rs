@@ -1,0 +1,177 @@
+//! Derives new scenarios from those that reached rare states. Each way to derive one is a *move*,
+//! and `zabsim search` chooses among the moves.
+//!
+//! The *subject* is the scenario that the user asked to search. A *parent* is a scenario that was
+//! generated or derived from the subject. A [`Landmark`] is an event in a parent's run from which a
+//! derived run can differ.
+//!
+//! Parents and derived scenarios are *concrete*: they list their seed and all their faults, so
+//! their files reproduce their runs. A move adds only faults that the ensemble can survive, and
+//! leaves the subject's script and expectations unchanged.
+
+mod branch;
+mod interruption;
+#[cfg(test)]
+mod tests;
+
+use super::format::Scenario;
+use super::{mutation, random};
+use branch::Branch;
+use std::borrow::Cow;
+use zabsim_simulator::internal::Stream;
+use zabsim_simulator::internal::spec::limits::Landmark;
+use zabsim_simulator::internal::spec::{Branching, Unsynced};
+use zabsim_support::streams;
+
+/// The maximum number of times that a move samples a branch to get a valid one.
+const ATTEMPTS: u32 = 4;
+
+/// The moment and kind of a crash at a *disk step*, which is one disk operation. With `PowerLoss`
+/// and `Kill`, a server crashes directly after it has issued the step, and a program crashes one
+/// microsecond after the step.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum CrashPoint {
+    /// The machine loses power, and all unsynced writes are lost.
+    PowerLoss,
+    /// The process is killed, and all unsynced writes survive.
+    Kill,
+    /// The machine loses power when the step has had time to complete. The seed decides which
+    /// unsynced writes survive.
+    AfterStep,
+}
+
+impl CrashPoint {
+    /// The crashes that together cover one disk step.
+    pub const ALL: [CrashPoint; 3] = [Self::PowerLoss, Self::Kill, Self::AfterStep];
+}
+
+/// Returns the earliest time at which a scenario derived from `subject` may differ, in
+/// microseconds.
+///
+/// No random fault fires in the first few ticks of a run. A derived scenario keeps that fault-free
+/// start if the subject has a script, or real processes that are still starting, because either may
+/// rely on it.
+pub fn earliest_branch_us(subject: &Scenario) -> u64 {
+    let has_started = match subject.programs.is_empty() {
+        true => !subject.has_processes() || subject.plan.branching.warm_up.is_some(),
+        false => subject.waits_for_programs(),
+    };
+    let profile = subject.random.as_deref().unwrap_or("calm");
+    match has_started && !subject.has_script() {
+        true => 0,
+        false => zabsim_simulator::internal::fault_free_start_us(profile, &subject.plan),
+    }
+}
+
+/// Derives the scenario of one run. Each move returns `None` if it does not apply or finds no valid
+/// result.
+pub struct Deriver<'a> {
+    subject: Cow<'a, Scenario>,
+    seed: u64,
+    stream: Stream,
+}
+
+impl<'a> Deriver<'a> {
+    /// Creates the deriver for the run with `seed`, which also determines its choices.
+    pub fn new(subject: &'a Scenario, seed: u64) -> Deriver<'a> {
+        Deriver::of(Cow::Borrowed(subject), seed)
+    }
+
+    pub(crate) fn of(subject: Cow<'a, Scenario>, seed: u64) -> Deriver<'a> {
+        let stream = Stream::new(seed, streams::SEARCH_DERIVATION, 0);
+        Deriver {
+            subject,
+            seed,
+            stream,
+        }
+    }
+
+    /// Follows `parent` up to `landmark`, and continues with a new seed and new random faults.
+    pub fn branch(&mut self, parent: &Scenario, landmark: &Landmark) -> Option<Scenario> {
+        let profile = self.subject.random.clone()?;
+        self.continue_from(parent, landmark, |branch, stream| {
+            branch.add_random_faults(&profile, stream);
+            Some(())
+        })
+    }
+
+    /// Follows `parent` up to `landmark`, and injects a few faults there.
+    pub fn interrupt(&mut self, parent: &Scenario, landmark: &Landmark) -> Option<Scenario> {
+        self.continue_from(parent, landmark, |branch, stream| {
+            interruption::add_any(branch, landmark, stream)
+        })
+    }
+
+    /// Follows `parent` up to `landmark`, and crashes the landmark's process there.
+    pub fn crash(
+        &mut self,
+        parent: &Scenario,
+        landmark: &Landmark,
+        point: CrashPoint,
+    ) -> Option<Scenario> {
+        let (unsynced, delay_us) = match point {
+            CrashPoint::PowerLoss => (Unsynced::Lost, 0),
+            CrashPoint::Kill => (Unsynced::Kept, 0),
+            CrashPoint::AfterStep => (Unsynced::Drawn, parent.plan.environment.fsync_us.1 + 1),
+        };
+        self.continue_from(parent, landmark, |branch, stream| {
+            interruption::add_crash(branch, landmark, (unsynced, delay_us), stream)
+        })
+    }
+
+    /// Changes some faults or settings of `parent`, and may copy faults from `donor`. The subject
+    /// must be fully generated.
+    pub fn mutate(&mut self, parent: &Scenario, donor: &Scenario) -> Option<Scenario> {
+        let count = mutation::sample_count(&mut self.stream);
+        let mut start = self.without_branch_points(parent)?;
+        // Sometimes sample the client options again. The parent may come from a hand-written
+        // situation, and no situation enables `wire` or `varied_clients`.
+        if !start.has_processes() && self.stream.per_mille(500) {
+            random::regenerate_client_options(&mut start, &mut self.stream);
+        }
+        let mutated = mutation::mutate(start, &[donor], count, &mut self.stream);
+        if_valid(mutation::finish(mutated, &self.subject, self.seed))
+    }
+
+    /// Combines the settings and workloads of `parent` with those faults of `donor` that are valid
+    /// there. The subject must be fully generated.
+    pub fn cross(&mut self, parent: &Scenario, donor: &Scenario) -> Option<Scenario> {
+        let mut crossed = self.without_branch_points(parent)?;
+        crossed.plan.faults.clone_from(&donor.plan.faults);
+        crossed.retain_ops(|_, op| op.at.predecessor().is_none());
+        branch::remove_invalid_faults(&mut crossed)?;
+        crossed.plan.faults.first()?;
+        if_valid(mutation::finish(crossed, &self.subject, self.seed))
+    }
+
+    /// Returns a copy of `parent` that keeps its warm-up but has no branch points. Returns `None`
+    /// unless the subject is fully generated, because a move must not change settings that the user
+    /// specified.
+    fn without_branch_points(&self, parent: &Scenario) -> Option<Scenario> {
+        let mut copy = self.subject.generate_all.then(|| parent.clone())?;
+        let mut branching = Branching::default();
+        branching.warm_up = parent.plan.branching.warm_up;
+        copy.plan.branching = branching;
+        Some(copy)
+    }
+
+    /// Branches from `parent` at `landmark`, and lets `add_faults` shape the continuation.
+    fn continue_from(
+        &mut self,
+        parent: &Scenario,
+        landmark: &Landmark,
+        add_faults: impl Fn(&mut Branch, &mut Stream) -> Option<()>,
+    ) -> Option<Scenario> {
+        (0..ATTEMPTS).find_map(|_| {
+            let mut branch = Branch::new(&self.subject, parent, landmark.at_us, &mut self.stream)?;
+            add_faults(&mut branch, &mut self.stream)?;
+            branch.finish(self.seed)
+        })
+    }
+}
+
+/// Returns `scenario` if its TOML parses as a valid scenario.
+fn if_valid(scenario: Scenario) -> Option<Scenario> {
+    let is_valid = Scenario::parse("derived", &scenario.to_toml()).is_ok();
+    is_valid.then_some(scenario)
+}

@@ -1,0 +1,48 @@
+//! Rewrites the names of programs and their copies in a scenario's faults, for when copies are
+//! removed or renumbered.
+
+use zabsim_simulator::internal::spec::fields::Field;
+use zabsim_simulator::internal::spec::{Action, HostTarget, Target};
+
+/// Maps a name to its replacement, or to `None` if that host no longer exists.
+type Rename<'a> = &'a dyn Fn(&str) -> Option<String>;
+
+/// Renames or removes each program that `action` names. Returns false if a target or a group
+/// becomes empty, in which case the fault must be removed.
+pub(crate) fn rename_hosts(action: &mut Action, rename: Rename<'_>) -> bool {
+    action.fields().into_iter().all(|keyed| match keyed.field {
+        Field::Servers(target) | Field::OtherEnd(target) => rename_target(target, rename),
+        Field::Groups(groups) => groups.iter_mut().all(|group| rename_list(group, rename)),
+        Field::Programs(names) if !names.is_empty() => {
+            *names = names.iter().filter_map(|name| rename(name)).collect();
+            !names.is_empty()
+        }
+        _ => true,
+    })
+}
+
+/// Whether `action` refers to a program or a copy by this name.
+pub(crate) fn names_host(action: &Action, name: &String) -> bool {
+    matches!(action, Action::Program { programs, .. } if programs.contains(name))
+        || action
+            .host_targets()
+            .contains(&HostTarget::Program(name.clone()))
+}
+
+/// Renames each target, and removes those whose host no longer exists. Returns false if none
+/// remains.
+fn rename_list(targets: &mut Vec<Target>, rename: Rename<'_>) -> bool {
+    targets.retain_mut(|target| rename_target(target, rename));
+    !targets.is_empty()
+}
+
+/// Renames the programs in `target`. Returns false if the target no longer refers to any host.
+fn rename_target(target: &mut Target, rename: Rename<'_>) -> bool {
+    let renamed = match target {
+        Target::Hosts(HostTarget::Program(name)) => rename(name).map(HostTarget::Program),
+        Target::Hosts(HostTarget::AnyCopy(name)) => rename(name).map(HostTarget::AnyCopy),
+        Target::Several(members) => return rename_list(members, rename),
+        _ => return true,
+    };
+    renamed.map(|hosts| *target = hosts.into()).is_some()
+}

@@ -1,0 +1,285 @@
+//! Reads and writes the keys of `[[program]]` that configure its hosts: files, start order,
+//! readiness, supervision, limits and security. A *host* is the simulated machine on which one copy
+//! of the program runs.
+
+use super::reader::{FormatError, Table, Value};
+use super::{duration_text, hints, properties, quoted};
+use zabsim_simulator::internal::spec::limits::PatternBudget;
+use zabsim_simulator::internal::spec::{
+    FileSource, HostOptions, ProgramKind, Readiness, Requirement, RestartPolicy,
+};
+
+/// The keywords of `restart_on`. The first is the default.
+const POLICIES: [(&str, RestartPolicy); 4] = [
+    ("failure", RestartPolicy::Failure),
+    ("success", RestartPolicy::Success),
+    ("signal", RestartPolicy::Signal),
+    ("always", RestartPolicy::Always),
+];
+
+/// The keywords of `kind`.
+const KINDS: [(&str, ProgramKind); 3] = [
+    ("service", ProgramKind::Service),
+    ("job", ProgramKind::Job),
+    ("check", ProgramKind::Check),
+];
+
+/// Reads the host keys of a `[[program]]`. `budget` limits the total size of the scenario's regular
+/// expressions.
+pub(super) fn read(
+    table: &Table<'_>,
+    budget: &mut PatternBudget,
+) -> Result<HostOptions, FormatError> {
+    let strings = |key| {
+        table.get(key).map_or(Ok(Vec::new()), |value| {
+            value.list()?.iter().map(string).collect()
+        })
+    };
+    let flag = |key| table.get(key).map_or(Ok(false), |value| value.bool());
+    let timeout = |key| {
+        table
+            .get(key)
+            .map(|value| read_timeout(key, &value))
+            .transpose()
+    };
+    let mut host = HostOptions::default();
+    for (path, source) in table
+        .get("files")
+        .map_or(Ok(Vec::new()), |files| files.entries())?
+    {
+        host.files.push((path.to_string(), read_file(&source)?));
+    }
+    host.setup = strings("setup")?;
+    host.after = strings("after")?;
+    host.ready = table
+        .get("ready")
+        .map(|value| read_ready(&value, budget))
+        .transpose()?;
+    host.start_timeout_us = timeout("start_timeout")?;
+    host.stop_timeout_us = timeout("stop_timeout")?;
+    if let Some(policy) = table.get("restart_on") {
+        host.restart_on = policy.word(&POLICIES)?;
+    }
+    host.kind = table
+        .get("kind")
+        .map(|value| value.word(&KINDS))
+        .transpose()?;
+    host.volumes = strings("volumes")?;
+    host.protected = flag("protected")?;
+    host.directory_sync = flag("directory_sync")?;
+    if let Some(levels) = table.get("hints") {
+        host.hints = hints::read(&levels)?;
+    }
+    host.user = table
+        .get("user")
+        .map(|value| value.int(0, 65_534))
+        .transpose()?;
+    host.memory_mib = table
+        .get("memory_mib")
+        .map(|value| value.int(64, 1 << 20))
+        .transpose()?;
+    host.watchdog_us = timeout("watchdog")?;
+    host.logs = strings("logs")?;
+    host.security.jaas = table.get("jaas").as_ref().map(string).transpose()?;
+    host.security.tls = table.get("tls").as_ref().map(string).transpose()?;
+    for value in super::optional_list(table, "require")? {
+        host.security.require.push(value.word(&Requirement::NAMES)?);
+    }
+    properties::read(table, &mut host)?;
+    Ok(host)
+}
+
+fn string(value: &Value<'_>) -> Result<String, FormatError> {
+    value.str().map(String::from)
+}
+
+fn read_timeout(key: &str, value: &Value<'_>) -> Result<u64, FormatError> {
+    match value.duration_us()? {
+        us @ 1_000..=3_600_000_000 => Ok(us),
+        _ => Err(value.error(format!("`{key}` must be between 1ms and 1h"))),
+    }
+}
+
+/// Reads an entry of `files`: the file's text, or a table with the path of a `template` or a
+/// `copy`.
+fn read_file(value: &Value<'_>) -> Result<FileSource, FormatError> {
+    if value.is_str() {
+        return string(value).map(FileSource::Text);
+    }
+    let table = value.table("an entry of `files`")?;
+    let keys = (table.get("template"), table.get("copy"));
+    table.finish()?;
+    match keys {
+        (Some(path), None) => string(&path).map(FileSource::Template),
+        (None, Some(path)) => string(&path).map(FileSource::Copy),
+        _ => Err(value.error("a file needs either `template` or `copy`")),
+    }
+}
+
+/// Reads `ready`, the condition under which a program counts as started.
+fn read_ready(value: &Value<'_>, budget: &mut PatternBudget) -> Result<Readiness, FormatError> {
+    let table = value.table("`ready`")?;
+    let keys = (table.get("port"), table.get("line"), table.get("sdk"));
+    table.finish()?;
+    match keys {
+        (None, None, Some(sdk)) if sdk.bool()? => Ok(Readiness::Sdk),
+        (Some(port), None, None) => port.int(1, u16::MAX.into()).map(Readiness::Port),
+        (None, Some(line), None) => {
+            budget
+                .admit(line.str()?)
+                .map_err(|error| line.error(error.to_string()))?;
+            string(&line).map(Readiness::Line)
+        }
+        _ => Err(value.error("`ready` needs either `port` or `line`, or `sdk = true`")),
+    }
+}
+
+/// Formats the keys that differ from their defaults.
+pub(super) fn write(host: &HostOptions) -> String {
+    let list = |items: &[String]| {
+        let items: Vec<String> = items.iter().map(|item| quoted(item)).collect();
+        (!items.is_empty()).then(|| format!("[{}]", items.join(", ")))
+    };
+    let time = |us: Option<u64>| us.map(|us| quoted(&duration_text(us)));
+    let flag = |is_set: bool| is_set.then(|| "true".to_string());
+    let policy = POLICIES[1..]
+        .iter()
+        .find(|(_, policy)| *policy == host.restart_on);
+    let kind = KINDS.iter().find(|(_, kind)| Some(*kind) == host.kind);
+    let name = |one: &Requirement| Requirement::NAMES.iter().find(|(_, known)| known == one);
+    let require = host.security.require.iter().filter_map(name);
+    let require: Vec<String> = require.map(|(name, _)| name.to_string()).collect();
+    let keys = [
+        ("setup", list(&host.setup)),
+        ("after", list(&host.after)),
+        ("ready", host.ready.as_ref().map(write_ready)),
+        ("start_timeout", time(host.start_timeout_us)),
+        ("stop_timeout", time(host.stop_timeout_us)),
+        ("restart_on", policy.map(|(word, _)| quoted(word))),
+        ("kind", kind.map(|(word, _)| quoted(word))),
+        ("volumes", list(&host.volumes)),
+        ("protected", flag(host.protected)),
+        ("directory_sync", flag(host.directory_sync)),
+        ("hints", hints::write(&host.hints)),
+        ("user", host.user.map(|id| id.to_string())),
+        ("memory_mib", host.memory_mib.map(|mib| mib.to_string())),
+        ("watchdog", time(host.watchdog_us)),
+        ("logs", list(&host.logs)),
+        ("jaas", host.security.jaas.as_deref().map(quoted)),
+        ("tls", host.security.tls.as_deref().map(quoted)),
+        ("require", list(&require)),
+        (
+            "history",
+            host.history.as_ref().map(properties::write_history),
+        ),
+        ("expect", properties::write_expectations(&host.expectations)),
+    ];
+    let lines = keys
+        .into_iter()
+        .filter_map(|(key, value)| Some(format!("{key} = {}\n", value?)));
+    let files = host
+        .files
+        .iter()
+        .map(|(path, source)| format!("files.{} = {}\n", quoted(path), write_file(source)));
+    lines.chain(files).collect()
+}
+
+fn write_ready(ready: &Readiness) -> String {
+    match ready {
+        Readiness::Port(port) => format!("{{ port = {port} }}"),
+        Readiness::Sdk => "{ sdk = true }".to_string(),
+        Readiness::Line(pattern) => format!("{{ line = {} }}", quoted(pattern)),
+        other => unreachable!("{other:?} has no scenario syntax"),
+    }
+}
+
+fn write_file(source: &FileSource) -> String {
+    match source {
+        FileSource::Text(text) => quoted(text),
+        FileSource::Template(path) => format!("{{ template = {} }}", quoted(path)),
+        FileSource::Copy(path) => format!("{{ copy = {} }}", quoted(path)),
+        other => unreachable!("{other:?} has no scenario syntax"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::internal::format::Scenario;
+    use std::collections::BTreeSet;
+    use zabsim_simulator::internal::spec::{Action, HostTarget};
+
+    const CLUSTER: &str = r#"
+        name = "cluster"
+        servers = 0
+        random = { profile = "swarm" }
+
+        [[program]]
+        name = "store"
+        run = ["store"]
+        protected = true
+        ready = { line = '^up "\d"' }
+
+        [[program]]
+        name = "fragile"
+        run = ["fragile"]
+
+        [[program]]
+        name = "leader"
+        run = ["node"]
+        environment = { A = "b" }
+        files = { "a/b.conf" = "x\n", c = { template = "c.in" }, d = { copy = "d" } }
+        setup = ["init"]
+        after = ["store"]
+        ready = { port = 80 }
+        start_timeout = "5m"
+        stop_timeout = "1s"
+        restart = "1s"
+        restart_on = "always"
+        kind = "service"
+        volumes = ["shared"]
+        directory_sync = true
+        hints = { herd = "off", lost-watch = "error" }
+        user = 0
+        memory_mib = 512
+        watchdog = "9s"
+        jaas = "jaas.conf"
+        tls = "certs"
+        require = ["x509", "sasl"]
+    "#;
+
+    /// The round trip also verifies the generated faults, because the parser rejects a fault that
+    /// targets a protected program or needs servers.
+    #[test]
+    fn settings_and_random_faults_survive_a_round_trip() {
+        let (scenario, mut keys) = (
+            Scenario::parse("cluster", CLUSTER).unwrap(),
+            BTreeSet::new(),
+        );
+        for seed in 1..=60 {
+            let generated = scenario.generate(seed);
+            assert_eq!(
+                Scenario::parse("again", &generated.to_toml()).as_ref(),
+                Ok(&generated)
+            );
+            for fault in &generated.plan.faults {
+                keys.insert(fault.action.key());
+                if let Action::DiskFull { target } | Action::FsyncError { target } = &fault.action {
+                    assert_eq!(
+                        target.as_hosts(),
+                        Some(&HostTarget::Program("leader".into()))
+                    );
+                }
+            }
+        }
+        for key in [
+            "crash",
+            "restart",
+            "partition",
+            "one_way",
+            "disk_full",
+            "election_loss",
+        ] {
+            assert!(keys.contains(key), "{key}: {keys:?}");
+        }
+    }
+}

@@ -1,0 +1,654 @@
+//! The TOML scenario format. A scenario defines the ensemble, the workloads, the faults and the
+//! expectations. Faults fire at a time or on a protocol event, and use symbolic targets such as
+//! `leader`.
+//!
+//! [`Scenario::parse`] reads a file. Each error gives the file, the line, the value found and the
+//! values allowed. [`Scenario::to_toml`] writes a scenario so that it parses to an equal one.
+//! [`Scenario::generate`] resolves the random parts for one seed into a concrete scenario, which can be
+//! written out too.
+
+mod acl;
+mod action;
+#[cfg(test)]
+mod alias_tests;
+mod branching;
+mod claims;
+mod client_options;
+mod command;
+mod expect;
+pub(crate) mod fault_origin;
+mod field;
+mod hints;
+mod host;
+pub(crate) mod key_names;
+mod limits;
+#[cfg(test)]
+mod listing;
+mod op;
+mod outcome;
+mod program;
+mod properties;
+mod reader;
+mod server;
+mod source_locations;
+pub mod spelling;
+mod target;
+mod tree;
+mod trigger;
+mod write;
+mod zoo_cfg;
+
+pub use action::ACTIONS;
+pub use command::{read_command, read_fault, write_fault};
+pub use expect::{Expect, ExpectedNode, FaultOutcome, HoldOutcome};
+pub use op::OPS;
+pub use op::is_expressible;
+pub use outcome::{Allowed, OUTCOMES};
+pub use outcome::{unmet as unmet_outcomes, wrong_outcomes};
+pub use reader::FormatError;
+pub use reader::{not_toml, parse_time_us, time_span_us};
+pub use target::TARGETS;
+pub use tree::LoadedTree;
+pub use zabsim_simulator::internal::RequiredHolder;
+pub use zoo_cfg::parse_zoo_cfg;
+
+use fault_origin::OriginRule;
+use reader::{Source, Table};
+use source_locations::{SourceLocations, in_table};
+use std::collections::{BTreeMap, BTreeSet};
+use toml::de::DeTable;
+use zab::{Bug, InjectedBugs};
+use zabsim_simulator::internal::spec::settings::{ENVIRONMENT, SETTINGS, Setting};
+use zabsim_simulator::internal::spec::{Ensemble, Fault, Plan, ScriptedOp};
+use zabsim_simulator::internal::{ProgramSpec, parse_seed};
+use zabsim_support::suggest::did_you_mean;
+pub use zabsim_types::text::duration as duration_text;
+use zabsim_types::text::quoted;
+use zabsim_types::{ServerId, SyncMode};
+use zabsim_workloads::{ClaimKeys, Hold, MIXED, Recipe, Workload, WorkloadKind};
+
+/// The maximum size of a scenario file. A generated scenario with hundreds of faults is about 100
+/// KB.
+pub const BYTES_MAX: u64 = 4 << 20;
+/// The maximum number of servers. Production ensembles typically have 3 to 7.
+pub const SERVERS_MAX: i64 = 21;
+/// The maximum number of clients in a scenario.
+pub const CLIENTS_MAX: i64 = 500;
+
+/// A parsed scenario file.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Scenario {
+    /// The simulator's plan: the ensemble, the environment, and the scripted faults and operations.
+    pub plan: Plan,
+    /// The workloads that the clients run.
+    pub workloads: Vec<Workload>,
+    /// The scripted locks, elections and claims (`[[hold]]`).
+    pub holds: Vec<Hold>,
+    /// The `claims`, `releases` and `as_holder_of` keys of the explicit operations (`[[op]]`), by
+    /// index in `plan.ops`. They state which resources a client assumes that it holds.
+    pub op_claims: BTreeMap<usize, ClaimKeys>,
+    /// The unmodified programs that run in the simulator (`[[program]]`).
+    pub programs: Vec<ProgramSpec>,
+    /// The profile for random faults. `None` means that only scripted faults fire.
+    pub random: Option<String>,
+    /// Whether the scenario is fully generated: the seed also determines the ensemble, environment,
+    /// clients and workloads.
+    pub generate_all: bool,
+    /// The expectations that a run must meet.
+    pub expect: Expect,
+    /// The default seed, if any. It lets a saved failure reproduce from its file alone.
+    pub seed: Option<u64>,
+    /// The path of the data that the servers start with, or `None` if they start empty.
+    pub tree: Option<String>,
+}
+
+impl Scenario {
+    /// Parses and validates a scenario. `file` is the name to use in errors.
+    pub fn parse(file: &str, text: &str) -> Result<Scenario, FormatError> {
+        Scenario::parse_with(file, text, OriginRule::ByForm)
+    }
+
+    /// Like [`Scenario::parse`], with this rule for faults that have no `generated` key.
+    pub(crate) fn parse_with(
+        file: &str,
+        text: &str,
+        origins: OriginRule,
+    ) -> Result<Scenario, FormatError> {
+        let source = Source::new(file, text);
+        if text.trim().is_empty() {
+            return Err(FormatError {
+                file: file.into(),
+                line: 0,
+                message: "the scenario is empty".into(),
+            });
+        }
+        let document = DeTable::parse(text)
+            .map_err(|e| source.error(e.span().unwrap_or(0..0), not_toml(text, &e)))?;
+        let top = Table::new(&source, document.get_ref(), 0..0, "the scenario");
+        let mut scenario = read_scenario(&top)?;
+        let locations = SourceLocations {
+            file,
+            faults: optional_list(&top, "fault")?,
+            ops: optional_list(&top, "op")?,
+            workloads: optional_list(&top, "workload")?,
+            holds: optional_list(&top, "hold")?,
+        };
+        fault_origin::read(&top, origins, &mut scenario.plan.faults)?;
+        tree::read(&top, &mut scenario)?;
+        branching::read(&top, &mut scenario)?;
+        top.finish()?;
+        program::expand_program_names(&mut scenario, &locations)?;
+        scenario.validate(&locations)?;
+        Ok(scenario)
+    }
+
+    /// Keeps only the explicit operations for which `keep` returns true, with their expectations.
+    pub fn retain_ops(&mut self, keep: impl Fn(usize, &ScriptedOp) -> bool) {
+        let mut op_claims = std::mem::take(&mut self.op_claims);
+        let mut outcomes = std::mem::take(&mut self.expect.outcomes).into_iter();
+        let (mut index, mut kept) = (0, 0);
+        self.plan.ops.retain(|op| {
+            let is_kept = keep(index, op);
+            let allowed = outcomes.next().unwrap_or_default();
+            if is_kept {
+                self.expect.outcomes.push(allowed);
+                let claim = op_claims.remove(&index);
+                self.op_claims.extend(claim.map(|claim| (kept, claim)));
+                kept += 1;
+            }
+            index += 1;
+            is_kept
+        });
+        self.remove_dangling_claim_keys();
+    }
+
+    /// Keeps only the holds for which `keep` returns true, with their expectations.
+    pub fn retain_holds(&mut self, keep: impl Fn(usize, &Hold) -> bool) {
+        let mut expected = std::mem::take(&mut self.expect.holds);
+        for (index, hold) in std::mem::take(&mut self.holds).into_iter().enumerate() {
+            if keep(index, &hold) {
+                if let Some(allowed) = expected.remove(&index) {
+                    self.expect.holds.insert(self.holds.len(), allowed);
+                }
+                self.holds.push(hold);
+            }
+        }
+    }
+
+    /// Checks the constraints that span several tables. For example, every server, client and label
+    /// that is referred to must exist, and faults must not conflict.
+    fn validate(&self, locations: &SourceLocations<'_>) -> Result<(), FormatError> {
+        zabsim_simulator::internal::validate_entries(&self.plan)
+            .map_err(|invalid| locations.error(invalid.entry, invalid.message))?;
+        limits::validate(self, locations)?;
+        claims::validate(self, locations)?;
+        for (hold, location) in self.holds.iter().zip(&locations.holds) {
+            if hold.client > self.plan.clients {
+                return Err(in_table(location, "[[hold]]", "client").error(format!(
+                    "a hold names client {}; there are {} clients, numbered from 1",
+                    hold.client, self.plan.clients
+                )));
+            }
+            if hold.at_us > self.plan.safety_us {
+                return Err(in_table(location, "[[hold]]", "at").error(format!(
+                    "the hold starts at {}, after the fault period ends at {}\nhint: start it \
+                     earlier or increase `duration`",
+                    duration_text(hold.at_us),
+                    duration_text(self.plan.safety_us)
+                )));
+            }
+        }
+        for (workload, location) in self.workloads.iter().zip(&locations.workloads) {
+            if self.plan.clients == 0 {
+                let reason = "a workload needs clients, but `clients` is 0";
+                return Err(in_table(location, "[[workload]]", "kind").error(reason));
+            }
+            if let Some(client) = workload.clients.iter().find(|c| **c > self.plan.clients) {
+                return Err(in_table(location, "[[workload]]", "clients").error(format!(
+                    "a workload names client {client}; there are {} clients, numbered from 1",
+                    self.plan.clients
+                )));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns the elements of the list under `key`, or an empty list if the key is absent.
+fn optional_list<'a>(
+    top: &Table<'a>,
+    key: &'static str,
+) -> Result<Vec<reader::Value<'a>>, FormatError> {
+    top.get(key).map_or(Ok(Vec::new()), |list| list.list())
+}
+
+/// The keys that a fully generated scenario must not set. The keys in `SETTINGS` and
+/// `[environment]` are forbidden too.
+const GENERATED_KEYS: &[&str] = &[
+    "servers",
+    "observers",
+    "clients",
+    "duration",
+    "read_only_clients",
+    "wire",
+    "varied_clients",
+    "groups",
+    "weights",
+    "tree",
+    "zoo_cfg",
+    "workload",
+    "hold",
+    "fault",
+    "op",
+];
+
+/// Reads the top-level table, except for `tree`. Does not check the constraints that span several
+/// tables.
+fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
+    let name = top.require("name")?;
+    let mut expect = Expect::default();
+    let (ops, op_claims) = read_ops(top, &mut expect)?;
+    let defaults = Plan::of(3, 3);
+    // Read the programs first, because faults can name them.
+    let programs = program::read(top)?;
+    let mut plan = Plan {
+        name: match name.str()? {
+            "" => return Err(name.error("`name` is empty")),
+            name => name.into(),
+        },
+        about: top.get("about").map_or(Ok(""), |v| v.str())?.into(),
+        ensemble: read_ensemble(top)?,
+        clients: match top.get("clients") {
+            Some(clients) => clients.int(0, CLIENTS_MAX)?,
+            // A scenario with only programs needs no built-in clients.
+            None if has_only_programs(top) => 0,
+            None => defaults.clients,
+        },
+        safety_us: top
+            .get("duration")
+            .map_or(Ok(defaults.safety_us), |v| v.duration_us())?,
+        faults: read_faults(top, &mut expect)?,
+        ops,
+        read_only_clients: top
+            .get("read_only_clients")
+            .map_or(Ok(Vec::new()), |v| read_clients(&v))?,
+        bugs: top
+            .get("bugs")
+            .map_or(Ok(InjectedBugs::NONE), |v| read_bugs(&v))?,
+        ..defaults
+    };
+    if top.has("zoo_cfg") {
+        // The tick from `zoo_cfg` may be long. Raise the default session timeout to at least two
+        // ticks, as a real server would.
+        plan.session_timeout_ms = plan.session_timeout_ms.max(2 * plan.ensemble.tick_ms);
+    }
+    read_settings(top, SETTINGS, &mut plan)?;
+    plan.client_options = client_options::read(top)?;
+    let environment = top.get_with_alias("environment", "climate")?;
+    if let Some(value) = environment {
+        read_environment(value.table("[environment]")?, &mut plan)?;
+    }
+    validate_read_only_clients(top, &plan)?;
+    let workloads = match top.get("workload") {
+        None => Vec::new(),
+        Some(list) => list
+            .list()?
+            .iter()
+            .map(|v| read_workload(v.table("[[workload]]")?))
+            .collect::<Result<_, _>>()?,
+    };
+    // The profile `none` is stored under its former name, `calm`.
+    let (random, whole) = match top.get("random") {
+        None => (None, false),
+        Some(value) => {
+            let table = value.table("[random]")?;
+            let words: Vec<(&'static str, &'static str)> = zabsim_simulator::internal::PROFILES
+                .iter()
+                .map(|(name, _)| (*name, *name))
+                .chain([("none", "calm")])
+                .collect();
+            let profile = table.require("profile")?.word(&words)?;
+            let whole = table
+                .get_with_alias("generate_all", "whole")?
+                .map_or(Ok(false), |v| v.bool())?;
+            table.finish()?;
+            let settings = SETTINGS.iter().map(|setting| setting.key);
+            let mut generated = GENERATED_KEYS.iter().copied().chain(settings);
+            if whole
+                && let Some(conflict) =
+                    environment.or_else(|| generated.find_map(|key| top.get(key)))
+            {
+                return Err(conflict.error(
+                    "this key cannot be set in a fully generated scenario\nhint: remove it, or \
+                 remove `generate_all` (or `whole`) from [random]",
+                ));
+            }
+            (Some(profile.to_string()), whole)
+        }
+    };
+    let mut scenario = Scenario {
+        plan,
+        workloads,
+        holds: read_holds(top, &mut expect)?,
+        op_claims,
+        tree: None,
+        programs,
+        random,
+        generate_all: whole,
+        expect,
+        seed: top.get("seed").map(|v| read_seed(&v)).transpose()?,
+    };
+    if let Some(value) = top.get("expect") {
+        expect::read(value.table("[expect]")?, &mut scenario)?;
+    }
+    Ok(scenario)
+}
+
+/// Whether the scenario has programs, and nothing that needs a built-in client.
+fn has_only_programs(top: &Table<'_>) -> bool {
+    top.has("program") && !["workload", "hold", "op"].iter().any(|key| top.has(key))
+}
+
+/// Reads a seed as an integer or a string. Large seeds need a string because TOML integers are
+/// signed.
+fn read_seed(value: &reader::Value<'_>) -> Result<u64, FormatError> {
+    match value.is_str() {
+        true => parse_seed(value.str()?).map_err(|reason| value.error(reason)),
+        false => value.int(0, i64::MAX),
+    }
+}
+
+fn read_ensemble(top: &Table<'_>) -> Result<Ensemble, FormatError> {
+    let number =
+        |key, default: i64, min, max| top.get(key).map_or(Ok(default), |v| v.int::<i64>(min, max));
+    let defaults = match top.get("zoo_cfg") {
+        Some(file) => zoo_cfg::read(tree::without_here(file.str()?).as_ref())
+            .map_err(|reason| file.error(reason))?,
+        None => Ensemble::of(3),
+    };
+    // A scenario with only programs may have no servers, because programs can implement their own
+    // consensus.
+    let voters = number(
+        "servers",
+        defaults.voters.into(),
+        i64::from(!has_only_programs(top)),
+        SERVERS_MAX,
+    )? as u8;
+    let observers = number(
+        "observers",
+        defaults.observers.into(),
+        0,
+        SERVERS_MAX - i64::from(voters),
+    )? as u8;
+    let members = i64::from(voters) + i64::from(observers);
+    let joiners = number("joiners", 0, 0, SERVERS_MAX - members)? as u8;
+    let voter = |value: &reader::Value<'_>| -> Result<ServerId, FormatError> {
+        let text = value.str()?;
+        text.strip_prefix('s')
+            .and_then(|n| n.parse().ok())
+            .filter(|n| (1..=voters).contains(n))
+            .map(ServerId)
+            .ok_or_else(|| {
+                value.error(format!(
+                    "invalid voter \"{text}\"; allowed: s1 to s{voters}"
+                ))
+            })
+    };
+    // The groups and weights from a `zoo_cfg` apply only if the scenario keeps its number of
+    // voters.
+    let has_same_voters = voters == defaults.voters;
+    let groups = match top.get("groups") {
+        None if has_same_voters => defaults.groups.clone(),
+        None => Vec::new(),
+        Some(value) => value
+            .list()?
+            .iter()
+            .map(|group| group.list()?.iter().map(&voter).collect())
+            .collect::<Result<Vec<Vec<_>>, _>>()?,
+    };
+    let mut weights = BTreeMap::new();
+    if has_same_voters && !top.has("weights") {
+        weights.clone_from(&defaults.weights);
+    }
+    if let Some(value) = top.get("weights") {
+        for pair in value.list()? {
+            match pair.list()?.as_slice() {
+                [server, weight] => weights.insert(voter(server)?, weight.int(0, 1_000)?),
+                _ => {
+                    return Err(pair.error(
+                        "invalid weight\nhint: use a server and a number, as in [\"s1\", 2]",
+                    ));
+                }
+            };
+        }
+    }
+    Ok(Ensemble {
+        voters,
+        observers,
+        joiners,
+        groups,
+        weights,
+        real_servers: server::read(top)?,
+        ..defaults
+    })
+}
+
+/// Reads each of `settings` that `table` contains into `plan`.
+fn read_settings(
+    table: &Table<'_>,
+    settings: &[Setting],
+    plan: &mut Plan,
+) -> Result<(), FormatError> {
+    for setting in settings {
+        if let Some(value) = table.get(setting.key) {
+            field::read((setting.of)(plan), &value)?;
+        }
+    }
+    Ok(())
+}
+
+fn read_environment(table: Table<'_>, plan: &mut Plan) -> Result<(), FormatError> {
+    read_settings(&table, ENVIRONMENT, plan)?;
+    if let Some(link) = table.get("client_link")
+        && plan.environment.client_link_us.0 < 1_000
+    {
+        return Err(link.error(
+            "`client_link` must be at least \"1ms\", the resolution of the client runtime's clock",
+        ));
+    }
+    table.finish()
+}
+
+/// Reads a list of 1-based client numbers.
+fn read_clients(value: &reader::Value<'_>) -> Result<Vec<u32>, FormatError> {
+    let list = value.list()?;
+    list.iter().map(|v| v.int(1, CLIENTS_MAX)).collect()
+}
+
+fn read_bugs(value: &reader::Value<'_>) -> Result<InjectedBugs, FormatError> {
+    let mut bugs = InjectedBugs::NONE;
+    for name in value.list()? {
+        bugs = bugs.and(bug_named(name.str()?).map_err(|reason| name.error(reason))?);
+    }
+    Ok(bugs)
+}
+
+/// Looks up a bug by its ID or alias. The error suggests similar names.
+pub fn bug_named(name: &str) -> Result<Bug, String> {
+    let unknown = || {
+        let entries = Bug::ALL.iter().map(|bug| bug.entry());
+        let hint = did_you_mean(name, entries.flat_map(|entry| [entry.id, entry.alias]));
+        format!("unknown bug `{name}`{hint}\nhint: run `zabsim list bugs`")
+    };
+    Bug::by_name(name).ok_or_else(unknown)
+}
+
+/// Validates `read_only_clients`, the clients that accept a read-only server.
+fn validate_read_only_clients(top: &Table<'_>, plan: &Plan) -> Result<(), FormatError> {
+    let Some(value) = top.get("read_only_clients") else {
+        return Ok(());
+    };
+    if !plan.ensemble.read_only_mode {
+        let reason = "`read_only_clients` needs `read_only_mode = true`";
+        return Err(value.error(reason));
+    }
+    match plan.read_only_clients.iter().find(|c| **c > plan.clients) {
+        Some(client) => Err(value.error(format!(
+            "`read_only_clients` names client {client}; there are {} clients, numbered from 1",
+            plan.clients
+        ))),
+        None => Ok(()),
+    }
+}
+
+fn read_workload(table: Table<'_>) -> Result<Workload, FormatError> {
+    let kinds: Vec<(&'static str, WorkloadKind)> = WorkloadKind::ALL
+        .iter()
+        .map(|kind| (kind.name(), *kind))
+        .collect();
+    let clients = table
+        .get("clients")
+        .map_or(Ok(Vec::new()), |v| read_clients(&v))?;
+    let defaults = Workload::of(table.require("kind")?.word(&kinds)?);
+    let (think, every) = (table.get("think"), table.get("every"));
+    if let (Some(_), Some(every)) = (&think, &every) {
+        return Err(every.error("`think` and `every` cannot be used together"));
+    }
+    let pause = think.as_ref().or(every.as_ref());
+    let workload = Workload {
+        kind: defaults.kind,
+        keys: table
+            .get("keys")
+            .map_or(Ok(defaults.keys), |v| v.int(1, 10_000))?,
+        clients,
+        think_us: pause.map_or(Ok(defaults.think_us), |v| v.range_us())?,
+        is_open: every.is_some(),
+        hold_us: table
+            .get("hold")
+            .map_or(Ok(defaults.hold_us), |v| v.range_us())?,
+        sync: table.get("sync").map_or(Ok(defaults.sync), |v| {
+            v.word(&[("leader", SyncMode::Leader), ("quorum", SyncMode::Quorum)])
+        })?,
+        ops: match table.get("ops") {
+            None => Vec::new(),
+            Some(list) => {
+                let kind = |v: &reader::Value<'_>| v.word(MIXED);
+                list.list()?.iter().map(kind).collect::<Result<_, _>>()?
+            }
+        },
+    };
+    if workload.kind != WorkloadKind::Mixed
+        && let Some(ops) = table.get("ops")
+    {
+        return Err(ops.error("`ops` applies only to a workload of kind `mixed`"));
+    }
+    table.finish()?;
+    Ok(workload)
+}
+
+/// Reads the `[[hold]]` tables, and stores their `expect` keys in `expect`.
+fn read_holds(top: &Table<'_>, expect: &mut Expect) -> Result<Vec<Hold>, FormatError> {
+    let mut holds = Vec::new();
+    for value in optional_list(top, "hold")? {
+        let table = value.table("[[hold]]")?;
+        let words = Recipe::ALL.map(Recipe::word);
+        let given: Vec<&str> = words.into_iter().filter(|word| table.has(word)).collect();
+        let [recipe] = given[..] else {
+            return Err(table.exactly_one_error("[[hold]]", &given, "recipe", &words));
+        };
+        let recipe = Recipe::ALL.into_iter().find(|known| known.word() == recipe);
+        let recipe = recipe.expect("the key names a recipe");
+        let path = table.require(recipe.word())?;
+        let text = path.str()?;
+        if recipe == Recipe::Claim {
+            claims::name(&path)?;
+        } else if !text.starts_with('/') || text.len() < 2 || text.ends_with('/') {
+            return Err(path.error(
+                "invalid lock or election path\nhint: use an absolute path, such as \"/locks/l0\"",
+            ));
+        }
+        holds.push(Hold {
+            client: table.require("client")?.int(1, CLIENTS_MAX)?,
+            at_us: table.require("at")?.duration_us()?,
+            recipe,
+            path: path.str()?.to_string(),
+            for_us: table.require("for")?.duration_us()?,
+        });
+        if let Some(allowed) = expect::read_hold(&table)? {
+            expect.holds.insert(holds.len() - 1, allowed);
+        }
+        table.finish()?;
+    }
+    Ok(holds)
+}
+
+/// Reads the `[[fault]]` tables, and stores their `expect` keys in `expect`.
+fn read_faults(top: &Table<'_>, expect: &mut Expect) -> Result<Vec<Fault>, FormatError> {
+    let Some(list) = top.get("fault") else {
+        return Ok(Vec::new());
+    };
+    let mut faults: Vec<Fault> = Vec::new();
+    let mut labels = BTreeSet::new();
+    for (index, value) in list.list()?.iter().enumerate() {
+        let table = value.table("[[fault]]")?;
+        let label = table.get("label");
+        let named = label.map(|v| v.str()).transpose()?;
+        let fault = Fault {
+            label: named.map_or_else(|| format!("fault-{}", index + 1), String::from),
+            trigger: trigger::read(&table)?,
+            action: action::read(table.require("do")?.table("`do`")?)?,
+            lasts_us: table.get("for").map(|v| v.duration_us()).transpose()?,
+            generated: table.get("generated").map_or(Ok(false), |v| v.bool())?,
+        };
+        if labels.contains(&fault.label) {
+            let reason = format!("two faults have the label \"{}\"", fault.label);
+            return Err(label.map_or_else(|| table.error(&reason), |label| label.error(&reason)));
+        }
+        if let Some(label) = fault.trigger.predecessor()
+            && !labels.contains(label)
+        {
+            return Err(trigger::after(&table)?.error(format!(
+                "`after` refers to \"{label}\", but no fault before this one has that label"
+            )));
+        }
+        if let Some(outcome) = expect::read_fault(&table)? {
+            expect.faults.insert(fault.label.clone(), outcome);
+        }
+        table.finish()?;
+        labels.insert(fault.label.clone());
+        faults.push(fault);
+    }
+    Ok(faults)
+}
+
+/// Reads the `[[op]]` tables, and stores their `expect` keys in `expect`. Returns the operations,
+/// and the claim keys of each operation that has some, by index.
+fn read_ops(
+    top: &Table<'_>,
+    expect: &mut Expect,
+) -> Result<(Vec<ScriptedOp>, BTreeMap<usize, ClaimKeys>), FormatError> {
+    let (mut ops, mut op_claims) = (Vec::new(), BTreeMap::new());
+    for value in optional_list(top, "op")? {
+        let table = value.table("[[op]]")?;
+        let scripted = ScriptedOp {
+            client: table.require("client")?.int(1, CLIENTS_MAX)?,
+            at: trigger::read(&table)?,
+            op: op::read(table.require("do")?.table("`do`")?)?,
+        };
+        let allowed = table.get("expect");
+        let allowed = allowed
+            .map(|v| outcome::read(&v, &scripted.op))
+            .transpose()?;
+        expect.outcomes.push(allowed.unwrap_or_default());
+        let claim = claims::read(&table, &scripted.op)?;
+        if claim != ClaimKeys::default() {
+            op_claims.insert(ops.len(), claim);
+        }
+        table.finish()?;
+        ops.push(scripted);
+    }
+    Ok((ops, op_claims))
+}
+
+#[cfg(test)]
+mod tests;

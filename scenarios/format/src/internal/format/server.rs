@@ -1,0 +1,105 @@
+//! Reads and writes `[server]`, which replaces the built-in servers with real ones.
+
+use super::program::{read_environment, read_run, write_environment};
+use super::quoted;
+use super::reader::{FormatError, Table, Value};
+use std::collections::BTreeMap;
+use zabsim_simulator::internal::spec::{RealServerSettings, ServerProgram};
+
+/// Reads `[server]`. Returns `None` if the scenario has no such table and so uses the built-in
+/// servers.
+pub(super) fn read(top: &Table<'_>) -> Result<Option<RealServerSettings>, FormatError> {
+    let Some(value) = top.get("server") else {
+        return Ok(None);
+    };
+    let table = value.table("[server]").map_err(|_| {
+        value.error(
+            "`server` must be a table that specifies what runs on each server\nhint: use \
+         `servers` to set the number of servers",
+        )
+    })?;
+    let program = match (table.get("zookeeper"), table.get("run")) {
+        (Some(home), None) => match home.str()? {
+            "" => {
+                let reason = "`zookeeper` is empty\nhint: specify a release's directory or version, or \
+                     a class path";
+                return Err(home.error(reason));
+            }
+            home => ServerProgram::ZooKeeper(home.to_string()),
+        },
+        (None, Some(run)) => ServerProgram::Command(read_run(&run)?),
+        (Some(_), Some(run)) => {
+            return Err(run.error("`zookeeper` and `run` cannot be used together"));
+        }
+        (None, None) => {
+            return Err(table.error(
+                "`[server]` needs `zookeeper` or `run`\nhint: for example, zookeeper = \
+                 \"apache-zookeeper-3.9.5-bin\"",
+            ));
+        }
+    };
+    let server = RealServerSettings {
+        program,
+        environment: read_environment(&table)?,
+        configuration: match table.get("configuration") {
+            None => BTreeMap::new(),
+            Some(lines) => lines
+                .entries()?
+                .iter()
+                .map(|(key, value)| Ok((key.to_string(), read_setting(key, value)?)))
+                .collect::<Result<_, FormatError>>()?,
+        },
+        speaks_zab: table.get("zab").map_or(Ok(true), |zab| zab.bool())?,
+        directory_sync: (table.get("directory_sync")).map_or(Ok(false), |needed| needed.bool())?,
+    };
+    table.finish()?;
+    Ok(Some(server))
+}
+
+/// Reads one entry of `configuration`, which becomes a line of the real servers' `zoo.cfg`.
+fn read_setting(key: &str, value: &Value<'_>) -> Result<String, FormatError> {
+    if ["dataDir", "dataLogDir", "clientPort"].contains(&key) {
+        let reason = "the simulator requires the data directory `data` and the client port 2181\nhint: \
+         remove this setting";
+        return Err(value.error(reason));
+    }
+    let text = match value.is_str() {
+        true => value.str()?,
+        false => {
+            return Err(value.error(
+                "a configuration value must be a string\nhint: quote it, as in { snapCount = \
+             \"1000\" }",
+            ));
+        }
+    };
+    match text.contains(['\n', '\r']) {
+        true => Err(value.error("a configuration value must not contain a line break")),
+        false => Ok(text.to_string()),
+    }
+}
+
+pub(super) fn write(server: &RealServerSettings) -> String {
+    let mut out = "\n[server]\n".to_string();
+    match &server.program {
+        ServerProgram::ZooKeeper(home) => out.push_str(&format!("zookeeper = {}\n", quoted(home))),
+        ServerProgram::Command(arguments) => {
+            let arguments: Vec<String> = arguments.iter().map(|word| quoted(word)).collect();
+            out.push_str(&format!("run = [{}]\n", arguments.join(", ")));
+        }
+    }
+    if !server.speaks_zab {
+        out.push_str("zab = false\n");
+    }
+    if server.directory_sync {
+        out.push_str("directory_sync = true\n");
+    }
+    out.push_str(&write_environment(&server.environment));
+    if !server.configuration.is_empty() {
+        let lines = server.configuration.iter();
+        let lines: Vec<String> = lines
+            .map(|(key, value)| format!("{} = {}", quoted(key), quoted(value)))
+            .collect();
+        out.push_str(&format!("configuration = {{ {} }}\n", lines.join(", ")));
+    }
+    out
+}

@@ -1,0 +1,54 @@
+//! The resources of one execution of a run, which are not part of its plan.
+
+use crate::debugging::Debugger;
+use crate::environment::starting_tree::StartingTree;
+use crate::simulator::Checkpoints;
+use crate::spec::limits::Capture;
+
+/// How one execution is observed and accelerated, and the data that it starts from.
+#[derive(Default)]
+pub struct RunContext {
+    /// The bounds on the recording and the trace, and the other data to collect.
+    pub capture: Capture,
+    /// The debugger that stops the run, if any.
+    pub debugger: Option<Debugger>,
+    /// The tree that the built-in servers start with. `None` means an empty tree.
+    pub starting_tree: Option<StartingTree>,
+    /// Not public, because an execution with checkpoints may have to be repeated.
+    pub(crate) checkpoints: Option<Checkpoints>,
+}
+
+impl RunContext {
+    /// Sets the capture.
+    #[must_use]
+    pub fn capturing(self, capture: Capture) -> RunContext {
+        RunContext { capture, ..self }
+    }
+
+    /// Sets the debugger.
+    #[must_use]
+    pub fn debugging(self, debugger: Debugger) -> RunContext {
+        RunContext {
+            debugger: Some(debugger),
+            ..self
+        }
+    }
+
+    /// Calls `run` with a context that uses `checkpoints`, if there are any. `run` must execute one
+    /// simulation, and is called again if that simulation did not match the checkpoint it tried.
+    pub fn with_checkpoints<T>(
+        checkpoints: Option<&Checkpoints>,
+        mut run: impl FnMut(RunContext) -> T,
+    ) -> T {
+        let mut execute = || {
+            run(RunContext {
+                checkpoints: checkpoints.cloned(),
+                ..RunContext::default()
+            })
+        };
+        match checkpoints {
+            Some(checkpoints) => checkpoints.until_matched(execute),
+            None => execute(),
+        }
+    }
+}

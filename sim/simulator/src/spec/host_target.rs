@@ -1,0 +1,130 @@
+//! Fault targets that select hosts, the simulated machines on which the copies of unmodified
+//! programs run.
+
+use super::fields::Field;
+use super::{Action, Target};
+use std::fmt;
+
+/// A set of hosts, resolved when a fault fires. Convert it into a [`Target`] to use it in a fault.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum HostTarget {
+    /// All copies of the named program, or a single copy if the name is a copy's, such as `db-1`.
+    Program(String),
+    /// One random copy of the program with this name.
+    AnyCopy(String),
+    /// The programs that currently claim to hold this resource, such as a lock or leadership.
+    Holder(String),
+    /// All programs.
+    Programs,
+    /// All ZooKeeper servers, and no program.
+    Servers,
+}
+
+impl HostTarget {
+    /// Parses the form that `Display` writes, such as `holder:primary`.
+    pub fn parse(text: &str) -> Option<HostTarget> {
+        Some(match text.split_once(':') {
+            Some(("program", name)) => HostTarget::Program(name.into()),
+            Some(("any", name)) => HostTarget::AnyCopy(name.into()),
+            Some(("holder", what)) => HostTarget::Holder(what.into()),
+            None if text == "programs" => HostTarget::Programs,
+            None if text == "servers" => HostTarget::Servers,
+            _ => return None,
+        })
+    }
+}
+
+impl fmt::Display for HostTarget {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            HostTarget::Program(name) => write!(f, "program:{name}"),
+            HostTarget::AnyCopy(name) => write!(f, "any:{name}"),
+            HostTarget::Holder(what) => write!(f, "holder:{what}"),
+            HostTarget::Programs => f.write_str("programs"),
+            HostTarget::Servers => f.write_str("servers"),
+        }
+    }
+}
+
+impl From<HostTarget> for Target {
+    fn from(hosts: HostTarget) -> Target {
+        Target::Hosts(hosts)
+    }
+}
+
+impl Target {
+    /// Returns the hosts that this target selects, or `None` for any other kind of target.
+    pub fn as_hosts(&self) -> Option<&HostTarget> {
+        match self {
+            Target::Hosts(hosts) => Some(hosts),
+            _ => None,
+        }
+    }
+
+    /// Returns the members of a list, with nested lists flattened, or else the target itself.
+    pub fn members(&self) -> Vec<&Target> {
+        match self {
+            Target::Several(members) => members.iter().flat_map(Target::members).collect(),
+            single => vec![single],
+        }
+    }
+}
+
+impl Action {
+    /// Returns the host targets in all of the action's fields.
+    pub fn host_targets(&self) -> Vec<HostTarget> {
+        let mut found = Vec::new();
+        let mut add = |target: &Target| {
+            found.extend(
+                target
+                    .members()
+                    .into_iter()
+                    .filter_map(Target::as_hosts)
+                    .cloned(),
+            );
+        };
+        for keyed in self.clone().fields() {
+            match keyed.field {
+                Field::Servers(target)
+                | Field::OtherEnd(target)
+                | Field::MaybeServers(Some(target)) => add(target),
+                Field::Groups(groups) => groups.iter().flatten().for_each(&mut add),
+                _ => {}
+            }
+        }
+        found
+    }
+
+    /// Whether the action is meaningless without ZooKeeper servers, whatever its targets are.
+    pub(crate) fn needs_servers(&self) -> bool {
+        match self {
+            Action::Program { fault, .. } => !fault.affects_machine(),
+            Action::RollingRestart { .. }
+            | Action::BitRot { .. }
+            | Action::BadRead { .. }
+            | Action::SlowStage { .. }
+            | Action::ClientMove { .. } => true,
+            _ => false,
+        }
+    }
+
+    /// Returns the target of a process, disk or clock fault that applies to programs as well as
+    /// servers. Returns `None` for any other action.
+    pub(crate) fn machine_target(&self) -> Option<&Target> {
+        match self {
+            Action::Crash { target, .. }
+            | Action::Restart { target }
+            | Action::Pause { target }
+            | Action::NewAddress { target }
+            | Action::SlowDisk { target, .. }
+            | Action::FsyncError { target }
+            | Action::DiskErrorOnce { target }
+            | Action::DiskFull { target }
+            | Action::Wipe { target }
+            | Action::ClockJump { target, .. }
+            | Action::ClockDrift { target, .. } => Some(target),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,348 @@
+//! The description and validation of a run's unmodified programs. Each copy of a program runs on
+//! its own simulated machine, a *host*. A program can make *claims*: statements in its output that
+//! it holds a resource, such as a lock or leadership.
+
+use super::Action;
+use super::host_options::{HostOptions, ProgramKind, RestartPolicy};
+use super::host_target::HostTarget;
+use super::limits::PatternBudget;
+use super::properties::{validate_claim, validate_host};
+use regex::Regex;
+use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
+use std::sync::LazyLock;
+use zabsim_collections::Lookup;
+use zabsim_properties::Expectation;
+use zabsim_types::text::quoted;
+
+/// Maximum number of copies of one program.
+pub const COPIES_MAX: u32 = 50;
+
+/// Maximum length of a program's name, which is also its hostname.
+const NAME_MAX: usize = 50;
+
+/// An unmodified program: a `[[program]]` entry of a scenario.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ProgramSpec {
+    /// The program's name, which is also the prefix of its copies' names.
+    pub name: String,
+    /// The command and its arguments, with placeholders such as `{servers}`.
+    pub run: Vec<String>,
+    /// Number of copies to start.
+    pub copies: u32,
+    /// Additional environment variables. Values can contain the same placeholders as `run`.
+    pub environment: Vec<(String, String)>,
+    /// Delay before a restart after a failure, in microseconds. With `None`, a failure fails the
+    /// run.
+    pub restart_us: Option<u64>,
+    /// The rules that derive claims from the program's output.
+    pub claims: Vec<ClaimSpec>,
+    /// The settings of the program's hosts.
+    pub host: HostOptions,
+}
+
+impl ProgramSpec {
+    /// Checks that `name` is a valid program name, and returns the reason if it is not.
+    pub fn check_name(name: &str) -> Result<(), String> {
+        let is_plain = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit();
+        let is_host = name.starts_with(is_plain)
+            && name.ends_with(is_plain)
+            && name.chars().all(|letter| is_plain(letter) || letter == '-');
+        if !is_host || name.len() > NAME_MAX {
+            return Err(format!(
+                "it must be a hostname of at most {NAME_MAX} lowercase letters, digits and hyphens, such as \"scheduler\""
+            ));
+        }
+        // Names such as `s1` and `c1` are reserved for servers and clients.
+        let rest = name.trim_start_matches(|letter: char| letter.is_ascii_lowercase());
+        let is_reserved = name.len() - rest.len() <= 1 && rest.chars().all(|c| c.is_ascii_digit());
+        match is_reserved || ["fault", "script"].contains(&name) {
+            true => {
+                let reason = "that name is reserved; use a longer one, such as \"scheduler\"";
+                Err(reason.to_string())
+            }
+            false => Ok(()),
+        }
+    }
+
+    /// Replaces the settings of the program's hosts. A check command is always protected.
+    pub fn set_host(&mut self, mut host: HostOptions) {
+        host.protected |= host.kind == Some(ProgramKind::Check);
+        self.host = host;
+    }
+
+    /// Whether `name` is the name of the program or of one of its copies.
+    pub fn matches_name(&self, name: &str) -> bool {
+        name == self.name
+            || name.starts_with(&self.name) && self.names().iter().any(|copy| copy == name)
+    }
+
+    /// Returns the name of each copy.
+    pub fn names(&self) -> Vec<String> {
+        match self.copies {
+            1 => vec![self.name.clone()],
+            copies => (1..=copies)
+                .map(|copy| format!("{}-{copy}", self.name))
+                .collect(),
+        }
+    }
+
+    /// Returns the names of all copies of all programs, in order.
+    pub fn all_names(programs: &[ProgramSpec]) -> Vec<String> {
+        programs.iter().flat_map(ProgramSpec::names).collect()
+    }
+
+    /// Returns the resources that must have a holder once all faults have ended. A claim requires
+    /// that by setting `within`, the time limit for finding a holder.
+    pub fn held(&self) -> impl Iterator<Item = RequiredHolder> {
+        self.claims.iter().filter_map(|claim| {
+            Some(RequiredHolder {
+                what: claim.what.clone()?,
+                within_us: claim.within_us?,
+            })
+        })
+    }
+
+    /// Whether one of the program's rules can claim the resource `what`.
+    pub fn may_claim(&self, what: &str) -> bool {
+        let mut claims = self.claims.iter();
+        claims.any(|claim| claim.what.as_deref().is_none_or(|held| held == what))
+    }
+}
+
+/// A resource that must have a holder during fault-free periods.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct RequiredHolder {
+    /// The name of a claim, or the path of a lock or election.
+    pub what: String,
+    /// How long the resource may have no holder after the faults end or a holder leaves, in
+    /// microseconds.
+    pub within_us: u64,
+}
+
+/// The name of the capture group that identifies the claimed resource.
+pub const WHAT: &str = "what";
+
+/// A rule that turns output lines into claims: one entry in the `claims` of a `[[program]]`.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ClaimSpec {
+    /// The claimed resource, or `None` to take it from the patterns' `what` group.
+    pub what: Option<String>,
+    /// A regular expression for lines that start the claim.
+    pub from: String,
+    /// A regular expression for lines that release the claim. It takes precedence over `from`. With
+    /// `None`, no line releases the claim.
+    pub until: Option<String>,
+    /// The condition that ends the claim without a matching line, if any.
+    pub lapse: Option<Lapse>,
+    /// Time allowed for the program to notice that it lost the claim, in microseconds. `None` means
+    /// the default.
+    pub grace_us: Option<u64>,
+    /// How long the resource may have no holder after all faults end, in microseconds. `None` means
+    /// no limit.
+    pub within_us: Option<u64>,
+}
+
+/// A condition that ends a program's claim without an explicit release.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Lapse {
+    /// A lease: the claim ends after this many microseconds unless it is renewed.
+    AfterUs(u64),
+    /// The claim belongs to the program's newest session at the time of the claim. It ends when
+    /// that session ends.
+    WithSession,
+}
+
+/// Compiles a pattern. Panics if it is invalid, so the user's patterns must first pass
+/// `PatternBudget::admit`.
+pub(crate) fn regex(pattern: &str) -> Regex {
+    super::limits::compiled(pattern).expect("the pattern was validated")
+}
+
+/// Removes ANSI escape sequences (ECMA-48) from a line.
+pub(crate) fn without_escapes(line: &str) -> Cow<'_, str> {
+    static ESCAPES: LazyLock<Regex> = LazyLock::new(|| {
+        regex(concat!(
+            // Control sequences, such as colors.
+            r"(?:\x1b\[|\x9b)[0-?]*[ -/]*[@-~]",
+            // Control strings, such as hyperlinks and window titles.
+            r"|\x1b[\]PX^_][^\x07\x1b]*(?:\x07|\x1b\\)",
+            // Character set selection, which `tput sgr0` emits, and other short sequences.
+            r"|\x1b[ -/]*[0-~]|[\x0e\x0f]",
+            // The byte order mark at the start of a log file.
+            r"|^\x{feff}",
+        ))
+    });
+    ESCAPES.replace_all(line, "")
+}
+
+/// A program's settings are inconsistent.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("{message}")]
+#[non_exhaustive]
+pub struct InvalidProgram {
+    /// The program's index in the list.
+    pub index: usize,
+    /// The scenario key of the invalid setting.
+    pub key: &'static str,
+    /// The problem, with a hint.
+    pub message: String,
+}
+
+/// Checks the programs' host options and their start order.
+///
+/// # Errors
+/// The first problem that was found.
+pub fn validate_programs(programs: &[ProgramSpec]) -> Result<(), InvalidProgram> {
+    let indexes: Lookup<&str, usize> = programs
+        .iter()
+        .map(|program| program.name.as_str())
+        .zip(0..)
+        .collect();
+    let mut dependencies = Vec::new();
+    let mut budget = PatternBudget::default();
+    let is_check = |program: &ProgramSpec| program.host.kind == Some(ProgramKind::Check);
+    let checks: Vec<bool> = programs.iter().map(is_check).collect();
+    for (index, program) in programs.iter().enumerate() {
+        let invalid = |key, message| InvalidProgram {
+            index,
+            key,
+            message,
+        };
+        let host = &program.host;
+        if let Some((key, path)) = host.invalid_path() {
+            let hint = "use a path inside the host's directory, such as \"conf/app\"";
+            return Err(invalid(
+                key,
+                format!("invalid path {}\nhint: {hint}", quoted(path)),
+            ));
+        }
+        if host.restart_on != RestartPolicy::Failure && program.restart_us.is_none() {
+            let message = "`restart_on` requires a restart delay\nhint: add restart = \"1s\"";
+            return Err(invalid("restart_on", message.into()));
+        }
+        let repeats = matches!(
+            host.restart_on,
+            RestartPolicy::Always | RestartPolicy::Success
+        );
+        if repeats && matches!(host.kind, Some(ProgramKind::Job | ProgramKind::Check)) {
+            let message =
+                "a job that restarts after success never finishes\nhint: remove `restart_on`";
+            return Err(invalid("restart_on", message.into()));
+        }
+        validate_host(host, &mut budget).map_err(|(key, message)| invalid(key, message))?;
+        for (claim, options) in program.claims.iter().zip(&host.claims) {
+            validate_claim(options, &claim.from, claim.until.is_some(), &mut budget)
+                .map_err(|message| invalid("claims", message))?;
+        }
+        for expectation in &host.expectations {
+            if let Expectation::Items {
+                processed_by: Some(name),
+                ..
+            } = expectation
+                && !indexes.contains_key(name.as_str())
+            {
+                return Err(invalid("expect", unknown_program_message(name, programs)));
+            }
+        }
+        let find = |name: &String| {
+            let found = indexes.get(name.as_str()).copied();
+            if found.is_some_and(|index| checks[index]) {
+                return Err(invalid(
+                    "after",
+                    format!("{name} is a check, which starts last\nhint: remove it from `after`"),
+                ));
+            }
+            found.ok_or_else(|| invalid("after", unknown_program_message(name, programs)))
+        };
+        dependencies.push(host.after.iter().map(find).collect::<Result<Vec<_>, _>>()?);
+    }
+    match first_blocked(&dependencies) {
+        None => Ok(()),
+        Some(index) => Err(InvalidProgram {
+            index,
+            key: "after",
+            message: format!(
+                "{} can never start, because `after` forms a cycle\nhint: remove a dependency",
+                programs[index].name
+            ),
+        }),
+    }
+}
+
+/// Returns the first node that is in a cycle or depends on one, or `None` if the graph is acyclic.
+/// `dependencies` lists the nodes that each node depends on.
+fn first_blocked(dependencies: &[Vec<usize>]) -> Option<usize> {
+    let mut dependents = vec![Vec::new(); dependencies.len()];
+    for (node, needs) in dependencies.iter().enumerate() {
+        needs.iter().for_each(|need| dependents[*need].push(node));
+    }
+    let mut missing: Vec<usize> = dependencies.iter().map(Vec::len).collect();
+    let mut free: Vec<usize> = (0..missing.len())
+        .filter(|node| missing[*node] == 0)
+        .collect();
+    while let Some(node) = free.pop() {
+        for &dependent in &dependents[node] {
+            missing[dependent] -= 1;
+            free.extend((missing[dependent] == 0).then_some(dependent));
+        }
+    }
+    missing.iter().position(|count| *count > 0)
+}
+
+fn unknown_program_message(name: &str, programs: &[ProgramSpec]) -> String {
+    let known: Vec<&str> = programs.iter().map(|program| &*program.name).collect();
+    let hint = match known.is_empty() {
+        true => "add a [[program]]".to_string(),
+        false => format!("the programs are {}", known.join(", ")),
+    };
+    format!("unknown program {}\nhint: {hint}", quoted(name))
+}
+
+/// A fault names a host that it can never affect.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("{0}")]
+#[non_exhaustive]
+pub struct InvalidTarget(String);
+
+/// Checks that the hosts which `action` names exist and are not protected from it.
+///
+/// # Errors
+/// The first problem that was found.
+pub fn validate_host_targets(
+    action: &Action,
+    programs: &[ProgramSpec],
+) -> Result<(), InvalidTarget> {
+    let mut targets = action.host_targets();
+    let mut affects_machine = action.machine_target().is_some();
+    if let Action::Program { programs, fault } = action {
+        targets.extend(programs.iter().cloned().map(HostTarget::Program));
+        affects_machine = fault.affects_machine();
+    }
+    let problem = |target: &HostTarget| match target {
+        HostTarget::Program(name) | HostTarget::AnyCopy(name) => {
+            match programs.iter().find(|program| program.matches_name(name)) {
+                None => Some(unknown_program_message(name, programs)),
+                Some(program) => (affects_machine && program.host.protected).then(|| {
+                    format!("{name} is protected\nhint: use a network fault, or remove `protected`")
+                }),
+            }
+        }
+        HostTarget::Holder(what) if !programs.iter().any(|program| program.may_claim(what)) => {
+            Some(format!(
+                "no program claims {}\nhint: add it to `claims`",
+                quoted(what)
+            ))
+        }
+        HostTarget::Programs if programs.is_empty() => {
+            Some("there are no programs\nhint: add a [[program]]".into())
+        }
+        _ => None,
+    };
+    targets
+        .iter()
+        .find_map(problem)
+        .map(InvalidTarget)
+        .map_or(Ok(()), Err)
+}

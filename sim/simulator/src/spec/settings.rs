@@ -1,0 +1,267 @@
+//! The settings of a run: their fields, defaults and scenario keys.
+//!
+//! Each table row drives a setting's parsing, writing, validation and shrinking, and its help in
+//! `format.toml`. Do not reorder the rows. Scenarios are written in row order, and the names of the
+//! scenario files in a campaign's corpus depend on that text.
+
+use super::fields::Field;
+use super::{Plan, RealServerSettings};
+use std::collections::BTreeMap;
+use zabsim_server::Rules;
+use zabsim_types::ServerId;
+
+/// A row of a settings table.
+pub struct Setting {
+    /// The setting's key in a scenario.
+    pub key: &'static str,
+    /// Returns the setting's field in a plan.
+    pub of: fn(&mut Plan) -> Field<'_>,
+    /// The comment that follows the setting in `format.toml`.
+    pub about: &'static str,
+    /// One example value if the setting's default, such as "never", cannot be written in a
+    /// scenario. Otherwise empty.
+    pub example: &'static [&'static str],
+}
+
+/// Builds a list of [`Setting`]s. Each row has a key, a field accessor, a description and an
+/// optional example after `like`.
+macro_rules! settings {
+    ($($key:literal |$plan:ident| $field:ident($($part:expr),+), $about:literal $(like $example:literal)?;)+) => {
+        &[$(Setting {
+            key: $key,
+            of: |$plan| Field::$field($($part),+),
+            about: $about,
+            example: &[$($example)?],
+        }),+]
+    };
+}
+
+/// The upper bound of an otherwise unlimited count.
+const COUNT_MAX: i64 = u32::MAX as i64;
+
+/// The top-level settings of a scenario.
+pub const SETTINGS: &[Setting] = settings! {
+    "session_timeout" |plan| Millis(&mut plan.session_timeout_ms),
+        "session timeout that clients request; at least two ticks";
+    "tick" |plan| Millis(&mut plan.ensemble.tick_ms),
+        "heartbeat interval, and the unit of `init_limit` and `sync_limit`";
+    "sweep_interval" |plan| Millis(&mut plan.ensemble.sweep_interval_ms),
+        "interval at which the leader removes empty containers and expired TTL nodes";
+    "unused_container" |plan| Millis(&mut plan.ensemble.rules.unused_container_ms),
+        "age at which a container that never had a child is removed; default: never" like r#""5m""#;
+    "init_limit" |plan| Number(&mut plan.ensemble.init_limit, 1..=10_000),
+        "ticks that a learner may take to connect and synchronize";
+    "sync_limit" |plan| Number(&mut plan.ensemble.sync_limit, 1..=10_000),
+        "ticks without a message before a leader or learner disconnects";
+    "snap_count" |plan| Number(&mut plan.ensemble.snap_count, 2..=COUNT_MAX),
+        "transactions between two snapshots";
+    "snap_retain" |plan| Number(&mut plan.ensemble.snap_retain, 3..=1_000),
+        "snapshots that a built-in server keeps with their logs (autopurge.snapRetainCount)";
+    "commit_log_count" |plan| Number(&mut plan.ensemble.commit_log_count, 1..=1_000_000),
+        "committed transactions kept in memory, for a DIFF";
+    "disk_diff_bytes_max" |plan| Number(&mut plan.ensemble.disk_diff_bytes_max, 0..=1 << 40),
+        "maximum bytes of log that a DIFF reads from disk; 0 disables such reads";
+    "counter_max" |plan| Number(&mut plan.ensemble.counter_max, 2..=COUNT_MAX),
+        "transactions per epoch before the zxid counter rolls over";
+    "snapshot_chunk_nodes" |plan| Number(&mut plan.ensemble.snapshot_chunk_nodes, 1..=1_000_000),
+        "nodes per snapshot chunk";
+    "first_sequence" |plan| Number(&mut plan.ensemble.rules.first_sequence, 0..=i32::MAX as i64),
+        "number of a node's first sequential child; wraps from 2147483647 to -2147483648";
+    "first_version" |plan| Number(&mut plan.ensemble.rules.first_version, 1..=i32::MAX as i64),
+        "version of a node's data or ACL after its first change; wraps from 2147483647 to \
+         -2147483648";
+    "first_xid" |plan| Number(&mut plan.ensemble.first_xid, 1..=i32::MAX as i64),
+        "xid of a session's first request; wraps from 2147483647 to 1";
+    "first_epoch" |plan| Number(&mut plan.ensemble.first_epoch, 1..=4_000_000_000),
+        "epoch of the first leader; from 2147483648, zxids are negative as signed integers";
+    "frame_bytes_max" |plan| Number(&mut plan.ensemble.rules.frame_bytes_max, 1_000..=1 << 30),
+        "maximum bytes in a request or reply (jute.maxbuffer); a larger one closes the connection";
+    "connections_max" |plan| Number(&mut plan.ensemble.rules.connections_max, 0..=COUNT_MAX),
+        "maximum client connections per server (maxClientCnxns); 0 means unlimited";
+    "outstanding_max" |plan| Number(&mut plan.ensemble.rules.outstanding_max, 1..=COUNT_MAX),
+        "pending requests at which a server stops reading from their clients";
+    "leave_broken" |plan| Flag(&mut plan.leave_broken),
+        "whether servers stay down or paused after fault injection ends, provided that a quorum \
+         remains. A crash needs a `for` that lasts until then";
+    "extended_types" |plan| Flag(&mut plan.ensemble.rules.extended_types),
+        "whether TTL nodes are enabled";
+    "enforce_quota" |plan| Flag(&mut plan.ensemble.rules.enforce_quota),
+        "whether hard quotas are enforced; usage is always tracked";
+    "local_sessions" |plan| Flag(&mut plan.ensemble.local_sessions),
+        "whether new sessions are local to their server";
+    "upgrade_local_sessions" |plan| Flag(&mut plan.ensemble.upgrade_local_sessions),
+        "whether creating an ephemeral node upgrades a local session; if not, the create fails";
+    "read_only_mode" |plan| Flag(&mut plan.ensemble.read_only_mode),
+        "whether a server without a quorum serves reads";
+    "super_digest" |plan| Text(&mut plan.ensemble.rules.super_digest),
+        "digest identity of the superuser, as written in an ACL; default: none" like r#""super:D/InIHSb7yEEbrWz8b9l71RjZJU=""#;
+};
+
+/// The settings in a scenario's `[environment]`.
+pub const ENVIRONMENT: &[Setting] = settings! {
+    "link" |plan| Range(&mut plan.environment.link_us),
+        "one-way latency between two servers";
+    "client_link" |plan| Range(&mut plan.environment.client_link_us),
+        "one-way latency between a client and a server; at least 1ms";
+    "fsync" |plan| Range(&mut plan.environment.fsync_us),
+        "latency of an fsync";
+    "read" |plan| Range(&mut plan.environment.read_us),
+        "latency of a file read, at startup or for a DIFF";
+    "stage" |plan| Range(&mut plan.environment.stage_us),
+        "scheduling delay of a stage in a server's request pipeline";
+    "restart" |plan| Range(&mut plan.environment.restart_us),
+        "downtime after a crash that has no `for`";
+    "clock_offset" |plan| Micros(&mut plan.environment.clock_offset_us_max),
+        "maximum initial clock offset";
+    "clock_drift_ppm" |plan| Number(&mut plan.environment.clock_drift_ppm_max, 0..=500_000),
+        "maximum clock drift, in parts per million";
+};
+
+/// The servers and their settings. IDs start at 1: voters first, then observers, then joiners.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Ensemble {
+    /// Number of voters.
+    pub voters: u8,
+    /// Number of observers.
+    pub observers: u8,
+    /// Number of servers that start outside the configuration, with empty disks. They follow
+    /// without voting until a reconfiguration adds them.
+    pub joiners: u8,
+    /// The groups of a hierarchical quorum. Empty means a majority quorum.
+    pub groups: Vec<Vec<ServerId>>,
+    /// Voting weights, which default to 1. Without `groups`, all voters form one weighted group.
+    pub weights: BTreeMap<ServerId, u32>,
+    /// The tick length in milliseconds (`tickTime`).
+    pub tick_ms: u32,
+    /// Ticks allowed for a learner to connect and synchronize (`initLimit`).
+    pub init_limit: u32,
+    /// Ticks of silence before a leader or learner drops the connection (`syncLimit`).
+    pub sync_limit: u32,
+    /// Transactions between snapshots (`snapCount`). Each server samples its own value from the
+    /// range `(snap_count / 2, snap_count]`.
+    pub snap_count: u32,
+    /// Number of snapshots to retain, along with the logs that follow the oldest.
+    pub snap_retain: u32,
+    /// Number of committed transactions kept in memory for a DIFF.
+    pub commit_log_count: u32,
+    /// Maximum number of log bytes that a DIFF may read from disk.
+    pub disk_diff_bytes_max: u64,
+    /// Maximum number of transactions in an epoch.
+    pub counter_max: u32,
+    /// The epoch of the first leader. New disks have accepted the preceding epoch.
+    pub first_epoch: u32,
+    /// The xid of the first request in each session of a simulated client.
+    pub first_xid: i32,
+    /// Number of nodes in one snapshot chunk.
+    pub snapshot_chunk_nodes: u32,
+    /// Interval between the leader's scans for expired container and TTL nodes, in milliseconds.
+    pub sweep_interval_ms: u32,
+    /// Server settings that affect the responses to clients.
+    pub rules: Rules,
+    /// Whether new sessions are local to their server.
+    pub local_sessions: bool,
+    /// Whether creating an ephemeral node upgrades a local session to a global one, instead of
+    /// failing.
+    pub upgrade_local_sessions: bool,
+    /// Whether a server without a quorum serves reads.
+    pub read_only_mode: bool,
+    /// The real server program to run, or `None` for the built-in server.
+    pub real_servers: Option<RealServerSettings>,
+}
+
+impl Ensemble {
+    /// Returns the number of servers, including observers and joiners.
+    pub fn servers(&self) -> u32 {
+        u32::from(self.voters) + u32::from(self.observers) + u32::from(self.joiners)
+    }
+
+    /// Whether the servers can be observed only through their responses to clients. This is the
+    /// case for real servers that do not use ZAB.
+    pub(crate) fn is_opaque(&self) -> bool {
+        self.real_servers
+            .as_ref()
+            .is_some_and(|real| !real.speaks_zab)
+    }
+
+    /// Returns an ensemble of `voters` equal voters, with ZooKeeper's default limits and a 500 ms
+    /// tick.
+    pub fn of(voters: u8) -> Ensemble {
+        Ensemble {
+            voters,
+            observers: 0,
+            joiners: 0,
+            groups: Vec::new(),
+            weights: BTreeMap::new(),
+            tick_ms: 500,
+            init_limit: 10,
+            sync_limit: 5,
+            snap_count: 100_000,
+            snap_retain: 3,
+            commit_log_count: 500,
+            disk_diff_bytes_max: 1 << 20,
+            counter_max: u32::MAX,
+            first_epoch: 1,
+            first_xid: 1,
+            snapshot_chunk_nodes: 64,
+            sweep_interval_ms: 60_000,
+            rules: Rules::default(),
+            local_sessions: false,
+            upgrade_local_sessions: true,
+            read_only_mode: false,
+            real_servers: None,
+        }
+    }
+}
+
+/// Latencies and clock behavior in the absence of faults. Ranges are inclusive and in microseconds.
+/// Each link, disk and pipeline stage samples from its own random stream.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Environment {
+    /// One-way latency between two servers, in microseconds.
+    pub link_us: (u64, u64),
+    /// One-way latency between a client and a server, in microseconds. It must be at least 1,000.
+    pub client_link_us: (u64, u64),
+    /// Latency of an fsync, in microseconds.
+    pub fsync_us: (u64, u64),
+    /// Latency of reading a file at startup or for a DIFF, in microseconds.
+    pub read_us: (u64, u64),
+    /// Delay between a pipeline stage's `Schedule` effect and its execution, in microseconds.
+    pub stage_us: (u64, u64),
+    /// Delay before a crashed server restarts automatically, in microseconds. It applies unless the
+    /// fault sets a duration.
+    pub restart_us: (u64, u64),
+    /// Maximum initial offset of a server's clock, in microseconds.
+    pub clock_offset_us_max: u64,
+    /// Maximum drift of a server's clock in either direction, in parts per million.
+    pub clock_drift_ppm_max: u32,
+}
+
+impl Environment {
+    /// Returns all latency ranges.
+    pub fn ranges_mut(&mut self) -> [&mut (u64, u64); 6] {
+        [
+            &mut self.link_us,
+            &mut self.client_link_us,
+            &mut self.fsync_us,
+            &mut self.read_us,
+            &mut self.stage_us,
+            &mut self.restart_us,
+        ]
+    }
+}
+
+/// Typical latencies within one rack.
+impl Default for Environment {
+    fn default() -> Environment {
+        Environment {
+            link_us: (200, 1_000),
+            client_link_us: (1_000, 3_000),
+            fsync_us: (500, 3_000),
+            read_us: (200, 2_000),
+            stage_us: (0, 200),
+            restart_us: (500_000, 3_000_000),
+            clock_offset_us_max: 500_000,
+            clock_drift_ppm_max: 200,
+        }
+    }
+}
