@@ -37,12 +37,10 @@ impl Planner {
     /// Creates the planner of the search that starts with `first_seed`.
     pub(super) fn new(mut subject: Scenario, first_seed: u64) -> Planner {
         // Give all runs the same warm-up seed, so that they can all continue from one checkpoint.
-        let mut branching = subject.plan.branching.clone();
-        if let Some(warm_up) = &mut branching.warm_up {
+        if let Some(warm_up) = &mut subject.plan.branching.warm_up {
             warm_up.seed.get_or_insert(first_seed / SEEDS_PER_WARM_UP);
         }
-        subject.plan.branching = branching;
-        // The search may change settings only if the subject is fully generated (`whole`).
+        // The search may change settings only if the subject is fully generated (`generate_all`).
         let mut strategies = match subject.generate_all {
             true => Strategy::ALL.to_vec(),
             false => Strategy::KEEPING_SETTINGS.to_vec(),

@@ -72,15 +72,18 @@ pub(super) fn add_crash(
 /// Returns the trigger that fires at the landmark's event, or directly after it if no pattern
 /// matches the event.
 fn trigger_at(landmark: &Landmark) -> Trigger {
-    match pattern_of(landmark, landmark.peer) {
-        Some(event) => Trigger::On {
-            event,
-            nth: landmark.nth,
-            not_before: Time(landmark.at_us),
-            after: None,
-        },
-        None => Trigger::At(Time(landmark.at_us + 1)),
-    }
+    event_trigger(landmark, landmark.peer).unwrap_or(Trigger::At(Time(landmark.at_us + 1)))
+}
+
+/// Returns the trigger that fires at the landmark's event, or `None` if no pattern matches it. See
+/// [`pattern_of`] for `peer`.
+fn event_trigger(landmark: &Landmark, peer: Option<ServerId>) -> Option<Trigger> {
+    Some(Trigger::On {
+        event: pattern_of(landmark, peer)?,
+        nth: landmark.nth,
+        not_before: Time(landmark.at_us),
+        after: None,
+    })
 }
 
 /// Returns the pattern of the landmark's event, or `None` if no pattern matches it. A packet's
@@ -145,15 +148,12 @@ impl Sampler<'_> {
             let takeover = self.add_takeover("takeover", label, overlap_us);
             // Sometimes crash the server again at the same kind of event. Its recovery then differs
             // from the first one, because the quorum now needs this server.
-            if let Some(event) = pattern_of(landmark, None)
+            if let Some(mut trigger) = event_trigger(landmark, None)
                 && self.stream.per_mille(RECURRENCE_PER_MILLE)
             {
-                let trigger = Trigger::On {
-                    event,
-                    nth: landmark.nth,
-                    not_before: Time(landmark.at_us),
-                    after: Some(takeover),
-                };
+                if let Trigger::On { after, .. } = &mut trigger {
+                    *after = Some(takeover);
+                }
                 let label = self.add_delayed("recurrence", trigger, delay_us, first);
                 self.add_takeover("second-takeover", label, overlap_us);
             }
