@@ -2,6 +2,7 @@
 //! 2759423, and those in `tests/data/released-COMMIT` from later releases. Never change these
 //! files. If a test fails, add an alias for the old name or format.
 
+mod fields;
 mod names;
 mod readme;
 mod samples;
