@@ -209,6 +209,20 @@ pub fn read_summary(file: &Path) -> Result<Summary, String> {
         .map_err(|error| with_file_name(format!("invalid campaign summary: {error}")))
 }
 
+/// Checks that reading the campaign in `dir` follows no link out of that directory.
+pub fn require_contained_campaign(dir: &Path) -> Result<(), String> {
+    let compressed = format!("{JOURNAL}.gz");
+    let names = [
+        JOURNAL,
+        &compressed,
+        SUMMARY,
+        "failures",
+        "corpus",
+        "discoveries",
+    ];
+    zabsim_support::internal::require_contained(dir, &names)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,6 +1,7 @@
 //! The functions that take the engine's types, for zabsim's other crates. Any release can change
 //! them.
 
+pub use crate::files::require_contained_campaign;
 pub use crate::run_metrics::measure;
 pub use crate::spec::parse_scenario;
 pub use crate::worker::failure;

@@ -6,7 +6,7 @@
 
 pub(super) mod upgrade;
 
-use super::files::{Directory, is_saved, journal_in, write_summary};
+use super::files::{Directory, is_saved, journal_in, require_contained_campaign, write_summary};
 use super::header_index::HeaderIndex;
 use super::journal::{self, JOURNAL, Journal, Line, RunLine};
 use super::seeds::Intervals;
@@ -127,6 +127,7 @@ fn in_canonical_order(inputs: &[PathBuf]) -> Result<Vec<PathBuf>, String> {
             true => journal_in(path),
             false => path.clone(),
         };
+        require_contained_campaign(path.parent().unwrap_or(Path::new("")))?;
         journals.push((hash_file(&path)?, path));
     }
     journals.sort();

@@ -60,7 +60,7 @@ pub struct CampaignScenario {
 
 /// Parses a campaign's scenario.
 pub fn parse_scenario(stored: &CampaignScenario) -> Result<Scenario, String> {
-    Scenario::parse(&stored.location(), &stored.toml).map_err(|error| error.to_string())
+    Scenario::parse_saved(&stored.location(), &stored.toml).map_err(|error| error.to_string())
 }
 
 impl CampaignScenario {

@@ -436,6 +436,8 @@ pub(crate) const IDENTITY_DIGITS: usize = 8;
 /// Returns the relative directory of a saved run. It includes [`CampaignSpec::identity`] because
 /// the same seed gives a different run with another scenario or build.
 fn saved_run_dir(fingerprint: &str, run: &FailedRun) -> String {
+    // The fingerprint may come from an untrusted journal, so it must not add path components.
+    let fingerprint = fingerprint.replace(|c: char| !c.is_ascii_alphanumeric(), "_");
     format!(
         "failures/{fingerprint}-{}-{}",
         run.seed,

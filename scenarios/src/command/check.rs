@@ -116,7 +116,9 @@ pub(super) fn check(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     let initial = initial.transpose()?;
     let model = model::Model::from_arguments(arguments.model.as_deref(), arguments.permits)?;
     let files = arguments.files.iter();
-    let files: Vec<PathBuf> = files.map(|file| history_in(file)).collect();
+    let files = files
+        .map(|file| history_in(file))
+        .collect::<Result<Vec<_>, _>>()?;
     let histories = group_into_histories(&files, arguments.together);
     if let Some(page) = &arguments.html {
         if histories.len() > 1 {
@@ -174,10 +176,11 @@ pub(super) fn check(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
 }
 
 /// If `file` is a directory with a history file, returns that file. Otherwise returns `file`.
-fn history_in(file: &Path) -> PathBuf {
+fn history_in(file: &Path) -> Result<PathBuf, String> {
+    zabsim_support::internal::require_contained(file, &HISTORY_FILE_NAMES)?;
     let mut within = HISTORY_FILE_NAMES.iter().map(|name| file.join(name));
     let found = within.find(|history| history.is_file());
-    found.unwrap_or_else(|| file.to_path_buf())
+    Ok(found.unwrap_or_else(|| file.to_path_buf()))
 }
 
 /// Groups files into histories. Each file is its own history, except with `--together` and for

@@ -1,7 +1,7 @@
 //! `zabsim diff`: shows the first difference between two saved runs, and its consequences.
 
 use super::Output;
-use super::saved_run::{Reopened, SavedRun, counts, first_difference};
+use super::saved_run::{Execution, Reopened, SavedRun, counts, first_difference};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use zabsim_reports::internal::in_words;
@@ -19,6 +19,8 @@ pub(super) struct Arguments {
     one: PathBuf,
     /// Read the second run from this run.json or its directory
     other: PathBuf,
+    #[command(flatten)]
+    execution: Execution,
 }
 
 /// The number of common events shown before the first difference.
@@ -32,8 +34,8 @@ const TIMELINE_LINES_MAX: usize = 12;
 
 pub(super) fn diff(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
     let runs = [
-        SavedRun::read(&arguments.one)?,
-        SavedRun::read(&arguments.other)?,
+        SavedRun::read(&arguments.one, arguments.execution)?,
+        SavedRun::read(&arguments.other, arguments.execution)?,
     ];
     // The traces of long runs do not fit in memory. The first pass keeps the start of each trace
     // and periodic checkpoints. If the traces diverge later, a second pass captures the events
@@ -57,11 +59,17 @@ pub(super) fn diff(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
             render_first_difference(&left.lines, &right.lines, kept.trace_lines_skipped)
         }
         _ => {
-            let is_same =
-                one.history == other.history && counts(&one.report) == counts(&other.report);
+            // Different builds may compute different hashes for the same run.
+            let (left, right) = (&one.report, &other.report);
+            let is_same = one.history == other.history
+                && counts(left) == counts(right)
+                && (left.trace_hash == right.trace_hash || left.version != right.version);
             (!is_same).then(String::new)
         }
     };
+    if text.is_some() && runs.iter().any(SavedRun::needs_execution) {
+        output.note("comparing saved data only; pass --execute to find the first differing event");
+    }
     let Some(mut text) = text else {
         output.print(&format!(
             "The runs are identical: {} events.\n",

@@ -4,7 +4,9 @@ mod cause;
 
 use super::Output;
 use super::saved_run::excerpt;
-use super::saved_run::{Reopened, SavedRun, describe_writes, recording_of, violated_guarantee};
+use super::saved_run::{
+    Execution, Reopened, SavedRun, describe_writes, recording_of, violated_guarantee,
+};
 use std::path::PathBuf;
 use zabsim_reports::internal::{ClientHistory, explain_with_history, seed, typed};
 use zabsim_runner::internal::run::shell_word;
@@ -15,10 +17,16 @@ pub(super) struct Arguments {
     run: PathBuf,
     #[command(flatten)]
     search: cause::SearchOptions,
+    #[command(flatten)]
+    execution: Execution,
 }
 
 pub(super) fn explain(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
-    let saved = SavedRun::read(&arguments.run)?;
+    let execution = match arguments.search.cause {
+        true => Execution::ALLOWED,
+        false => arguments.execution,
+    };
+    let saved = SavedRun::read(&arguments.run, execution)?;
     if arguments.search.cause {
         return cause::explain(&saved, &arguments.run, &arguments.search, output);
     }

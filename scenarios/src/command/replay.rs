@@ -2,7 +2,7 @@
 
 use super::Output;
 use super::saved_run::excerpt;
-use super::saved_run::{Evidence, Rerun, SavedRun, first_difference};
+use super::saved_run::{Evidence, Execution, Rerun, SavedRun, first_difference};
 use std::fs;
 use std::path::PathBuf;
 use zabsim_runner::internal::divergence;
@@ -17,7 +17,7 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn replay(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
-    let run = SavedRun::read(&arguments.file)?;
+    let run = SavedRun::read(&arguments.file, Execution::ALLOWED)?;
     run.require_scenario()?;
     commands::resolve(&run.pinned_scenario()).map_err(|error| error.to_string())?;
     let saved = &run.report;

@@ -7,11 +7,12 @@ mod run;
 mod sqlite_export;
 
 use super::Output;
-use super::saved_run::{SavedRun, lacks_report};
+use super::saved_run::{Execution, SavedRun, lacks_report};
 use std::fs::File;
 use std::io::Read;
 use std::num::NonZeroUsize;
 use std::path::{Component, Path, PathBuf};
+use zabsim_campaign::internal::require_contained_campaign;
 use zabsim_campaign::{SUMMARY, journal_in};
 use zabsim_format::internal::format::time_span_us;
 use zabsim_format::internal::library::has_extension;
@@ -47,6 +48,8 @@ pub(super) struct Arguments {
     /// Show at most this many events of a run [default: 250000, or 1000000 for sqlite]
     #[arg(long, value_name = "N")]
     max_events: Option<NonZeroUsize>,
+    #[command(flatten)]
+    execution: Execution,
 }
 
 fn parse_phase(name: &str) -> Result<Scene, String> {
@@ -118,7 +121,7 @@ pub(super) fn report(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
         .unwrap_or_else(|| campaign_dir.join(format.file()));
     // Fail before doing any work.
     check_overwrite(&out, *format)?;
-    let source = identify_source(path)?;
+    let source = identify_source(path, arguments.execution)?;
     let mut remarks = Vec::new();
     replace_with(&out, |file| match &source {
         Source::Run(saved) => {
@@ -126,7 +129,8 @@ pub(super) fn report(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
             Ok(())
         }
         Source::Campaign(journal) => {
-            remarks = campaign::write(journal, *format, file)?;
+            require_contained_campaign(parent_dir(journal))?;
+            remarks = campaign::write(journal, *format, file, arguments.execution)?;
             Ok(())
         }
     })?;
@@ -168,12 +172,13 @@ pub(super) fn check_overwrite(out: &Path, format: Format) -> Result<(), String> 
 fn resolve_within(campaign_dir: &Path, named: &str) -> Option<PathBuf> {
     let mut parts = Path::new(named).components();
     let is_below = parts.all(|part| matches!(part, Component::Normal(_)));
-    is_below.then(|| campaign_dir.join(named))
+    // `require_contained_campaign` has checked the links in this directory only.
+    (is_below && Path::new(named).starts_with("failures")).then(|| campaign_dir.join(named))
 }
 
 /// Determines whether `path` is a saved run or a campaign.
-fn identify_source(path: &Path) -> Result<Source, String> {
-    let saved = || Ok(Source::Run(Box::new(SavedRun::read(path)?)));
+fn identify_source(path: &Path, execution: Execution) -> Result<Source, String> {
+    let saved = || Ok(Source::Run(Box::new(SavedRun::read(path, execution)?)));
     if !path.is_dir() {
         let is_journal = has_extension(path, "jsonl");
         return match path.file_name() {

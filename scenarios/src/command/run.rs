@@ -13,7 +13,7 @@ use zabsim_reports::internal::{Detail, overwrite_error, reason, render};
 use zabsim_runner::internal::run::subjects::{Subject, missed_subjects, subjects_of};
 use zabsim_runner::internal::run::warnings::{ReportedWarnings, Warning, warnings_of};
 use zabsim_runner::internal::run::{Finished, RunSettings, run_as, shell_word};
-use zabsim_runner::internal::{divergence, host_files};
+use zabsim_runner::internal::{divergence, host_files, saved_recording};
 use zabsim_simulator::internal::{Checkpoints, RunContext, parse_seeds, seed_text, unchecked_lock};
 use zabsim_types::internal::run::Verdict;
 
@@ -89,7 +89,8 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, 
         let options = RunSettings {
             context,
             keep_trace: arguments.trace,
-            record: arguments.verbose,
+            record: arguments.verbose
+                || (arguments.out.is_some() && saved_recording::is_needed(&scenario)),
             corpus: corpus.as_ref(),
             ..RunSettings::default()
         };
@@ -131,6 +132,10 @@ fn run_one(
     // their individual steps. Keep one step, which is the minimum.
     let capture = super::saved_run::excerpt::trace_file().steps(1, zabsim_types::Time::ZERO);
     let mut finished = match arguments.out {
+        Some(_) if saved_recording::is_needed(scenario) => divergence::record(
+            saved_recording::bounded(capture).host_directories(),
+            |context| run(seed, context),
+        ),
         Some(_) => divergence::record(capture.host_directories(), |context| run(seed, context)),
         None => run(seed, RunContext::default().capturing(capture)),
     };
@@ -139,6 +144,7 @@ fn run_one(
     }
     let (mut kept_files, mut stacks): (Option<host_files::Summary>, _) = (None, None);
     if let Some(dir) = &arguments.out {
+        saved_recording::add(&mut finished);
         let saved = finished.save(dir);
         saved.map_err(|error| error.to_string())?;
         let hosts = finished.captured.host_directories.take();
@@ -163,6 +169,7 @@ fn run_one(
         let detail = finished
             .recording
             .as_ref()
+            .filter(|_| arguments.verbose)
             .map_or(Detail::Short, Detail::Full);
         output.print(&render(&finished.report, detail));
         // Suggest `claims` if clients compete for a node without any check of mutual exclusion.

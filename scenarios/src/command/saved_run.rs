@@ -1,6 +1,9 @@
 //! Loads a saved run from `run.json` or its directory.
 //!
-//! Details that the files do not store are recovered by executing the run again. Another build may
+//! A saved run may come from an untrusted source. Unless its [`Execution`] allows it, nothing that
+//! the run names is started, and no file outside its directory is read.
+//!
+//! Details that the files do not store are recovered by simulating the run again. Another build may
 //! produce a different run from the same scenario and seed, or may produce the same run with a
 //! different trace hash. [`SavedRun::rerun`] distinguishes these cases by comparing the client
 //! histories. If the run differs, commands show the stored data and print a remark.
@@ -10,7 +13,7 @@ pub(super) mod excerpt;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::path::{Path, PathBuf};
-use zabsim_campaign::{JOURNAL, WHY};
+use zabsim_campaign::{JOURNAL, MINIMAL, WHY};
 use zabsim_format::internal::format::Scenario;
 use zabsim_format::internal::library::read_bounded;
 use zabsim_model::intake::json;
@@ -19,19 +22,46 @@ use zabsim_reports::internal::RUN_BYTES_MAX;
 use zabsim_runner::internal::run::znodes::znodes;
 use zabsim_runner::internal::run::{Finished, InputSource, RunSettings, run_as, shell_word};
 use zabsim_runner::internal::run::{commands, inputs};
+use zabsim_runner::internal::saved_recording;
 use zabsim_runner::internal::version::build;
 use zabsim_simulator::internal::PICTURE;
 use zabsim_simulator::internal::RunContext;
 use zabsim_simulator::internal::spec::limits::{
-    Capture, HISTORY_LIMIT_CHECK, HISTORY_LIMIT_VARIABLE, StepWindow,
+    Capture, Captured, HISTORY_LIMIT_CHECK, HISTORY_LIMIT_VARIABLE, StepWindow,
 };
 use zabsim_simulator::internal::{RecordedInputs, parse_seed, recording_of_saved_run};
+use zabsim_support::internal::require_contained;
 use zabsim_types::internal::run::{RUN_SCHEMA, RunReport};
 use zabsim_types::recording::Recording;
 use zabsim_types::{ProcessId, SessionId, Time, Zxid};
 
 /// The `scenario_toml` of a run that a test saved through `zabsim::check`.
 const TEST_SCENARIO: &str = "";
+
+// Whether a command may execute the commands that a saved run names. A doc comment would become
+// part of the help.
+#[derive(clap::Args, Clone, Copy)]
+pub(super) struct Execution {
+    /// Start the run's real servers again to recover details that were not saved. This executes the
+    /// commands in its scenario, so use it only for a run that you trust
+    #[arg(long)]
+    execute: bool,
+}
+
+impl Execution {
+    pub(super) const ALLOWED: Execution = Execution { execute: true };
+}
+
+/// The files that commands read from a saved run, in addition to `run.json`.
+const FILES: [&str; 5] = [
+    HISTORY,
+    inputs::FILE,
+    saved_recording::FILE,
+    PICTURE,
+    MINIMAL,
+];
+
+const HISTORY: &str = "history.jsonl";
 
 /// A run loaded from disk.
 pub(super) struct SavedRun {
@@ -43,6 +73,7 @@ pub(super) struct SavedRun {
     pub(super) seed: u64,
     /// The recorded input from external clients or programs. `None` if the run had neither.
     pub(super) inputs: Option<RecordedInputs>,
+    execution: Execution,
 }
 
 /// The result of executing a saved run again.
@@ -87,7 +118,7 @@ impl SavedRun {
     }
 
     /// Loads the run at `path`, which is a `run.json` file or its directory.
-    pub(super) fn read(path: &Path) -> Result<SavedRun, String> {
+    pub(super) fn read(path: &Path, execution: Execution) -> Result<SavedRun, String> {
         let file = match path.is_dir() {
             true => path.join("run.json"),
             false => path.to_path_buf(),
@@ -102,24 +133,29 @@ impl SavedRun {
             ));
         }
         reject_campaign(path)?;
+        if !execution.execute {
+            require_contained(file.parent().unwrap_or(Path::new("")), &FILES)?;
+            require_contained(path, &["run.json"])?;
+        }
         let report = read_report(&file)?;
         let name = file.display();
         let toml = match report.scenario_toml.as_str() {
             TEST_SCENARIO => format!("name = \"test\"\nservers = {}", report.servers.max(1)),
             toml => toml.to_string(),
         };
-        let mut scenario = Scenario::parse(&format!("{name} (its scenario)"), &toml).map_err(
-            |error| match report.version == build() {
+        let mut scenario = Scenario::parse_saved(&format!("{name} (its scenario)"), &toml)
+            .map_err(|error| match report.version == build() {
                 true => error.to_string(),
                 false => format!("{error}\nnote: the run was {}", describe_builds(&report)),
-            },
-        )?;
+            })?;
         // Use the run's own copy of the tree, because the original may have changed.
-        let history = file.with_file_name("history.jsonl");
+        let history = file.with_file_name(HISTORY);
         if scenario.tree.is_some() && history.exists() {
             scenario.tree = Some(history.to_string_lossy().into_owned());
         }
-        scenario.load_tree()?;
+        if execution.execute || history.exists() {
+            scenario.load_tree()?;
+        }
         let seed = parse_seed(&report.seed).map_err(|reason| format!("{name}: {reason}"))?;
         let inputs = match report.inputs {
             Some(count) => Some(inputs::read(&file.with_file_name(inputs::FILE), count)?),
@@ -127,11 +163,22 @@ impl SavedRun {
         };
         Ok(SavedRun {
             inputs,
+            execution,
             file,
             report,
             scenario,
             seed,
         })
+    }
+
+    /// Whether reproducing the run requires `--execute`, because it would start a process or read a
+    /// file outside the run's directory.
+    pub(super) fn needs_execution(&self) -> bool {
+        let scenario = &self.scenario;
+        !self.execution.execute
+            && (scenario.plan.ensemble.real_servers.is_some()
+                || !scenario.programs.is_empty() && self.inputs.is_none()
+                || scenario.tree.is_some() && !self.history_file().exists())
     }
 
     /// The scenario, with the `PATH` and tool variables that its processes had in the saved run.
@@ -147,12 +194,12 @@ impl SavedRun {
             input: options.input.or_else(recorded),
             ..options
         };
-        let finished = run_as(
-            &self.pinned_scenario(),
-            &self.report.scenario,
-            self.seed,
-            options,
-        );
+        // Pinning examines the executables, which a replay of recorded input does not need.
+        let scenario = match self.execution.execute {
+            true => self.pinned_scenario(),
+            false => self.scenario.clone(),
+        };
+        let finished = run_as(&scenario, &self.report.scenario, self.seed, options);
         let mut finished = Box::new(finished);
         // Restore the saved scenario text. The rerun's text also has the environment variables that
         // `pinned_scenario` added, which describe this machine and not the scenario.
@@ -205,11 +252,8 @@ impl SavedRun {
 
     /// Reproduces the run for display, falling back to the data in its files.
     pub(super) fn reopen(&self, options: RunSettings<'_>) -> Reopened {
-        if self.is_from_test() {
-            return Reopened {
-                finished: self.load_from_files(None),
-                remark: None,
-            };
+        if self.is_from_test() || self.needs_execution() {
+            return self.load_from_files(None);
         }
         match self.rerun(options) {
             Rerun::Reproduced { finished, .. } => Reopened {
@@ -219,11 +263,7 @@ impl SavedRun {
             Rerun::Diverged { reason, finished } => {
                 // Free the diverged run's memory before loading the saved history.
                 drop(finished);
-                let remark = format!("{reason}. Showing the saved data instead");
-                Reopened {
-                    finished: self.load_from_files(Some(&remark)),
-                    remark: Some(format!("{}: {remark}", self.file.display())),
-                }
+                self.load_from_files(Some(format!("{reason}. Showing the saved data instead")))
             }
         }
     }
@@ -302,7 +342,7 @@ impl SavedRun {
     }
 
     fn history_file(&self) -> PathBuf {
-        self.file.with_file_name("history.jsonl")
+        self.file.with_file_name(HISTORY)
     }
 
     /// Reads the client history and the transaction log from `history.jsonl`.
@@ -330,31 +370,48 @@ impl SavedRun {
         (reopened, window)
     }
 
-    /// Reads the recording that a test saved with its run. `None` if it is missing or unreadable.
-    fn saved_recording(&self) -> Option<Recording> {
-        let file = self.file.with_file_name(PICTURE);
-        let text = read_bounded(&file, RUN_BYTES_MAX, "picture").ok()?;
-        serde_json::from_str(&text).ok()
+    /// Reads the saved recording and the period that its steps cover. A test saves its recording
+    /// uncompressed, in another file.
+    fn saved_recording(&self) -> Result<Option<(Recording, Option<StepWindow>)>, String> {
+        if !self.is_from_test() {
+            return saved_recording::read(
+                &self.file.with_file_name(saved_recording::FILE),
+                &self.report,
+            );
+        }
+        let text = read_bounded(&self.file.with_file_name(PICTURE), RUN_BYTES_MAX, "picture").ok();
+        Ok(text.and_then(|text| Some((serde_json::from_str(&text).ok()?, None))))
     }
 
     /// Reconstructs the run from its files. `remark` explains why it was not reproduced, and is
     /// appended to the description.
-    fn load_from_files(&self, remark: Option<&str>) -> Finished {
+    fn load_from_files(&self, remark: Option<String>) -> Reopened {
+        let (saved, remark) = match self.saved_recording() {
+            Ok(None) if self.needs_execution() => {
+                let reason = "the run has no recording, so only its timeline and history are shown. \
+                    If you trust it, pass --execute to run its commands again";
+                (None, Some(reason.to_string()))
+            }
+            Ok(saved) => (saved, remark),
+            Err(reason) => (None, remark.or(Some(reason))),
+        };
         let (history, log, settings) = match self.history() {
             Ok(read) => (read.events, read.log, read.settings),
             // `run.json` alone is enough for a partial report.
             Err(_) => (Vec::new(), None, None),
         };
         let mut report = self.report.clone();
-        if let Some(remark) = remark {
+        if let Some(remark) = &remark {
             report.about = format!("{} ({remark}.)", report.about);
         }
-        let saved = self.saved_recording();
-        let mut recording = saved.unwrap_or_else(|| recording_of_saved_run(&report, &history));
+        let mut captured = Captured::default();
+        let mut recording;
+        (recording, captured.window) =
+            saved.unwrap_or_else(|| (recording_of_saved_run(&report, &history), None));
         if let Some(log) = &log {
             recording.znodes = znodes(log);
         }
-        Finished {
+        let finished = Finished {
             report,
             history,
             options: Options {
@@ -367,8 +424,10 @@ impl SavedRun {
             files: BTreeMap::new(),
             generated: self.scenario.clone(),
             inputs: self.inputs.clone(),
-            captured: Default::default(),
-        }
+            captured,
+        };
+        let remark = remark.map(|remark| format!("{}: {remark}", self.file.display()));
+        Reopened { finished, remark }
     }
 }
 

@@ -1,7 +1,7 @@
 //! `zabsim shrink`: reduces a failing run to a minimal scenario. The output file always holds the
 //! best result so far, so an interruption loses nothing.
 
-use super::saved_run::{Rerun, SavedRun, lacks_report};
+use super::saved_run::{Execution, Rerun, SavedRun, lacks_report};
 use super::scenario_setup::select_servers;
 use super::{MEMORY_MIB, Output, cores, options};
 use std::ffi::OsString;
@@ -228,7 +228,7 @@ fn load_failure(arguments: &Arguments) -> Result<Failure, String> {
             file: path.join(MINIMAL),
         });
     }
-    let run = SavedRun::read(path)?;
+    let run = SavedRun::read(path, Execution::ALLOWED)?;
     run.require_scenario()?;
     if run.has_external_clients() {
         return Err(format!(

@@ -2,6 +2,8 @@
 
 pub mod atomic_file;
 pub mod clock;
+#[doc(hidden)]
+pub mod internal;
 pub mod nonblocking;
 pub mod parallel;
 pub mod servers;

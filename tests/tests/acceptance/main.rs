@@ -10,6 +10,7 @@ mod conformance;
 mod data_directories;
 mod determinism;
 mod diagrams;
+mod fault_origin;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 mod host_view;
 mod layout;
@@ -31,3 +32,5 @@ mod report_layout;
 mod run_page;
 mod runs;
 mod shrink;
+#[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+mod untrusted_runs;

@@ -176,7 +176,7 @@ impl Entry {
         let mut text = read_bounded(file, BYTES_MAX, "scenario")
             .map_err(|reason| format!("{shown}: {reason}"))?;
         let mut is_intact = entry_file_name(&text) == name;
-        if !is_intact && let Ok(scenario) = Scenario::parse(&name, &text) {
+        if !is_intact && let Ok(scenario) = Scenario::parse_saved(&name, &text) {
             // The file uses current keys, or an editor has changed its whitespace or line endings.
             let released = scenario.to_toml_in(KeyNames::Released);
             // The first release also wrote `[environment]` as `[climate]`.
@@ -191,7 +191,7 @@ impl Entry {
             ));
         }
         let scenario =
-            Scenario::parse(&shown.to_string(), &text).map_err(|error| error.to_string())?;
+            Scenario::parse_saved(&shown.to_string(), &text).map_err(|error| error.to_string())?;
         if scenario.generate_all || scenario.random.is_some() {
             return Err(format!(
                 "{shown}: a corpus entry must not have a [random] section"

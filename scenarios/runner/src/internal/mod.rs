@@ -5,6 +5,7 @@ pub mod divergence;
 mod header;
 pub mod host_files;
 pub mod run;
+pub mod saved_recording;
 pub mod shrink;
 pub mod stored;
 pub mod version;

@@ -193,6 +193,9 @@ pub fn run_as(
         context,
     };
     let plan = &generated.plan;
+    // A replay without real processes must not examine the executables that its scenario names.
+    let is_simulated =
+        matches!(input, Some(InputSource::Recorded(_))) && plan.ensemble.real_servers.is_none();
     let mut outcome = match input {
         None | Some(InputSource::Programs) if generated.programs.is_empty() => {
             zabsim_simulator::internal::run(plan, seed, clients, options)
@@ -248,7 +251,9 @@ pub fn run_as(
     }
     let mut files = script.left.take();
     files.append(&mut outcome.server_logs);
-    files.extend(commands::to_json(&generated).map(|json| (commands::FILE.to_string(), json)));
+    if !is_simulated {
+        files.extend(commands::to_json(&generated).map(|json| (commands::FILE.to_string(), json)));
+    }
     Finished {
         report,
         history: outcome.history,

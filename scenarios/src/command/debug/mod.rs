@@ -4,7 +4,7 @@
 mod hosted;
 
 use super::Output;
-use super::saved_run::SavedRun;
+use super::saved_run::{Execution, SavedRun};
 use std::ffi::OsString;
 use std::path::PathBuf;
 use zabsim_format::internal::format::time_span_us;
@@ -75,7 +75,7 @@ fn time_us(text: &str) -> Result<u64, String> {
 
 /// Runs `zabsim debug`, and returns the exit code.
 pub(super) fn debug(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
-    let saved = SavedRun::read(&arguments.run)?;
+    let saved = SavedRun::read(&arguments.run, Execution::ALLOWED)?;
     saved.require_scenario()?;
     if !saved.scenario.has_processes() {
         let run = shell_word(&arguments.run);

@@ -27,7 +27,8 @@ const RUNS_PER_LINE: u64 = 30;
 // The flags of `explain` that control the search. A doc comment would become part of the help.
 #[derive(clap::Args)]
 pub(super) struct SearchOptions {
-    /// Find when the failure became likely, by branching from earlier moments with new seeds
+    /// Find when the failure became likely, by branching from earlier moments with new seeds.
+    /// This executes the run's programs and real servers
     #[arg(long)]
     pub(super) cause: bool,
     /// Try at most this number of runs for --cause [default: 400, or 160 with programs or real

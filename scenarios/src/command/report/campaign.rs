@@ -5,7 +5,7 @@ use super::{
     Format, check_overwrite, page::page as page_of_run, parent_dir, resolve_within, sqlite_export,
 };
 use crate::command::saved_run::excerpt;
-use crate::command::saved_run::{Reopened, SavedRun, lacks_report};
+use crate::command::saved_run::{Execution, Reopened, SavedRun, lacks_report};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{cmp, fs};
@@ -22,15 +22,20 @@ const EARLIER_MAX: usize = 30;
 const MINIMAL_BYTES_MAX: u64 = 64 << 20;
 
 /// Writes the report to `file` and returns a remark for everything that was omitted.
-pub(super) fn write(journal: &Path, format: Format, file: &Path) -> Result<Vec<String>, String> {
+pub(super) fn write(
+    journal: &Path,
+    format: Format,
+    file: &Path,
+    execution: Execution,
+) -> Result<Vec<String>, String> {
     match format {
         Format::Html => {
             let mut remarks = Vec::new();
-            let text = render_page(journal, file, &mut remarks)?;
+            let text = render_page(journal, file, execution, &mut remarks)?;
             let written = fs::write(file, text);
             written.map(|()| remarks).map_err(|error| error.to_string())
         }
-        Format::Sqlite => sqlite_export::export_campaign(journal, file),
+        Format::Sqlite => sqlite_export::export_campaign(journal, file, execution),
         Format::Chrome | Format::Shiviz | Format::Svg => Err("this format requires a single run\n\
              hint: pass one of the saved runs in the campaign's failures/ directory"
             .to_string()),
@@ -39,7 +44,12 @@ pub(super) fn write(journal: &Path, format: Format, file: &Path) -> Result<Vec<S
 
 /// Renders the HTML report that the caller will write to `file`. If `file` is in the campaign's
 /// directory, also writes the reports of the saved runs.
-fn render_page(journal: &Path, file: &Path, remarks: &mut Vec<String>) -> Result<String, String> {
+fn render_page(
+    journal: &Path,
+    file: &Path,
+    execution: Execution,
+    remarks: &mut Vec<String>,
+) -> Result<String, String> {
     let campaign_dir = parent_dir(journal);
     let summary = match campaign_dir.join(SUMMARY) {
         file if file.exists() => read_summary(&file)?,
@@ -69,7 +79,7 @@ fn render_page(journal: &Path, file: &Path, remarks: &mut Vec<String>) -> Result
         .canonicalize()
         .is_ok_and(|dir| dir == canonical_dir)
     {
-        true => write_run_reports(campaign_dir, &summary, remarks),
+        true => write_run_reports(campaign_dir, &summary, execution, remarks),
         false => BTreeSet::new(),
     };
     Ok(campaign_page(&CampaignPage {
@@ -89,6 +99,7 @@ fn render_page(journal: &Path, file: &Path, remarks: &mut Vec<String>) -> Result
 fn write_run_reports(
     campaign_dir: &Path,
     summary: &Summary,
+    execution: Execution,
     remarks: &mut Vec<String>,
 ) -> BTreeSet<String> {
     let mut rendered = BTreeSet::new();
@@ -102,7 +113,7 @@ fn write_run_reports(
         };
         let file = dir.join(Format::Html.file());
         let written = check_overwrite(&file, Format::Html).and_then(|()| {
-            let saved = SavedRun::read(&dir)?;
+            let saved = SavedRun::read(&dir, execution)?;
             let focus = excerpt::focus(&saved.report);
             let (Reopened { finished, remark }, window) =
                 saved.recorded(excerpt::VIEWER_EVENTS, focus);

@@ -1,5 +1,5 @@
-//! Reports on a saved run. A saved run does not store individual events, so it is executed again to
-//! recover them.
+//! Reports on a saved run. Its events come from simulating it again, or from its saved
+//! recording.
 
 use super::page::{page, trim};
 use super::{Arguments, Format, sqlite_export};
@@ -46,14 +46,14 @@ pub(super) fn write(
             trim(&mut finished, window);
             chrome_trace(recording_of(&finished)?)?
         }
-        Format::Shiviz => match remark {
-            Some(reason) => {
+        Format::Shiviz => match &remark {
+            Some(reason) if recording_of(&finished)?.steps.is_empty() => {
                 return Err(format!(
                     "cannot export to ShiViz, which needs the messages between servers: {reason}\n\
                      hint: use --format html, or the build that saved the run"
                 ));
             }
-            None => shiviz(recording_of(&finished)?),
+            _ => shiviz(recording_of(&finished)?),
         },
         Format::Svg => render_failover(recording_of(&finished)?, arguments.phase)?,
     };

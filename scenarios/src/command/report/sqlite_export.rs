@@ -3,7 +3,7 @@
 
 use super::resolve_within;
 use crate::command::saved_run::excerpt;
-use crate::command::saved_run::{Reopened, SavedRun};
+use crate::command::saved_run::{Execution, Reopened, SavedRun};
 use std::collections::BTreeMap;
 use std::path::Path;
 use zabsim_campaign::internal::{failure, measure};
@@ -31,7 +31,11 @@ pub(super) fn export_run(
 
 /// Exports every run of a campaign. Returns remarks about damaged journal lines and saved runs that
 /// could not be read or reproduced.
-pub(super) fn export_campaign(journal: &Path, file: &Path) -> Result<Vec<String>, String> {
+pub(super) fn export_campaign(
+    journal: &Path,
+    file: &Path,
+    execution: Execution,
+) -> Result<Vec<String>, String> {
     let campaign_dir = journal.parent().unwrap_or(Path::new(""));
     let mut remarks = Vec::new();
     sqlite(file, |tables| {
@@ -72,7 +76,7 @@ pub(super) fn export_campaign(journal: &Path, file: &Path) -> Result<Vec<String>
             else {
                 continue;
             };
-            let (finished, window) = match SavedRun::read(&dir) {
+            let (finished, window) = match SavedRun::read(&dir, execution) {
                 Ok(saved) => {
                     let focus = excerpt::focus(&saved.report);
                     let (Reopened { finished, remark }, window) =

@@ -52,7 +52,8 @@ pub(crate) fn first_failover(report: &RunReport) -> Option<Time> {
 pub(crate) fn window_note(window: StepWindow, report: &RunReport) -> String {
     format!(
         "Partial report: it shows the events from {} to {} of a run that lasted {}. To see another \
-         part, run `zabsim report` with --around TIME or a larger --max-events",
+         part, run `zabsim report` with --around TIME or a larger --max-events, and with \
+         --execute if the run has real servers",
         window.from,
         window.until,
         Time::from_ms(report.virtual_ms)

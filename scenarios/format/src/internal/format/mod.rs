@@ -108,6 +108,20 @@ impl Scenario {
         Scenario::parse_with(file, text, OriginRule::ByForm)
     }
 
+    /// Like [`Scenario::parse`], for the text in a saved run or a campaign. zabsim never writes a
+    /// key that makes the parser read another file, so such a key is an error.
+    pub fn parse_saved(file: &str, text: &str) -> Result<Scenario, FormatError> {
+        let document = DeTable::parse(text).ok();
+        if document.is_some_and(|top| top.get_ref().keys().any(|key| key.get_ref() == "zoo_cfg")) {
+            return Err(FormatError {
+                file: file.into(),
+                line: 0,
+                message: "a saved scenario cannot have `zoo_cfg`\nhint: save the run again".into(),
+            });
+        }
+        Scenario::parse(file, text)
+    }
+
     /// Like [`Scenario::parse`], with this rule for faults that have no `generated` key.
     pub(crate) fn parse_with(
         file: &str,

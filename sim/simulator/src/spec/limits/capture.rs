@@ -7,6 +7,7 @@
 use super::activity::HostActivity;
 use super::host_directories::HostDirectories;
 use super::landmarks::Landmark;
+use serde::{Deserialize, Serialize};
 use std::sync::{Arc, Mutex, PoisonError};
 use zabsim_types::Time;
 
@@ -55,7 +56,7 @@ pub struct Captured {
 
 /// The part of a run for which a recording has steps, messages and disk operations. Roles, server
 /// states, faults and client operations always cover the whole run.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct StepWindow {
     /// The time of the first kept step.
