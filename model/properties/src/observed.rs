@@ -5,7 +5,7 @@
 
 use regex::Regex;
 use std::collections::BTreeSet;
-use zabsim_model::CommittedLog;
+use zabsim_model::{CommittedLog, InitialTree};
 use zabsim_types::{Time, Zxid};
 
 /// At the end of a run, a line without a newline counts as complete if it has been unchanged for
@@ -42,6 +42,8 @@ pub struct Observed<'a> {
     pub end: Time,
     /// ZooKeeper's committed transactions, if they are known.
     pub log: Option<&'a CommittedLog>,
+    /// The tree that precedes `log`, or `None` if the servers started empty.
+    pub starting_tree: Option<&'a InitialTree>,
     /// The last committed zxid over time. The first entry is for the time when the faults ended,
     /// and each later entry is a change.
     pub commits: Vec<(Time, Zxid)>,

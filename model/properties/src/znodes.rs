@@ -25,8 +25,8 @@ struct Node<'a> {
 }
 
 impl<'a> Node<'a> {
-    /// Returns the state of `path` after the transactions `txns`.
-    fn after(path: &'a str, txns: &'a [CommittedTxn]) -> Node<'a> {
+    /// Returns the state of `path` after the run's starting tree and the transactions `txns`.
+    fn after(run: &Observed<'a>, path: &'a str, txns: &'a [CommittedTxn]) -> Node<'a> {
         let mut node = Node {
             path,
             data: None,
@@ -37,39 +37,49 @@ impl<'a> Node<'a> {
             node.data = Some(&[]);
             node.children.insert("zookeeper", None);
         }
+        for initial in run.starting_tree.iter().flat_map(|tree| tree.nodes()) {
+            let owner = Some(initial.owner).filter(|owner| *owner != SessionId::NONE);
+            node.add(&initial.path, initial.data.as_deref(), owner);
+        }
         txns.iter()
             .for_each(|txn| node.apply(txn.session, &txn.what));
         node
+    }
+
+    /// Records that `path` exists. A path other than the node or its child has no effect.
+    fn add(&mut self, path: &'a str, data: Option<&'a [u8]>, owner: Option<SessionId>) {
+        if path == self.path {
+            (self.data, self.owner) = (Some(data.unwrap_or_default()), owner);
+        } else {
+            self.children
+                .extend(self.child_name(path).map(|name| (name, owner)));
+        }
+    }
+
+    /// Returns the last component of `path` if that is a child of the node.
+    fn child_name(&self, path: &'a str) -> Option<&'a str> {
+        path.rsplit('/')
+            .next()
+            .filter(|_| parent_of(path) == Some(self.path))
     }
 
     /// Updates the node with a transaction of `session`. Transactions on unrelated paths have no
     /// effect.
     fn apply(&mut self, session: SessionId, txn: &'a TxnKind) {
         let own = self.path;
-        let child = |path: &'a str| {
-            path.rsplit('/')
-                .next()
-                .filter(|_| parent_of(path) == Some(own))
-        };
         match txn {
             TxnKind::Create {
                 path,
                 data,
                 ephemeral,
                 ..
-            } => {
-                let owner = ephemeral.then_some(session);
-                if **path == *own {
-                    (self.data, self.owner) = (Some(data.as_deref().unwrap_or_default()), owner);
-                }
-                self.children.extend(child(path).map(|name| (name, owner)));
-            }
+            } => self.add(path, data.as_deref(), ephemeral.then_some(session)),
             TxnKind::SetData { path, data } if **path == *own => {
                 self.data = Some(data.as_deref().unwrap_or_default())
             }
             TxnKind::Delete { path } if **path == *own => self.data = None,
             TxnKind::Delete { path } => {
-                if let Some(name) = child(path) {
+                if let Some(name) = self.child_name(path) {
                     self.children.remove(name);
                 }
             }
@@ -164,7 +174,7 @@ pub(crate) fn check_exists(
         }
     }
     let failure = required_until.iter().find_map(|(path, &until)| {
-        let (mut node, mut applied) = (Node::after(path, initial), initial.len());
+        let (mut node, mut applied) = (Node::after(run, path, initial), initial.len());
         let mut missing_since = (!node.exists_with(children)).then_some(healed);
         for &(at, _) in run.commits.iter().take_while(|(at, _)| *at <= until) {
             if missing_since.is_some_and(|since| since.plus(within_us) < at) {
@@ -247,7 +257,7 @@ pub(crate) fn check_views(
         let last = own.find_map(|line| Some((line.at, line.capture(pattern, VIEW)?)));
         let view = normalized(last.map_or("", |(_, view)| view), of);
         let path = expand_path(template, &copy.name, number);
-        let mut node = Node::after(&path, settled);
+        let mut node = Node::after(run, &path, settled);
         let is_recent = node.view(of) == view
             || all[settled.len()..].iter().any(|txn| {
                 node.apply(txn.session, &txn.what);

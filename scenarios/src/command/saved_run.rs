@@ -408,7 +408,7 @@ impl SavedRun {
         let mut recording;
         (recording, captured.window) =
             saved.unwrap_or_else(|| (recording_of_saved_run(&report, &history), None));
-        if let Some(log) = &log {
+        if let Some(log) = log.as_ref().filter(|_| recording.znodes.is_empty()) {
             recording.znodes = znodes(log);
         }
         let finished = Finished {

@@ -320,7 +320,7 @@ fn read_tree(
     output: &mut Output<'_>,
 ) -> Result<tree::Nodes, String> {
     if let Some(path) = &arguments.tree {
-        if !path.is_dir() && !zabsim_datadir::is_server_data(path) {
+        if zabsim_format::internal::format::is_tree_file(path) {
             scenario.tree = None;
             return tree::read(path, scenario.plan.ensemble.rules.frame_bytes_max);
         }

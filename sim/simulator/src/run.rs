@@ -42,7 +42,8 @@ use report::conclude;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::panic::AssertUnwindSafe;
-use zabsim_model::{CommittedLog, Options};
+use std::sync::Arc;
+use zabsim_model::{CommittedLog, InitialTree, Options};
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
 use zabsim_types::internal::run::{RunReport, Violation};
@@ -98,6 +99,8 @@ pub struct RunOutcome {
     pub server_logs: BTreeMap<String, Vec<u8>>,
     /// The data that the context's capture left out or collected.
     pub captured: Captured,
+    /// The tree that precedes `log`. `None` if the servers started empty, or lost all their data.
+    pub starting_tree: Option<Arc<InitialTree>>,
 }
 
 /// The simulator's events in readable form. `Display` prints one per line.
@@ -240,7 +243,10 @@ fn simulate_with(
             .recorder
             .set_capture(capture.clone(), options.record);
         let ending = catch_panic(&mut simulator, driver);
+        let has_kept_data = simulator.servers.log().lost.is_empty();
+        let starting_tree = simulator.initial_tree().filter(|_| has_kept_data).cloned();
         let mut outcome = conclude(simulator, ending, started);
+        outcome.starting_tree = starting_tree;
         outcome.captured = capture.update(std::mem::take);
         outcome
     })

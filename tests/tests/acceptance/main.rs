@@ -32,5 +32,6 @@ mod report_layout;
 mod run_page;
 mod runs;
 mod shrink;
+mod starting_tree;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 mod untrusted_runs;

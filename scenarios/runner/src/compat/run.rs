@@ -6,7 +6,12 @@ pub mod inputs;
 pub mod subjects;
 pub mod warnings;
 
-pub use crate::internal::run::{display_seed, fingerprint, reproduce, shell_word, znodes};
+pub use crate::internal::run::{display_seed, fingerprint, reproduce, shell_word};
+
+/// Reconstructs the history of each znode from the committed log.
+pub mod znodes {
+    pub use crate::internal::run::znodes::znodes;
+}
 
 use crate::internal::run as engine;
 use std::collections::BTreeMap;

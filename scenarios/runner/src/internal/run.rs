@@ -41,7 +41,7 @@ use zabsim_types::HistoryEvent;
 use zabsim_types::internal::run::{RunReport, Verdict};
 use zabsim_types::recording::Recording;
 use zabsim_workloads::internal as workload;
-use znodes::znodes;
+use znodes::znodes_after;
 
 /// The results of a completed run.
 pub struct Finished {
@@ -235,6 +235,7 @@ pub fn run_as(
     let mut recording = outcome.recording;
     if let Some(recording) = &mut recording {
         recording.violation.clone_from(&report.violation);
+        let znodes = |log| znodes_after(outcome.starting_tree.as_deref(), log, |_| false);
         recording.znodes = outcome.log.as_ref().map(znodes).unwrap_or_default();
     }
     let mut violations = report.violation.iter();

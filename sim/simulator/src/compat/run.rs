@@ -95,6 +95,7 @@ impl RunOutcome {
             inputs: self.inputs.to_engine(),
             server_logs: self.server_logs.clone(),
             captured: Default::default(),
+            starting_tree: None,
         };
         check(&mut outcome);
         self.report = Released::from_engine(&outcome.report);

@@ -255,6 +255,7 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
         inputs,
         server_logs,
         captured: Default::default(),
+        starting_tree: None,
     }
 }
 

@@ -34,6 +34,7 @@ mod source_locations;
 pub mod spelling;
 mod target;
 mod tree;
+pub mod tree_file;
 mod trigger;
 mod write;
 mod zoo_cfg;
@@ -48,7 +49,7 @@ pub use outcome::{unmet as unmet_outcomes, wrong_outcomes};
 pub use reader::FormatError;
 pub use reader::{not_toml, parse_time_us, time_span_us};
 pub use target::TARGETS;
-pub use tree::LoadedTree;
+pub use tree::{LoadedTree, is_tree_file};
 pub use zabsim_simulator::internal::RequiredHolder;
 pub use zoo_cfg::parse_zoo_cfg;
 

@@ -1,15 +1,16 @@
 //! The `tree` key, which names the data that the servers start with: a real server's data
-//! directory, or a history file with an initial tree.
+//! directory, a history file with an initial tree, or a TOML file of nodes.
 //!
 //! Parsing stores only the path, so a saved run opens even if the directory is gone.
 
-use super::Scenario;
 use super::reader::{FormatError, Table};
+use super::{Scenario, tree_file};
+use crate::internal::text_file::has_extension;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
-use zabsim_datadir::{Directory, recover};
+use zabsim_datadir::{Directory, is_server_data, recover};
 use zabsim_model::{InitialTree, znode};
 use zabsim_simulator::internal::StartingTree;
 use zabsim_types::CONFIG_NODE;
@@ -40,16 +41,31 @@ impl Scenario {
         }
         let mut loaded = LOADED.lock().unwrap_or_else(PoisonError::into_inner);
         if !loaded.contains_key(path) {
-            loaded.insert(path.to_owned(), Arc::new(load(Path::new(path))?));
+            loaded.insert(
+                path.to_owned(),
+                Arc::new(load(
+                    Path::new(path),
+                    self.plan.ensemble.rules.frame_bytes_max,
+                )?),
+            );
         }
         Ok(loaded.get(path).cloned())
     }
 }
 
-/// Reads the tree from a history file (`.jsonl`), or else from a server's data directory.
-fn load(path: &Path) -> Result<LoadedTree, String> {
-    let (tree, warnings) = if crate::internal::text_file::has_extension(path, "jsonl") {
+/// Whether `path` is read as a TOML file of nodes, because it is neither a history nor a server's
+/// data.
+pub fn is_tree_file(path: &Path) -> bool {
+    !path.is_dir() && !has_extension(path, "jsonl") && !is_server_data(path)
+}
+
+/// Reads the tree from a history file (`.jsonl`), a TOML file or a server's data directory.
+fn load(path: &Path, frame_bytes_max: usize) -> Result<LoadedTree, String> {
+    let (tree, warnings) = if has_extension(path, "jsonl") {
         (read_history(path)?, Vec::new())
+    } else if path.exists() && is_tree_file(path) {
+        let nodes = tree_file::read(path, frame_bytes_max)?;
+        (tree_file::to_initial_tree(nodes)?, Vec::new())
     } else {
         let recovered = Directory::open(path).and_then(|directory| recover(&directory));
         let recovered = recovered.map_err(|error| error.to_string())?;

@@ -396,6 +396,7 @@ impl Run<'_> {
             Ok(log) => (findings.wrong).extend(unmet_expectations::wrong_final_nodes(
                 expect,
                 &outcome.history,
+                outcome.starting_tree.as_deref(),
                 log,
             )),
             Err(reason) if !expect.tree.is_empty() => {

@@ -2,9 +2,9 @@
 //! fired, because a run without them does not test the intended situation.
 
 use super::queue_duplicates::Processed;
-use super::znodes::znodes;
+use super::znodes::znodes_after;
 use zabsim_format::internal::format::{Expect, ExpectedNode, FaultOutcome, HoldOutcome};
-use zabsim_model::CommittedLog;
+use zabsim_model::{CommittedLog, InitialTree};
 use zabsim_simulator::internal::spec::Plan;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
@@ -115,12 +115,13 @@ const BUILT_IN_NODES: [&str; 4] = ["/", "/zookeeper", "/zookeeper/config", "/zoo
 pub(crate) fn wrong_final_nodes(
     expect: &Expect,
     history: &[HistoryEvent],
+    start: Option<&InitialTree>,
     log: &CommittedLog,
 ) -> Vec<Diagnosis> {
     if expect.tree.is_empty() {
         return Vec::new();
     }
-    let nodes = znodes(log);
+    let nodes = znodes_after(start, log, |path| expect.tree.contains_key(path));
     let wrong = expect.tree.iter().filter_map(|(path, expected)| {
         match (BUILT_IN_NODES.contains(&path.as_str()), expected) {
             (true, ExpectedNode::There) => return None,

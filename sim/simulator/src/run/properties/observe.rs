@@ -28,6 +28,7 @@ pub(super) fn observe<'a>(
 ) -> (Observed<'a>, ClaimEvents) {
     let (mut run, mut claims, mut begin) = (Observed::default(), Vec::new(), None);
     (run.end, run.log) = (inputs.end, outcome.log.as_ref());
+    run.starting_tree = outcome.starting_tree.as_deref();
     run.wall_clock_start_us = WALL_CLOCK_START_US;
     let plain = |text: &str| without_escapes(text).trim_end_matches('\r').to_string();
     // The copies that a `restart` fault is stopping.
