@@ -51,6 +51,9 @@ pub(super) fn compare(arguments: &Arguments, output: &mut Output<'_>) -> Result<
              hint: pass --zookeeper PATH, or add a [server] table to the scenario"
         ));
     }
+    for warning in &real.warnings.0 {
+        output.warning(warning);
+    }
     for remark in remarks(&real) {
         output.note(&remark);
     }

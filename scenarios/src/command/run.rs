@@ -74,6 +74,9 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, 
     if arguments.warm_up {
         scenario.add_warm_up(None);
     }
+    for warning in &scenario.warnings.0 {
+        output.warning(warning);
+    }
     for remark in remarks(&scenario) {
         output.note(&remark);
     }

@@ -37,6 +37,9 @@ impl WorkerSetup<'_> {
             scenario.add_warm_up(None);
             output.note(&format!("{name}: {note}"));
         }
+        for warning in &scenario.warnings.0 {
+            output.warning(warning);
+        }
         remarks(&scenario).for_each(|remark| output.note(&format!("{name}: {remark}")));
         let toml = scenario.to_toml();
         Ok(CampaignScenario { name, toml })

@@ -34,7 +34,7 @@ use zabsim_types::internal::run::{RunReport, Verdict, Violation};
 /// The default for `--out`.
 const DEFAULT_OUT_DIR: &str = "zabsim-serve";
 
-/// The minimum and maximum session timeout in milliseconds, regardless of the tick.
+/// The default minimum and maximum session timeout in milliseconds, regardless of the tick.
 const SESSION_TIMEOUT_MS: (u32, u32) = (1_000, 60_000);
 
 #[derive(clap::Args)]
@@ -186,6 +186,9 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
     } = setup::read(arguments.scenario.as_deref(), overrides)?;
     inject_bugs(&mut scenario, &arguments.bugs)?;
     let seed = options::seed(arguments.seed.as_deref(), &scenario)?;
+    for warning in &scenario.warnings.0 {
+        output.warning(warning);
+    }
     let nodes = read_tree(arguments, &mut scenario, output)?;
     let dir = out_dir(arguments, &scenario.plan.name, seed)?;
     let servers = scenario.plan.ensemble.servers();
@@ -197,12 +200,20 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
     let mut sockets = Sockets::open(&requested, control)?;
     sockets.security = load_security(arguments)?;
     sockets.tick_ms = scenario.plan.ensemble.tick_ms;
-    sockets.session_timeout_ms = SESSION_TIMEOUT_MS;
+    let (min_ms, max_ms) = scenario
+        .plan
+        .ensemble
+        .session_timeouts_or(SESSION_TIMEOUT_MS);
+    let session_timeout_ms = match scenario.plan.ensemble.max_session_timeout_us {
+        0 => (min_ms, max_ms.max(min_ms)),
+        _ => (min_ms.min(max_ms), max_ms),
+    };
+    sockets.session_timeout_ms = session_timeout_ms;
     let addresses = sockets.addresses()?;
     let control = sockets.control().unwrap_or(control);
     let settings = ExternalSettings {
         link_us,
-        session_timeout_ms: Some(SESSION_TIMEOUT_MS),
+        session_timeout_ms: Some(session_timeout_ms),
         clock_start_us: Some(Time::micros(clock::unix_time())),
         first_configuration: Some(
             initial_configuration(arguments, &scenario.plan, &addresses)?.into(),

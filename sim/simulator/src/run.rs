@@ -3,7 +3,8 @@
 //! 1. In the safety phase, the workload runs under faults.
 //! 2. The *heal* ends all faults.
 //! 3. In the liveness phase, a leader must be established and every connected client must finish or
-//!    get its next response, within 60 ticks plus the longest election backoff.
+//!    get its next response, within 60 ticks plus the longest election backoff. Unusually
+//!    long timeouts extend that deadline.
 //! 4. The servers converge, and the end-of-run checks execute.
 //!
 //! A run that gets stuck reports what each process is waiting for.
@@ -36,6 +37,7 @@ use crate::environment::software::{BuiltInSoftware, PlaceholderSoftware};
 use crate::record::trace::TraceLine;
 use crate::simulator::{Branches, Ending, Finding, NOTIFY_TICKS_MAX, Simulator};
 use crate::spec::limits::Captured;
+use crate::spec::settings::LIMIT_TICKS_MAX;
 use crate::spec::{Ensemble, Plan};
 use context::RunContext;
 use report::conclude;
@@ -322,7 +324,7 @@ fn settle(simulator: &mut Simulator) -> Ending {
     let tick_us = u64::from(simulator.plan.ensemble.tick_ms) * 1_000;
     let deadline = simulator
         .now
-        .plus((LIVENESS_TICKS + NOTIFY_TICKS_MAX) * tick_us);
+        .plus((LIVENESS_TICKS + NOTIFY_TICKS_MAX) * tick_us + long_timeouts_us(&simulator.plan));
     if !run_while(simulator, deadline, tick_us / 2, |simulator| {
         !simulator.all_finished()
     }) && let Some(problem) = simulator.diagnose_stuck()
@@ -362,6 +364,34 @@ fn settle(simulator: &mut Simulator) -> Ending {
 
 /// The number of ticks within which an ensemble must serve again after all faults end.
 const LIVENESS_TICKS: u64 = 60;
+
+/// The longest timeout that [`LIVENESS_TICKS`] allows for, in ticks.
+const USUAL_TIMEOUT_TICKS: u64 = 20;
+
+/// Returns the additional time that recovery may take because the plan's timeouts are unusually
+/// long, in microseconds. A server can wait twice: for a lost peer, and then for a new one.
+fn long_timeouts_us(plan: &Plan) -> u64 {
+    let ensemble = &plan.ensemble;
+    let tick_us = u64::from(ensemble.tick_ms) * 1_000;
+    let limit_us = |key: &str, ticks: u32| {
+        let configured = ensemble
+            .real_servers
+            .as_ref()
+            .and_then(|real| real.configuration.get(key)?.trim().parse().ok());
+        u64::from(configured.unwrap_or(ticks).min(LIMIT_TICKS_MAX)) * tick_us
+    };
+    let (min_ms, max_ms) = ensemble.session_timeouts_ms();
+    let session_us = u64::from(plan.session_timeout_ms.max(min_ms).min(max_ms)) * 1_000;
+    let timeouts_us = [
+        limit_us("initLimit", ensemble.init_limit),
+        limit_us("syncLimit", ensemble.sync_limit),
+        session_us,
+    ];
+    timeouts_us
+        .iter()
+        .map(|us| 2 * us.saturating_sub(USUAL_TIMEOUT_TICKS * tick_us))
+        .sum()
+}
 
 /// Advances by `step_us` at a time while `unfinished` holds. Returns `true` once it no longer
 /// holds, or `false` if the run reaches the deadline or halts first.

@@ -20,6 +20,7 @@ mod limits;
 mod mix;
 mod outputs;
 mod pages;
+mod production_settings;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 mod programs;
 mod readers;

@@ -67,9 +67,9 @@ pub fn wrong_outcomes(
 }
 
 /// Parses the text of a `zoo.cfg` that lists the servers directly, without a dynamic configuration
-/// file.
+/// file. Keys without a field in [`Ensemble`] are ignored.
 pub fn parse_zoo_cfg(text: &str) -> Result<Ensemble, String> {
-    exactly(&engine::parse_zoo_cfg(text)?).map_err(|error| error.to_string())
+    engine::parse_zoo_cfg(text).map(|ensemble| Ensemble::from_engine(&ensemble))
 }
 
 // Former names, kept for compatibility.

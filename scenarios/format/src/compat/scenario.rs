@@ -55,6 +55,7 @@ impl Released for Scenario {
             op_claims: self.beliefs.clone(),
             programs: self.programs.to_engine(),
             generate_all: self.whole,
+            warnings: Default::default(),
             workloads: self.workloads.clone(),
             holds: self.holds.clone(),
             random: self.random.clone(),

@@ -39,6 +39,9 @@ macro_rules! settings {
 /// The upper bound of an otherwise unlimited count.
 const COUNT_MAX: i64 = u32::MAX as i64;
 
+/// The maximum of `init_limit` and `sync_limit`.
+pub const LIMIT_TICKS_MAX: u32 = 1_000_000;
+
 /// The top-level settings of a scenario.
 pub const SETTINGS: &[Setting] = settings! {
     "session_timeout" |plan| Millis(&mut plan.session_timeout_ms),
@@ -49,9 +52,9 @@ pub const SETTINGS: &[Setting] = settings! {
         "interval at which the leader removes empty containers and expired TTL nodes";
     "unused_container" |plan| Millis(&mut plan.ensemble.rules.unused_container_ms),
         "age at which a container that never had a child is removed; default: never" like r#""5m""#;
-    "init_limit" |plan| Number(&mut plan.ensemble.init_limit, 1..=10_000),
+    "init_limit" |plan| Number(&mut plan.ensemble.init_limit, 1..=LIMIT_TICKS_MAX as i64),
         "ticks that a learner may take to connect and synchronize";
-    "sync_limit" |plan| Number(&mut plan.ensemble.sync_limit, 1..=10_000),
+    "sync_limit" |plan| Number(&mut plan.ensemble.sync_limit, 1..=LIMIT_TICKS_MAX as i64),
         "ticks without a message before a leader or learner disconnects";
     "snap_count" |plan| Number(&mut plan.ensemble.snap_count, 2..=COUNT_MAX),
         "transactions between two snapshots";
@@ -95,6 +98,10 @@ pub const SETTINGS: &[Setting] = settings! {
         "whether a server without a quorum serves reads";
     "super_digest" |plan| Text(&mut plan.ensemble.rules.super_digest),
         "digest identity of the superuser, as written in an ACL; default: none" like r#""super:D/InIHSb7yEEbrWz8b9l71RjZJU=""#;
+    "min_session_timeout" |plan| Micros(&mut plan.ensemble.min_session_timeout_us),
+        "shortest session timeout that servers grant; 0 means 2 ticks";
+    "max_session_timeout" |plan| Micros(&mut plan.ensemble.max_session_timeout_us),
+        "longest session timeout that servers grant; 0 means 20 ticks";
 };
 
 /// The settings in a scenario's `[environment]`.
@@ -165,6 +172,10 @@ pub struct Ensemble {
     pub upgrade_local_sessions: bool,
     /// Whether a server without a quorum serves reads.
     pub read_only_mode: bool,
+    /// The shortest session timeout that servers grant, in microseconds. 0 means the default.
+    pub min_session_timeout_us: u64,
+    /// The longest session timeout that servers grant, in microseconds. 0 means the default.
+    pub max_session_timeout_us: u64,
     /// The real server program to run, or `None` for the built-in server.
     pub real_servers: Option<RealServerSettings>,
 }
@@ -173,6 +184,26 @@ impl Ensemble {
     /// Returns the number of servers, including observers and joiners.
     pub fn servers(&self) -> u32 {
         u32::from(self.voters) + u32::from(self.observers) + u32::from(self.joiners)
+    }
+
+    /// Returns the shortest and the longest session timeout that servers grant, in milliseconds.
+    pub fn session_timeouts_ms(&self) -> (u32, u32) {
+        self.session_timeouts_or((
+            self.tick_ms.saturating_mul(2),
+            self.tick_ms.saturating_mul(20),
+        ))
+    }
+
+    /// Like [`Self::session_timeouts_ms`], with other defaults in milliseconds.
+    pub fn session_timeouts_or(&self, defaults_ms: (u32, u32)) -> (u32, u32) {
+        let bound = |us: u64, default_ms| match us {
+            0 => default_ms,
+            _ => us.div_ceil(1_000).min(i32::MAX as u64) as u32,
+        };
+        (
+            bound(self.min_session_timeout_us, defaults_ms.0),
+            bound(self.max_session_timeout_us, defaults_ms.1),
+        )
     }
 
     /// Whether the servers can be observed only through their responses to clients. This is the
@@ -208,6 +239,8 @@ impl Ensemble {
             local_sessions: false,
             upgrade_local_sessions: true,
             read_only_mode: false,
+            min_session_timeout_us: 0,
+            max_session_timeout_us: 0,
             real_servers: None,
         }
     }

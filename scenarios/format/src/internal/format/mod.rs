@@ -76,6 +76,16 @@ pub const SERVERS_MAX: i64 = 21;
 /// The maximum number of clients in a scenario.
 pub const CLIENTS_MAX: i64 = 500;
 
+/// The parser's warnings. They do not affect a run, so scenarios are equal whatever their warnings.
+#[derive(Clone, Debug, Default)]
+pub struct ParserWarnings(pub Vec<String>);
+
+impl PartialEq for ParserWarnings {
+    fn eq(&self, _: &ParserWarnings) -> bool {
+        true
+    }
+}
+
 /// A parsed scenario file.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Scenario {
@@ -101,6 +111,8 @@ pub struct Scenario {
     pub seed: Option<u64>,
     /// The path of the data that the servers start with, or `None` if they start empty.
     pub tree: Option<String>,
+    /// The warnings about the file that the scenario was parsed from.
+    pub warnings: ParserWarnings,
 }
 
 impl Scenario {
@@ -266,13 +278,14 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
     let defaults = Plan::of(3, 3);
     // Read the programs first, because faults can name them.
     let programs = program::read(top)?;
+    let mut warnings = ParserWarnings::default();
     let mut plan = Plan {
         name: match name.str()? {
             "" => return Err(name.error("`name` is empty")),
             name => name.into(),
         },
         about: top.get("about").map_or(Ok(""), |v| v.str())?.into(),
-        ensemble: read_ensemble(top)?,
+        ensemble: read_ensemble(top, &mut warnings)?,
         clients: match top.get("clients") {
             Some(clients) => clients.int(0, CLIENTS_MAX)?,
             // A scenario with only programs needs no built-in clients.
@@ -347,6 +360,7 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
         holds: read_holds(top, &mut expect)?,
         op_claims,
         tree: None,
+        warnings,
         programs,
         random,
         generate_all: whole,
@@ -373,14 +387,15 @@ fn read_seed(value: &reader::Value<'_>) -> Result<u64, FormatError> {
     }
 }
 
-fn read_ensemble(top: &Table<'_>) -> Result<Ensemble, FormatError> {
+fn read_ensemble(top: &Table<'_>, warnings: &mut ParserWarnings) -> Result<Ensemble, FormatError> {
     let number =
         |key, default: i64, min, max| top.get(key).map_or(Ok(default), |v| v.int::<i64>(min, max));
-    let defaults = match top.get("zoo_cfg") {
+    let (defaults, warning) = match top.get("zoo_cfg") {
         Some(file) => zoo_cfg::read(tree::without_here(file.str()?).as_ref())
             .map_err(|reason| file.error(reason))?,
-        None => Ensemble::of(3),
+        None => (Ensemble::of(3), None),
     };
+    warnings.0.extend(warning);
     // A scenario with only programs may have no servers, because programs can implement their own
     // consensus.
     let voters = number(

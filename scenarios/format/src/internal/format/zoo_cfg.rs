@@ -1,7 +1,8 @@
 //! The `zoo_cfg` key, which takes a scenario's defaults from a real server's configuration.
 //!
-//! The file uses Java's properties syntax. Keys without a counterpart in the simulator, such as
-//! paths and ports, are ignored. A serialized scenario contains the values instead of the key.
+//! The file uses Java's properties syntax. Keys that cannot affect a simulation, such as paths and
+//! ports, are ignored. Any other key either applies or is named in a warning. A serialized
+//! scenario contains the values instead of the key.
 //!
 //! Source: `QuorumPeerConfig` in ZooKeeper 3.9.
 
@@ -10,7 +11,10 @@ use crate::internal::text_file::read_bounded;
 use std::collections::BTreeMap;
 use std::path::Path;
 use zabsim_simulator::internal::spec::Ensemble;
+use zabsim_simulator::internal::spec::settings::LIMIT_TICKS_MAX;
 use zabsim_types::ServerId;
+use zabsim_types::text::short;
+use zabsim_types::visible::visible;
 
 /// The maximum size of a configuration file.
 const BYTES_MAX: u64 = 1 << 20;
@@ -18,8 +22,64 @@ const BYTES_MAX: u64 = 1 << 20;
 /// Each key's line number and value.
 type Properties = BTreeMap<String, (usize, String)>;
 
-/// Reads a `zoo.cfg`, and the dynamic configuration file that it names.
-pub(super) fn read(file: &Path) -> Result<Ensemble, String> {
+/// The keys, or their prefixes if they end with a period, that apply or cannot affect a simulation.
+const ACCEPTED: &str = "\
+    tickTime initLimit syncLimit snapCount commitLogCount minSessionTimeout maxSessionTimeout \
+    autopurge. znode.container.checkIntervalMs znode.container.maxNeverUsedIntervalMs \
+    localSessionsEnabled localSessionsUpgradingEnabled readonlymode.enabled jute.maxbuffer \
+    globalOutstandingLimit extendedTypesEnabled enforceQuota \
+    DigestAuthenticationProvider.superDigest server. group. weight. dynamicConfigFile version \
+    peerType dataDir dataLogDir clientPort clientPortAddress quorumListenOnAllIPs admin. 4lw. \
+    metricsProvider. audit. jmx. serverCnxnFactory preAllocSize fsync.warningthresholdms";
+
+/// The keys that do not apply, each with the value whose behavior the simulator has.
+const SIMULATED_AS: [(&str, &str); 9] = [
+    ("forceSync", "yes"),
+    ("skipACL", "no"),
+    ("leaderServes", "yes"),
+    ("syncEnabled", "true"),
+    ("electionAlg", "3"),
+    ("maxClientCnxns", "0"),
+    ("reconfigEnabled", "false"),
+    ("standaloneEnabled", "false"),
+    ("sslQuorum", "false"),
+];
+
+/// The maximum number of keys that a warning names.
+const NAMED_MAX: usize = 30;
+
+/// Returns the warning about the keys of `file` that may affect a real server but do not apply.
+fn ignored_keys_warning(file: &Path, settings: &Properties) -> Option<String> {
+    let is_accepted = |key: &str, value: &str| {
+        ACCEPTED
+            .split(' ')
+            .any(|it| it == key || it.ends_with('.') && key.starts_with(it))
+            || SIMULATED_AS
+                .iter()
+                .any(|it| it.0 == key && it.1.eq_ignore_ascii_case(value))
+    };
+    let ignored = settings
+        .iter()
+        .filter(|(key, (_, value))| !is_accepted(key, value));
+    let mut names = Vec::from_iter(
+        ignored
+            .map(|(key, (line, _))| format!("{} (line {line})", visible(&short(key.clone(), 80)))),
+    );
+    if let Some(more @ 1..) = names.len().checked_sub(NAMED_MAX) {
+        names.splice(NAMED_MAX.., [format!("and {more} more")]);
+    }
+    (!names.is_empty()).then(|| {
+        format!(
+            "{}: the simulation ignores {}\nhint: keys are case-sensitive; a server with these settings may behave differently",
+            file.display(),
+            names.join(", ")
+        )
+    })
+}
+
+/// Reads a `zoo.cfg`, and the dynamic configuration file that it names. Also returns a warning if
+/// the file has keys that do not apply.
+pub(super) fn read(file: &Path) -> Result<(Ensemble, Option<String>), String> {
     let load = |file: &Path| {
         let text = read_bounded(file, BYTES_MAX, "server configuration");
         let text = text.map_err(|reason| format!("{}: {reason}", file.display()))?;
@@ -44,7 +104,7 @@ pub(super) fn read(file: &Path) -> Result<Ensemble, String> {
         }
     };
     apply_settings(&settings, &mut ensemble).map_err(|reason| located(file, reason))?;
-    Ok(ensemble)
+    Ok((ensemble, ignored_keys_warning(file, &settings)))
 }
 
 /// Parses the text of a `zoo.cfg` that lists the servers directly, without a dynamic configuration
@@ -143,12 +203,27 @@ fn apply_settings(settings: &Properties, ensemble: &mut Ensemble) -> Result<(), 
         };
     let flag = |key: &str| (settings.get(key)).is_some_and(|it| it.1.eq_ignore_ascii_case("true"));
     ensemble.tick_ms = number("tickTime", 3_000, 1, 3_600_000)?;
-    ensemble.init_limit = number("initLimit", ensemble.init_limit, 1, 10_000)?;
-    ensemble.sync_limit = number("syncLimit", ensemble.sync_limit, 1, 10_000)?;
+    ensemble.init_limit = number("initLimit", ensemble.init_limit, 1, LIMIT_TICKS_MAX)?;
+    ensemble.sync_limit = number("syncLimit", ensemble.sync_limit, 1, LIMIT_TICKS_MAX)?;
     ensemble.snap_count = number("snapCount", ensemble.snap_count, 0, u32::MAX)?.max(2);
     ensemble.snap_retain = number("autopurge.snapRetainCount", 3, 0, 1_000)?.max(3);
     ensemble.commit_log_count = number("commitLogCount", 500, 1, 1_000_000)?;
     ensemble.sweep_interval_ms = number("znode.container.checkIntervalMs", 60_000, 1, 86_400_000)?;
+    // The value -1 selects the default.
+    let bound_us = |key: &str| match settings.get(key) {
+        Some((_, value)) if value == "-1" => Ok(0),
+        _ => number(key, 0, 1, i32::MAX as u32).map(|ms| u64::from(ms) * 1_000),
+    };
+    let (min_ms, max_ms) = ensemble.session_timeouts_ms();
+    let unless_default = |us: u64, default_ms: u32| {
+        if us == u64::from(default_ms) * 1_000 {
+            0
+        } else {
+            us
+        }
+    };
+    ensemble.min_session_timeout_us = unless_default(bound_us("minSessionTimeout")?, min_ms);
+    ensemble.max_session_timeout_us = unless_default(bound_us("maxSessionTimeout")?, max_ms);
     ensemble.local_sessions = flag("localSessionsEnabled");
     ensemble.upgrade_local_sessions =
         !ensemble.local_sessions || flag("localSessionsUpgradingEnabled");

@@ -1,5 +1,4 @@
-//! Validates a plan's ensemble, settings and environment. In a plan, `climate` is the environment
-//! (latencies and clocks), and `ensemble.real_servers` has the settings of real servers, if any.
+//! Validates a plan's ensemble, settings and environment.
 
 use super::{CheckResult, SERVERS_MAX, TICK_MS_MAX, check_range, require};
 use crate::spec::fields::Field;
@@ -37,6 +36,10 @@ pub(super) fn check_ensemble(ensemble: &Ensemble) -> CheckResult {
             "the tick is {} ms, and the limit is one hour ({TICK_MS_MAX} ms)",
             ensemble.tick_ms
         )
+    })?;
+    let (min_ms, max_ms) = ensemble.session_timeouts_ms();
+    require(min_ms <= max_ms, || {
+        format!("the minimum session timeout ({min_ms} ms) exceeds the maximum ({max_ms} ms)")
     })?;
     check_weights(ensemble)?;
     check_groups(ensemble)

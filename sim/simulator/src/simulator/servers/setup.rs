@@ -105,8 +105,7 @@ pub(in crate::simulator) fn new_server(
             snap_retain: ensemble.snap_retain as usize,
             bugs: plan.bugs,
         },
-        // ZooKeeper's default bounds: 2 to 20 ticks.
-        session_timeout_ms: (ensemble.tick_ms * 2, ensemble.tick_ms * 20),
+        session_timeout_ms: ensemble.session_timeouts_ms(),
         apply_batch: 100,
         snapshot_chunk_nodes: ensemble.snapshot_chunk_nodes as usize,
         password_salt: Stream::new(seed, streams::PASSWORDS, 0).next_u64(),

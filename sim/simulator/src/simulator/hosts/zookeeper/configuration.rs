@@ -88,6 +88,11 @@ fn zoo_cfg_entries(
     set("tickTime", ensemble.tick_ms.to_string());
     set("initLimit", ensemble.init_limit.to_string());
     set("syncLimit", ensemble.sync_limit.to_string());
+    let (min_ms, max_ms) = ensemble.session_timeouts_ms();
+    if ensemble.min_session_timeout_us > 0 || ensemble.max_session_timeout_us > 0 {
+        set("minSessionTimeout", min_ms.to_string());
+        set("maxSessionTimeout", max_ms.to_string());
+    }
     set("dataDir", "data".to_string());
     set("clientPort", CLIENT_PORT.to_string());
     set("admin.enableServer", "false".to_string());

@@ -1,5 +1,6 @@
 //! Rejects server settings that hide the committed log from zabsim, which would otherwise report
-//! false violations. With `zab = false`, zabsim does not observe the log and accepts any setting.
+//! false violations. With `zab = false`, zabsim does not observe the log.
+//! `skipACL` is always rejected, because the reference model cannot express it.
 
 use crate::spec::RealServerSettings;
 
@@ -24,6 +25,13 @@ pub(super) fn check_settings(servers: &RealServerSettings) -> Result<(), String>
         configured.is_some_and(|it| it.trim().eq_ignore_ascii_case(value))
             || options.any(|option| option == property)
     };
+    if is_set("skipACL", "yes") {
+        return Err(
+            "with skipACL=yes, zabsim cannot check the responses, because its model \
+                    enforces ACLs\nhint: remove the setting, or authenticate as the super user"
+                .to_string(),
+        );
+    }
     match (UNOBSERVABLE.iter()).find(|(name, value, _)| servers.speaks_zab && is_set(name, value)) {
         Some((name, value, prevented)) => Err(format!(
             "with {name}={value}, zabsim cannot {prevented}\n\
@@ -57,6 +65,13 @@ mod tests {
             servers.speaks_zab = false;
             assert_eq!(check_settings(&servers), Ok(()));
         }
+    }
+
+    #[test]
+    fn skipping_acls_is_rejected_by_name() {
+        let error = check_settings(&servers_with("skipACL", "yes")).expect_err("not modeled");
+        assert!(error.starts_with("with skipACL="), "{error}");
+        assert_eq!(check_settings(&servers_with("skipACL", "no")), Ok(()));
     }
 
     #[test]
