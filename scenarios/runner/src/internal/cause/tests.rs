@@ -68,7 +68,7 @@ fn the_result_does_not_depend_on_the_number_of_jobs() {
 
 #[test]
 fn a_scripted_failure_is_likely_from_the_start() {
-    // `draw` replaces the random faults by an explicit list that includes the crash. A run that is
+    // `generate` replaces the random faults by an explicit list that includes the crash. A run that is
     // saved from a corpus has such a list too.
     let scenario = restart("").generate(SEED);
     let run = run_scenario(&scenario, "test", SEED, false);
@@ -114,8 +114,8 @@ fn a_branch_keeps_the_earlier_branch_points_and_the_warm_up() {
 #[test]
 fn a_random_fault_is_scheduled_with_the_first_fault_of_its_chain() {
     let scenario = restart(
-        "[[fault]]\nlabel = 'random-a'\nat = '1s'\ndo = { pause = 's1' }\nfor = '1ms'\n\
-         [[fault]]\nlabel = 'random-b'\nafter = 'random-a'\ndelay = '1s'\n\
+        "[[fault]]\nlabel = 'random-a'\ngenerated = true\nat = '1s'\ndo = { pause = 's1' }\nfor = '1ms'\n\
+         [[fault]]\nlabel = 'random-b'\ngenerated = true\nafter = 'random-a'\ndelay = '1s'\n\
          do = { pause = 's2' }\nfor = '1ms'\n\
          [[fault]]\nlabel = 'scripted'\nat = '2500ms'\ndo = { pause = 's3' }\nfor = '1ms'",
     );
