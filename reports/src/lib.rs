@@ -58,8 +58,10 @@ pub use internal::{
     Bar, CampaignPage, ClientHistory, Detail, ExtraFile, HistoryPage, RECORD, RUN_BYTES_MAX, RunId,
     RunRow, SHIVIZ_PARSER, SaveError, Scene, Tables, Tone, ViolationRow, campaign_page,
     chrome_trace, history_page, in_words, junit, overwrite_error, render_campaign, render_failover,
-    seed, shiviz, shown, sqlite, trim_recording, typed, visible, write_error_message,
+    seed, shiviz, sqlite, trim_recording, typed, write_error_message,
 };
+
+pub use zabsim_types::visible::{shown, visible};
 
 /// The results of the last `zabsim bugs hunt`, as JSON.
 pub const BUGS: &str = include_str!("../bugs.json");

@@ -10,7 +10,7 @@
 //! | file or directory | contents |
 //! | --- | --- |
 //! | `compat` | the released types and functions, which convert to and from the engine's |
-//! | `internal.rs` | the engine's interface for the other crates |
+//! | `exports.rs` | the engine's interface for the other crates |
 //! | `directed` | runs driven by an async test |
 //! | `run.rs`, `run` | one run from plan to verdict (start reading here) |
 //! | `simulator` | the event loop and its subsystems, such as servers, clients, hosts and faults |
@@ -37,13 +37,19 @@ mod directed;
 #[doc(hidden)]
 pub mod divergence;
 mod environment;
+mod exports;
 mod faults;
-#[doc(hidden)]
-pub mod internal;
 mod record;
 mod run;
 mod simulator;
 mod spec;
+
+/// The interface for zabsim's other crates. Any release can change it.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::compat::ambient;
+    pub use crate::exports::*;
+}
 
 pub use compat::functions::{
     fault_free_period, fault_free_start_us, faults_begin, find_servers, generate_faults,

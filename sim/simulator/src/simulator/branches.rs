@@ -1,4 +1,4 @@
-//! Runs the warm-up, and changes the seed at branch points. `plan/branching.rs` defines both.
+//! Runs the warm-up, and changes the seed at branch points. `spec/branching.rs` defines both.
 //!
 //! A branch point is not a queued event, because an additional event would change how far the
 //! hosts' processes run ahead. Since it adds no event, a branch point that keeps the seed leaves

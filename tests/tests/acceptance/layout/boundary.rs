@@ -19,7 +19,7 @@ fn released_imports(imports: &Imports) -> Vec<String> {
         .iter()
         .filter(|(module, _)| !is_boundary(module))
     {
-        for path in &file.paths {
+        for path in file.paths.iter().filter(|path| !path.is_empty()) {
             let second = path.get(1).map_or("", String::as_str);
             let is_released = match imports.resolve_path(module, path, 0) {
                 Some(target) => top_level_module(target.module()) == "compat",
@@ -69,11 +69,7 @@ fn the_engine_does_not_import_compat() {
         let imports = released_imports(&Imports::of(name)).into_iter();
         found.extend(imports.map(|import| format!("{name}/src/{import}")));
     }
-    // The other crates' `compat` modules reach the released context through this re-export.
-    assert_eq!(
-        found,
-        ["sim/simulator/src/internal: crate::compat::ambient"]
-    );
+    assert_eq!(found, Vec::<String>::new());
 }
 
 /// A run's parameters belong in its `Plan` or its `RunContext`.

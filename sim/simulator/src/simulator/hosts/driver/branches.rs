@@ -1,6 +1,6 @@
 //! Applies warm-ups and branch points to the hosts, which are the simulated machines of programs
 //! and real servers. This module starts the clients that warm up real servers, takes or restores
-//! checkpoints, and reseeds the processes. `plan/branching.rs` defines the terms.
+//! checkpoints, and reseeds the processes. `spec/branching.rs` defines the terms.
 
 use crate::simulator::hosts::Host;
 use crate::simulator::hosts::launch::HOST_DIRECTORY;

@@ -1,12 +1,10 @@
-//! The engine's interface for zabsim's other crates. Any release can change it.
+//! The engine's items that zabsim's other crates use, through `internal`.
 
 /// The description of a run.
 pub mod spec {
     pub use crate::spec::*;
 }
 
-/// For the `compat` modules of the other crates.
-pub use crate::compat::ambient;
 pub use crate::directed::raw_connection::RawConnection;
 pub use crate::directed::sim::{Sim, Task};
 pub use crate::directed::{DirectedTest, run_test};
