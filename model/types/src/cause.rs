@@ -8,11 +8,15 @@
 //!
 //! [`RunReport::cause`](crate::report::RunReport::cause) returns the cause of a run's violation.
 
+pub(crate) mod facts;
 mod last_output;
 
 pub use last_output::{LastOutput, without_copy_number};
 
+use crate::presentation::{MissingWrite, PREFIX, Presentation};
 use crate::text_shape::generalized;
+use crate::{ServerId, Time, Zxid};
+use facts::{Facts, HostName, Subject, Untyped};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Write};
@@ -34,25 +38,75 @@ macro_rules! diagnosis {
 /// A machine-readable description of a violation, independent of the wording of its message.
 ///
 /// It displays as `[code field="value"]`, followed by the context after a `|` if there is any.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// Two causes are equal if they display alike.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(from = "StoredCause", into = "StoredCause")]
 #[non_exhaustive]
 pub struct Cause {
     /// The kind of violation, in kebab case. It is unique within a check.
     pub code: String,
     /// Values that distinguish failures with the same code, such as the name of a claim. They are
     /// part of the fingerprint, so they must not depend on the seed.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub fields: BTreeMap<String, String>,
     /// Values that describe this run only. They are not part of the cause's `shape`.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub context: BTreeMap<String, String>,
+    presentation: Box<Presentation>,
+    /// `None` if the cause was read from a form that has no facts.
+    pub(crate) facts: Option<Box<Facts>>,
 }
+
+/// The JSON form of a [`Cause`]. Its context includes the presentation.
+#[derive(Serialize, Deserialize)]
+struct StoredCause {
+    code: String,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    fields: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    context: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    facts: Option<Box<Facts>>,
+}
+
+impl From<Cause> for StoredCause {
+    fn from(cause: Cause) -> StoredCause {
+        StoredCause {
+            context: cause.stored_context(),
+            code: cause.code,
+            fields: cause.fields,
+            facts: cause.facts,
+        }
+    }
+}
+
+impl From<StoredCause> for Cause {
+    fn from(mut stored: StoredCause) -> Cause {
+        let presentation = Box::new(Presentation::from_context(&stored.context));
+        stored.context.retain(|key, _| !key.starts_with(PREFIX));
+        Cause {
+            code: stored.code,
+            fields: stored.fields,
+            context: stored.context,
+            presentation,
+            facts: stored.facts,
+        }
+    }
+}
+
+impl PartialEq for Cause {
+    fn eq(&self, other: &Cause) -> bool {
+        (&self.code, &self.fields) == (&other.code, &other.fields)
+            && self.stored_context() == other.stored_context()
+    }
+}
+
+impl Eq for Cause {}
 
 impl Cause {
     /// Creates a cause without fields.
     pub fn new(code: &str) -> Cause {
         Cause {
             code: code.to_owned(),
+            facts: Some(Box::default()),
             ..Cause::default()
         }
     }
@@ -80,12 +134,39 @@ impl Cause {
     /// The code and the fields as text, without the context. A fingerprint stores this as its
     /// `shape`.
     pub fn shape(&self) -> String {
-        let context = BTreeMap::new();
-        Cause {
-            context,
-            ..self.clone()
+        let mut bare = Cause::new(&self.code);
+        bare.fields.clone_from(&self.fields);
+        bare.to_string()
+    }
+
+    /// The details that a report shows about the violation.
+    pub fn presentation(&self) -> Presentation {
+        Presentation::clone(&self.presentation)
+    }
+
+    /// Changes the presentation.
+    #[must_use]
+    pub fn with_presentation(mut self, edit: impl FnOnce(&mut Presentation)) -> Cause {
+        edit(&mut self.presentation);
+        // Round as the stored form does, so that new and saved runs have the same reports.
+        for client in &mut self.presentation.waiting {
+            client.since = client.since.map(|since| Time::from_ms(since.as_ms()));
         }
-        .to_string()
+        // A cause from `RunReport::cause` also has the previous presentation in its context.
+        self.context.retain(|key, _| !key.starts_with(PREFIX));
+        self
+    }
+
+    /// The context with the presentation under its `report-*` keys, as it is stored and displayed.
+    pub(crate) fn stored_context(&self) -> BTreeMap<String, String> {
+        let mut context = self.context.clone();
+        self.presentation().write_to(&mut context);
+        context
+    }
+
+    /// Appends the facts of `subject`.
+    pub(crate) fn add_facts(&mut self, subject: &dyn Subject) {
+        subject.add_to(self.facts.get_or_insert_default());
     }
 
     /// Reads the displayed form. Returns `None` for other text, such as the shape of a fingerprint
@@ -93,7 +174,12 @@ impl Cause {
     pub fn parse(text: &str) -> Option<Cause> {
         let inside = text.strip_prefix('[')?.strip_suffix(']')?;
         let (code, mut rest) = inside.split_at(inside.find(' ').unwrap_or(inside.len()));
-        let mut cause = Cause::new(valid_name(code)?);
+        let mut cause = StoredCause {
+            code: valid_name(code)?.to_owned(),
+            fields: BTreeMap::new(),
+            context: BTreeMap::new(),
+            facts: None,
+        };
         let mut is_context = false;
         while !rest.is_empty() {
             if let Some(context) = rest.strip_prefix(" |") {
@@ -112,7 +198,7 @@ impl Cause {
             values.insert(valid_name(key)?.to_owned(), value);
             rest = after;
         }
-        Some(cause)
+        Some(cause.into())
     }
 }
 
@@ -139,7 +225,7 @@ fn valid_name(text: &str) -> Option<&str> {
 impl fmt::Display for Cause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "[{}", self.code)?;
-        for (separator, values) in [("", &self.fields), (" |", &self.context)] {
+        for (separator, values) in [("", &self.fields), (" |", &self.stored_context())] {
             if !values.is_empty() {
                 f.write_str(separator)?;
             }
@@ -185,8 +271,10 @@ impl Diagnosis {
     /// Adds the field `error`: the text of a panic or of a lower layer's error, without the
     /// numbers, paths and names that vary between runs.
     #[must_use]
-    pub fn with_error(self, error: impl fmt::Display) -> Diagnosis {
-        self.with("error", generalized(&error.to_string()))
+    pub fn with_error(mut self, error: impl fmt::Display) -> Diagnosis {
+        let error = error.to_string();
+        self.cause.add_facts(&Untyped(&error));
+        self.with("error", generalized(&error))
     }
 
     /// Adds a value that is not part of the fingerprint.
@@ -203,6 +291,40 @@ impl Diagnosis {
         self.message = wrap(&self.message);
         self
     }
+
+    /// Changes the presentation of the cause.
+    #[must_use]
+    pub fn with_presentation(mut self, edit: impl FnOnce(&mut Presentation)) -> Diagnosis {
+        self.cause = self.cause.with_presentation(edit);
+        self
+    }
+
+    /// Adds a name to [`Presentation::hosts`].
+    #[must_use]
+    pub fn about_host(mut self, name: &str) -> Diagnosis {
+        self.cause.add_facts(&HostName(name));
+        self.with_presentation(|shown| shown.hosts.push(name.to_owned()))
+    }
+
+    /// Adds a path to [`Presentation::paths`].
+    #[must_use]
+    pub fn about_path(mut self, path: &str) -> Diagnosis {
+        self.cause.add_facts(&path);
+        self.with_presentation(|shown| shown.paths.push(path.to_owned()))
+    }
+
+    /// Records that the log or tree of `server` ends with `last`, but should have `required`. Does
+    /// nothing unless `required` is the newer one.
+    #[must_use]
+    pub fn about_missing_write(self, server: ServerId, last: Zxid, required: Zxid) -> Diagnosis {
+        self.with_presentation(|shown| {
+            shown.missing_write = (last < required).then_some(MissingWrite {
+                server,
+                last,
+                required,
+            });
+        })
+    }
 }
 
 /// The context key for the ensemble's phase at the time of the violation.
@@ -211,12 +333,35 @@ pub(crate) const PHASE: &str = "phase";
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::presentation::WaitingClient;
 
     #[test]
     fn the_shape_has_the_fields_but_not_the_context() {
         let found = diagnosis!("overlap", "").with("claim", "cache");
         let cause = found.with_context("phase", "election").cause;
         assert_eq!(cause.shape(), "[overlap claim=\"cache\"]");
+    }
+
+    #[test]
+    fn a_presentation_survives_storage_and_is_not_in_the_shape() {
+        let client = |n| WaitingClient::new(format!("c{n}"), Some(Time::from_ms(n)), "\"[".into());
+        let shown = Presentation {
+            condensed: Some("two\nlines".into()),
+            waiting: (0..12).map(client).collect(),
+            timed_out: true,
+            hosts: (0..12).map(|n| format!("app-{n}")).collect(),
+            paths: vec!["/a b".into()],
+            missing_write: Some(MissingWrite {
+                server: ServerId(2),
+                last: Zxid::ZERO,
+                required: Zxid::new(3, 4),
+            }),
+            ..Presentation::default()
+        };
+        let cause = Cause::new("stuck").with_presentation(|empty| *empty = shown.clone());
+        let stored = Cause::parse(&cause.to_string()).expect("the displayed cause parses");
+        assert_eq!(stored.presentation(), shown);
+        assert_eq!(stored.shape(), "[stuck]");
     }
 
     #[test]

@@ -1,11 +1,11 @@
-//! The data that reports need to present a violation without parsing its message. It is stored in
-//! [`Cause::context`], so it is not part of fingerprints.
+//! The data that reports need to present a violation without parsing its message. It is not part of
+//! fingerprints. The JSON and the displayed form of a cause store it in `report-*` context keys.
 
-use crate::cause::{Cause, Diagnosis};
 use crate::{ServerId, Time, Zxid};
+use std::collections::BTreeMap;
 
-/// The prefix of the context keys that this module owns.
-const PREFIX: &str = "report-";
+/// The prefix of the context keys that store a presentation.
+pub(crate) const PREFIX: &str = "report-";
 
 /// The details that a report shows about a violation.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -85,11 +85,11 @@ impl WaitingClient {
     }
 }
 
-impl Cause {
-    /// Reads the presentation from the context.
-    pub fn presentation(&self) -> Presentation {
-        let get = |key: &str| self.context.get(&format!("{PREFIX}{key}")).cloned();
-        let waiting = (0..self.context.len()).map_while(|n| {
+impl Presentation {
+    /// Reads a presentation from the stored context of a cause.
+    pub(crate) fn from_context(context: &BTreeMap<String, String>) -> Presentation {
+        let get = |key: &str| context.get(&format!("{PREFIX}{key}")).cloned();
+        let waiting = (0..context.len()).map_while(|n| {
             let since = get(&format!("wait-{n}-since-ms")).and_then(|ms| ms.parse::<u64>().ok());
             Some(WaitingClient {
                 who: get(&format!("wait-{n}-client"))?,
@@ -97,7 +97,7 @@ impl Cause {
                 what: get(&format!("wait-{n}-text"))?,
             })
         });
-        let operations = (0..self.context.len()).map_while(|n| {
+        let operations = (0..context.len()).map_while(|n| {
             let field = |name: &str| get(&format!("op-{n}-{name}"));
             let time = |name: &str| field(name)?.parse().ok().map(Time);
             Some(ShownOperation {
@@ -132,32 +132,28 @@ impl Cause {
         }
     }
 
-    /// Changes the presentation in the context.
-    #[must_use]
-    pub fn with_presentation(mut self, edit: impl FnOnce(&mut Presentation)) -> Cause {
-        let mut shown = self.presentation();
-        edit(&mut shown);
-        self.context.retain(|key, _| !key.starts_with(PREFIX));
+    /// Adds this presentation to the stored context of a cause.
+    pub(crate) fn write_to(self, context: &mut BTreeMap<String, String>) {
         let mut set = |key: &str, value: Option<String>| {
             if let Some(value) = value {
-                self.context.insert(format!("{PREFIX}{key}"), value);
+                context.insert(format!("{PREFIX}{key}"), value);
             }
         };
-        set("summary", shown.summary);
-        set("condensed", shown.condensed);
-        set("timed-out", shown.timed_out.then(|| true.to_string()));
-        set("unexpected", shown.unexpected.then(|| true.to_string()));
-        for (name, values) in [("host", shown.hosts), ("path", shown.paths)] {
+        set("summary", self.summary);
+        set("condensed", self.condensed);
+        set("timed-out", self.timed_out.then(|| true.to_string()));
+        set("unexpected", self.unexpected.then(|| true.to_string()));
+        for (name, values) in [("host", self.hosts), ("path", self.paths)] {
             for (n, value) in values.into_iter().enumerate() {
                 set(&format!("{name}-{n}"), Some(value));
             }
         }
-        if let Some(missing) = shown.missing_write {
+        if let Some(missing) = self.missing_write {
             set("missing-server", Some(missing.server.0.to_string()));
             set("missing-last", Some(missing.last.0.to_string()));
             set("missing-required", Some(missing.required.0.to_string()));
         }
-        for (n, operation) in shown.operations.into_iter().enumerate() {
+        for (n, operation) in self.operations.into_iter().enumerate() {
             let mut field = |name: &str, value| set(&format!("op-{n}-{name}"), value);
             field("client", Some(operation.client));
             field("host", Some(operation.host));
@@ -167,73 +163,11 @@ impl Cause {
             field("until-us", operation.until.map(|at| at.0.to_string()));
             field("conflicts", operation.conflicts.then(|| true.to_string()));
         }
-        for (n, client) in shown.waiting.into_iter().enumerate() {
+        for (n, client) in self.waiting.into_iter().enumerate() {
             let since = client.since.map(|since| since.as_ms().to_string());
             set(&format!("wait-{n}-client"), Some(client.who));
             set(&format!("wait-{n}-since-ms"), since);
             set(&format!("wait-{n}-text"), Some(client.what));
         }
-        self
-    }
-}
-
-impl Diagnosis {
-    /// Changes the presentation of the cause.
-    #[must_use]
-    pub fn with_presentation(mut self, edit: impl FnOnce(&mut Presentation)) -> Diagnosis {
-        self.cause = self.cause.with_presentation(edit);
-        self
-    }
-
-    /// Adds a name to [`Presentation::hosts`].
-    #[must_use]
-    pub fn about_host(self, name: &str) -> Diagnosis {
-        self.with_presentation(|shown| shown.hosts.push(name.to_owned()))
-    }
-
-    /// Adds a path to [`Presentation::paths`].
-    #[must_use]
-    pub fn about_path(self, path: &str) -> Diagnosis {
-        self.with_presentation(|shown| shown.paths.push(path.to_owned()))
-    }
-
-    /// Records that the log or tree of `server` ends with `last`, but should have `required`. Does
-    /// nothing unless `required` is the newer one.
-    #[must_use]
-    pub fn about_missing_write(self, server: ServerId, last: Zxid, required: Zxid) -> Diagnosis {
-        self.with_presentation(|shown| {
-            shown.missing_write = (last < required).then_some(MissingWrite {
-                server,
-                last,
-                required,
-            });
-        })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_presentation_survives_storage_and_is_not_in_the_shape() {
-        let client = |n| WaitingClient::new(format!("c{n}"), Some(Time::from_ms(n)), "\"[".into());
-        let shown = Presentation {
-            condensed: Some("two\nlines".into()),
-            waiting: (0..12).map(client).collect(),
-            timed_out: true,
-            hosts: (0..12).map(|n| format!("app-{n}")).collect(),
-            paths: vec!["/a b".into()],
-            missing_write: Some(MissingWrite {
-                server: ServerId(2),
-                last: Zxid::ZERO,
-                required: Zxid::new(3, 4),
-            }),
-            ..Presentation::default()
-        };
-        let cause = Cause::new("stuck").with_presentation(|empty| *empty = shown.clone());
-        let stored = Cause::parse(&cause.to_string()).expect("the displayed cause parses");
-        assert_eq!(stored.presentation(), shown);
-        assert_eq!(stored.shape(), "[stuck]");
     }
 }

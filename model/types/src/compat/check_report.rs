@@ -26,6 +26,15 @@ impl CheckReport {
     /// Splits the detail into its text and the cause. The cause is `None` unless this check
     /// reported the run's violation.
     pub fn text_and_cause(&self) -> (&str, Option<Cause>) {
+        let (text, mut cause) = self.split_detail();
+        if let Some(cause) = &mut cause {
+            // Callers of the released API find the presentation in the context.
+            cause.context = cause.stored_context();
+        }
+        (text, cause)
+    }
+
+    fn split_detail(&self) -> (&str, Option<Cause>) {
         let split = self.detail.rfind('[').and_then(|at| {
             let (text, cause) = self.detail.split_at(at);
             Some((text.strip_suffix(SEPARATOR)?, Some(Cause::parse(cause)?)))
@@ -43,7 +52,7 @@ impl Released for CheckReport {
     type Engine = engine::CheckReport;
 
     fn to_engine(&self) -> engine::CheckReport {
-        let (detail, cause) = self.text_and_cause();
+        let (detail, cause) = self.split_detail();
         engine::CheckReport {
             name: self.name.clone(),
             ok: self.ok,
@@ -83,6 +92,22 @@ mod tests {
     use super::*;
     use crate::cause::Diagnosis;
     use crate::diagnosis;
+
+    #[test]
+    fn the_released_cause_has_its_presentation_in_the_context() {
+        let check = CheckReport::from(engine::CheckReport {
+            name: "one-holder".into(),
+            ok: false,
+            examined: 1,
+            detail: String::new(),
+            cause: Some(diagnosis!("overlap", "").about_host("app-1").cause),
+        });
+        let cause = check.text_and_cause().1.expect("a cause");
+        assert_eq!(cause.context["report-host-0"], "app-1");
+        assert_eq!(cause.presentation().hosts, ["app-1"]);
+        let cause = cause.with_presentation(|shown| shown.hosts.clear());
+        assert_eq!(cause.to_string(), "[overlap]");
+    }
 
     #[test]
     fn any_value_survives_in_the_detail_of_a_check() {
