@@ -7,6 +7,7 @@
 use std::fmt;
 use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::cause::Diagnosis;
+use zabsim_types::internal::facts::{ClaimName, HostName};
 use zabsim_types::text::quoted;
 use zabsim_types::{HistoryEvent, HistoryKind, RecipeStep, SessionChange, Time};
 
@@ -111,6 +112,13 @@ impl Vacancy {
     pub fn diagnosis(&self) -> Diagnosis {
         let was_held = self.last.as_ref().is_some_and(|term| term.until.is_some());
         Diagnosis::new("vacant", self.to_string())
+            .about(ClaimName(&self.what))
+            .about(
+                self.last
+                    .as_ref()
+                    .filter(|_| was_held)
+                    .map(|term| HostName(&term.who)),
+            )
             .with("claim", &self.what)
             .with("held", if was_held { "before" } else { "never" })
     }

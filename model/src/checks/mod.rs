@@ -42,6 +42,7 @@ use crate::reference::{InitialTree, Model, Settings};
 use replay::Replay;
 use replay::history::{At, History};
 use serde::{Deserialize, Serialize};
+pub(crate) use service::linearizable_writes::describe_call;
 use zabsim_collections::LookupSet;
 use zabsim_types::cause::{Cause, Diagnosis};
 use zabsim_types::diagnosis;
@@ -291,6 +292,8 @@ impl Check {
     fn report(&self, finding: Finding) -> Report {
         let (violation, about) = match finding.first {
             Some(Violated { at, about, found }) => {
+                #[cfg(test)]
+                zabsim_types::internal::facts::assert_facts_match(&found.cause, &found.message);
                 let violation = Violation {
                     check: self.name.to_owned(),
                     at_ms: at.as_ms(),
@@ -366,6 +369,7 @@ impl<'a> Evidence<'a> {
                     pair.0,
                     pair.1
                 )
+                .about((pair.0, pair.1))
             });
             return Err(Box::new(finding));
         }

@@ -391,6 +391,7 @@ impl<'a> Replay<'a> {
             };
             let model_result = model.read_as(call.op(), call.session, rights);
             let kinds = permissions::result_kinds(&model_result, observed);
+            let facts = Box::new(permissions::differing_facts(&model_result, observed));
             let (observed, expected) = contrast(&differences(observed, &model_result));
             self.wrong_reads.push(Mismatch {
                 call: Some(at),
@@ -398,6 +399,7 @@ impl<'a> Replay<'a> {
                 expected,
                 observed,
                 kinds,
+                facts,
             });
         }
     }

@@ -8,7 +8,7 @@
 //! ZOOKEEPER-1154.
 
 use super::CheckId::Agreement as ID;
-use super::check_log::CheckLog;
+use super::check_log::{CheckLog, ZabFacts};
 use super::observed_ensemble::ObservedEnsemble;
 use zab::Zxid;
 use zabsim_types::ServerId;
@@ -36,5 +36,7 @@ pub(super) fn on_delivered(
             "{server} delivers {zxid}, which is not in the committed sequence (last zxid {})",
             ensemble.transactions.last_committed()
         )
+        .about(server)
+        .about_zxids([zxid, ensemble.transactions.last_committed()])
     });
 }

@@ -84,10 +84,17 @@ pub(super) fn on_server_frame(
             }
             (Some(_), None) => ("nothing", "nothing".to_owned()),
         };
+        let accepted = match frame {
+            ServerFrame::Connected(reply) => Some(reply.session),
+            _ => None,
+        };
+        let requested = Some(connection.requested_session)
+            .filter(|requested| connection.session.is_none() && *requested != SessionId::NONE);
         diagnosis!(
             "unexpected-frame",
             "{server} {action} on a connection whose client waits for {expected}"
         )
+        .about((server, accepted, requested))
         .with("frame", sent)
         .with("awaited", awaited)
     });
@@ -106,6 +113,7 @@ pub(super) fn on_client_abort(
             "client {} closes its connection to {server}, which {reason}",
             client.0
         )
+        .about((client, server))
         .with_error(reason)
     });
 }

@@ -124,6 +124,7 @@ pub(super) fn on_server_frame(
                 "{server} rejects a reconfiguration with ReconfigInProgress, although the leader \
                  had applied all earlier ones when the request arrived"
             )
+            .about(server)
         });
     }
 }
@@ -136,6 +137,10 @@ pub(super) fn on_disruption(
     quiet: bool,
 ) {
     check_log.require(ID, !quiet, || {
+        let peer = match what {
+            Restless::ClosesLink(other) => Some(other),
+            _ => None,
+        };
         let (action, what) = match what {
             Restless::LeavesRole => ("leave-role", "steps down".to_owned()),
             Restless::ClosesLink(other) => ("close-link", format!("closes its link to {other}")),
@@ -149,6 +154,7 @@ pub(super) fn on_disruption(
             "disruption-without-fault",
             "{server} {what}, although no recent fault can explain it"
         )
+        .about((server, peer))
         .with("action", action)
     });
 }

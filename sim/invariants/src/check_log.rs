@@ -18,13 +18,21 @@ pub(super) const fn presence(epoch: Option<zab::Epoch>) -> &'static str {
     }
 }
 
-/// Adapts [`Diagnosis::about_missing_write`] to ZAB's zxids.
-pub(super) trait Lacking {
+/// Adapts the methods of [`Diagnosis`] to ZAB's zxids.
+pub(super) trait ZabFacts {
+    /// Adds the zxids that the message names, in the order of the message.
+    fn about_zxids(self, zxids: impl IntoIterator<Item = zab::Zxid>) -> Diagnosis;
+
     /// Records that the log or tree of `server` ends with `last`, but should have `required`.
     fn lacking(self, server: ServerId, last: zab::Zxid, required: zab::Zxid) -> Diagnosis;
 }
 
-impl Lacking for Diagnosis {
+impl ZabFacts for Diagnosis {
+    fn about_zxids(self, zxids: impl IntoIterator<Item = zab::Zxid>) -> Diagnosis {
+        let zxids = zxids.into_iter();
+        zxids.fold(self, |found, zxid| found.about(Zxid(zxid.0)))
+    }
+
     fn lacking(self, server: ServerId, last: zab::Zxid, required: zab::Zxid) -> Diagnosis {
         self.about_missing_write(server, Zxid(last.0), Zxid(required.0))
     }
@@ -98,6 +106,8 @@ impl CheckLog {
 
     fn record_first_violation(&mut self, check: CheckId, diagnosis: Diagnosis) {
         let Diagnosis { cause, message, .. } = diagnosis;
+        #[cfg(test)]
+        zabsim_types::internal::facts::assert_facts_match(&cause, &message);
         self.results[check as usize].first.clone_from(&message);
         if self.first.is_none() {
             let violation = Violation {

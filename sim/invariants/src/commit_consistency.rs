@@ -7,7 +7,7 @@
 //! (EuroSys'25) I-11; ZOOKEEPER-3023 (DIFF applied asynchronously), 2807.
 
 use super::CheckId::CommitConsistency as ID;
-use super::check_log::{CheckLog, Lacking};
+use super::check_log::{CheckLog, ZabFacts};
 use super::observed_ensemble::ObservedEnsemble;
 use zab::Zxid;
 use zabsim_types::ServerId;
@@ -37,6 +37,8 @@ pub(super) fn on_learned(
              is {}",
             ensemble.transactions.last_committed()
         )
+        .about(server)
+        .about_zxids([zxid, ensemble.transactions.last_committed()])
     });
 }
 
@@ -55,6 +57,8 @@ pub(super) fn on_synchronized(
             "{learner} acknowledges NEWLEADER while its \
              tree is at {applied}; {leader} synchronized it up to {sync_point}"
         )
+        .about((learner, leader))
+        .about_zxids([applied, sync_point])
         .lacking(learner, applied, sync_point)
     });
 }
@@ -70,6 +74,8 @@ pub(super) fn on_serving(ensemble: &ObservedEnsemble, check_log: &mut CheckLog, 
             s.applied,
             s.committed
         )
+        .about(server)
+        .about_zxids([s.applied, s.committed])
     });
     let leader = s.role.filter(|_| !s.leads()).and_then(|role| role.leader);
     let Some(leader) = leader.map(|leader| ServerId(leader.0)) else {
@@ -85,6 +91,8 @@ pub(super) fn on_serving(ensemble: &ObservedEnsemble, check_log: &mut CheckLog, 
              {announced} before UPTODATE",
             s.applied
         )
+        .about((server, leader))
+        .about_zxids([s.applied, announced])
         .lacking(server, s.applied, announced)
     });
 }

@@ -12,7 +12,7 @@
 //! specification, `CommittedLogDurability`; ZOOKEEPER-3911, 4643, 2325.
 
 use super::CheckId::CommittedDurability as ID;
-use super::check_log::{CheckLog, Lacking};
+use super::check_log::{CheckLog, ZabFacts};
 use super::observed_ensemble::{JointQuorum, ObservedEnsemble, Server};
 use zab::Zxid;
 use zabsim_types::ServerId;
@@ -26,7 +26,9 @@ pub(super) const ABOUT: &str = "every committed transaction is durable on a quor
 #[inline]
 pub(super) fn on_commit(ensemble: &ObservedEnsemble, check_log: &mut CheckLog, leader: ServerId) {
     check_quorum(ensemble, check_log, |found| {
-        found.map_message(|text| format!("{text}; {leader} has committed it"))
+        found
+            .map_message(|text| format!("{text}; {leader} has committed it"))
+            .about(leader)
     });
 }
 
@@ -35,6 +37,7 @@ pub(super) fn on_loss(ensemble: &ObservedEnsemble, check_log: &mut CheckLog, ser
     check_quorum(ensemble, check_log, |found| {
         let tail = ensemble.server(server).disk.history.durable_tail();
         found
+            .about(server)
             .lacking(server, tail, ensemble.transactions.last_committed())
             .map_message(|text| {
                 format!("{text}; {server}'s disk has lost it or an earlier transaction")
@@ -64,11 +67,15 @@ fn check_quorum(
         ID,
         ensemble.is_quorum_for(last, JointQuorum::ReconfigOnly, holds_last_commit),
         || {
-            add_trigger(diagnosis!(
-                "not-durable-on-quorum",
-                "{last} is committed but durable only on {}, which is not a quorum",
-                ensemble.format_servers(holds_last_commit)
-            ))
+            add_trigger(
+                diagnosis!(
+                    "not-durable-on-quorum",
+                    "{last} is committed but durable only on {}, which is not a quorum",
+                    ensemble.format_servers(holds_last_commit)
+                )
+                .about(ensemble.server_ids(holds_last_commit))
+                .about_zxids([last]),
+            )
             .with(
                 "holders",
                 if ensemble.servers().any(holds_last_commit) {

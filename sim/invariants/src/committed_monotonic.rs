@@ -8,7 +8,7 @@
 //! Source: ZooKeeper TLA+ specification, `CommittedLogMonotonicity`, `MonotonicRead`.
 
 use super::CheckId::CommittedMonotonic as ID;
-use super::check_log::CheckLog;
+use super::check_log::{CheckLog, ZabFacts};
 use super::observed_ensemble::ObservedEnsemble;
 use zab::Zxid;
 use zabsim_types::ServerId;
@@ -25,6 +25,8 @@ pub(super) fn on_committed(check_log: &mut CheckLog, server: ServerId, before: Z
             "commit-point-decreased",
             "{server}'s commit point decreases from {before} to {zxid}"
         )
+        .about(server)
+        .about_zxids([before, zxid])
     });
 }
 
@@ -39,5 +41,7 @@ pub(super) fn on_serving(ensemble: &ObservedEnsemble, check_log: &mut CheckLog, 
             server.committed,
             server.delivered
         )
+        .about(server.id)
+        .about_zxids([server.committed, server.delivered])
     });
 }

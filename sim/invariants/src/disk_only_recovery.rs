@@ -29,7 +29,7 @@
 //! Source: ZOOKEEPER-2845, 3642, 2832, 1489, 1264.
 
 use super::CheckId::DiskOnlyRecovery as ID;
-use super::check_log::{CheckLog, Lacking};
+use super::check_log::{CheckLog, ZabFacts};
 use super::decode::{self, Record};
 use super::history::History;
 use super::observed_ensemble::{ObservedEnsemble, Server};
@@ -86,6 +86,7 @@ impl DiskOnlyRecovery {
                         "recovery-failed",
                         "{id} could not restart from its disk, which is undamaged: {reason}"
                     )
+                    .about(id)
                     .with_error(reason)
                 });
                 self.read_history(ensemble, check_log, id, files, Zxid::ZERO, None)
@@ -124,6 +125,8 @@ impl DiskOnlyRecovery {
                     "{id} starts an election with a tree at {}; a restart would recover {tail}",
                     server.applied
                 )
+                .about(id)
+                .about_zxids([server.applied, tail])
                 .lacking(id, server.applied, tail)
             });
         }
@@ -155,6 +158,7 @@ impl DiskOnlyRecovery {
                         "recovery-failed",
                         "{id} could not restart from its disk, which is undamaged: {reason}"
                     )
+                    .about(id)
                     .with_error(reason)
                 });
                 return;
@@ -175,6 +179,8 @@ impl DiskOnlyRecovery {
                     "{id} would restart with a history that ends with {last}; its log is durable \
                      up to {tail}"
                 )
+                .about(id)
+                .about_zxids([last, tail])
                 .lacking(id, last, tail)
             },
         );
@@ -236,6 +242,7 @@ impl DiskOnlyRecovery {
                     "{id}'s {name} has {} durable bytes; {synced} were synced",
                     on_disk.len()
                 )
+                .about(id)
             });
             let Some(new) = on_disk.get(from as usize..synced as usize) else {
                 continue;
@@ -251,6 +258,8 @@ impl DiskOnlyRecovery {
                          truncated or differs from the appended one",
                         record.zxid
                     )
+                    .about(id)
+                    .about_zxids([record.zxid])
                 });
             }
             self.checked_len[at].insert(name, synced);
@@ -308,6 +317,8 @@ impl DiskOnlyRecovery {
                         "{id}'s {name} has a record {} that was never appended",
                         record.zxid
                     )
+                    .about(id)
+                    .about_zxids([record.zxid])
                 });
             }
             let history = history.get_or_insert_with(|| {
@@ -344,6 +355,8 @@ fn check_rebuilt_tree(
                 "{id}'s snapshot and log specify the configuration {recovered}, but their \
                  history has {last}"
             )
+            .about(id)
+            .about_zxids([recovered, last])
         });
     }
     if awaits_end_of_received_snapshot(ensemble, id, offline) {
@@ -361,6 +374,7 @@ fn check_rebuilt_tree(
                 "tree-rebuild-failed",
                 "{id} could not rebuild its tree from its disk, which is undamaged: {reason}"
             )
+            .about(id)
             .with_error(reason)
         }),
     }
@@ -397,6 +411,8 @@ fn check_tail_after_crash(check_log: &mut CheckLog, server: &Server, last: Zxid)
              {durable} and written up to {issued}",
             server.id
         )
+        .about(server.id)
+        .about_zxids([last, durable, issued])
         .lacking(server.id, last, durable)
     });
 }
@@ -424,6 +440,8 @@ fn check_oldest_snapshot(check_log: &mut CheckLog, server: &Server, files: &File
              recover if the newer snapshots are corrupt",
             server.id
         )
+        .about(server.id)
+        .about_zxids([oldest, log_start])
     });
 }
 
@@ -441,6 +459,8 @@ fn check_no_snapshot_beyond_tail(check_log: &mut CheckLog, server: &Server) {
             server.id,
             history.tail()
         )
+        .about(server.id)
+        .about_zxids([zxid, history.tail()])
         .lacking(server.id, history.tail(), zxid)
     });
 }
@@ -460,6 +480,8 @@ pub(super) fn on_recovered(
             "{server} has recovered a history that ends with {last}; its log on disk ends with \
              {tail}"
         )
+        .about(server)
+        .about_zxids([last, tail])
         .lacking(server, last, tail)
     });
 }
@@ -478,6 +500,8 @@ pub(super) fn on_truncated(
             "truncation-not-on-disk",
             "{server} treats its log as truncated to {to}; its log on disk ends with {tail}"
         )
+        .about(server)
+        .about_zxids([to, tail])
     });
     check_no_snapshot_beyond_tail(check_log, s);
 }
@@ -502,6 +526,8 @@ pub(super) fn on_applied(
                 None => String::new(),
             }
         )
+        .about(server)
+        .about_zxids([zxid, tail].into_iter().chain(s.snap_in_memory))
         .lacking(server, tail, zxid)
     });
 }

@@ -26,7 +26,7 @@
 //! `Leader.tryToCommit`; ZOOKEEPER-3911, 4643, 4646, 1282, 335.
 
 use super::CheckId::DurabilityBeforeAck as ID;
-use super::check_log::{CheckLog, Lacking, presence};
+use super::check_log::{CheckLog, ZabFacts, presence};
 use super::observed_ensemble::{JointQuorum, ObservedEnsemble, Server};
 use zab::{Epoch, Message, PeerState, Zxid};
 use zabsim_types::ServerId;
@@ -75,6 +75,7 @@ pub(super) fn on_sent(
                     "uptodate-before-ack",
                     "{from} sends UPTODATE to {to} without {missing_ack} ACK(NEWLEADER)"
                 )
+                .about((from, to))
                 .with("missing", if established { "learner" } else { "quorum" })
             });
         }
@@ -107,6 +108,7 @@ fn check_learner_info(
             format_epoch(disk.accepted),
             if disk.is_initialized { "" } else { "not " }
         )
+        .about(from)
         .with("learner", if blank { "blank" } else { "voter" })
     });
 }
@@ -126,6 +128,7 @@ fn check_leader_info(
              {epoch}",
             format_epoch(accepted)
         )
+        .about(from)
         .with("accepted", presence(accepted))
     });
 }
@@ -157,6 +160,7 @@ fn check_ack_epoch(
                 ""
             }
         )
+        .about((from, to))
         .with(
             "epoch-write",
             if disk.is_writing_accepted_epoch() {
@@ -175,6 +179,8 @@ fn check_ack_epoch(
             "{from} reports to {to} in ACKEPOCH that its log ends \
              with {last}; on disk it ends with {tail}"
         )
+        .about((from, to))
+        .about_zxids([last, tail])
         .lacking(from, tail, last)
     });
     check_log.require(ID, current.is_none() || current == disk.current, || {
@@ -184,6 +190,7 @@ fn check_ack_epoch(
             format_epoch(current),
             format_epoch(disk.current)
         )
+        .about((from, to))
     });
 }
 
@@ -204,6 +211,7 @@ fn check_ack_new_leader(
              be {epoch}",
             format_epoch(disk.current)
         )
+        .about(from)
         .with("current", presence(disk.current))
     });
     let sync_point = ensemble.server(to).learner_progress(from).sync_point;
@@ -214,6 +222,8 @@ fn check_ack_new_leader(
             "{from} acknowledges NEWLEADER({epoch}) with a log durable up to {tail}; {to} \
              synchronized it up to {sync_point}"
         )
+        .about((from, to))
+        .about_zxids([tail, sync_point])
         .lacking(from, tail, sync_point)
     });
 }
@@ -227,11 +237,15 @@ fn check_ack(ensemble: &ObservedEnsemble, check_log: &mut CheckLog, from: Server
         true => diagnosis!(
             "acked-not-in-log",
             "{from} acknowledges {zxid}, which is not in its log"
-        ),
+        )
+        .about(from)
+        .about_zxids([zxid]),
         false => diagnosis!(
             "acked-before-durable",
             "{from} acknowledges {zxid} while its log is durable only up to {tail}"
         )
+        .about(from)
+        .about_zxids([zxid, tail])
         .lacking(from, tail, zxid),
     });
 }
@@ -260,16 +274,17 @@ fn check_commit(
             })
     });
     check_log.require(ID, has_quorum && leader.established.is_some(), || {
-        let holders = known_txn.map_or_else(
-            || "no server".to_owned(),
-            |f| ensemble.format_servers(|s| ensemble.holds_durably(s, zxid, f.hash)),
-        );
+        let is_holder =
+            |s: &Server| known_txn.is_some_and(|f| ensemble.holds_durably(s, zxid, f.hash));
+        let holders = ensemble.format_servers(is_holder);
         diagnosis!(
             "commit-before-quorum-durable",
             "{from} notifies {to} that {zxid} is \
              committed; it is durable on {holders}, but a commit needs a quorum under an \
              established leader"
         )
+        .about((from, to, ensemble.server_ids(is_holder)))
+        .about_zxids([zxid])
     });
 }
 
@@ -300,6 +315,8 @@ pub(super) fn on_current_epoch(
             format_epoch(progress.new_leader),
             progress.sync_point
         )
+        .about((server, ServerId(leader.0)))
+        .about_zxids([tail, progress.sync_point])
         .lacking(server, tail, progress.sync_point)
         .with("current", presence(epoch))
         .with("newleader", presence(progress.new_leader))
@@ -321,6 +338,8 @@ pub(super) fn on_established(
             "{leader} has established epoch {epoch} on \
              the history up to {end}; its log is durable up to {tail}"
         )
+        .about(leader)
+        .about_zxids([end, tail])
         .lacking(leader, tail, end)
     });
     let hash = ensemble.transactions.get(end).map_or(0, |f| f.hash);
@@ -332,14 +351,18 @@ pub(super) fn on_established(
                     || history.holds_durably(end, hash))
         })
     };
-    check_log.require(ID, ensemble.is_quorum_for(end, JointQuorum::WhileUncommitted, is_synced), || {
-        diagnosis!(
+    check_log.require(
+        ID,
+        ensemble.is_quorum_for(end, JointQuorum::WhileUncommitted, is_synced),
+        || {
+            diagnosis!(
             "established-before-quorum-durable",
             "{leader} has established epoch {epoch} on the history up to {end}; history and epoch \
              are durable only on {}",
             ensemble.format_servers(is_synced)
-        )
-    });
+        ).about((leader, ensemble.server_ids(is_synced))).about_zxids([end])
+        },
+    );
 }
 
 /// Checks a server's note that its log is durable up to `zxid`.
@@ -356,6 +379,8 @@ pub(super) fn on_logged(
             "logged-before-durable",
             "{server} treats its log as durable up to {zxid}, but it is synced only up to {tail}"
         )
+        .about(server)
+        .about_zxids([zxid, tail])
         .lacking(server, tail, zxid)
     });
 }

@@ -9,7 +9,7 @@
 //! 1496, 2355.
 
 use super::CheckId::EphemeralOwners as ID;
-use super::check_log::CheckLog;
+use super::check_log::{CheckLog, ZabFacts};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_collections::Lookup;
 use zabsim_server::{Owner, Txn, TxnBody};
@@ -69,15 +69,24 @@ impl EphemeralOwners {
                 for path in ephemerals {
                     let owner = self.owners.get(path).copied();
                     check_log.require(ID, owner == Some(session), || {
-                        let is_owned = owner.is_some();
+                        let owner_id = owner;
                         let owner =
                             owner.map_or_else(|| "not ephemeral".to_owned(), |o| format!("{o}'s"));
                         diagnosis!(
                             "deleted-foreign-ephemeral",
                             "{zxid} closes session {session} and deletes {path}, which is {owner}"
                         )
+                        .about((session, owner_id))
+                        .about_zxids([zxid])
                         .about_path(path)
-                        .with("owner", if is_owned { "session" } else { "none" })
+                        .with(
+                            "owner",
+                            if owner_id.is_some() {
+                                "session"
+                            } else {
+                                "none"
+                            },
+                        )
                     });
                     self.remove_ephemeral(path);
                 }
@@ -91,6 +100,8 @@ impl EphemeralOwners {
                             .collect::<Vec<_>>()
                             .join(", ")
                     )
+                    .about((session, Vec::from_iter(&left)))
+                    .about_zxids([zxid])
                     .with_presentation(|shown| {
                         shown.paths.extend(left.first().map(ToString::to_string))
                     })
@@ -108,6 +119,8 @@ impl EphemeralOwners {
                         "{zxid} creates the ephemeral node {path} for session {owner}, which is \
                          not in the session table"
                     )
+                    .about(owner)
+                    .about_zxids([zxid])
                     .about_path(path)
                 });
                 if let Some(nodes) = nodes {

@@ -12,7 +12,7 @@
 //! 582, 1653.
 
 use super::CheckId::EpochMonotonicity as ID;
-use super::check_log::{CheckLog, presence};
+use super::check_log::{CheckLog, ZabFacts, presence};
 use super::observed_disk::Disk;
 use super::observed_ensemble::ObservedEnsemble;
 use zab::{Epoch, Zxid};
@@ -39,6 +39,7 @@ pub(super) fn on_written(
             format_epoch(before),
             format_epoch(now)
         )
+        .about(server)
         .with("file", file)
         .with("before", presence(before))
         .with("after", presence(now))
@@ -66,6 +67,7 @@ pub(super) fn on_reload(
             format_epoch(disk.accepted),
             format_epoch(disk.current)
         )
+        .about(server)
         .with("accepted", presence(before[0]))
         .with("current", presence(before[1]))
     });
@@ -80,6 +82,7 @@ fn check_accepted_not_below_current(check_log: &mut CheckLog, server: ServerId, 
             format_epoch(disk.accepted),
             format_epoch(disk.current)
         )
+        .about(server)
         .with("accepted", presence(disk.accepted))
     });
 }
@@ -99,6 +102,8 @@ pub(super) fn on_append(
             "{server} logs {zxid} while its acceptedEpoch on disk is {}",
             format_epoch(accepted)
         )
+        .about(server)
+        .about_zxids([zxid])
         .with("accepted", presence(accepted))
     });
 }
@@ -118,6 +123,8 @@ pub(super) fn on_active_log(
             "{server} is active with {tail} in its log and currentEpoch {} on disk",
             format_epoch(current)
         )
+        .about(server)
+        .about_zxids([tail])
         .with("current", presence(current))
     });
 }

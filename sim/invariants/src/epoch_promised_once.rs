@@ -126,6 +126,7 @@ impl EpochPromisedOnce {
                 before.epoch,
                 before.to
             )
+            .about((from, to, before.to))
         });
     }
 

@@ -8,7 +8,7 @@
 //! `GlobalPrimaryOrder`.
 
 use super::CheckId::GlobalPrimaryOrder as ID;
-use super::check_log::CheckLog;
+use super::check_log::{CheckLog, ZabFacts};
 use super::observed_ensemble::{ObservedEnsemble, follows};
 use zab::Zxid;
 use zabsim_types::ServerId;
@@ -44,5 +44,7 @@ pub(super) fn on_delivered(
              must be delivered first",
             zxid.epoch()
         )
+        .about(server)
+        .about_zxids([zxid, before])
     });
 }

@@ -10,7 +10,7 @@
 //! ZOOKEEPER-2845, 1154, 962, 2832, 1489.
 
 use super::CheckId::HistoryConsistency as ID;
-use super::check_log::{CheckLog, Lacking};
+use super::check_log::{CheckLog, ZabFacts};
 use super::decode::Record;
 use super::observed_ensemble::{ObservedEnsemble, follows};
 use zab::{PeerState, Phase, Zxid};
@@ -38,6 +38,8 @@ pub(super) fn on_append(
             record.zxid,
             record.prev
         )
+        .about(server)
+        .about_zxids([record.zxid, tail, record.prev])
         .lacking(server, tail, record.prev)
     });
     if ensemble.server(server).acked_epoch.is_some() {
@@ -104,6 +106,8 @@ fn check_in_leaders_log(
                 role.epoch,
                 history.tail()
             )
+            .about((learner, leader.id))
+            .about_zxids([zxid, history.tail()])
         },
     );
 }

@@ -6,7 +6,7 @@
 //! (EuroSys'25) I-8; ZOOKEEPER-3911, 4643, 4646, 1282, 2325.
 
 use super::CheckId::InitialHistoryIntegrity as ID;
-use super::check_log::{CheckLog, Lacking};
+use super::check_log::{CheckLog, ZabFacts};
 use super::observed_ensemble::ObservedEnsemble;
 use zab::{Epoch, Zxid};
 use zabsim_types::ServerId;
@@ -52,6 +52,8 @@ impl InitialHistoryIntegrity {
                 "{leader} has established epoch {epoch} on a history that ends with {end} and \
                  lacks {committed}, which is committed"
             )
+            .about(leader)
+            .about_zxids([end, committed])
             .lacking(leader, end, committed)
         });
         if self.newest.is_none_or(|(newest, ..)| newest < epoch) {
@@ -73,6 +75,8 @@ impl InitialHistoryIntegrity {
                     "{by} commits {zxid} though {leader} has established epoch {epoch} on a \
                      history that ends with {end}"
                 )
+                .about((by, leader))
+                .about_zxids([zxid, end])
                 .lacking(leader, end, zxid)
             });
         }

@@ -7,7 +7,7 @@
 //! Source: ZAB, DSN'11 §III, "Integrity"; ZooKeeper TLA+ specification, `Integrity`.
 
 use super::CheckId::Integrity as ID;
-use super::check_log::CheckLog;
+use super::check_log::{CheckLog, ZabFacts};
 use super::observed_ensemble::ObservedEnsemble;
 use zab::Zxid;
 use zabsim_types::ServerId;
@@ -36,11 +36,15 @@ pub(super) fn on_delivered(
                 "{server} delivers {zxid} although its tree is already \
                  at {before}; each transaction is delivered once"
             )
+            .about(server)
+            .about_zxids([zxid, before])
         } else {
             diagnosis!(
                 "delivered-without-broadcast",
                 "{server} delivers {zxid}, which no leader ever broadcast"
             )
+            .about(server)
+            .about_zxids([zxid])
         }
     });
 }
@@ -58,5 +62,7 @@ pub(super) fn on_uncommitted(
             "{server} delivers {zxid} as committed, but its commit point is {}",
             ensemble.server(server).committed
         )
+        .about(server)
+        .about_zxids([zxid, ensemble.server(server).committed])
     });
 }

@@ -17,7 +17,7 @@
 //! `Leadership1` and `Leadership2`; ZOOKEEPER-335 (acceptedEpoch not persisted).
 
 use super::CheckId::Leadership as ID;
-use super::check_log::CheckLog;
+use super::check_log::{CheckLog, ZabFacts};
 use super::decode::Record;
 use super::observed_ensemble::{JointQuorum, ObservedEnsemble, Server};
 use std::hash::{Hash, Hasher};
@@ -101,6 +101,7 @@ impl Leadership {
                         "newleader-without-quorum",
                         "{from} sends NEWLEADER({epoch}) to {to} with ACKEPOCH from"
                     )
+                    .about((from, to))
                 });
             }
             _ => {}
@@ -122,6 +123,7 @@ impl Leadership {
                 "established-without-quorum",
                 "{leader} has established epoch {epoch} with ACK(NEWLEADER) from"
             )
+            .about(leader)
         });
         check_log.require(ID, ensemble.has_voting_weight(leader), || {
             diagnosis!(
@@ -129,6 +131,7 @@ impl Leadership {
                 "{leader} has established epoch {epoch}, but has \
                  no voting weight in any configuration"
             )
+            .about(leader)
         });
     }
 
@@ -174,13 +177,17 @@ impl Leadership {
         let first = *self.claims.entry(epoch).or_insert(claim);
         check_log.require(ID, first == claim, || {
             if first.0 == leader {
-                diagnosis!("epoch-reused", "{leader} leads epoch {epoch} for a second term; a new term needs a new epoch")
+                diagnosis!(
+                    "epoch-reused",
+                    "{leader} leads epoch {epoch} for a second term; a new term needs a new epoch"
+                )
+                .about(leader)
             } else {
                 diagnosis!(
                     "two-leaders-in-epoch",
                     "{leader} leads epoch {epoch}, which {} has led before; an epoch has one leader",
                     first.0
-                )
+                ).about((leader, first.0))
             }
         });
     }
@@ -206,6 +213,8 @@ pub(super) fn on_proposed(
             "{leader} proposes {}, but is not a voter in the active configuration {config}",
             record.zxid
         )
+        .about(leader)
+        .about_zxids([record.zxid, config.version()])
     });
 }
 
@@ -224,12 +233,14 @@ fn check_quorum(
         ID,
         ensemble.is_quorum_for(tail, JointQuorum::WhileUncommitted, is_counted),
         || {
-            message_start().map_message(|start| {
-                format!(
-                    "{start} {}, which is not a quorum",
-                    ensemble.format_servers(is_counted)
-                )
-            })
+            message_start()
+                .map_message(|start| {
+                    format!(
+                        "{start} {}, which is not a quorum",
+                        ensemble.format_servers(is_counted)
+                    )
+                })
+                .about(ensemble.server_ids(is_counted))
         },
     );
 }

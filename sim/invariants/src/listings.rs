@@ -14,6 +14,7 @@ use super::ephemeral_owners::EphemeralOwners;
 use std::collections::BTreeSet;
 use zabsim_server::{Monitor, TxnBody};
 use zabsim_types::diagnosis;
+use zabsim_types::internal::facts::Subject;
 use zabsim_types::{ServerId, ZPath};
 
 pub(super) const NAME: &str = "listings";
@@ -97,6 +98,7 @@ impl Listings {
                     "watch-of-closed-connection",
                     "{server} keeps a watch on {path} for a closed connection"
                 )
+                .about((server, paths.first()))
             });
         }
     }
@@ -104,7 +106,7 @@ impl Listings {
 
 /// Checks that the entries that `server` has `listed` equal the `committed` ones. `listing` names
 /// the kind of entry, and `name` describes one entry for the violation's message.
-fn check_listing<T: Ord>(
+fn check_listing<T: Ord + Subject>(
     check_log: &mut CheckLog,
     server: ServerId,
     listing: &str,
@@ -120,12 +122,14 @@ fn check_listing<T: Ord>(
                 "{server} lists {}, which does not exist according to the committed log",
                 name(mismatch)
             )
+            .about((server, mismatch))
             .with("listing", listing),
             false => diagnosis!(
                 "missing-entry",
                 "{server} does not list {}, which is committed",
                 name(mismatch)
             )
+            .about((server, mismatch))
             .with("listing", listing),
         });
     }

@@ -7,7 +7,7 @@
 //! `LocalPrimaryOrder`; ZOOKEEPER-1277 (the counter overflows into the epoch).
 
 use super::CheckId::LocalPrimaryOrder as ID;
-use super::check_log::{CheckLog, Lacking};
+use super::check_log::{CheckLog, ZabFacts};
 use super::observed_ensemble::ObservedEnsemble;
 use std::hash::{Hash, Hasher};
 use zab::{Epoch, Zxid};
@@ -57,6 +57,12 @@ impl LocalPrimaryOrder {
                     epoch,
                     last.counter() as u64 + 1
                 )
+                .about(leader)
+                .about_zxids([
+                    zxid,
+                    last,
+                    Zxid::new(epoch, last.counter().wrapping_add(1)),
+                ])
             } else {
                 diagnosis!(
                     "broadcast-in-foreign-epoch",
@@ -66,6 +72,8 @@ impl LocalPrimaryOrder {
                         None => "no epoch".to_owned(),
                     }
                 )
+                .about(leader)
+                .about_zxids([zxid])
                 .with(
                     "established",
                     if established.is_some() {
@@ -94,6 +102,8 @@ pub(super) fn on_delivered(check_log: &mut CheckLog, server: ServerId, before: Z
             zxid.epoch(),
             Zxid(zxid.0 - 1)
         )
+        .about(server)
+        .about_zxids([zxid, before, Zxid(zxid.0 - 1)])
         .lacking(server, before, Zxid(zxid.0 - 1))
     });
 }

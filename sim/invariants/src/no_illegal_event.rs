@@ -24,6 +24,7 @@ use super::observed_ensemble::{ObservedEnsemble, Server};
 use zab::{DiskOp, IllegalMessage, LinkId, Message, PeerState, Phase, Role};
 use zabsim_types::ServerId;
 use zabsim_types::diagnosis;
+use zabsim_types::internal::facts::Untyped;
 
 pub(super) const NAME: &str = "no-illegal-event";
 pub(super) const ABOUT: &str = "a server sends and receives only the messages that its phase allows, and stops only after a \
@@ -42,6 +43,7 @@ pub(super) fn on_illegal(
             "illegal-message",
             "{server} received {message} in phase {phase:?}: {reason}"
         )
+        .about(server)
         .with("message", message)
         .with("receiver", format_args!("{phase:?}"))
         .with("reason", reason_code(reason))
@@ -83,6 +85,7 @@ pub(super) fn on_link(
                 "sent-on-replaced-link",
                 "{from} sends {name} to {to} on a link that has been replaced"
             )
+            .about((from, to))
             .with("message", name)
         });
     }
@@ -109,6 +112,7 @@ pub(super) fn on_sent(
             "{from} sends {} to {to} {reason}",
             message.name()
         )
+        .about((from, to))
         .with("message", message.name())
         .with("sender", if server.up { "disk-failed" } else { "down" })
     });
@@ -121,6 +125,14 @@ pub(super) fn on_sent(
                 message.name(),
                 describe_role(server)
             )
+            .about((
+                from,
+                to,
+                server
+                    .role
+                    .and_then(|role| role.leader)
+                    .map(|leader| ServerId(leader.0)),
+            ))
             .with("message", message.name())
             .with(
                 "state",
@@ -139,6 +151,7 @@ pub(super) fn on_sent(
                 "ack-before-newleader-ack",
                 "{from} sends ACK to {to} before it has acknowledged NEWLEADER"
             )
+            .about((from, to))
         }),
         Message::AckNewLeader { epoch } => {
             let sent = ensemble.server(to).learner_progress(from).new_leader;
@@ -148,6 +161,7 @@ pub(super) fn on_sent(
                         "ack-of-unsent-newleader",
                         "{from} acknowledges NEWLEADER({epoch}), which {to} has not sent"
                     )
+                    .about((from, to))
                 });
             }
         }
@@ -234,10 +248,12 @@ pub(super) fn on_disk(
 ) {
     if ensemble.server(server).disk_failed {
         check_log.violate(ID, || {
+            let operation = format!("{op:.60?}");
             diagnosis!(
                 "disk-used-after-failure",
-                "{server} issues {op:.60?} after a disk operation has failed; it must stop"
+                "{server} issues {operation} after a disk operation has failed; it must stop"
             )
+            .about((server, Untyped(&operation)))
             .with("operation", operation_code(op))
         });
     }
@@ -256,6 +272,7 @@ pub(super) fn on_fatal(
             "stopped-without-fault",
             "{server} stops without a disk fault: {reason}"
         )
+        .about(server)
         .with_error(reason)
     });
 }

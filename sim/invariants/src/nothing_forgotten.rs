@@ -50,6 +50,7 @@ pub(super) fn on_idle(
             "request-unanswered",
             "{server} has not replied to {unanswered}, and the ensemble has no work in flight"
         )
+        .about(server)
         .with("request", request)
     });
 }

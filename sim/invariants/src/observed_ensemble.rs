@@ -417,14 +417,20 @@ impl ObservedEnsemble {
 
     /// Lists the servers that satisfy `predicate`, for a message.
     pub(super) fn format_servers(&self, predicate: impl Fn(&Server) -> bool) -> String {
-        let names: Vec<String> = (self.servers())
-            .filter(|s| predicate(s))
-            .map(|s| s.id.to_string())
-            .collect();
+        let ids = self.server_ids(predicate);
+        let names: Vec<String> = ids.iter().map(ServerId::to_string).collect();
         match names.is_empty() {
             true => "no server".to_owned(),
             false => names.join(", "),
         }
+    }
+
+    /// The IDs of the servers that satisfy `predicate`.
+    pub(super) fn server_ids(&self, predicate: impl Fn(&Server) -> bool) -> Vec<ServerId> {
+        self.servers()
+            .filter(|s| predicate(s))
+            .map(|s| s.id)
+            .collect()
     }
 
     pub(super) fn on_boot(&mut self, id: ServerId) {

@@ -7,7 +7,7 @@
 //! Source: ZooKeeper TLA+ specification, `PrefixConsistency`; ZOOKEEPER-2832, 1558, 2845, 4925.
 
 use super::CheckId::PrefixConsistency as ID;
-use super::check_log::CheckLog;
+use super::check_log::{CheckLog, ZabFacts};
 use super::observed_ensemble::{ObservedEnsemble, follows};
 use zab::Zxid;
 use zabsim_types::ServerId;
@@ -35,12 +35,16 @@ pub(super) fn on_committed_entry(
                 "{server} commits {zxid}, which follows {before} in its log; the committed \
                  sequence ends with {expected}"
             )
+            .about(server)
+            .about_zxids([zxid, before, expected])
         } else {
             diagnosis!(
                 "commit-out-of-sequence",
                 "{server} commits {zxid}, which follows {before} \
                  in its log; everywhere else it follows {expected}"
             )
+            .about(server)
+            .about_zxids([zxid, before, expected])
         }
     });
 }

@@ -8,7 +8,7 @@
 //! Source: ZAB, DSN'11 §III, "Primary integrity"; ZooKeeper TLA+ specification, `PrimaryIntegrity`.
 
 use super::CheckId::PrimaryIntegrity as ID;
-use super::check_log::{CheckLog, Lacking};
+use super::check_log::{CheckLog, ZabFacts};
 use super::observed_ensemble::ObservedEnsemble;
 use std::collections::BTreeMap;
 use zab::{Epoch, Zxid};
@@ -55,6 +55,8 @@ impl PrimaryIntegrity {
                 "{leader} broadcasts {zxid} while its tree is at \
                  {applied}, although {committed} is committed"
             )
+            .about(leader)
+            .about_zxids([zxid, applied, committed])
             .lacking(leader, applied, committed)
         });
     }
@@ -75,6 +77,8 @@ impl PrimaryIntegrity {
                 "{zxid} is committed after {leader} has begun to broadcast in epoch {epoch} on a \
                  tree that ended with {applied}"
             )
+            .about(leader)
+            .about_zxids([zxid, *applied])
             .lacking(*leader, *applied, zxid)
         });
     }

@@ -44,6 +44,7 @@ pub(super) fn on_timer(
                 "{server} has not replied to request {xid}, a read that \
                  is not blocked, and has no work in flight"
             )
+            .about(server)
         });
     }
 }
@@ -69,5 +70,6 @@ pub(super) fn on_reading_stopped(
             "{server} stops reading from a client while {waiting} \
              requests are pending; it must accept one more than its limit of {limit}"
         )
+        .about(server)
     });
 }

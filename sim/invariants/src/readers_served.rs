@@ -81,6 +81,7 @@ impl ReadersServed {
                         "{server} rejects a client before the handshake, \
                      although it has had no leader for long enough to enter read-only mode"
                     )
+                    .about(server)
                 },
             );
         }

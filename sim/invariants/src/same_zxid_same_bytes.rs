@@ -8,7 +8,7 @@
 //! `TxnEqual`; ZOOKEEPER-335.
 
 use super::CheckId::SameZxidSameBytes as ID;
-use super::check_log::CheckLog;
+use super::check_log::{CheckLog, ZabFacts};
 use super::decode::Record;
 use super::known_transactions::KnownTxn;
 use zabsim_types::ServerId;
@@ -38,11 +38,15 @@ pub(super) fn on_record(
             known_txn.seen_at,
             known_txn.prev,
             known_txn.hash
-        ),
+        )
+        .about((server, known_txn.seen_at))
+        .about_zxids([record.zxid, record.prev, known_txn.prev]),
         None => diagnosis!(
             "zxid-out-of-range",
             "{server} holds {}, which is far beyond all other zxids of its epoch",
             record.zxid
-        ),
+        )
+        .about(server)
+        .about_zxids([record.zxid]),
     });
 }

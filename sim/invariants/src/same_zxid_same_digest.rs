@@ -7,7 +7,7 @@
 //! Source: ZooKeeper 3.6 `DataTree.compareDigest`; ZOOKEEPER-3104, 3589, 3145, 4837.
 
 use super::CheckId::SameZxidSameDigest as ID;
-use super::check_log::CheckLog;
+use super::check_log::{CheckLog, ZabFacts};
 use super::observed_ensemble::ObservedEnsemble;
 use zab::Zxid;
 use zabsim_types::ServerId;
@@ -34,5 +34,7 @@ pub(super) fn on_applied(
             "digest-differs",
             "{server}'s tree at {zxid} has the digest {digest:016x}, but {by}'s had {first:016x}"
         )
+        .about((server, by))
+        .about_zxids([zxid])
     });
 }

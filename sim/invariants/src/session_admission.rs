@@ -14,7 +14,7 @@
 //! `LearnerHandler` (REVALIDATE), `SessionTrackerImpl.checkSession`.
 
 use super::CheckId::SessionAdmission as ID;
-use super::check_log::CheckLog;
+use super::check_log::{CheckLog, ZabFacts};
 use super::client_connections::Connection;
 use super::observed_ensemble::ObservedEnsemble;
 use zab::Zxid;
@@ -90,6 +90,8 @@ impl SessionAdmission {
                         "{zxid} rejects a request of session {session} with SessionExpired, \
                          although no leader has begun to close that session"
                     )
+                    .about(session)
+                    .about_zxids([zxid])
                     .with("request", "update")
                 });
             }
@@ -119,6 +121,7 @@ impl SessionAdmission {
                 "wrong-password-accepted",
                 "{server} lets a client resume session {session} with a wrong password"
             )
+            .about((server, session))
         });
         let (Some(lifetime), Some(role)) =
             (self.lifetimes.get(&session), ensemble.server(server).role)
@@ -136,6 +139,8 @@ impl SessionAdmission {
                     "{server} lets a client resume session {session}, which {} closed",
                     closed.unwrap_or(Zxid::ZERO)
                 )
+                .about((server, session))
+                .about_zxids([closed.unwrap_or(Zxid::ZERO)])
             });
         } else if has_password == Some(true) && is_known(lifetime.created) {
             let is_closing =
@@ -146,6 +151,7 @@ impl SessionAdmission {
                     "{server} reports session {session} as expired, although no leader has begun \
                      to close it"
                 )
+                .about((server, session))
                 .with("request", "connect")
             });
         }

@@ -136,6 +136,7 @@ impl SessionExpiry {
                 "{learner} reports session {session} as active, although it has received nothing \
                  from the session's client since its last report"
             )
+            .about((learner, session))
         });
     }
 
@@ -162,6 +163,7 @@ impl SessionExpiry {
                     tick.leader,
                     silent_us / 1_000
                 )
+                .about((tick.leader, session))
             });
         }
     }

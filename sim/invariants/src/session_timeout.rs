@@ -334,6 +334,7 @@ impl SessionTimeout {
                         "{server} keeps the connection of its local session {session} after \
                          {silent_ms} ms of silence; its timeout is {timeout_ms} ms"
                     )
+                    .about((server, session))
                 });
             }
         }
@@ -435,6 +436,7 @@ impl SessionTimeout {
                 "{server} expires session {session} {passed_ms} ms after \
                  {since}; its timeout is {timeout_ms} ms"
             )
+            .about((server, session))
             .with(
                 "since",
                 if activity > term.began {
@@ -464,6 +466,7 @@ impl SessionTimeout {
                         "{server} expires session {session}, although {learner} had contact with \
                          its client and did not report it for {withheld_ms} ms"
                     )
+                    .about((server, session, learner))
                 });
             }
         }

@@ -9,7 +9,7 @@
 
 use super::CheckId::SessionUpgrades as ID;
 use super::ServiceFacts;
-use super::check_log::CheckLog;
+use super::check_log::{CheckLog, ZabFacts};
 use zab::Zxid;
 use zabsim_collections::LookupSet;
 use zabsim_server::{Txn, TxnBody};
@@ -58,6 +58,8 @@ impl SessionUpgrades {
                     "needless-upgrade",
                     "{zxid} makes the local session {session} global, although {reason}"
                 )
+                .about(session)
+                .about_zxids([zxid])
                 .with("reason", code)
             });
         } else if is_refused_as_local(&txn.body) {
@@ -67,6 +69,8 @@ impl SessionUpgrades {
                     "{zxid} rejects an ephemeral node of the local session {session}, although \
                      upgrades are enabled"
                 )
+                .about(session)
+                .about_zxids([zxid])
             });
         }
     }

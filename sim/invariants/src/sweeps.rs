@@ -168,6 +168,7 @@ impl Sweeps {
                         tick.leader,
                         facts.sweep_interval_ms
                     )
+                    .about(tick.leader)
                     .about_path(path)
                     .with("node", kind)
                 });

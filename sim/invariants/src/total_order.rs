@@ -8,7 +8,7 @@
 //! ZOOKEEPER-962, 4925.
 
 use super::CheckId::TotalOrder as ID;
-use super::check_log::{CheckLog, Lacking};
+use super::check_log::{CheckLog, ZabFacts};
 use super::observed_ensemble::{ObservedEnsemble, follows};
 use zab::Zxid;
 use zabsim_types::ServerId;
@@ -35,6 +35,8 @@ pub(super) fn on_delivered(
             "{server} delivers {zxid} after {before}, but its predecessor is {}",
             known_txn.prev
         )
+        .about(server)
+        .about_zxids([zxid, before, known_txn.prev])
         .lacking(server, before, known_txn.prev)
     });
 }

@@ -16,7 +16,7 @@ use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::Lookup;
 use zabsim_types::diagnosis;
 use zabsim_types::workflow::TaskPath;
-use zabsim_types::{RecipeStep, Zxid};
+use zabsim_types::{ProcessId, RecipeStep, Zxid};
 
 pub(crate) const CHECK: Check = Check {
     name: "configuration-forward",
@@ -47,6 +47,12 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                             "client {client} uses version {change} of {object} after using the \
                              newer version {in_use}"
                         )
+                        .about((
+                            ProcessId(client),
+                            change,
+                            object,
+                            *in_use,
+                        ))
                     });
                 }
                 *in_use = change;
@@ -64,7 +70,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                             "ran-with-older-configuration",
                             "client {client} executed {object} with configuration {in_use}, but the \
                              run was planned with configuration {config_used}"
-                        )
+                        ).about((ProcessId(client), object, *in_use, config_used))
                     });
                 }
             }
@@ -85,6 +91,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     "{run} was planned at {created} with configuration {config_used}, but the \
                      latest was {newest_config}"
                 )
+                .about((run, created, config_used, newest_config))
             });
         }
     }

@@ -5,8 +5,8 @@
 
 use super::workflows::{Workflows, effects};
 use crate::checks::{Check, Evidence, Finding};
-use zabsim_types::diagnosis;
 use zabsim_types::workflow::TaskPath;
+use zabsim_types::{ProcessId, diagnosis};
 
 pub(crate) const CHECK: Check = Check {
     name: "dependencies-first",
@@ -45,6 +45,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                         "ran-before-dependency",
                         "client {client} executed {path} before its dependency {dependency}"
                     )
+                    .about((ProcessId(client), path))
                 });
             }
         }

@@ -19,7 +19,7 @@ use crate::checks::{Check, Evidence, Finding};
 use crate::committed_log::TxnKind;
 use zabsim_collections::Lookup;
 use zabsim_types::diagnosis;
-use zabsim_types::{RecipeStep, Zxid, parent_of};
+use zabsim_types::{ProcessId, RecipeStep, Zxid, parent_of};
 
 pub(crate) const CHECK: Check = Check {
     name: "documents",
@@ -49,6 +49,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     "client {client} stored {document} at version {version}, overwriting the \
                      newer version {newest}"
                 )
+                .about((ProcessId(client), document, version, newest))
             });
         }
     }
@@ -76,6 +77,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     "document-stale-at-end",
                     "{document} is stored at version {newest}, but its latest version is {version}"
                 )
+                .about((document, newest, version))
             });
         }
     }

@@ -9,7 +9,7 @@
 use super::workflows::effects;
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::Lookup;
-use zabsim_types::diagnosis;
+use zabsim_types::{ProcessId, diagnosis};
 
 pub(crate) const CHECK: Check = Check {
     name: "effective-once",
@@ -34,6 +34,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     client(first_record.client),
                     client(record.client)
                 )
+                .about((object, ProcessId(client(first_record.client)), first_token))
+                .about((ProcessId(client(record.client)), token))
             });
         }
     }

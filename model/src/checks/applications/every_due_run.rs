@@ -48,6 +48,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     "{run} was planned at {created}, which does not match its workflow \
                      \"{workflow}\""
                 )
+                .about((run, created))
             });
         }
     }
@@ -75,9 +76,11 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     ),
                     false => diagnosis!("due-run-never-planned", "no client planned it"),
                 };
-                reason.map_message(|reason| {
-                    format!("{run} was due {date} s after the start, but {reason}")
-                })
+                reason
+                    .map_message(|reason| {
+                        format!("{run} was due {date} s after the start, but {reason}")
+                    })
+                    .about(&run)
             });
         }
     }

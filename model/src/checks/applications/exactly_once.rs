@@ -85,12 +85,14 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             .saturating_sub(pipeline.processed_count as u64);
         if let Some(reason) = pipeline.advance_to(checkpoint) {
             finding.fail(evidence.seen(txn.zxid), || {
-                reason.map_message(|reason| {
-                    format!(
-                        "{path} has the checkpoint \"{checkpoint}\" at {}, but {reason}",
-                        txn.zxid
-                    )
-                })
+                reason
+                    .map_message(|reason| {
+                        format!(
+                            "{path} has the checkpoint \"{checkpoint}\" at {}, but {reason}",
+                            txn.zxid
+                        )
+                    })
+                    .about((path, txn.zxid))
             });
         }
     }
@@ -105,6 +107,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                         "{path} has {count} elements, of which only {processed_count} are in its \
                          results"
                     )
+                    .about(path)
                 });
             }
         }

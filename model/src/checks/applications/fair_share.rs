@@ -50,9 +50,13 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         {
             let zxid: Zxid = txn.zxid;
             finding.fail(evidence.seen(zxid), || {
-                reason.map_message(|reason| {
-                    format!("{path} changed from \"{previous}\" to \"{table}\" at {zxid}: {reason}")
-                })
+                reason
+                    .map_message(|reason| {
+                        format!(
+                            "{path} changed from \"{previous}\" to \"{table}\" at {zxid}: {reason}"
+                        )
+                    })
+                    .about((path, zxid))
             });
         }
     }

@@ -14,7 +14,7 @@ use crate::checks::{Check, Evidence, Finding};
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
 use zabsim_types::discovery::READY;
-use zabsim_types::{HistoryKind, RecipeStep, SessionChange, Zxid};
+use zabsim_types::{HistoryKind, ProcessId, RecipeStep, SessionChange, Zxid};
 
 pub(crate) const CHECK: Check = Check {
     name: "live-traffic",
@@ -89,7 +89,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 reason.map_message(|reason| format!(
                     "client {client} called {node}, {reason}; the instance was not ready at any time \
                      in the last {session_lifetime_ms} ms"
-                ))
+                )).about((ProcessId(client), node))
             });
         }
     }
@@ -129,10 +129,11 @@ fn find_unavailability(
         None => diagnosis!(
             "called-removed-node",
             "which transaction {change} had removed"
-        ),
+        )
+        .about(change),
         Some(data) => {
             let text = String::from_utf8_lossy(data.as_deref().unwrap_or_default());
-            diagnosis!("called-unready-node", "which was \"{text}\" as of {change}")
+            diagnosis!("called-unready-node", "which was \"{text}\" as of {change}").about(change)
         }
     };
     Some((*change, reason))

@@ -49,6 +49,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     "client {client} installed version {change} of {object} after installing \
                      version {before}"
                 )
+                .about((ProcessId(client), change, object, before))
             });
         }
     }
@@ -84,6 +85,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                         "client {client} ended with version {change} of {object}, but the latest \
                          is {newest}"
                     )
+                    .about((ProcessId(client), change, object, newest))
                 });
             }
         }

@@ -12,7 +12,7 @@ use crate::checks::replay::history::RecipeRecord;
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::diagnosis;
-use zabsim_types::{RecipeStep, Zxid};
+use zabsim_types::{ProcessId, RecipeStep, Zxid};
 
 pub(crate) const CHECK: Check = Check {
     name: "at-least-once",
@@ -56,6 +56,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     "removed-before-done",
                     "client {client} removed {path} before it finished processing the element"
                 )
+                .about((ProcessId(client), path))
             });
         }
     });

@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use zabsim_collections::Lookup;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
-use zabsim_types::{RecipeStep, parent_of};
+use zabsim_types::{ProcessId, RecipeStep, parent_of};
 
 pub(crate) const CHECK: Check = Check {
     name: "atomic-commitment",
@@ -60,6 +60,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                                     outcome_name(committed)
                                 )
                             })
+                            .about_first((ProcessId(client(record.client)), path))
                             .with("outcome", if committed { "committed" } else { "aborted" })
                     });
                 };
@@ -68,12 +69,15 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     client: record.client,
                 });
                 if first.committed != committed {
-                    fail(diagnosis!(
-                        "outcomes-differ",
-                        "but client {} learned that it was {}",
-                        client(first.client),
-                        outcome_name(first.committed)
-                    ));
+                    fail(
+                        diagnosis!(
+                            "outcomes-differ",
+                            "but client {} learned that it was {}",
+                            client(first.client),
+                            outcome_name(first.committed)
+                        )
+                        .about(ProcessId(client(first.client))),
+                    );
                 }
                 let yes_count = yes_votes.get(path).map_or(0, BTreeSet::len);
                 if committed && yes_count < participants as usize {

@@ -22,7 +22,7 @@ use crate::checks::replay::node_lifetimes::lifetimes_of;
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::Lookup;
 use zabsim_types::diagnosis;
-use zabsim_types::{Data, HistoryKind, RecipeEvent, RecipeStep, Zxid};
+use zabsim_types::{Data, HistoryKind, ProcessId, RecipeEvent, RecipeStep, Zxid};
 
 pub(crate) const CHECK: Check = Check {
     name: "barrier",
@@ -87,6 +87,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     "client {client} entered the barrier {object}, which requires {size} \
                      participants, but at most {arrived} had arrived"
                 )
+                .about((ProcessId(client), object))
             });
         }
     }
@@ -115,6 +116,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     "left-early",
                     "client {client} left the barrier {object} before client {other} had finished"
                 )
+                .about((ProcessId(client), object, ProcessId(other)))
             });
         }
     }

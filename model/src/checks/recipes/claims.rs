@@ -347,12 +347,14 @@ pub(crate) fn verify_claim(
     } = hold;
     let verb = recipe.verb();
     let claim = format_args!("client {} {verb} {object} with token {token}", process.0);
+    let claimed = (process, object, token);
     let Some(own) = contenders.by_token(*object_index, *token) else {
         finding.fail_with_events(hold.time, &[hold.claimed_at as u32], || {
             diagnosis!(
                 "token-without-node",
                 "{claim}, but that transaction did not create a contender node"
             )
+            .about(claimed)
         });
         return;
     };
@@ -365,6 +367,7 @@ pub(crate) fn verify_claim(
                 "{claim}, but {} belongs to session {owner}, not to the client's session {session}",
                 own.path
             )
+            .about((claimed, &own.path, owner, session))
         });
     }
     if let (Some(disconnected), Some(released_at)) = (hold.outlasted_disconnect, hold.released_at) {
@@ -376,6 +379,7 @@ pub(crate) fn verify_claim(
                 "{claim}, and continued after it was notified of a connection loss at \
                  {disconnected}"
             )
+            .about(claimed)
         });
     }
     if let Some(deleted) = own.deleted.filter(|deleted| deleted <= newest_seen) {
@@ -389,6 +393,7 @@ pub(crate) fn verify_claim(
                      deleted",
                     own.path
                 )
+                .about((claimed, newest_seen, &own.path))
             },
         );
     }
@@ -408,6 +413,13 @@ pub(crate) fn verify_claim(
                 older.path,
                 older.created
             )
+            .about((
+                claimed,
+                newest_seen,
+                &older.path,
+                older.created,
+                older.deleted,
+            ))
             .with(
                 "predecessor",
                 if older.deleted.is_some() {

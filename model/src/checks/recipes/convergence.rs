@@ -25,7 +25,7 @@ use std::collections::BTreeMap;
 use zabsim_collections::Lookup;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
-use zabsim_types::{RecipeStep, Zxid};
+use zabsim_types::{ProcessId, RecipeStep, Zxid};
 
 pub(crate) const CHECK: Check = Check {
     name: "convergence",
@@ -89,6 +89,12 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                              {newest}",
                             client()
                         )
+                        .about((
+                            ProcessId(client()),
+                            version,
+                            path,
+                            newest,
+                        ))
                     });
                 }
                 *newest = version.max(*newest);
@@ -103,6 +109,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                              did not modify the node",
                             client()
                         )
+                        .about((ProcessId(client()), version, path))
                     });
                 }
             }
@@ -120,6 +127,12 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                              version {cached}",
                             client()
                         )
+                        .about((
+                            ProcessId(client()),
+                            version,
+                            path,
+                            cached,
+                        ))
                     });
                 }
             }
@@ -137,13 +150,15 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 if let Some(reason) = find_stale_node(view, changes_by_path, newest_seen) {
                     let (root, refresh_point) = (view.root, view.refresh_point);
                     finding.fail_with_events(history.time(record.at), &[record.at], || {
-                        reason.map_message(|reason| {
-                            format!(
-                                "client {} reported that its view of {root} is current as of \
+                        reason
+                            .map_message(|reason| {
+                                format!(
+                                    "client {} reported that its view of {root} is current as of \
                                  {refresh_point}, {reason}",
-                                client()
-                            )
-                        })
+                                    client()
+                                )
+                            })
+                            .about_first((ProcessId(client()), root, refresh_point))
                     });
                 }
             }
@@ -174,18 +189,18 @@ fn find_stale_node(
         let required_version = at_refresh.zxid;
         if cached != Zxid::ZERO && cached < required_version {
             return Some(match at_refresh.data {
-                Some(_) => {
-                    diagnosis!(
-                        "view-has-stale-node",
-                        "but the view has version {cached} of {path}, which transaction \
+                Some(_) => diagnosis!(
+                    "view-has-stale-node",
+                    "but the view has version {cached} of {path}, which transaction \
                          {required_version} had modified"
-                    )
-                }
+                )
+                .about((cached, path, required_version)),
                 None => diagnosis!(
                     "view-has-deleted-node",
                     "but the view contains {path}, which transaction {required_version} had \
                      deleted"
-                ),
+                )
+                .about((path, required_version)),
             });
         }
         let mut seen_since = after_refresh
@@ -195,10 +210,13 @@ fn find_stale_node(
             && at_refresh.data.is_some()
             && seen_since.all(|change| change.data.is_some())
         {
-            return Some(diagnosis!(
-                "view-lacks-node",
-                "but the view lacks {path}, which existed at version {required_version}"
-            ));
+            return Some(
+                diagnosis!(
+                    "view-lacks-node",
+                    "but the view lacks {path}, which existed at version {required_version}"
+                )
+                .about((path, required_version)),
+            );
         }
     }
     None

@@ -10,7 +10,7 @@
 
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_types::diagnosis;
-use zabsim_types::{RecipeStep, Zxid};
+use zabsim_types::{ProcessId, RecipeStep, Zxid};
 
 pub(crate) const CHECK: Check = Check {
     name: "fencing",
@@ -41,6 +41,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     "{object} {verb} a write from client {client} with fencing token {token}; the \
                      newest token was {newest}"
                 )
+                .about((object, ProcessId(client), token, *newest))
                 .with("write", if accepted { "accepted" } else { "refused" })
             });
         }

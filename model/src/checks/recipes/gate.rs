@@ -13,7 +13,7 @@ use crate::checks::replay::node_lifetimes::lifetimes_of;
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::Lookup;
 use zabsim_types::diagnosis;
-use zabsim_types::{Data, GATE_CLOSED, RecipeStep, Zxid};
+use zabsim_types::{Data, GATE_CLOSED, ProcessId, RecipeStep, Zxid};
 
 pub(crate) const CHECK: Check = Check {
     name: "gate",
@@ -88,6 +88,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                             "client {client} found {object} {reported}, but it had been {actual} \
                              since {last_change}, before the client arrived"
                         )
+                        .about((ProcessId(client), object, last_change))
                         .with("found", if closed { "closed" } else { "open" })
                     });
                 }

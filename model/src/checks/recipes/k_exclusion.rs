@@ -84,8 +84,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             cited_events.extend(claims.map(|hold| hold.claimed_at as At));
             cited_events.compact_sort();
             finding.fail_with_events(hold.time, &cited_events, || {
-                let clients = holders.iter().map(|claim| claim.hold.process.0);
-                let mut names: Vec<String> = clients.map(|id| format!("c{id}")).collect();
+                let holder_ids = Vec::from_iter(holders.iter().map(|claim| claim.hold.process));
+                let mut names = Vec::from_iter(holder_ids.iter().map(|id| format!("c{}", id.0)));
                 let last = names.pop().unwrap_or_default();
                 let (clients, sessions) = match &names[..] {
                     [] => (format!("{last} holds"), "its session is"),
@@ -104,6 +104,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     hold.object
                 );
                 diagnosis!("too-many-holders", "{summary} at {state}")
+                    .about((holder_ids, hold.object, state))
                     .with_presentation(|shown| shown.summary = Some(summary))
             });
         }

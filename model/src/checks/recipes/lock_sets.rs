@@ -10,7 +10,7 @@ use crate::checks::replay::history::RecipeRecord;
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::Lookup;
 use zabsim_types::diagnosis;
-use zabsim_types::{RecipeStep, Zxid};
+use zabsim_types::{ProcessId, RecipeStep, Zxid};
 
 pub(crate) const CHECK: Check = Check {
     name: "lock-sets",
@@ -55,6 +55,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     "client {client} claims a lock set, but does not hold {path} with token \
                      {token}"
                 )
+                .about((ProcessId(client), path, token))
             });
         }
         let Some((earlier, earlier_token)) =
@@ -70,6 +71,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     "client {client} acquired {earlier_path} and {path} out of path order, which \
                      can deadlock"
                 )
+                .about((ProcessId(client), earlier_path, path))
             });
         }
     }

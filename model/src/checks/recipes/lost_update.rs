@@ -16,7 +16,7 @@ use crate::committed_log::TxnKind;
 use zabsim_collections::Lookup;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
-use zabsim_types::{Data, RecipeStep, ZPath};
+use zabsim_types::{Data, ProcessId, RecipeStep, ZPath};
 
 pub(crate) const CHECK: Check = Check {
     name: "no-lost-update",
@@ -106,13 +106,14 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         let client = history.clients()[call.client as usize].0;
         let previous_change = counter.last_changed_at.replace(call.invoked);
         let about: Vec<At> = previous_change.into_iter().chain([call.invoked]).collect();
-        let mut fail = |reason: Diagnosis| {
-            finding.fail_with_events(history.time(call.invoked), &about, || {
-                reason.map_message(|reason| {
+        let mut fail =
+            |reason: Diagnosis| {
+                finding.fail_with_events(history.time(call.invoked), &about, || {
+                    reason.map_message(|reason| {
                     format!("client {client} set {path} from {old_value} to {new_value}, {reason}")
-                })
-            });
-        };
+                }).about((ProcessId(client), path))
+                });
+            };
         let client_increments = increments.get_mut(&(call.client, counter.object));
         let client_increments = client_increments.map_or(&mut [][..], |increments| {
             let count = increments.partition_point(|increment| increment.at < call.invoked);
@@ -166,6 +167,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     "client {client} reported updating {counter} to {to}, but it committed no \
                      such update"
                 )
+                .about((ProcessId(client), counter))
             });
         }
     }

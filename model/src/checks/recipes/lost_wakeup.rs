@@ -122,6 +122,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     "{client} is still waiting for {object}, although its node {path} is first: \
                      it was never woken, and no client {verb} {object}"
                 )
+                .about((owner, object, path))
                 .with("recipe", recipe.code())
             }),
             _ => finding.fail(end, || {
@@ -131,6 +132,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     "{waiting} clients waiting for {object} are blocked by {path}, which {client} \
                      abandoned"
                 )
+                .about((object, path, owner))
                 .with("owner", if owner.is_some() { "known" } else { "unknown" })
             }),
         }

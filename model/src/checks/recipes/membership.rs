@@ -43,18 +43,20 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 "token-without-node",
                 "but that transaction did not create a member node"
             )),
-            Some(node) if node.owner != event.session => Some(diagnosis!(
-                "node-of-other-session",
-                "but the node belongs to session {}, not to the client's session {}",
-                node.owner,
-                event.session
-            )),
+            Some(node) if node.owner != event.session => Some(
+                diagnosis!(
+                    "node-of-other-session",
+                    "but the node belongs to session {}, not to the client's session {}",
+                    node.owner,
+                    event.session
+                )
+                .about((node.owner, event.session)),
+            ),
             Some(node) if has_left && node.deleted.is_none_or(|deleted| deleted > newest_seen) => {
-                Some(diagnosis!(
-                    "node-not-deleted",
-                    "but {} still exists",
-                    node.path
-                ))
+                Some(
+                    diagnosis!("node-not-deleted", "but {} still exists", node.path)
+                        .about(&node.path),
+                )
             }
             Some(_) => None,
         };
@@ -68,6 +70,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     .map_message(|reason| {
                         format!("client {client} {verb} {group} with token {token}, {reason}")
                     })
+                    .about_first((event.process, group, token))
                     .with("step", if has_left { "leave" } else { "join" })
             });
         }

@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use zabsim_collections::Lookup;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
-use zabsim_types::{RecipeStep, Zxid, parent_of};
+use zabsim_types::{ProcessId, RecipeStep, Zxid, parent_of};
 
 pub(crate) const CHECK: Check = Check {
     name: "monotone-hashing",
@@ -72,7 +72,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                             format!(
                                 "client {client} routed key {key} of {group} to {member}, {reason}"
                             )
-                        })
+                        }).about((ProcessId(client), group))
                     });
                 };
                 if !route.members.contains(member) {

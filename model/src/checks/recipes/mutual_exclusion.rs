@@ -73,6 +73,7 @@ fn check_tokens_unshared(
                     "{object} was claimed with token {token} by sessions {owner} and {}",
                     hold.session
                 )
+                .about((object, token, owner, hold.session))
             });
         }
     }
@@ -111,6 +112,13 @@ fn check_overlaps(
                             node.path,
                             deleted
                         )
+                        .about((
+                            older.process,
+                            newer.process,
+                            hold.object,
+                            &node.path,
+                            deleted,
+                        ))
                     });
                 }
                 // Either the older claim's session ended, which is legal, or its node still exists.

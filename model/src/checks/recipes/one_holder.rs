@@ -14,6 +14,7 @@ use crate::checks::{Check, Evidence, Finding};
 use std::fmt;
 use zabsim_collections::Lookup;
 use zabsim_types::cause::{Diagnosis, without_copy_number};
+use zabsim_types::internal::facts::ClaimName;
 use zabsim_types::text::{quoted, short};
 use zabsim_types::{
     ClaimEvent, GRACE_US, HistoryEvent, HistoryKind, Time, UNLIMITED_GRACE_US, Unaware,
@@ -120,6 +121,7 @@ impl Overlap<'_, '_> {
         let found = Diagnosis::new("overlapping-claims", self.to_string())
             .about_host(&self.older.claim.who)
             .about_host(&self.newer.claim.who)
+            .about(ClaimName(&self.newer.claim.what))
             .with("claim", &self.newer.claim.what)
             .with("first", without_copy_number(&self.older.claim.who))
             .with("second", without_copy_number(&self.newer.claim.who))

@@ -52,6 +52,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     leader.0,
                     hold.process.0
                 )
+                .about((term, object, leader, hold.process))
             });
         }
         // An equal term is legal, because a session may resume leading after a disconnect.
@@ -64,6 +65,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     "client {} leads {object} in term {term} after leading in term {previous}",
                     hold.process.0
                 )
+                .about((hold.process, object, term, previous))
             });
         }
         let highest = highest_terms.entry(object).or_insert(term);

@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
-use zabsim_types::{RecipeStep, Zxid};
+use zabsim_types::{ProcessId, RecipeStep, Zxid};
 
 pub(crate) const CHECK: Check = Check {
     name: "queue-order",
@@ -61,15 +61,16 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         );
         let mut fail = |reason: Diagnosis| {
             finding.fail_with_events(history.time(record.at), &[record.at], || {
-                reason.map_message(|reason| format!("{claim}, {reason}"))
+                reason
+                    .map_message(|reason| format!("{claim}, {reason}"))
+                    .about_first((ProcessId(client(record.client)), item, queue))
             });
         };
         if let Some(other) = takers.insert((record.object, item), record.client) {
-            fail(diagnosis!(
-                "taken-twice",
-                "and so did client {}",
-                client(other)
-            ));
+            fail(
+                diagnosis!("taken-twice", "and so did client {}", client(other))
+                    .about(ProcessId(client(other))),
+            );
             continue;
         }
         match deletions.get(&(record.object, item)) {
@@ -83,10 +84,13 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             Some(Deletion {
                 skipped_element: Some(other),
                 ..
-            }) => fail(diagnosis!(
-                "taken-out-of-order",
-                "but {other} was ahead of it in the queue"
-            )),
+            }) => fail(
+                diagnosis!(
+                    "taken-out-of-order",
+                    "but {other} was ahead of it in the queue"
+                )
+                .about(other),
+            ),
             Some(_) => {}
         }
     }

@@ -8,8 +8,8 @@
 
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::Lookup;
-use zabsim_types::RecipeStep;
 use zabsim_types::diagnosis;
+use zabsim_types::{ProcessId, RecipeStep};
 
 pub(crate) const CHECK: Check = Check {
     name: "unique-numbers",
@@ -43,6 +43,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     "client {client} received ID {number} from {path}, which client {other} also \
                      received"
                 )
+                .about((ProcessId(client), path, ProcessId(other)))
             });
         }
         let previous = last_numbers.insert((record.client, generator), number);
@@ -53,6 +54,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     "number-decreased",
                     "client {client} received ID {number} from {path} after receiving {previous}"
                 )
+                .about((ProcessId(client), path))
             });
         }
     }

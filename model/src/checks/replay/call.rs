@@ -6,6 +6,7 @@
 use crate::checks::stat_of;
 use crate::reference::watch_of;
 use std::mem::size_of;
+use zabsim_types::internal::facts::{Facts, Subject};
 use zabsim_types::{
     CallId, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId, Reply, SessionId, Stat, Xid, Zxid,
 };
@@ -344,5 +345,12 @@ impl<'a> Call<'a> {
     /// Whether the request is a sequential create. False for any multi.
     pub fn is_sequential(&self) -> bool {
         self.flags.contains(CallFlags::SEQUENTIAL)
+    }
+}
+
+/// The client and the paths of the request.
+impl Subject for Call<'_> {
+    fn add_to(&self, facts: &mut Facts) {
+        (self.process(), self.op()).add_to(facts);
     }
 }

@@ -391,7 +391,8 @@ impl<'a> History<'a> {
                 "completed-by-other-client",
                 "call {} of client {invoker} ends at client {completer}",
                 id.0
-            ));
+            )
+            .about((ProcessId(invoker), ProcessId(completer))));
         }
         call.end(at, event.session, outcome, header);
         if call.has_state_zxid() {

@@ -6,7 +6,8 @@
 
 use super::history::{Call, History};
 use crate::reference::{AccessContext, Life, Model, Stamp};
-use zabsim_types::{ErrorCode, Id, Op, OpResult, Reply, ZPath, Zxid};
+use zabsim_types::internal::facts::{Facts, Subject};
+use zabsim_types::{ErrorCode, Id, Op, OpResult, Reply, Stat, ZPath, Zxid};
 
 /// A transaction or response that contradicts the model.
 #[derive(Clone, PartialEq, Debug)]
@@ -21,6 +22,8 @@ pub(crate) struct Mismatch {
     /// The kinds of the expected and the observed result, for the violation's structured fields.
     /// Each kind is the name of an error, `children` or `value`.
     pub kinds: (&'static str, &'static str),
+    /// The values that `observed` and then `expected` name.
+    pub facts: Box<Facts>,
 }
 
 /// The entry in [`Mismatch::kinds`] for a successful result, unless both results are lists of
@@ -48,6 +51,35 @@ pub(crate) fn result_kinds(
     (kind(expected.as_ref().err().copied()), kind(observed.err()))
 }
 
+/// The [`Mismatch::facts`] of two results that differ: the paths of both, and the zxids and owners
+/// in which their `Stat`s differ.
+pub(crate) fn differing_facts(expected: &OpResult, observed: Result<&Reply, ErrorCode>) -> Facts {
+    fn parts(reply: Option<&Reply>) -> Vec<Option<&Reply>> {
+        match reply {
+            Some(Reply::Multi { results }) => results.iter().map(Some).collect(),
+            Some(Reply::MultiRead { results }) => {
+                results.iter().map(|part| part.as_ref().ok()).collect()
+            }
+            reply => vec![reply],
+        }
+    }
+    let (expected, observed) = (expected.as_ref().ok(), observed.ok());
+    let mut facts = Facts::of((observed, expected));
+    for (own, other) in [(observed, expected), (expected, observed)] {
+        let pairs = parts(own).into_iter().zip(parts(other));
+        for (own, other) in pairs.filter_map(|(own, other)| own?.stat().zip(other?.stat())) {
+            let zxids = |stat: &Stat| [stat.czxid, stat.mzxid, stat.pzxid];
+            for (own, other) in zxids(own).into_iter().zip(zxids(other)) {
+                (own != other).then_some(own).add_to(&mut facts);
+            }
+            if own.ephemeral_owner != other.ephemeral_owner {
+                own.ephemeral_owner.add_to(&mut facts);
+            }
+        }
+    }
+    facts
+}
+
 /// Applies the leader's removal of a container or TTL node, and checks that the tree allows it.
 /// Does not check that a TTL has expired, because a real leader may remove a TTL node that was just
 /// updated. The server invariant `sweeps` checks TTLs instead.
@@ -66,6 +98,7 @@ pub(crate) fn sweep(model: &mut Model, path: &ZPath, stamp: Stamp) -> Result<(),
             ),
             observed: "a deletion by the servers".into(),
             kinds: (VALUE, VALUE),
+            facts: Box::new(Facts::of(path)),
         });
     }
     let result = model.write(&Op::DeleteContainer { path: path.clone() }, stamp);
@@ -82,6 +115,7 @@ pub(crate) fn sweep(model: &mut Model, path: &ZPath, stamp: Stamp) -> Result<(),
         },
         observed: "a deletion by the servers".into(),
         kinds: (VALUE, VALUE),
+        facts: Box::new(Facts::of(path)),
     })
 }
 

@@ -7,6 +7,7 @@ use super::permissions::{Mismatch, choose_rights, sweep, write_with_permissions}
 use super::{Cursor, Replay, TxnOrigin, Unanswered, UnmatchedCause, permissions};
 use crate::committed_log::{CommittedTxn, TxnKind};
 use crate::reference::{AccessContext, Model, Stamp};
+use zabsim_types::internal::facts::Facts;
 use zabsim_types::text::{self, contrast, differences};
 use zabsim_types::{Id, OpResult, SessionId, Xid, Zxid};
 
@@ -73,8 +74,9 @@ impl<'a> Replay<'a> {
         let result = write_with_permissions(model, history, call, stamp, |result| {
             observed == result.as_ref().map_err(|code| *code)
         });
-        let mismatch = |kinds, expected, observed| Mismatch {
+        let mismatch = |kinds, facts, expected, observed| Mismatch {
             kinds,
+            facts: Box::new(facts),
             call: Some(at),
             zxid: txn.zxid,
             expected,
@@ -82,8 +84,9 @@ impl<'a> Replay<'a> {
         };
         if observed != result.as_ref().map_err(|code| *code) {
             let kinds = permissions::result_kinds(&result, observed);
+            let facts = permissions::differing_facts(&result, observed);
             let (observed, expected) = contrast(&differences(observed, &result));
-            return Err(mismatch(kinds, expected, observed));
+            return Err(mismatch(kinds, facts, expected, observed));
         }
         if !has_effect(&result, &txn.what)
             || !same_error(&result, &txn.what)
@@ -91,6 +94,7 @@ impl<'a> Replay<'a> {
         {
             return Err(mismatch(
                 (permissions::VALUE, permissions::VALUE),
+                Facts::of((&txn.what, txn.session, call.op(), call.session)),
                 format!(
                     "a log entry for {} (xid {} of session {})",
                     text::op(call.op()),
@@ -166,6 +170,7 @@ impl<'a> Replay<'a> {
             zxid: txn.zxid,
             expected: text::result(result.as_ref()),
             observed: txn.what.to_string(),
+            facts: Box::new(Facts::of((&txn.what, result.as_ref().ok()))),
             kinds: (
                 result
                     .as_ref()

@@ -12,7 +12,7 @@ use crate::checks::replay::history::At;
 use crate::checks::{Check, Evidence, Finding, NO_COMMITTED_LOG};
 use crate::committed_log::position_near;
 use zabsim_types::diagnosis;
-use zabsim_types::{HistoryKind, SessionChange, Zxid};
+use zabsim_types::{HistoryKind, ProcessId, SessionChange, Zxid};
 
 pub(crate) const CHECK: Check = Check {
     name: "durability",
@@ -56,6 +56,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 "{} returned at zxid {zxid}, which is not in the committed log",
                 describe_call(call)
             )
+            .about((call, zxid))
         });
     }
     for (at, event) in history.notifications() {
@@ -77,6 +78,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     "client {client} received {message_kind} with zxid {zxid}, which is not in \
                      the committed log"
                 )
+                .about((ProcessId(client), zxid))
                 .with("source", source)
             });
         }

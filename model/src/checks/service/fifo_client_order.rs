@@ -54,6 +54,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                             other.xid.0,
                             other.conn
                         )
+                        .about((call, other))
                     });
                 }
             } else {
@@ -72,6 +73,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                         describe_call(call),
                         call.zxid
                     )
+                    .about((call, call.zxid, floor))
                 });
                 // Discard the earlier zxids, so that a single zxid that is too high does not make
                 // every later response a violation.

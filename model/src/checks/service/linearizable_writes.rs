@@ -72,6 +72,7 @@ fn check_one_txn_per_update(evidence: &Evidence<'_>, finding: &mut Finding) {
                         describe_call(other),
                         call.zxid
                     )
+                    .about((call, other, call.zxid))
                 })
             }
             _ => {}
@@ -90,6 +91,7 @@ fn check_one_txn_per_update(evidence: &Evidence<'_>, finding: &mut Finding) {
                         call.zxid,
                         txn.zxid
                     )
+                    .about((call, call.zxid, txn.zxid))
                 });
             }
             TxnOrigin::Missing(UnmatchedCause::NoSimilarCall) => {
@@ -100,7 +102,8 @@ fn check_one_txn_per_update(evidence: &Evidence<'_>, finding: &mut Finding) {
                         txn.zxid,
                         txn.session,
                         txn.what
-                    );
+                    )
+                    .about((txn.zxid, txn.session, &txn.what));
                     with_transaction(found, &txn.what)
                 })
             }
@@ -123,6 +126,7 @@ fn report_wrong_response(evidence: &Evidence<'_>, wrong: &Mismatch, finding: &mu
         ),
     };
     finding.fail(at, || {
+        let call = wrong.call.map(|call| &history.calls[call as usize]);
         let found = diagnosis!(
             "wrong-result",
             "transaction {} ({request_text}) resulted in {}; expected {}",
@@ -130,9 +134,10 @@ fn report_wrong_response(evidence: &Evidence<'_>, wrong: &Mismatch, finding: &mu
             wrong.observed,
             wrong.expected
         )
+        .about((wrong.zxid, call, &*wrong.facts))
         .with("expected", wrong.kinds.0)
         .with("observed", wrong.kinds.1);
-        let call = wrong.call.map(|call| &history.calls[call as usize]);
+
         match call.and_then(|call| describe_stale_write(call, wrong)) {
             Some(summary) => found
                 .map_message(|_| format!("{summary} (transaction {})", wrong.zxid))
@@ -184,6 +189,7 @@ fn check_real_time_order(evidence: &Evidence<'_>, finding: &mut Finding) {
                         describe_call(other),
                         txn.zxid
                     )
+                    .about((call, other, txn.zxid, zxid))
                 });
             }
             Some((other, _)) if call.invoked <= other.invoked => {}

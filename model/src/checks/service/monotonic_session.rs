@@ -134,6 +134,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     "state-went-back",
                     "client {client} {action} at zxid {zxid} after it had observed {newest}"
                 )
+                .about((ProcessId(client), zxid, newest))
                 .with("source", reply_kind)
             });
             // Discard the earlier zxids, so that later responses do not repeat this violation.

@@ -43,7 +43,9 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             .or_else(|| find_log_mismatch(evidence, *at, ops, reply))
         {
             finding.fail_with_events(history.time(call.done), &[call.done], || {
-                reason.map_message(|reason| format!("{}: {reason}", describe_call(call)))
+                reason
+                    .map_message(|reason| format!("{}: {reason}", describe_call(call)))
+                    .about_first(call)
             });
             // The multi's effect is unknown, so do not check later responses against it.
             continue;
@@ -108,6 +110,7 @@ fn find_malformed_reply(ops: &[Op], reply: &Reply) -> Option<Diagnosis> {
             ops.len(),
             text::reply(reply)
         )
+        .about(reply)
         .with("reply", form)
     })
 }
@@ -144,7 +147,8 @@ fn find_log_mismatch(
             "the log contains {} at {}",
             txn.what,
             txn.zxid
-        );
+        )
+        .about((&txn.what, txn.zxid));
         with_transaction(found, &txn.what)
     })
 }
@@ -180,6 +184,7 @@ fn check_visibility(
                 describe_call(call),
                 call.zxid
             )
+            .about((call, call.zxid, newest))
         });
     }
     if !call.is_read() || multis_by_path.is_empty() {
@@ -211,6 +216,7 @@ fn check_visibility(
                 call.zxid,
                 stat.mzxid
             )
+            .about((call, call.zxid, last, stat.mzxid))
         });
     }
 }

@@ -80,6 +80,11 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     describe_call(&history.calls[prefix.last_invoked_call as usize]),
                     history.time(invoked)
                 )
+                .about((
+                    call,
+                    call.zxid,
+                    &history.calls[prefix.last_invoked_call as usize],
+                ))
             });
         }
     }
@@ -108,6 +113,11 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     describe_call(&history.calls[prefix.last_invoked_call as usize]),
                     history.time(invoked)
                 )
+                .about((
+                    event.process,
+                    zxid,
+                    &history.calls[prefix.last_invoked_call as usize],
+                ))
                 .with("source", source)
             });
         }

@@ -104,6 +104,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                         call.zxid,
                         describe_call(write)
                     )
+                    .about((call, call.zxid, write, written))
                 });
             }
         }

@@ -104,6 +104,13 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                         previous.path,
                         previous.zxid
                     )
+                    .about((
+                        node.call,
+                        &node.path,
+                        node.zxid,
+                        &previous.path,
+                        previous.zxid,
+                    ))
                 },
             );
         }

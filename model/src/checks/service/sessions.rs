@@ -149,6 +149,7 @@ fn collect_lifetimes(
                     txn.session,
                     txn.zxid
                 )
+                .about((txn.session, txn.zxid))
             });
         }
         if let TxnKind::CreateSession { timeout_ms } = &txn.what
@@ -163,6 +164,7 @@ fn collect_lifetimes(
                     txn.session,
                     txn.zxid
                 )
+                .about((txn.session, txn.zxid))
             });
         }
         match (&txn.what, lifetimes.get_mut(&txn.session.0)) {
@@ -179,6 +181,7 @@ fn collect_lifetimes(
                         txn.session,
                         txn.zxid
                     )
+                    .about((txn.session, first, txn.zxid))
                 });
             }
             (TxnKind::CloseSession, Some(lifetime)) if lifetime.closed.is_none() => {
@@ -206,6 +209,7 @@ fn collect_lifetimes(
                         txn.session,
                         txn.zxid
                     )
+                    .about((txn.session, txn.zxid))
                     .with(
                         "session",
                         if lifetime.is_some() {
@@ -266,6 +270,7 @@ fn check_responses(
                         call.zxid,
                         call.session
                     )
+                    .about((call, call.zxid, call.session))
                 });
             }
         }
@@ -287,6 +292,7 @@ fn check_responses(
                     describe_call(call),
                     call.zxid
                 )
+                .about((call, call.zxid, owner))
             });
         }
     }
@@ -331,6 +337,7 @@ fn check_notifications(
                             "a read-only server rejected a write, but client {client} was not \
                              notified that the server is read-only"
                         )
+                        .about(ProcessId(client))
                     });
                 }
             }
@@ -352,6 +359,7 @@ fn check_notifications(
                             "client {client} observed zxid {zxid} in session {session}, which had \
                              ended at {end}"
                         )
+                        .about((ProcessId(client), zxid, session, end))
                     });
                 }
                 continue;
@@ -380,6 +388,7 @@ fn check_notifications(
                         "session {session} is local to {home} and not in the log, but client \
                          {client} resumed it on {server}"
                     )
+                    .about((session, home, ProcessId(client), server))
                 });
             }
             continue;
@@ -406,7 +415,7 @@ fn check_notifications(
                     "session-state-not-in-log",
                     "client {client} was notified that session {session} is {reported_state}, but the log \
                      has no record of that"
-                )
+                ).about((ProcessId(client), session))
                 .with("state", reported_state)
             });
         }

@@ -39,6 +39,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 wrong.observed,
                 wrong.expected
             )
+            .about((call, wrong.zxid, &*wrong.facts))
             .with("expected", wrong.kinds.0)
             .with("observed", wrong.kinds.1)
         });

@@ -125,7 +125,8 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                         describe_call(call),
                         call.zxid,
                         describe_call(earlier)
-                    );
+                    )
+                    .about((call, call.zxid, earlier, floor));
                 }
                 diagnosis!(
                     "stale-after-sync",
@@ -134,6 +135,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     call.zxid,
                     describe_call(earlier)
                 )
+                .about((call, call.zxid, earlier, floor))
             });
             // Lower the bounds to this response's zxid, so that later responses do not repeat this
             // violation.

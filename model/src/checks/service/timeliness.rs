@@ -69,6 +69,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     describe_call(call),
                     call.zxid
                 )
+                .about((call, call.zxid, required))
             });
             // Lower `required` to this response's zxid, so that later responses do not repeat this
             // violation.

@@ -61,6 +61,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 describe_call(call),
                 txn.zxid
             )
+            .about((call, txn.zxid))
             .with("request", request)
         });
     }
@@ -114,7 +115,8 @@ fn check_prefixes(evidence: &Evidence<'_>, replay: &Replay<'_>, finding: &mut Fi
                     "{} took effect at {zxid}, but the earlier {} on the same connection did not",
                     describe_call(executed),
                     describe_call(skipped)
-                ),
+                )
+                .about((executed, zxid, skipped)),
                 None => diagnosis!(
                     "no-matching-requests",
                     "the {} unacknowledged transactions from {first} to {last} of session {} do \
@@ -123,7 +125,12 @@ fn check_prefixes(evidence: &Evidence<'_>, replay: &Replay<'_>, finding: &mut Fi
                     txns.len(),
                     history.sessions[session_index as usize].session,
                     calls.len()
-                ),
+                )
+                .about((
+                    first,
+                    last,
+                    history.sessions[session_index as usize].session,
+                )),
             }
         });
     }

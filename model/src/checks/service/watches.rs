@@ -302,6 +302,7 @@ impl<'a> Scan<'_, 'a> {
                         "client {process} received a reply on a new connection before its watch on \
                      {path}{others} was restored"
                     )
+                    .about((ProcessId(process), path))
                 });
             client.clear_watches();
         }
@@ -442,6 +443,7 @@ impl<'a> Scan<'_, 'a> {
                     self.replay.path(key.1),
                     watch.since
                 )
+                .about((process, zxid, due, self.replay.path(key.1), watch.since))
                 .with("after", if is_reply { "reply" } else { "event" })
             });
         }
@@ -480,6 +482,7 @@ impl<'a> Scan<'_, 'a> {
                     due.zxid,
                     self.replay.path(key.1)
                 )
+                .about((process, due.zxid, self.replay.path(key.1)))
             });
         }
     }
@@ -640,6 +643,10 @@ impl<'a> Scan<'_, 'a> {
                         None => ("idle".to_owned(), "the node did not change".to_owned()),
                     },
                 };
+                let attached = active_watch.filter(|_| !client.detached || zxid.is_none());
+                let missed = attached
+                    .and_then(|watch| watch.due.first())
+                    .map(|due| due.zxid);
                 let zxid_text = zxid.map_or("without a zxid".to_owned(), |zxid| {
                     format!("at zxid {zxid}")
                 });
@@ -650,6 +657,7 @@ impl<'a> Scan<'_, 'a> {
                     watch_event.kind,
                     watch_event.path
                 )
+                .about((history_event.process, &watch_event.path, zxid, missed))
                 .with("event", watch_event.kind)
                 .with("watch", watch)
                 .with("zxid", if zxid.is_some() { "known" } else { "none" })

@@ -9,7 +9,7 @@
 use crate::checks::replay::history::Step;
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_types::diagnosis;
-use zabsim_types::{HistoryKind, SessionChange};
+use zabsim_types::{HistoryKind, ProcessId, SessionChange};
 
 pub(crate) const CHECK: Check = Check {
     name: "well-formed",
@@ -71,6 +71,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                                 "connections-out-of-order",
                                 "client {client} opened connection {conn} after connection {last}"
                             )
+                            .about(ProcessId(client))
                         });
                     }
                     (*last, *open) = (*conn, true);
@@ -96,6 +97,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     "client {client} received a message on connection {used_conn}, but its latest \
                      connection is {last}, which is {state}"
                 )
+                .about(ProcessId(client))
                 .with("last", if open { "open" } else { "closed" })
             });
         }

@@ -96,6 +96,12 @@ impl<'a> Scan<'_, 'a> {
                             self.replay.path(key.1),
                             expected.map_or("nothing".to_owned(), |kind| kind.to_string())
                         )
+                        .about((
+                            history_event.process,
+                            self.replay.path(key.1),
+                            server_zxid,
+                            relative_zxid,
+                        ))
                         .with("event", kind)
                     });
             }
@@ -138,6 +144,12 @@ impl<'a> Scan<'_, 'a> {
                             due.zxid,
                             self.replay.path(key.1)
                         )
+                        .about((
+                            history_event.process,
+                            relative_zxid,
+                            due.zxid,
+                            self.replay.path(key.1),
+                        ))
                     });
                 continue;
             }
@@ -152,6 +164,12 @@ impl<'a> Scan<'_, 'a> {
                             history_event.process.0,
                             self.replay.path(key.1)
                         )
+                        .about((
+                            history_event.process,
+                            server_zxid,
+                            relative_zxid,
+                            self.replay.path(key.1),
+                        ))
                         .with("event", kind)
                     });
                 continue;

@@ -12,7 +12,7 @@ use super::Scan;
 use super::client::{Client, kinds_of};
 use crate::checks::replay::history::Call;
 use zabsim_types::diagnosis;
-use zabsim_types::{ErrorCode, Reply, WatcherType, ZPath};
+use zabsim_types::{ErrorCode, ProcessId, Reply, WatcherType, ZPath};
 
 impl<'a> Scan<'_, 'a> {
     /// Checks the response to a checkWatches or removeWatches.
@@ -57,14 +57,14 @@ impl<'a> Scan<'_, 'a> {
             let (watcher, kind) = code_and_name(kind);
             match matching_watch {
                 None => diagnosis!("absent-watch-reported", "the server reported at {zxid} that client {process} has {kind} on {path}, \
-                     but none is set")
+                     but none is set").about((zxid, ProcessId(process), path))
                 .with("watcher", watcher),
                 Some(watch) => diagnosis!(
                     "present-watch-denied",
                     "the server reported at {zxid} that client {process} has no {kind} on {path}, \
                      but one has been set since {}",
                     watch.since
-                )
+                ).about((zxid, ProcessId(process), path, watch.since))
                 .with("watcher", watcher),
             }
         });
