@@ -37,8 +37,11 @@
 
 pub mod checks;
 mod committed_log;
+mod compat;
 pub mod conformance;
 pub mod holders;
+#[doc(hidden)]
+pub mod internal;
 // Test support, which is public for the acceptance tests.
 #[doc(hidden)]
 pub mod mutate;

@@ -10,16 +10,18 @@ use super::read::Recording;
 use super::search::{Failure, Reason, first_path};
 use super::subtree::{Contradiction, is_within};
 use crate::checks::Diagnosed;
+use crate::checks::describe_call;
 use crate::checks::replay::history::{Call, History, Outcome};
 use crate::committed_log::CommittedLog;
 use std::collections::BTreeSet;
 use std::fmt;
+use std::ops::Range;
 use zabsim_collections::CompactSort;
 use zabsim_types::cause::Cause;
 use zabsim_types::text::{self, Difference, short};
 use zabsim_types::{
-    AddWatchMode, ErrorCode, HistoryKind, Op, OpResult, ProcessId, Reply, SessionChange, SessionId,
-    WatchKind, ZPath, Zxid, parent_of, phrases,
+    AddWatchMode, CallId, ErrorCode, HistoryKind, Op, OpResult, ProcessId, Reply, SessionChange,
+    SessionId, WatchKind, ZPath, Zxid, parent_of, phrases,
 };
 
 /// The evidence that a history is illegal.
@@ -39,19 +41,26 @@ pub struct Conflict {
     pub prefix: u64,
 }
 
-/// The text that ends the main clause of the sentence about an incorrect response.
-/// `Conflict::caveat` returns whatever follows this text. The caveat is stored in the sentence
-/// because [`Conflict`] is a released struct that cannot gain a field.
-const WRONG_RESULT: &str = "with a result that contradicts that state";
+/// Ends the main clause of the sentence about an incorrect response. The caveat follows it.
+pub(crate) const WRONG_RESULT: &str = "with a result that contradicts that state";
 
-impl Conflict {
-    /// For an incorrect response, the end of `sentence` that states how updates with unknown
-    /// outcomes were treated. It is empty if there were no such updates, or for other kinds of
-    /// conflict.
-    pub fn caveat(&self) -> &str {
-        let clauses = self.sentence.split_once(WRONG_RESULT);
-        clauses.map_or("", |(_, caveat)| caveat)
-    }
+/// The parts of a [`Conflict::sentence`] that a report rearranges.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct SentenceParts {
+    /// For an incorrect response, the end of the sentence, which states how updates with unknown
+    /// outcomes were treated. It is empty if there were none, or for other kinds of conflict.
+    pub caveat: String,
+    /// The references to the conflict's operations, in the order of the sentence.
+    pub references: Vec<Reference>,
+}
+
+/// A phrase in a [`Conflict::sentence`] that refers to one of the conflict's operations.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Reference {
+    /// The byte range of the phrase.
+    pub span: Range<usize>,
+    /// The index of the operation in [`Conflict::parts`].
+    pub part: usize,
 }
 
 /// A request or notification, formatted for display.
@@ -96,8 +105,23 @@ impl fmt::Display for Operation {
     }
 }
 
-/// A conflict with its cause.
-pub(super) type DiagnosedConflict = (Conflict, Cause);
+/// A conflict with its cause and the parts of its sentence.
+pub(super) struct DiagnosedConflict {
+    pub conflict: Conflict,
+    pub cause: Cause,
+    pub sentence_parts: SentenceParts,
+}
+
+impl Conflict {
+    /// Adds the cause to a conflict whose sentence has no caveat and refers to no operation.
+    pub(super) fn with_cause(self, cause: Cause) -> DiagnosedConflict {
+        DiagnosedConflict {
+            conflict: self,
+            cause,
+            sentence_parts: SentenceParts::default(),
+        }
+    }
+}
 
 /// A history in parsed and in indexed form, with the methods that find and describe conflicts in
 /// it. A `u32` that identifies a call is its index in `History::calls`.
@@ -137,7 +161,27 @@ impl ConflictContext<'_, '_> {
             differences: Vec::new(),
             prefix: done.filter(|time| time.as_ms() < violation.at_ms).count() as u64,
         };
-        Some((conflict, found.cause.clone()?))
+        let references = self.call_references(&conflict);
+        let mut diagnosed = conflict.with_cause(found.cause.clone()?);
+        diagnosed.sentence_parts.references = references;
+        Some(diagnosed)
+    }
+
+    /// Locates the descriptions of the conflict's calls that a check has put in its message.
+    fn call_references(self, conflict: &Conflict) -> Vec<Reference> {
+        let mut references = Vec::new();
+        for (part, operation) in conflict.parts.iter().enumerate() {
+            let Some(at) = operation.call.and_then(|id| self.history.index(CallId(id))) else {
+                continue;
+            };
+            let phrase = describe_call(&self.history.calls[at]);
+            for (start, _) in conflict.sentence.match_indices(&phrase) {
+                let span = start..start + phrase.len();
+                references.push(Reference { span, part });
+            }
+        }
+        references.compact_sort_by_key(|reference| reference.span.start);
+        references
     }
 
     /// Describes why no transaction log can explain the history. `witness` is the log of the search
@@ -186,6 +230,8 @@ impl ConflictContext<'_, '_> {
             differences,
             prefix,
         };
+        let scope = if root.is_some() { "subtree" } else { "tree" };
+        let scoped = |cause: Cause| cause.about(root).with("scope", scope);
         let (cause, conflict) = match (&failure.why, call) {
             (
                 Reason::WrongResponse {
@@ -194,10 +240,10 @@ impl ConflictContext<'_, '_> {
                 },
                 Some(at),
             ) => {
-                let mut conflict = self.describe_response(at, expected, witness);
-                conflict.sentence.push_str(&qualifier);
-                conflict.prefix = prefix;
-                (Cause::new("result-fits-no-log"), conflict)
+                let mut found = self.describe_response(at, expected, witness, &qualifier);
+                found.conflict.prefix = prefix;
+                found.cause = scoped(found.cause);
+                return found;
             }
             (Reason::SpuriousEvent(change), _) => {
                 let parts = self
@@ -209,7 +255,9 @@ impl ConflictContext<'_, '_> {
                     "a client received {kind} for {path} at zxid {zxid}, but that transaction \
                      made no such change{qualifier}"
                 );
-                let cause = Cause::new("event-fits-no-log").with("event", kind);
+                let cause = Cause::new("event-fits-no-log")
+                    .about((path, zxid))
+                    .with("event", kind);
                 (
                     cause,
                     conflict("watches", sentence, parts.collect(), Vec::new()),
@@ -225,7 +273,9 @@ impl ConflictContext<'_, '_> {
                     "a client that watched {path} observed states after {zxid}, but never \
                      received {kind}{qualifier}"
                 );
-                let cause = Cause::new("event-missing-in-every-log").with("event", kind);
+                let cause = Cause::new("event-missing-in-every-log")
+                    .about((path, zxid))
+                    .with("event", kind);
                 (
                     cause,
                     conflict("watches", sentence, parts.collect(), Vec::new()),
@@ -237,7 +287,7 @@ impl ConflictContext<'_, '_> {
                      it"
                 );
                 (
-                    Cause::new("session-never-created"),
+                    Cause::new("session-never-created").about((session, zxid)),
                     conflict("write-order", sentence, Vec::new(), Vec::new()),
                 )
             }
@@ -247,7 +297,7 @@ impl ConflictContext<'_, '_> {
                      session creation or close explains its effects{qualifier}"
                 );
                 (
-                    Cause::new("transaction-without-request"),
+                    Cause::new("transaction-without-request").about(zxid),
                     conflict(
                         "write-order",
                         sentence,
@@ -257,16 +307,21 @@ impl ConflictContext<'_, '_> {
                 )
             }
         };
-        let scope = if root.is_some() { "subtree" } else { "tree" };
         match failure.why {
-            Reason::SessionNotCreated { .. } => (conflict, cause),
-            _ => (conflict, cause.with("scope", scope)),
+            Reason::SessionNotCreated { .. } => conflict.with_cause(cause),
+            _ => conflict.with_cause(scoped(cause)),
         }
     }
 
     /// Describes an incorrect response, with the updates that produced the actual and the expected
-    /// result.
-    fn describe_response(self, at: u32, expected: &OpResult, witness: &CommittedLog) -> Conflict {
+    /// result. `qualifier` ends the sentence.
+    fn describe_response(
+        self,
+        at: u32,
+        expected: &OpResult,
+        witness: &CommittedLog,
+        qualifier: &str,
+    ) -> DiagnosedConflict {
         let call = &self.history.calls[at as usize];
         let actual = call.observed().expect("the call has a response");
         let differences = text::differences(actual, expected);
@@ -314,23 +369,32 @@ impl ConflictContext<'_, '_> {
             true => ("linearizable-writes", "the update"),
             false => ("snapshot-reads", "the read"),
         };
-        let mut sentence = format!(
-            "{what} {} returned at zxid {} {WRONG_RESULT}",
-            phrases::line(culprit.answer_line.max(culprit.line)),
-            call.zxid
-        );
-        if let Some(zxid) = gap_zxid.filter(|zxid| witness.position(*zxid).is_some()) {
-            sentence.push_str(&format!(
-                " (transaction {zxid} belongs to an update without a response)"
-            ));
-        }
-        Conflict {
-            check: check.to_owned(),
-            sentence,
-            culprit: parts.iter().position(|part| *part == culprit),
-            parts,
-            differences,
-            prefix: 0,
+        let line = phrases::line(culprit.answer_line.max(culprit.line));
+        let subject = format!("{what} {line}");
+        let gap_zxid = gap_zxid.filter(|zxid| witness.position(*zxid).is_some());
+        let caveat = match gap_zxid {
+            Some(zxid) => {
+                format!(" (transaction {zxid} belongs to an update without a response){qualifier}")
+            }
+            None => qualifier.to_owned(),
+        };
+        let culprit = parts.iter().position(|part| *part == culprit);
+        let span = 0..subject.len();
+        let references = Vec::from_iter(culprit.map(|part| Reference { span, part }));
+        DiagnosedConflict {
+            conflict: Conflict {
+                check: check.to_owned(),
+                sentence: format!(
+                    "{subject} returned at zxid {} {WRONG_RESULT}{caveat}",
+                    call.zxid
+                ),
+                culprit,
+                parts,
+                differences,
+                prefix: 0,
+            },
+            cause: Cause::new("result-fits-no-log").about((call, call.zxid, gap_zxid)),
+            sentence_parts: SentenceParts { caveat, references },
         }
     }
 

@@ -35,6 +35,7 @@
 //! main search failed furthest into the log, and those at which it failed most often. These
 //! searches run early with a small effort, and again at the end with a larger one.
 
+use super::conflict::SentenceParts;
 use super::constraints::Constraints;
 pub use super::search::SearchResult;
 use super::subtree::{Contradiction, LOCAL_CHECKS, SubtreeResult, WholeHistory};
@@ -89,6 +90,8 @@ pub struct ReconstructedLog {
     /// The cause of the violation, whether proven or only suspected. `None` if there is no
     /// violation or the log has not been checked yet.
     pub(super) cause: Option<Cause>,
+    /// The parts of the sentence about the proven violation, if any.
+    pub(super) sentence_parts: SentenceParts,
 }
 
 impl ReconstructedLog {
@@ -112,6 +115,7 @@ impl ReconstructedLog {
         let unknown = (history.calls.iter()).filter(|call| call.is_unknown() && call.is_update());
         ReconstructedLog {
             cause: None,
+            sentence_parts: SentenceParts::default(),
             is_given: true,
             gaps,
             unknown: unknown.count() as u64,
@@ -257,6 +261,7 @@ fn build_result(
     let is_unknown = |at: &&u32| !all[**at as usize].refused;
     ReconstructedLog {
         cause: None,
+        sentence_parts: SentenceParts::default(),
         is_given: false,
         gaps: search.gaps(),
         unknown: all.iter().filter(|unanswered| !unanswered.refused).count() as u64,

@@ -31,7 +31,7 @@
 //! assert_eq!(checked.understood.sessions, 1);
 //! ```
 
-mod conflict;
+pub(crate) mod conflict;
 mod constraints;
 pub mod fill;
 mod read;
@@ -44,7 +44,7 @@ mod search;
 mod subtree;
 #[cfg(test)]
 mod tests;
-mod verdict;
+pub(crate) mod verdict;
 
 use conflict::ConflictContext;
 pub use conflict::{Conflict, Operation};

@@ -75,7 +75,13 @@ impl ConflictContext<'_, '_> {
                 differences: Vec::new(),
                 prefix: before.count() as u64,
             };
-            return Some((conflict, Cause::new("resumed-other-session")));
+            return Some(
+                conflict.with_cause(Cause::new("resumed-other-session").about((
+                    event.process,
+                    previous.map(|(requested, _)| requested),
+                    session,
+                ))),
+            );
         }
         None
     }
@@ -96,7 +102,7 @@ impl ConflictContext<'_, '_> {
         let zxid = pair[0].0;
         let sentence = format!("two updates both returned zxid {zxid}");
         let conflict = self.describe_update_pair([pair[0].1, pair[1].1], sentence, zxid);
-        Some((conflict, Cause::new("replies-share-zxid")))
+        Some(conflict.with_cause(Cause::new("replies-share-zxid").about(zxid)))
     }
 
     fn find_real_time_violation(self, updates: &[(Zxid, u32)]) -> Option<DiagnosedConflict> {
@@ -112,7 +118,9 @@ impl ConflictContext<'_, '_> {
                          {zxid} is ordered after {before}"
                     );
                     let conflict = self.describe_update_pair([at, other], sentence, before);
-                    return Some((conflict, Cause::new("replies-against-real-time")));
+                    return Some(conflict.with_cause(
+                        Cause::new("replies-against-real-time").about((zxid, before)),
+                    ));
                 }
                 Some((_, other)) if call.invoked <= calls[other as usize].invoked => {}
                 _ => latest = Some((zxid, at)),
@@ -185,7 +193,8 @@ impl ConflictContext<'_, '_> {
                 differences: Vec::new(),
                 prefix: self.answered_before(zxid),
             };
-            return Some((conflict, found.cause.with("event", notification.kind)));
+            let found = found.about_first((event.process, &notification.path, zxid));
+            return Some(conflict.with_cause(found.cause.with("event", notification.kind)));
         }
         None
     }
@@ -230,7 +239,7 @@ impl<'a> Observed<'a> {
         if state >= zxid {
             return Some((
                 place,
-                diagnosis!("event-after-reply", "after a reply with zxid {state}"),
+                diagnosis!("event-after-reply", "after a reply with zxid {state}").about(state),
             ));
         }
         let (last, place) = self.events.last()?;
@@ -240,6 +249,7 @@ impl<'a> Observed<'a> {
                 "events-out-of-order",
                 "after {kind} for {path} at zxid {latest}"
             )
+            .about((path, latest))
             .with("earlier", kind);
             return Some((*place, what));
         }

@@ -4,7 +4,7 @@
 //! The verdict is a failure only if the violation holds for every possible log. A violation that
 //! depends on a guess in the reconstructed log leaves the verdict undecided.
 
-use super::conflict::{ConflictContext, DiagnosedConflict};
+use super::conflict::{ConflictContext, DiagnosedConflict, SentenceParts};
 use super::fill::{self, OtherLogs, Proof, ReconstructedLog, SearchOptions, SearchResult};
 use super::{CheckedHistory, HistorySummary, search};
 use crate::checks::{Diagnosed, Options, Report, diagnose_from};
@@ -139,7 +139,13 @@ impl Case<'_, '_> {
         reports: Vec<Diagnosed>,
         proven: Option<DiagnosedConflict>,
     ) -> CheckedHistory {
-        let (conflict, cause) = proven.unzip();
+        let (conflict, cause) = match proven {
+            Some(proven) => {
+                filled.sentence_parts = proven.sentence_parts;
+                (Some(proven.conflict), Some(proven.cause))
+            }
+            None => (None, None),
+        };
         let (context, understood) = (self.context, self.understood.clone());
         let undecided = match &filled.fill {
             SearchResult::Unknown { zxid } => Some(format!(
@@ -184,6 +190,11 @@ impl CheckedHistory {
     pub fn cause(&self) -> Option<&Cause> {
         self.filled.cause.as_ref()
     }
+}
+
+/// The parts of the sentence of `checked.conflict`. They are empty if there is no conflict.
+pub fn sentence_parts(checked: &CheckedHistory) -> &SentenceParts {
+    &checked.filled.sentence_parts
 }
 
 /// The report of the earliest violation.

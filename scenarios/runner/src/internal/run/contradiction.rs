@@ -7,9 +7,10 @@
 
 use serde::Deserialize;
 use std::io;
+use zabsim_model::internal::{SentenceParts, sentence_parts};
 use zabsim_model::znode::{self, Conflict, Settings};
 use zabsim_types::recording::{Evidence, Place, Recording};
-use zabsim_types::{ProcessId, Time, phrases};
+use zabsim_types::{ProcessId, Time};
 
 /// Maximum number of transactions that the history checker may replay, about a second of work.
 const EFFORT: u64 = 200_000;
@@ -38,10 +39,12 @@ pub(crate) fn add_evidence(
     let recording = znode::read(text.as_slice(), &mut |_| {});
     let checked = recording.and_then(|recording| znode::check_recording(&recording, &settings));
     // If the checker fails or finds no conflict, the original violation is reported alone.
-    if let Ok(Some(conflict)) = checked.map(|checked| checked.conflict) {
+    if let Ok(checked) = &checked
+        && let Some(conflict) = &checked.conflict
+    {
         let lines: Vec<&[u8]> = text.split(|byte| *byte == b'\n').collect();
-        run_recording.evidence = evidence(&conflict, run_recording, &lines);
-        run_recording.contradiction = Some(describe_conflict(&conflict));
+        run_recording.evidence = evidence(conflict, run_recording, &lines);
+        run_recording.contradiction = Some(describe_conflict(conflict, sentence_parts(checked)));
     }
 }
 
@@ -78,19 +81,18 @@ fn time_of(lines: &[&[u8]], line: u64) -> Time {
 }
 
 /// Describes the conflict, referring to its parts by number, as in `(2)`.
-fn describe_conflict(conflict: &Conflict) -> String {
+fn describe_conflict(conflict: &Conflict, sentence: &SentenceParts) -> String {
     match conflict.culprit {
         Some(culprit) if !conflict.differences.is_empty() => {
-            describe_wrong_response(conflict, culprit)
+            describe_wrong_response(conflict, culprit, &sentence.caveat)
         }
-        _ => with_part_numbers(conflict),
+        _ => with_part_numbers(conflict, sentence),
     }
 }
 
 /// Describes the actual and the expected response of the operation `conflict.parts[culprit]`, and
 /// lists the operations that precede it.
-fn describe_wrong_response(conflict: &Conflict, culprit: usize) -> String {
-    let caveat = conflict.caveat();
+fn describe_wrong_response(conflict: &Conflict, culprit: usize, caveat: &str) -> String {
     let differences = conflict.differences.iter().map(|(what, actual, expected)| {
         let what = match what.as_str() {
             "answer" => String::new(),
@@ -120,24 +122,13 @@ fn describe_wrong_response(conflict: &Conflict, culprit: usize) -> String {
     )
 }
 
-/// Returns the checker's message with line and call references replaced by part numbers.
-fn with_part_numbers(conflict: &Conflict) -> String {
+/// Returns the checker's message with its references replaced by part numbers. The report shows
+/// each request next to its number.
+fn with_part_numbers(conflict: &Conflict, sentence: &SentenceParts) -> String {
     let mut text = conflict.sentence.clone();
-    for (index, part) in conflict.parts.iter().enumerate() {
-        let number = index + 1;
-        for line in [part.line, part.answer_line] {
-            text = text.replace(
-                &format!(" {} ", phrases::line(line)),
-                &format!(" ({number}) "),
-            );
-        }
-        if let Some(call) = part.call {
-            // The report shows the request next to the number, so omit it here.
-            let called = phrases::call(call, part.process.0);
-            let operation = format!("operation ({number})");
-            text = text.replace(&format!("{called} ({})", part.asked), &operation);
-            text = text.replace(&called, &operation);
-        }
+    for reference in sentence.references.iter().rev() {
+        let operation = format!("operation ({})", reference.part + 1);
+        text.replace_range(reference.span.clone(), &operation);
     }
     text
 }
@@ -145,6 +136,7 @@ fn with_part_numbers(conflict: &Conflict) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use zabsim_model::internal::Reference;
     use zabsim_model::znode::Operation;
     use zabsim_types::{ProcessId, SessionId, Zxid};
 
@@ -177,20 +169,24 @@ mod tests {
 
     #[test]
     fn messages_refer_to_operations_by_number() {
-        let conflict =
-            conflict("call 5 of client 2 ({ delete = \"/a\" }) came after call 4 of client 2");
+        let references = [(0..6, 1), (18..24, 0)].map(|(span, part)| Reference { span, part });
+        let sentence = SentenceParts {
+            references: references.into(),
+            ..SentenceParts::default()
+        };
         assert_eq!(
-            describe_conflict(&conflict),
+            describe_conflict(&conflict("call 5 came after call 4"), &sentence),
             "operation (2) came after operation (1)"
         );
     }
 
     #[test]
     fn a_wrong_response_is_shown_with_the_expected_one_and_its_predecessors() {
-        let mut conflict = conflict(
-            "the read on line 9 returned at zxid ⟨1,9⟩ with a result that contradicts that state, \
-             in any log",
-        );
+        let mut conflict = conflict("any wording");
+        let sentence = SentenceParts {
+            caveat: ", in any log".to_string(),
+            ..SentenceParts::default()
+        };
         conflict.culprit = Some(0);
         conflict.differences = vec![(
             "answer".to_string(),
@@ -198,7 +194,7 @@ mod tests {
             "NoNode".to_string(),
         )];
         assert_eq!(
-            describe_conflict(&conflict),
+            describe_conflict(&conflict, &sentence),
             "after (2), operation (1) received an impossible response, in any log: \"x\", \
              expected NoNode"
         );
