@@ -72,7 +72,7 @@ class Panels {
     const leaders = run.leadersAt(at);
     const cut = speech.cutOff(at, (lane) => run.programOf(lane)?.name ?? speech.lane(lane));
     // Others rightly held what this is not about.
-    const isMeant = ({ object }) => run.violation.message.includes(object);
+    const isMeant = ({ object }) => run.involved_locks.includes(object);
     const held = run.violation.says_it_all ? [] : run.holds.filter((hold) => run.isOn(hold, at) && isMeant(hold));
     const leadership = leaders.map(({ server, epoch }, i) => `s${server} ${i ? "still " : ""}led epoch ${epoch}`).join(", and ");
     const parts = run.servers ? [leadership || "there was no leader"] : [];

@@ -1,7 +1,8 @@
 //! Recognizes common causes of a violation in the timeline, and describes them in a few sentences.
 
-use crate::mentions::mentions;
+use crate::violation::facts;
 use zabsim_types::Time;
+use zabsim_types::internal::facts::Facts;
 use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, Verdict, Violation};
 use zabsim_types::timeline::{HoldEnd, HoldKind, TimelineEvent};
 
@@ -21,9 +22,10 @@ pub(crate) fn likely_cause(report: &RunReport, violation: &Violation) -> Option<
     let events: Vec<_> = before.map(|entry| (entry, entry.event())).collect();
     let is_stuck = report.verdict == Verdict::Stuck;
     let has_two_holders = HOLDER_CHECKS.contains(&violation.check.as_str());
+    let facts = facts(report);
     deleted_other_clients_lock(&events)
-        .or_else(|| crashed_while_holding(&events, violation).filter(|_| is_stuck))
-        .or_else(|| noticed_expiry_late(&events, violation).filter(|_| has_two_holders))
+        .or_else(|| crashed_while_holding(&events, &facts).filter(|_| is_stuck))
+        .or_else(|| noticed_expiry_late(&events, &facts).filter(|_| has_two_holders))
 }
 
 /// If `event` acquires a lock, returns the lock's path and how that hold ends.
@@ -73,15 +75,14 @@ fn deleted_other_clients_lock(events: &Events<'_>) -> Option<String> {
 }
 
 /// Detects and describes a lock that was not released when its crashed holder's session expired.
-fn crashed_while_holding(events: &Events<'_>, violation: &Violation) -> Option<String> {
+fn crashed_while_holding(events: &Events<'_>, facts: &Facts) -> Option<String> {
     let (index, object) = events
         .iter()
         .enumerate()
         .rev()
         .find_map(|(index, (_, event))| {
             let (object, end) = held_lock(event)?;
-            (end == HoldEnd::HolderCrashed && mentions(&violation.message, object))
-                .then_some((index, object))
+            (end == HoldEnd::HolderCrashed && facts.concerns(object)).then_some((index, object))
         })?;
     let (holder, later) = (&events[index].0.who, &events[index + 1..]);
     let mut holds = later.iter().filter_map(|(_, event)| held_lock(event));
@@ -100,7 +101,7 @@ fn crashed_while_holding(events: &Events<'_>, violation: &Violation) -> Option<S
 }
 
 /// Detects and describes a holder that learned of its session's expiry only after a delay.
-fn noticed_expiry_late(events: &Events<'_>, violation: &Violation) -> Option<String> {
+fn noticed_expiry_late(events: &Events<'_>, facts: &Facts) -> Option<String> {
     events.iter().enumerate().rev().find_map(|(index, (noticed, event))| {
         let TimelineEvent::SessionExpired { .. } = event else {
             return None;
@@ -113,7 +114,7 @@ fn noticed_expiry_late(events: &Events<'_>, violation: &Violation) -> Option<Str
             _ => None,
         })?;
         let was_released = matches!(end, HoldEnd::Released { after_us } if hold.at.plus(*after_us) < expiry.at);
-        (!was_released && mentions(&violation.message, object)).then(|| {
+        (!was_released && facts.concerns(object)).then(|| {
             format!(
                 "{client}'s session expired at {}, but {client} did not find out until {}.",
                 expiry.at, noticed.at
@@ -126,6 +127,7 @@ fn noticed_expiry_late(events: &Events<'_>, violation: &Violation) -> Option<Str
 mod tests {
     use super::*;
     use zabsim_types::SessionId;
+    use zabsim_types::cause::Cause;
 
     fn entry(ms: u64, who: &str, topic: Topic, event: TimelineEvent) -> TimelineEntry {
         TimelineEntry::new(Time::from_ms(ms), who.into(), topic, &event)
@@ -152,19 +154,19 @@ mod tests {
 
     /// Returns the likely cause of a violation of `check` that concerns `/l` and occurs at 50 ms.
     fn cause(verdict: Verdict, check: &str, timeline: &[TimelineEntry]) -> Option<String> {
-        let report = RunReport {
+        let violation = Violation {
+            check: check.into(),
+            at_ms: 50,
+            message: String::new(),
+        };
+        let mut report = RunReport {
             verdict,
             timeline: timeline.to_vec(),
+            violation: Some(violation.clone()),
             ..crate::text::tests::report()
         };
-        likely_cause(
-            &report,
-            &Violation {
-                check: check.into(),
-                at_ms: 50,
-                message: "/l".into(),
-            },
-        )
+        report.set_cause(Cause::new("any").about("/l"));
+        likely_cause(&report, &violation)
     }
 
     #[test]
@@ -222,11 +224,7 @@ mod tests {
         assert_eq!(cause(Verdict::Stuck, "liveness", &timeline), None);
 
         let events = Vec::from_iter(timeline[..3].iter().map(|entry| (entry, entry.event())));
-        let other_lock = Violation {
-            check: "liveness".into(),
-            at_ms: 50,
-            message: "c2 has waited for the lock /l2".into(),
-        };
+        let other_lock = Facts::of("/l2");
         assert_eq!(crashed_while_holding(&events, &other_lock), None);
     }
 

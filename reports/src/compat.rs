@@ -7,6 +7,7 @@ use std::io::{self, Write};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use zabsim_types::Time;
+use zabsim_types::internal::facts::{Facts, Untyped};
 use zabsim_types::internal::released::{Released, all_to_engine};
 use zabsim_types::recording::Recording;
 use zabsim_types::run::{RunReport, TimelineEntry};
@@ -19,7 +20,7 @@ pub fn explain(
     guarantee: Option<&str>,
     writes: &[String],
 ) -> String {
-    engine::explain(&report.to_engine(), recording, guarantee, writes)
+    engine::explain(&upgraded(report), recording, guarantee, writes)
 }
 
 /// Like [`explain()`], but also uses `history` to describe znodes, stale reads and writes that took
@@ -31,29 +32,29 @@ pub fn explain_with_history(
     guarantee: Option<&str>,
     writes: &[String],
 ) -> String {
-    engine::explain_with_history(&report.to_engine(), recording, history, guarantee, writes)
+    engine::explain_with_history(&upgraded(report), recording, history, guarantee, writes)
 }
 
 /// Renders the report, including a final newline.
 pub fn render(report: &RunReport, detail: Detail<'_>) -> String {
-    engine::render(&report.to_engine(), detail)
+    engine::render(&upgraded(report), detail)
 }
 
 /// Renders the short report without its hints about `-v`, for commands that lack that flag.
 pub fn render_without_hints(report: &RunReport) -> String {
-    engine::render_without_hints(&report.to_engine())
+    engine::render_without_hints(&upgraded(report))
 }
 
 /// Renders `entries` as indented and escaped lines. The entries must come from the timeline of
 /// `report`. If there are too many, the least important ones are omitted, and a last line counts
 /// them.
 pub fn timeline_excerpt(report: &RunReport, entries: &[TimelineEntry]) -> Vec<String> {
-    engine::timeline_excerpt(&report.to_engine(), &all_to_engine(entries))
+    engine::timeline_excerpt(&upgraded(report), &all_to_engine(entries))
 }
 
 /// Describes in one line why a run did not meet its expectations.
 pub fn reason(report: &RunReport) -> String {
-    engine::reason(&report.to_engine())
+    engine::reason(&upgraded(report))
 }
 
 /// The contents that [`save`] writes.
@@ -110,7 +111,7 @@ pub struct RunPage<'a> {
 impl RunPage<'_> {
     fn with_engine<T>(&self, render: impl FnOnce(&engine::RunPage<'_>) -> T) -> T {
         render(&engine::RunPage {
-            report: &self.report.to_engine(),
+            report: &upgraded(self.report),
             picture: self.picture,
             promise: self.promise,
             writes: self.writes,
@@ -131,4 +132,22 @@ pub fn partial_run_page(
     notice: Option<&str>,
 ) -> io::Result<String> {
     page.with_engine(|page| engine::partial_run_page(page, window, notice))
+}
+
+/// Drops the operations, holds, server states and znode values that do not affect `window`.
+/// Operations that the violation refers to are always kept.
+pub fn trim_recording(recording: &mut Recording, window: &RangeInclusive<Time>) {
+    let message = recording
+        .violation
+        .as_ref()
+        .map(|found| Untyped(&found.message));
+    let zxids = Facts::of(message).zxids;
+    engine::trim_to_window(recording, window, &zxids);
+}
+
+/// Converts a report, and restores the typed data that the released type cannot hold.
+fn upgraded(report: &RunReport) -> zabsim_types::internal::run::RunReport {
+    let mut report = report.to_engine();
+    engine::upgrade(&mut report);
+    report
 }

@@ -5,14 +5,16 @@
 use crate::causes::{HOLDER_CHECKS, likely_cause};
 use crate::hosts::lanes::client_name;
 use crate::lead_up::{ClientHistory, lead_up, names_error};
-use crate::mentions::mentions;
 use crate::server_status::{ServerStatus, StateCursor};
 use crate::simplify::{format_operation, simplify};
 use crate::text::{PROGRAM, unexercised_parts};
-use crate::violation::{cause, failed_process, is_self_explanatory, sentence, timed_out, waits};
+use crate::violation::{
+    cause, facts, failed_process, is_self_explanatory, sentence, timed_out, waits,
+};
 use crate::{leader_terms, visible};
 use std::fmt::Write;
 use zabsim_types::Time;
+use zabsim_types::internal::facts::{Facts, writes_at};
 use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, Verdict, Violation};
 use zabsim_types::recording::{Evidence, Lane, Operation, Recording};
 use zabsim_types::text::by_name;
@@ -175,7 +177,7 @@ fn list_leaders(report: &RunReport, recording: &Recording, out: &mut String) {
 /// Appends a failed program's last output, which often shows why it exited. If a stack trace or
 /// shutdown messages fill those lines, also appends the last error message before them.
 fn list_last_output(report: &RunReport, violation: &Violation, out: &mut String) {
-    let name = failed_process(report, violation);
+    let name = failed_process(report);
     let printed = report.timeline.iter().filter(|line| {
         let is_output = matches!(line.topic, Topic::Output | Topic::ErrorOutput);
         is_output
@@ -263,10 +265,11 @@ fn describe_context(
     // `evidence` lists the conflicting client events that a check found. It already includes the
     // holders and writes, so list those separately only if it is empty.
     if recording.evidence.is_empty() {
+        let facts = facts(report);
         if report.verdict != Verdict::Stuck {
-            list_holders(recording, violation, at, out);
+            list_holders(recording, &facts, at, out);
         }
-        let writes = recording.writes_named(&violation.message);
+        let writes = writes_at(recording, &facts.zxids);
         if !writes.is_empty() {
             push_line(out, "\nWrites involved:");
         }
@@ -418,11 +421,11 @@ fn list_recent_faults(recording: &Recording, at: Time, out: &mut String) {
 }
 
 /// Lists the clients that assumed they held a resource named in the violation.
-fn list_holders(recording: &Recording, violation: &Violation, at: Time, out: &mut String) {
+fn list_holders(recording: &Recording, facts: &Facts, at: Time, out: &mut String) {
     let holds = recording.holds.iter().filter(|hold| {
         hold.since <= at
             && hold.until.is_none_or(|until| at <= until)
-            && mentions(&violation.message, &hold.object)
+            && facts.concerns(&hold.object)
     });
     for hold in holds {
         let verb = match hold.is_term {

@@ -223,6 +223,14 @@ fn staggered<'a>(messages: impl Iterator<Item = &'a Message>) -> Vec<Arrow<'a>> 
     arrows
 }
 
+/// Whether the sender of `message` was a follower when it sent it.
+fn is_from_follower(recording: &Recording, message: &Message) -> bool {
+    let mut roles = recording.roles.iter().rev();
+    let role =
+        roles.find(|role| Lane::Server(role.server) == message.from && role.at <= message.sent_at);
+    role.is_some_and(|role| role.state == "following")
+}
+
 /// The area that a label occupies, in pixels.
 #[derive(Clone, Copy)]
 struct LabelBox {
@@ -256,7 +264,7 @@ impl<'a> Diagram<'a> {
                 && lanes.contains(&message.from)
                 && lanes.contains(&message.to)
                 // Omit the old vote that a follower repeats until it detects the leader's failure.
-                && !message.text.ends_with("Following")
+                && !(scene == Scene::Election && is_from_follower(recording, message))
         });
         let arrows = staggered(messages);
         // An election starts at the loss of the leader, and other phases at their first message.

@@ -11,13 +11,14 @@ pub use crate::files::{
 };
 pub use crate::history::{Bar, HistoryPage, Tone, history_page};
 pub use crate::lead_up::ClientHistory;
-pub use crate::page::{RunPage, partial_run_page, run_page, trim_recording};
+pub use crate::page::{RunPage, partial_run_page, run_page, trim_to_window};
 pub use crate::reproduce::{seed, typed};
 pub use crate::shiviz::{SHIVIZ_PARSER, shiviz};
 pub use crate::sqlite::{RunId, RunRow, Tables, ViolationRow, sqlite};
+pub use crate::stored::upgrade;
 pub use crate::text::{RECORD, render, render_without_hints};
 pub use crate::timeline::excerpt::timeline_excerpt;
-pub use crate::violation::{in_words, reason};
+pub use crate::violation::{facts, in_words, reason};
 pub use zabsim_types::visible::{shown, visible};
 
 pub use crate::BUGS;

@@ -35,7 +35,7 @@ mod html_head;
 pub mod internal;
 mod lead_up;
 mod leader_terms;
-mod mentions;
+
 mod numbers;
 mod page;
 mod reproduce;
@@ -52,13 +52,13 @@ mod violation;
 
 pub use compat::{
     RunPage, Saved, explain, explain_with_history, partial_run_page, reason, render,
-    render_without_hints, run_page, save, save_with, timeline_excerpt,
+    render_without_hints, run_page, save, save_with, timeline_excerpt, trim_recording,
 };
 pub use internal::{
     Bar, CampaignPage, ClientHistory, Detail, ExtraFile, HistoryPage, RECORD, RUN_BYTES_MAX, RunId,
     RunRow, SHIVIZ_PARSER, SaveError, Scene, Tables, Tone, ViolationRow, campaign_page,
     chrome_trace, history_page, in_words, junit, overwrite_error, render_campaign, render_failover,
-    seed, shiviz, shown, sqlite, trim_recording, typed, visible, write_error_message,
+    seed, shiviz, shown, sqlite, typed, visible, write_error_message,
 };
 
 /// The results of the last `zabsim bugs hunt`, as JSON.

@@ -280,7 +280,7 @@ fn failed_program_output(report: &RunReport) -> Vec<&TimelineEntry> {
     let Some(violation) = report.violation.as_ref().filter(|v| v.check == PROGRAM) else {
         return Vec::new();
     };
-    let name = failed_process(report, violation);
+    let name = failed_process(report);
     let last = |topic| {
         let entries = report.timeline.iter().rev().filter(|entry| {
             let is_from_program = name.as_ref() == Some(&entry.who);

@@ -12,14 +12,14 @@ mod tests;
 
 use crate::detail::Detail;
 use crate::full_timeline::full_timeline;
-use crate::mentions::mentions;
 use crate::numbers::{counted, grouped};
+use crate::violation::facts;
 use merged_line::{Line, SUBJECT_MAX};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::Time;
+use zabsim_types::internal::facts::Facts;
 use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, fault_description};
-use zabsim_types::text::quoted;
-use zabsim_types::timeline::{HoldKind, TimelineEvent};
+use zabsim_types::timeline::TimelineEvent;
 
 /// The maximum number of lines in the short timeline.
 const LINES_MAX: usize = 40;
@@ -103,7 +103,7 @@ pub(crate) fn short_timeline(report: &RunReport) -> ShortTimeline {
     mention_skipped_epochs(&mut items);
     // If some lock acquisitions or operations relate to the violation, omit the unrelated
     // acquisitions, which have the rank `RANK_MAX`.
-    let has_related = violation.is_some_and(|found| promote_related(&mut items, &found.message));
+    let has_related = violation.is_some() && promote_related(&mut items, &facts(report));
     let mut builder = Builder::default();
     for rank_max in (0..=RANK_MAX - u8::from(has_related)).rev() {
         builder = Builder::build(&items, rank_max);
@@ -261,16 +261,11 @@ fn mention_skipped_epochs(items: &mut [RankedEntry<'_>]) {
     }
 }
 
-/// Gives the highest importance to the last acquisitions and operations whose path or claim occurs
-/// in the violation's message. Returns whether there are any.
-fn promote_related(items: &mut [RankedEntry<'_>], message: &str) -> bool {
-    let is_named = |name: &String| name.len() > 1 && mentions(message, name);
+/// Gives the highest importance to the last acquisitions and operations whose path or claim the
+/// violation concerns. Returns whether there are any.
+fn promote_related(items: &mut [RankedEntry<'_>], facts: &Facts) -> bool {
+    let is_named = |name: &String| name != "/" && facts.concerns(name);
     let related = items.iter_mut().rev().filter(|item| match &item.event {
-        TimelineEvent::Held {
-            kind: HoldKind::Claim,
-            object,
-            ..
-        } => is_named(&quoted(object)),
         TimelineEvent::Held { object, .. } => is_named(object),
         TimelineEvent::Operation { paths, .. } => paths.iter().any(is_named),
         _ => false,

@@ -5,6 +5,7 @@ use crate::simplify::simplify;
 use crate::stored;
 use zabsim_types::Time;
 use zabsim_types::cause::Cause;
+use zabsim_types::internal::facts::{Facts, facts_of};
 use zabsim_types::internal::run::{RunReport, Topic, Verdict, Violation};
 use zabsim_types::phrases::CLAUSE_SEPARATOR;
 use zabsim_types::timeline::TimelineEvent;
@@ -12,6 +13,11 @@ use zabsim_types::timeline::TimelineEvent;
 /// Returns the run's cause, or a reconstruction if an earlier release stored the run.
 pub(crate) fn cause(report: &RunReport) -> Cause {
     report.cause().unwrap_or_else(|| stored::cause(report))
+}
+
+/// The paths, zxids and other values that the run's violation names. Empty if it has none.
+pub fn facts(report: &RunReport) -> Facts {
+    facts_of(&cause(report)).clone()
 }
 
 /// Describes the run's violation in a sentence.
@@ -26,11 +32,9 @@ pub(crate) fn is_self_explanatory(report: &RunReport) -> bool {
     cause(report).presentation().summary.is_some()
 }
 
-/// Returns the name of the process that violated the `program` check. Falls back to the first word
-/// of the message if the cause names no process.
-pub(crate) fn failed_process(report: &RunReport, violation: &Violation) -> Option<String> {
-    let recorded = cause(report).context.remove("process");
-    recorded.or_else(|| violation.message.split(' ').next().map(String::from))
+/// Returns the name of the process that violated the `program` check.
+pub(crate) fn failed_process(report: &RunReport) -> Option<String> {
+    cause(report).context.remove("process")
 }
 
 /// Returns the lines that explain a stuck run.

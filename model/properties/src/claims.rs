@@ -13,6 +13,7 @@ use crate::spec::ClaimOptions;
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_model::holders::calm;
 use zabsim_types::cause::Diagnosis;
+use zabsim_types::internal::facts::ClaimName;
 use zabsim_types::{Time, Unaware, diagnosis};
 
 /// The periods in which program copies held claims. The caller must add a run's acquisitions and
@@ -150,7 +151,12 @@ impl<'a> Claims<'a> {
             }
             active.insert(index);
             let all: Vec<_> = active.iter().map(|index| &self.periods[*index]).collect();
-            Some((at, find_conflict(period, &all)?.with("claim", &period.what)))
+            Some((
+                at,
+                find_conflict(period, &all)?
+                    .about(ClaimName(&period.what))
+                    .with("claim", &period.what),
+            ))
         });
         Evaluation::new(examined, "counted, shared or polled claims").failing(failure)
     }
@@ -203,7 +209,13 @@ impl<'a> Claims<'a> {
                     return None;
                 }
             };
-            Some((at, found.about_host(who).with("claim", &period.what)))
+            Some((
+                at,
+                found
+                    .about_host(who)
+                    .about(ClaimName(&period.what))
+                    .with("claim", &period.what),
+            ))
         }))
     }
 }

@@ -122,8 +122,13 @@ impl Cause {
     /// failure thus gets a new fingerprint. Order and repetition do not matter, and `all` may
     /// include `self`.
     #[must_use]
-    pub fn with_other_causes(self, all: impl IntoIterator<Item = Cause>) -> Cause {
-        let mut others: BTreeSet<String> = all.into_iter().map(|cause| cause.shape()).collect();
+    pub fn with_other_causes(mut self, all: impl IntoIterator<Item = Cause>) -> Cause {
+        let mut others = BTreeSet::new();
+        for cause in all {
+            others.insert(cause.shape());
+            // The run's message lists all of its failures.
+            self.add_facts(&cause.facts.as_deref());
+        }
         others.remove(&self.shape());
         match others.is_empty() {
             true => self,

@@ -69,22 +69,6 @@ pub struct Recording {
 #[doc(hidden)]
 pub use self::Recording as Picture;
 
-impl Recording {
-    /// The indexes of the client writes whose zxids appear in `text`, in order of appearance.
-    pub fn writes_named(&self, text: &str) -> Vec<Place> {
-        let mut named = Vec::new();
-        for (place, operation) in self.operations.iter().enumerate() {
-            if let Some(zxid) = operation.zxid.filter(|_| operation.kind.is_update())
-                && let Some(at) = text.find(&zxid.to_string())
-            {
-                named.push((at, place as Place));
-            }
-        }
-        named.sort_unstable();
-        named.into_iter().map(|(_, place)| place).collect()
-    }
-}
-
 /// The process at which something happens. It displays as `s1`, `c2`, `p1`, or `--` for the
 /// simulator.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]

@@ -6,6 +6,7 @@ use crate::explain::describe_step;
 use crate::violation::format_message;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use zabsim_types::internal::facts::writes_at;
 use zabsim_types::recording::{
     DiskWork, Lane, Liveness, Message, Operation, OperationOutcome, Recording, RoleChange,
     ServerState, StateChange, Step, StepInput, Znode,
@@ -15,8 +16,8 @@ use zabsim_types::{ServerId, Time, Zxid, text};
 /// The value that encodes a missing duration or step index.
 const ABSENT: i64 = -1;
 
-/// Returns the recording's columns and string table as JSON.
-pub(super) fn encode_recording(recording: &Recording) -> Value {
+/// Returns the recording's columns and string table as JSON. `zxids` are those of the violation.
+pub(super) fn encode_recording(recording: &Recording, zxids: &[Zxid]) -> Value {
     let numbering = ZxidNumbering::for_states(&recording.states);
     let mut encoder = Encoder {
         numbering,
@@ -81,10 +82,6 @@ pub(super) fn encode_recording(recording: &Recording) -> Value {
         let clients: Vec<u32> = clients.map(|id| lane(Lane::Client(*id))).collect();
         json!([program.name, clients])
     });
-    let violation = recording.violation.as_ref();
-    let writes = violation.map_or(Vec::new(), |violation| {
-        recording.writes_named(&violation.message)
-    });
     let evidence = recording.evidence.iter().map(|item| {
         let client = lane(Lane::Client(item.client));
         json!([item.at, client, item.operation, describe_step(item)])
@@ -108,7 +105,7 @@ pub(super) fn encode_recording(recording: &Recording) -> Value {
         "connections": connections.collect::<Vec<_>>(),
         "contradiction": recording.contradiction.as_deref().map(format_message),
         "evidence": evidence.collect::<Vec<_>>(),
-        "writes": writes,
+        "writes": writes_at(recording, zxids),
         "znodes": recording.znodes.iter().map(|znode| encode_znode(znode, numbering)).collect::<Vec<_>>(),
         "words": encoder.strings,
     })

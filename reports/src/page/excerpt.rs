@@ -1,15 +1,16 @@
 //! Reduces a long run to the part that an HTML report shows in detail.
 
 use std::ops::RangeInclusive;
-use zabsim_types::Time;
+use zabsim_types::internal::facts::writes_at;
 use zabsim_types::recording::{Place, Recording, StateChange};
+use zabsim_types::{Time, Zxid};
 
 /// Drops the operations, holds, server states and znode values that do not affect `window`.
-/// Operations that the violation refers to are always kept.
-pub fn trim_recording(recording: &mut Recording, window: &RangeInclusive<Time>) {
+/// The evidence and the writes with the violation's `zxids` are always kept.
+pub fn trim_to_window(recording: &mut Recording, window: &RangeInclusive<Time>, zxids: &[Zxid]) {
     let (from, to) = (*window.start(), *window.end());
     let overlaps = |since, until: Option<Time>| since <= to && until.is_none_or(|at| at >= from);
-    trim_operations(recording, overlaps);
+    trim_operations(recording, overlaps, zxids);
     recording
         .holds
         .retain(|hold| overlaps(hold.since, hold.until));
@@ -31,13 +32,15 @@ pub fn trim_recording(recording: &mut Recording, window: &RangeInclusive<Time>) 
 
 /// Keeps the operations that overlap the window or that the violation refers to, and updates the
 /// evidence's indexes.
-fn trim_operations(recording: &mut Recording, overlaps: impl Fn(Time, Option<Time>) -> bool) {
+fn trim_operations(
+    recording: &mut Recording,
+    overlaps: impl Fn(Time, Option<Time>) -> bool,
+    zxids: &[Zxid],
+) {
     let operations = recording.operations.iter();
     let mut keep: Vec<bool> = operations.map(|op| overlaps(op.since, op.until)).collect();
-    let violation = recording.violation.as_ref();
-    let named = violation.map(|violation| recording.writes_named(&violation.message));
     let evidence = recording.evidence.iter().filter_map(|item| item.operation);
-    for index in evidence.chain(named.unwrap_or_default()) {
+    for index in evidence.chain(writes_at(recording, zxids)) {
         keep[index as usize] = true;
     }
     for index in recording

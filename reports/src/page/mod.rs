@@ -11,14 +11,14 @@ mod columns;
 mod excerpt;
 mod hosts;
 
-pub use excerpt::trim_recording;
+pub use excerpt::trim_to_window;
 
 use crate::causes::likely_cause;
 use crate::history::embedded_diagram;
 use crate::reproduce::{seed, typed};
 use crate::text::unexercised_parts;
 use crate::timeline::{ShortTimeline, short_timeline};
-use crate::violation::{cause, is_self_explanatory, sentence, timed_out, waits};
+use crate::violation::{cause, facts, is_self_explanatory, sentence, timed_out, waits};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use flate2::Compression;
@@ -26,6 +26,7 @@ use flate2::write::ZlibEncoder;
 use hosts::HostView;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
+use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::ops::RangeInclusive;
 use zabsim_types::Time;
@@ -85,7 +86,11 @@ pub fn partial_run_page(
     // Assign these large values separately, because `json!` would copy them.
     data["run"] = encode_report(page.report, window);
     data["run"]["notice"] = json!(notice);
-    data["picture"] = columns::encode_recording(page.picture);
+    let facts = facts(page.report);
+    let held = page.picture.holds.iter().map(|hold| &*hold.object);
+    let involved: BTreeSet<&str> = held.filter(|object| facts.concerns(object)).collect();
+    data["run"]["involved_locks"] = json!(involved);
+    data["picture"] = columns::encode_recording(page.picture, &facts.zxids);
     data["hosts"] = serde_json::to_value(HostView::of(page.report, page.picture))?;
     let mut compressed = ZlibEncoder::new(Vec::new(), Compression::best());
     // Write all the data in one call. Small writes are slow, because the encoder clears its whole
@@ -251,7 +256,7 @@ mod tests {
             contradiction: Some(seen.to_string()),
             ..Recording::default()
         };
-        let text = &columns::encode_recording(&recording)["contradiction"];
+        let text = &columns::encode_recording(&recording, &[])["contradiction"];
         assert_eq!(
             text,
             "c5 and c1 hold /l concurrently, and both sessions are alive"

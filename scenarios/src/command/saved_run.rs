@@ -440,7 +440,10 @@ fn read_report(file: &Path) -> Result<RunReport, String> {
         }
         None => return Err(format!("{name}: not a saved run: it has no `schema`")),
     }
-    serde_json::from_value(value).map_err(|error| format!("{name}: not a saved run: {error}"))
+    let mut report = serde_json::from_value(value)
+        .map_err(|error| format!("{name}: not a saved run: {error}"))?;
+    zabsim_reports::internal::upgrade(&mut report);
+    Ok(report)
 }
 
 /// Returns the recording of a run from [`SavedRun::recorded`].
@@ -460,25 +463,22 @@ pub(super) fn violated_guarantee(report: &RunReport) -> Option<&'static str> {
 /// The maximum number of transactions described for a violation.
 const WRITES_MAX: usize = 3;
 
-/// Describes the transactions whose zxids appear in the violation's message. Client writes that got
-/// a response are skipped, which leaves session transactions, writes without a response, and
-/// uncommitted proposals.
+/// Describes the transactions that the violation names. Client writes that got a response are
+/// skipped, which leaves session transactions, writes without a response, and uncommitted
+/// proposals.
 pub(super) fn describe_writes(finished: &Finished) -> Vec<String> {
-    let (Some(violation), Some(recording)) = (&finished.report.violation, &finished.recording)
-    else {
+    let Some(recording) = &finished.recording else {
         return Vec::new();
     };
-    let message = &violation.message;
-    let known = recording.writes_named(message).into_iter();
-    let known: BTreeSet<Option<Zxid>> = known
-        .map(|place| recording.operations[place as usize].zxid)
-        .collect();
+    let zxids = zabsim_reports::internal::facts(&finished.report).zxids;
+    let writes = recording.operations.iter().filter(|op| op.kind.is_update());
+    let known: BTreeSet<Option<Zxid>> = writes.map(|write| write.zxid).collect();
     let clients: BTreeMap<SessionId, ProcessId> = (recording.connections.iter())
         .map(|connection| (connection.session, connection.client))
         .collect();
     let named = |zxid: Zxid| match known.contains(&Some(zxid)) {
         true => None,
-        false => message.find(&zxid.to_string()),
+        false => zxids.iter().position(|named| *named == zxid),
     };
     let mut descriptions = BTreeMap::new();
     for txn in finished.log.iter().flat_map(|log| &log.txns) {

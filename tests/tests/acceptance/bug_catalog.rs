@@ -6,11 +6,11 @@
 use std::fs;
 use std::path::Path;
 use zab::{Bug, InjectedBugs};
-use zabsim_scenarios::library;
-use zabsim_scenarios::run::run_scenario;
+use zabsim_format::internal::library;
+use zabsim_runner::internal::run::run_scenario;
 use zabsim_tests::{spread, zabsim};
-use zabsim_types::fingerprint::Fingerprint;
-use zabsim_types::run::RunReport;
+use zabsim_types::internal::facts::assert_facts_match;
+use zabsim_types::internal::run::RunReport;
 
 /// A line such as `rule unless SomeBug;` declares a predicate that is false if the bug is enabled.
 /// For each bug, some code must call one of its predicates.
@@ -103,9 +103,9 @@ fn a_saved_run_records_and_replays_its_injected_bugs() {
         serde_json::from_str(&text).expect("a report")
     };
     let report = read();
-    // `planted` lists the injected bugs by catalog ID, and `consulted` those that were reached.
-    assert_eq!(report.planted, ["fear#22", "fear#37"]);
-    assert_eq!(report.consulted, ["fear#22"]);
+
+    assert_eq!(report.injected_bugs, ["fear#22", "fear#37"]);
+    assert_eq!(report.reached_bugs, ["fear#22"]);
     assert_eq!(zabsim(["replay", saved]).code, 0);
     let ran = zabsim(["run", "leader-crash", "--force"].iter().chain(&out));
     assert_eq!(ran.code, 0, "{ran:?}");
@@ -169,7 +169,7 @@ fn failing_report(bug: Bug) -> RunReport {
     let mut script = library::find(&file).expect("each bug has a script");
     script.plan.bugs = InjectedBugs::of(&[bug]);
     let mut reports = (1..=20).map(|seed| run_scenario(&script, &name, seed, false).report);
-    let report = reports.find(|report| Fingerprint::of(report).is_some());
+    let report = reports.find(|report| report.fingerprint().is_some());
     report.expect("the script exposes its bug")
 }
 
@@ -189,15 +189,22 @@ fn reworded(report: &RunReport) -> RunReport {
 /// A fingerprint identifies a failure independently of its seed. Stored campaign journals and
 /// `--after` rely on fingerprints, so rewording a message must not change this snapshot. Failures
 /// that had distinct fingerprints at commit 4983420 must also stay distinct.
+///
+/// Because the scripts are slow to run twice, this also tests that each violation has the zxids
+/// and paths of its message as facts.
 #[test]
 fn the_failures_of_the_scripts_keep_their_fingerprints() {
     let released = include_str!("../../data/released-4983420/bug-fingerprints.txt");
     let found = spread(Bug::ALL, 2, |bug| {
         let report = failing_report(*bug);
-        let found = Fingerprint::of(&report).expect("the run fails");
-        assert!(report.cause().is_some(), "{bug}: {found}");
+        let found = report.fingerprint().expect("the run fails");
+        let cause = report
+            .cause()
+            .unwrap_or_else(|| panic!("{bug}: {found} has no cause"));
+        let violation = report.violation.as_ref().expect("the run fails");
+        assert_facts_match(&cause, &violation.message);
         assert_eq!(
-            Fingerprint::of(&reworded(&report)),
+            reworded(&report).fingerprint(),
             Some(found.clone()),
             "{bug}"
         );

@@ -2,5 +2,6 @@
 //! engine's types, and no other module of this crate uses them.
 
 mod check_report;
+mod recording;
 pub mod run;
 mod timeline_entry;

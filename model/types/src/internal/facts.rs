@@ -7,7 +7,9 @@
 pub use crate::cause::facts::{ClaimName, Facts, HostName, Subject, Untyped};
 
 use super::committed_log::TxnKind;
+use crate::Zxid;
 use crate::cause::{Cause, Diagnosis};
+use crate::recording::{Place, Recording};
 
 /// The facts of `cause`. They are empty if it was stored without facts and has not been upgraded.
 pub fn facts_of(cause: &Cause) -> &Facts {
@@ -27,6 +29,17 @@ pub fn facts_of(cause: &Cause) -> &Facts {
 /// form.
 pub fn lacks_facts(cause: &Cause) -> bool {
     cause.facts.is_none()
+}
+
+/// The indexes of the client writes in `recording` that have one of `zxids`, in that order.
+pub fn writes_at(recording: &Recording, zxids: &[Zxid]) -> Vec<Place> {
+    let mut places = Vec::new();
+    for zxid in zxids {
+        let operations = (0..).zip(&recording.operations);
+        let writes = operations.filter(|(_, op)| op.zxid == Some(*zxid) && op.kind.is_update());
+        places.extend(writes.map(|(place, _): (Place, _)| place));
+    }
+    places
 }
 
 impl Cause {
@@ -89,7 +102,7 @@ pub fn assert_facts_match(cause: &Cause, message: &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{SessionId, Zxid, diagnosis};
+    use crate::{SessionId, diagnosis};
 
     #[test]
     fn facts_are_in_json_but_not_in_the_displayed_form() {

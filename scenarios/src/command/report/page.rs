@@ -4,7 +4,7 @@ use crate::command::saved_run::excerpt::window_note;
 use crate::command::saved_run::{SavedRun, describe_writes, recording_of, violated_guarantee};
 use zabsim_campaign::MINIMAL;
 use zabsim_format::internal::library::read_bounded;
-use zabsim_reports::internal::{RunPage, partial_run_page, run_page, trim_recording};
+use zabsim_reports::internal::{RunPage, facts, partial_run_page, run_page, trim_to_window};
 use zabsim_runner::internal::run::Finished;
 use zabsim_simulator::internal::spec::limits::StepWindow;
 
@@ -44,7 +44,8 @@ pub(super) fn page(
 pub(super) fn trim(finished: &mut Finished, window: Option<StepWindow>) {
     (finished.history, finished.log) = (Vec::new(), None);
     if let (Some(recording), Some(window)) = (&mut finished.recording, window) {
-        trim_recording(recording, &(window.from..=window.until));
+        let zxids = facts(&finished.report).zxids;
+        trim_to_window(recording, &(window.from..=window.until), &zxids);
     }
 }
 

@@ -7,7 +7,7 @@ use crate::record::client_timeline::{is_scripted, paths_of};
 use crate::record::operation_text::{describe_op, describe_reply};
 use std::collections::BTreeMap;
 use zabsim_collections::Lookup;
-use zabsim_types::internal::run::{TimelineEntry, Topic, Violation};
+use zabsim_types::internal::run::{TimelineEntry, Topic};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{
     CallId, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId, Reply, Time, ZPath, Zxid,
@@ -25,16 +25,14 @@ struct Write<'a> {
     is_shown: bool,
 }
 
-/// Returns the entries for the writes involved in `violation`, in zxid order. `name` maps a client
-/// to its display name.
+/// Returns the entries for the writes involved in a violation that names `zxids`, in zxid order.
+/// `name` maps a client to its display name.
 pub(crate) fn lines(
     history: &[HistoryEvent],
-    violation: &Violation,
+    zxids: &[Zxid],
     name: impl Fn(ProcessId) -> String,
 ) -> Vec<TimelineEntry> {
-    let is_named = |zxid: &Zxid| violation.message.contains(&zxid.to_string());
-    // A zxid is written as ⟨epoch,counter⟩, so a message without that bracket mentions none.
-    if !violation.message.contains('⟨') {
+    if zxids.is_empty() {
         return Vec::new();
     }
     let mut pending: Lookup<CallId, (Time, &Op)> = Lookup::new();
@@ -77,7 +75,7 @@ pub(crate) fn lines(
     }
     let mut involved = BTreeMap::new();
     for (_, node_writes) in writes.in_order() {
-        let named = node_writes.keys().filter(|zxid| is_named(zxid));
+        let named = node_writes.keys().filter(|zxid| zxids.contains(zxid));
         for zxid in named {
             involved.extend(node_writes.range(..=*zxid).rev().take(2));
         }
@@ -150,24 +148,19 @@ mod tests {
             history.push(event(call * 10, HistoryKind::Invoke { id, request }));
             history.push(event(call * 10 + 5, response));
         }
-        let violation = |message: &str| Violation {
-            check: "linearizable-writes".to_string(),
-            at_ms: 35,
-            message: message.to_string(),
-        };
-        let rendered = |message| -> Vec<String> {
-            let lines = lines(&history, &violation(message), |who| format!("c{}", who.0));
+        let rendered = |zxids: &[Zxid]| -> Vec<String> {
+            let lines = lines(&history, zxids, |who| format!("c{}", who.0));
             (lines.iter())
                 .map(|line| format!("{} {} {}", line.at, line.who, line.text()))
                 .collect()
         };
         assert_eq!(
-            rendered("transaction ⟨1,9⟩: expected BadVersion"),
+            rendered(&[Zxid::new(1, 9)]),
             [
                 "0.015s c1 set /a if its version is 0: set, version 7 (0.010 to 0.015 s)",
                 "0.035s c2 set /a if its version is 0: set, version 9 (0.030 to 0.035 s)",
             ]
         );
-        assert_eq!(rendered("no leader").len(), 0);
+        assert_eq!(rendered(&[]).len(), 0);
     }
 }

@@ -5,6 +5,7 @@
 use crate::record::operation_text::describe_op;
 use std::collections::BTreeSet;
 use zabsim_collections::{Lookup, LookupSet};
+use zabsim_types::internal::facts::Facts;
 use zabsim_types::{
     CallId, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId, RecipeEvent, RecipeStep, Reply,
     SessionChange, Time, ZPath,
@@ -22,6 +23,8 @@ pub(crate) struct Wait {
     blocker: Option<String>,
     /// Whether the client waits for a watch event, and so may simply be idle.
     pub(crate) is_watch: bool,
+    /// The znodes that the description names.
+    pub(crate) facts: Facts,
 }
 
 impl Wait {
@@ -207,6 +210,7 @@ impl<'a> WaitTracker<'a> {
                 since: *since,
                 what: format!("has waited {what} {object} since {since}"),
                 blocker: Some(holder),
+                facts: Facts::of(object),
                 is_watch: false,
             });
         }
@@ -226,6 +230,7 @@ impl<'a> WaitTracker<'a> {
                     describe_op(op)
                 ),
                 blocker: self.describe_creator(op.path(), crashed),
+                facts: Facts::of(op),
                 is_watch: false,
             });
         }
@@ -242,6 +247,7 @@ impl<'a> WaitTracker<'a> {
                     describe_op(pending)
                 ),
                 blocker: None,
+                facts: Facts::of(pending),
                 is_watch: false,
             });
         }
@@ -250,6 +256,7 @@ impl<'a> WaitTracker<'a> {
             since: *since,
             what: format!("has waited for a watch event on {path} since {since}"),
             blocker: self.describe_creator(Some(path), crashed),
+            facts: Facts::of(path),
             is_watch: true,
         })
     }

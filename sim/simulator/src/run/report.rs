@@ -16,6 +16,7 @@ use std::time::{Duration, Instant};
 use zabsim_types::Time;
 use zabsim_types::cause::Cause;
 use zabsim_types::diagnosis;
+use zabsim_types::internal::facts::facts_of;
 use zabsim_types::internal::run::{
     CheckReport, RUN_SCHEMA, Reached, RunReport, TimelineEntry, Topic, Verdict,
 };
@@ -143,7 +144,7 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
     let crashed_clients = crashed_clients.map(|client| client.id).collect();
     let mut timeline = std::mem::take(&mut records.timeline);
     let programs = simulator.program_lanes();
-    if let (Verdict::Fail, Some(violation)) = (verdict, &violation) {
+    if let (Verdict::Fail, Some(violation), Some(cause)) = (verdict, &violation, &cause) {
         // The violation's time has only millisecond precision. Use the end of that millisecond, so
         // that the entry follows the events that caused it.
         let at = Time::from_ms(violation.at_ms).plus(999);
@@ -158,7 +159,7 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
         ));
         timeline.extend(violation_writes::lines(
             &records.history,
-            violation,
+            &facts_of(cause).zxids,
             |client| {
                 let owns_client = |program: &&ProgramLane| program.clients.contains(&client);
                 let program = programs.iter().find(owns_client);

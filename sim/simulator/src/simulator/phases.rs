@@ -11,6 +11,7 @@ use std::collections::BTreeSet;
 use zabsim_collections::CompactCollect;
 use zabsim_types::cause::{Diagnosis, without_copy_number};
 use zabsim_types::diagnosis;
+use zabsim_types::internal::facts::{Facts, Untyped};
 use zabsim_types::internal::run::Topic;
 use zabsim_types::phrases::CLAUSE_SEPARATOR;
 use zabsim_types::presentation::WaitingClient;
@@ -211,10 +212,12 @@ impl Simulator {
         });
 
         clauses.extend(waits.iter().map(|(who, wait)| wait.describe(who)));
+        let facts = Facts::of(Vec::from_iter(waits.iter().map(|(_, wait)| &wait.facts)));
         let waiting = waits
             .into_iter()
             .map(|(who, wait)| WaitingClient::new(who, Some(wait.since), wait.what));
-        let found = diagnosis!("test-timeout", "{}", clauses.join(CLAUSE_SEPARATOR));
+        let found =
+            diagnosis!("test-timeout", "{}", clauses.join(CLAUSE_SEPARATOR)).about((leader, facts));
         self.with_server_waits(found).with_presentation(|shown| {
             shown.condensed = condensed;
             shown.waiting = waiting.collect();
@@ -250,6 +253,7 @@ impl Simulator {
                 false => names.join(" "),
             },
         )
+        .about(&up)
         .with("quorum", if has_quorum { "up" } else { "down" })
         .with_presentation(|shown| shown.timed_out = self.faults.are_healed())
     }
@@ -267,6 +271,7 @@ impl Simulator {
             more => format!("has received {more} responses"),
         };
         let wait = describe_wait(self.recorder.history(), client.id, &self.crashed_clients());
+        let facts = wait.as_ref().map(|wait| wait.facts.clone());
         let (waits, since, what) = match wait {
             Some(wait) => (wait.describe(&who), Some(wait.since), wait.what),
             None => {
@@ -279,6 +284,7 @@ impl Simulator {
             "{waits}; {connection} and {responses} since all faults ended at {}",
             self.faults.healed_at()
         )
+        .about((client.id, facts, client.attached_to()))
         .with("client", without_copy_number(&client.name()))
         .with_presentation(|shown| {
             shown.timed_out = true;
@@ -296,7 +302,10 @@ impl Simulator {
         if !self.servers.iter().all(is_idle) {
             for server in self.servers.iter() {
                 found.message += CLAUSE_SEPARATOR;
-                found.message += &self.describe_server_wait(server);
+                let wait = self.describe_server_wait(server);
+                found.message += &wait;
+                // `zab` describes its state only as text.
+                found = found.about((server.id, Untyped(&wait)));
             }
         }
         found

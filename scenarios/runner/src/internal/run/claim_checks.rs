@@ -10,6 +10,7 @@ use zabsim_model::CommittedLog;
 use zabsim_model::holders::{Vacancy, calm, terms, vacancy};
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
+use zabsim_types::internal::facts::ClaimName;
 use zabsim_types::internal::run::Verdict;
 use zabsim_types::presentation::WaitingClient;
 use zabsim_types::text::{self, quoted};
@@ -35,6 +36,7 @@ fn first_vacancy(
             "cannot check that {what} has a holder within {within}: the run has no fault-free \
              period of {within}; increase `duration` or decrease `within`"
         )
+        .about(ClaimName(&held.what))
         .with("claim", &held.what));
     }
     Ok(vacancy(history, &held.what, within_us, fault_free))
@@ -78,6 +80,7 @@ fn stale_write(
              but {client} had never held it",
             op + 1
         )
+        .about((ProcessId(scripted.client), &scripted.op, ClaimName(what)))
         .with("claim", what));
     };
     let mut later = terms.iter().filter(|term| term.who != client);
@@ -97,6 +100,7 @@ fn stale_write(
                 next.who,
                 next.from
             )
+            .about((ProcessId(scripted.client), &scripted.op, ClaimName(what)))
             .with("claim", what),
         )
     }))
@@ -214,6 +218,7 @@ pub(crate) fn waits_for_itself(
         let waiting = WaitingClient::new(format!("c{client}"), Some(*since), what);
         Some(
             found
+                .about((ProcessId(*client), before, own))
                 .with("reply", reply)
                 .with_presentation(|shown| shown.waiting.push(waiting)),
         )

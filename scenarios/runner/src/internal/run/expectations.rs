@@ -20,6 +20,7 @@ use zabsim_simulator::internal::{
 use zabsim_types::Time;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
+use zabsim_types::internal::facts::facts_of;
 use zabsim_types::internal::run::{CheckReport, RunReport, Verdict};
 use zabsim_types::phrases::PROCESSED;
 use zabsim_types::text::quoted;
@@ -252,7 +253,8 @@ impl Run<'_> {
     /// to the violation.
     fn explain_deadlock(&self, outcome: &mut RunOutcome) {
         let report = &mut outcome.report;
-        let stuck = report.cause().unwrap_or_default().presentation();
+        let original = report.cause().unwrap_or_default();
+        let stuck = original.presentation();
         let (Verdict::Stuck, Some(violation), Some(log)) =
             (report.verdict, &mut report.violation, &outcome.log)
         else {
@@ -272,7 +274,8 @@ impl Run<'_> {
             if let Some(check) = checks.find(|check| check.name == violation.check) {
                 check.detail.clone_from(&violation.message);
             }
-            report.set_cause(reason.cause.with_presentation(|shown| *shown = stuck));
+            let cause = reason.cause.about(facts_of(&original));
+            report.set_cause(cause.with_presentation(|shown| *shown = stuck));
         }
     }
 

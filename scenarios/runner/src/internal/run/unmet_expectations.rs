@@ -89,6 +89,7 @@ pub(crate) fn wrong_hold_outcomes(
                 format_spans(&spans),
                 allowed.join(" or ")
             )
+            .about(&hold.path)
             .with("path", &hold.path)
             .with("outcome", found),
         )
@@ -130,6 +131,7 @@ pub(crate) fn wrong_final_nodes(
                         "wrong-final-node",
                         "in the final tree, {path} exists, expected absent"
                     )
+                    .about(path)
                     .with("path", path),
                 );
             }
@@ -184,6 +186,7 @@ pub(crate) fn wrong_final_nodes(
                 "wrong-final-node",
                 "in the final tree, {path} {found}, expected {expected}"
             )
+            .about(path)
             .with("path", path)
             .with("state", state),
         )

@@ -52,6 +52,7 @@ pub(crate) fn add_to_report(
     }
     raised.sort_by_key(|(_, misuse)| misuse.at);
     let mut reported = BTreeSet::new();
+    let mut warned = BTreeSet::new();
     for (hint, misuse) in raised {
         let (host, name) = (&activity.hosts[misuse.host], hint.name());
         if host.level(hint) == HintLevel::Off || !reported.insert((hint, misuse.host)) {
@@ -69,9 +70,11 @@ pub(crate) fn add_to_report(
             report.as_expected = false;
             continue;
         }
-        let has_no_warning =
-            |check: &&mut CheckReport| check.name == name && check.detail == hint.unit();
-        if let Some(check) = report.checks.iter_mut().find(has_no_warning) {
+        let check = report
+            .checks
+            .iter_mut()
+            .find(|check| check.name == name && check.ok);
+        if let Some(check) = check.filter(|_| warned.insert(hint)) {
             check.detail = message;
         }
         let event = TimelineEvent::Warning { summary };

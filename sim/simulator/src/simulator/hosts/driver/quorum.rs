@@ -101,6 +101,7 @@ impl Simulator {
                 "{id} leads epoch {epoch} with a history up to {kept}, although {committed} \
                  was committed"
             )
+            .about((id, kept, committed))
             .about_missing_write(id, kept, committed);
             let violation = Violation {
                 check: DURABILITY_CHECK.to_string(),

@@ -1,8 +1,8 @@
-//! Finds the path of a znode or the name of a claim in a violation's message.
+//! Finds the path of a znode or the name of a claim in a stored violation's message.
 
 /// Whether `message` contains `name` as a whole, or a path below it. `/lock-1` is mentioned in
 /// `/lock-1/node`, but not in `/lock-10` or `/app/lock-1`.
-pub(crate) fn mentions(message: &str, name: &str) -> bool {
+pub(super) fn mentions(message: &str, name: &str) -> bool {
     let is_name_part = |letter: char| letter.is_alphanumeric() || "-_".contains(letter);
     message.match_indices(name).any(|(at, _)| {
         let (before, after) = (&message[..at], &message[at + name.len()..]);
