@@ -4,12 +4,12 @@ use crate::detail::Detail;
 use crate::numbers::{counted, grouped};
 use crate::reproduce::{seed, typed};
 use crate::violation::{cause, failed_process, sentence, timed_out, waits};
-use crate::{stored, timeline, visible};
+use crate::{timeline, visible};
 use std::fmt::Write;
+use zabsim_types::Time;
 use zabsim_types::internal::run::{
     CheckReport, HOLDERS_NOT_JUDGED, RunReport, TimelineEntry, Topic, Verdict, checks_holders,
 };
-use zabsim_types::{Time, phrases};
 
 /// The value of `Violation::check` for a `zabsim serve` run with an incomplete recording. Only part
 /// of such a run was checked.
@@ -158,9 +158,7 @@ fn write_summary(report: &RunReport, detail: Detail<'_>, shows_hints: bool, out:
     }
     let queues = report.checks.iter();
     let mut queues = queues.filter(|check| check.name == "at-least-once" && check.ok);
-    if let Some(queues) = queues.next().filter(|check| {
-        check.detail.contains(phrases::PROCESSED) || check.detail.contains(stored::PROCESSED)
-    }) {
+    if let Some(queues) = queues.find(|check| report.noteworthy_checks.contains(&check.name)) {
         line!(out, "Queues     {} {}", queues.examined, queues.detail);
     }
     if matches!(detail, Detail::Full(_)) {
@@ -529,12 +527,17 @@ pub(crate) mod tests {
             reproduce: "cargo run --release -- run leader-crash --seed 0x0000000000000007".into(),
             inputs: None,
             scenario_toml: String::new(),
+            about_parts: None,
+            noteworthy_checks: Vec::new(),
+            inferred_cause: None,
         }
     }
 
     #[test]
     fn a_failing_run_shows_its_verdict_and_timeline() {
-        insta::assert_snapshot!(render(&report(), Detail::Short));
+        let mut report = report();
+        crate::stored::upgrade(&mut report);
+        insta::assert_snapshot!(render(&report, Detail::Short));
     }
 
     #[test]

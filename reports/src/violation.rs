@@ -12,7 +12,8 @@ use zabsim_types::timeline::TimelineEvent;
 
 /// Returns the run's cause, or a reconstruction if an earlier release stored the run.
 pub(crate) fn cause(report: &RunReport) -> Cause {
-    report.cause().unwrap_or_else(|| stored::cause(report))
+    let inferred = || report.inferred_cause.clone();
+    report.cause().or_else(inferred).unwrap_or_default()
 }
 
 /// The paths, zxids and other values that the run's violation names. Empty if it has none.
@@ -112,6 +113,7 @@ mod tests {
                              c1 has had it since 7.295s; it is connected to s3; c6 has not come to its end since the world healed at 20.000s: \
                              its program waits; the servers: s1 waits for nothing: it serves (apply queue 0)"
             .to_string();
+        stored::upgrade(&mut report);
         let output = reason(&report);
         assert!(
             output.starts_with("c5 has waited to hold /l since 8.547s"),
@@ -120,6 +122,7 @@ mod tests {
         let violation = report.violation.as_mut().expect("a violation");
         violation.message =
             "no leader is established (2 of 3: s1 s2); s1 waits for votes; s3 is down".to_string();
+        stored::upgrade(&mut report);
         assert_eq!(reason(&report), "no leader is established (2 of 3: s1 s2)");
     }
 
@@ -138,6 +141,7 @@ mod tests {
             at_ms: 65_000,
             message: "c5 has not come to its end since the world healed at 20.000s".to_string(),
         });
+        stored::upgrade(&mut report);
         assert_eq!(
             timed_out(&report).as_deref(),
             Some("at 65.000s, 45 s after the last fault")
@@ -145,6 +149,7 @@ mod tests {
         // A livelock is not a timeout.
         let endless = "time stands still: 1000000 events at 65.000s".to_string();
         report.violation.as_mut().expect("a violation").message = endless;
+        stored::upgrade(&mut report);
         assert_eq!(timed_out(&report), None);
     }
 }

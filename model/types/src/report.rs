@@ -133,6 +133,25 @@ pub struct RunReport {
     /// The scenario as TOML, before any random values were generated. It lets the run be replayed
     /// from the report alone.
     pub scenario_toml: String,
+    /// The parts of `about`, if it lists injected bugs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub about_parts: Option<AboutParts>,
+    /// The names of the passed checks whose detail is a finding, such as a hint's warning.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub noteworthy_checks: Vec<String>,
+    /// The cause that was inferred on loading, if the report was stored before violations had
+    /// codes. It serves only for display: it is never stored, and fingerprints ignore it.
+    #[serde(skip)]
+    pub inferred_cause: Option<Cause>,
+}
+
+/// The parts of the description of a run with injected bugs.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct AboutParts {
+    /// The scenario's own description.
+    pub scenario: String,
+    /// Each injected bug's ID and title, as in `fear#34, setData accepts any version`.
+    pub bugs: Vec<String>,
 }
 
 impl RunReport {

@@ -162,7 +162,10 @@ fn encode_report(report: &RunReport, window: &RangeInclusive<Time>) -> Value {
     let timeline_lines = lines.iter();
     let timeline_lines =
         timeline_lines.map(|line| json!([line.at, line.who, line.topic, line.what]));
-    let (about, injected) = split_description(report);
+    let (about, injected) = match &report.about_parts {
+        Some(parts) => (&parts.scenario, &parts.bugs[..]),
+        None => (&report.about, &[][..]),
+    };
     let checks = report.checks.iter();
     let checks =
         checks.map(|check| json!([check.name, check.ok, check.examined, check.display_detail()]));
@@ -209,45 +212,10 @@ fn encode_report(report: &RunReport, window: &RangeInclusive<Time>) -> Value {
     })
 }
 
-/// Splits `report.about` into the scenario's description and the injected bugs appended to it.
-fn split_description(report: &RunReport) -> (&str, Vec<&str>) {
-    // Runs saved by the first release have "Planted" instead of "Injected".
-    let first_marker = [" Injected: ", " Planted: "]
-        .into_iter()
-        .find_map(|marker| {
-            let first = report.injected_bugs.first()?;
-            Some((marker, report.about.find(&format!("{marker}{first}, "))?))
-        });
-    let Some((marker, begin)) = first_marker else {
-        return (&report.about, Vec::new());
-    };
-    let (about, injected) = report.about.split_at(begin);
-    let injected = injected.split(marker).skip(1);
-    (
-        about,
-        injected.map(|bug| bug.trim_end_matches('.')).collect(),
-    )
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::text::tests::report;
-
-    #[test]
-    fn injected_bugs_are_split_from_the_description() {
-        let mut report = report();
-        assert_eq!(split_description(&report), ("The leader dies.", vec![]));
-        report.about += " Planted: fear#3, one. Planted: fear#34, setData accepts any version.";
-        report.injected_bugs = vec!["fear#3".to_string(), "fear#34".to_string()];
-        let injected = vec!["fear#3, one", "fear#34, setData accepts any version"];
-        assert_eq!(
-            split_description(&report),
-            ("The leader dies.", injected.clone())
-        );
-        report.about = report.about.replace("Planted", "Injected");
-        assert_eq!(split_description(&report), ("The leader dies.", injected));
-    }
 
     #[test]
     fn a_contradiction_uses_client_names() {

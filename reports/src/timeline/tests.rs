@@ -11,12 +11,13 @@ fn lines(
     detail: Detail<'_>,
     violation: Option<&Violation>,
 ) -> Vec<String> {
-    let report = RunReport {
+    let mut report = RunReport {
         timeline: timeline.to_vec(),
         violation: violation.cloned(),
         clients: 6,
         ..crate::text::tests::report()
     };
+    crate::stored::upgrade(&mut report);
     super::lines(&report, detail, true)
 }
 

@@ -126,6 +126,9 @@ impl Released for RunReport {
             reproduce: self.reproduce.clone(),
             inputs: self.inputs,
             scenario_toml: self.scenario_toml.clone(),
+            about_parts: None,
+            noteworthy_checks: Vec::new(),
+            inferred_cause: None,
         }
     }
 

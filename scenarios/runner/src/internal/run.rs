@@ -38,6 +38,7 @@ use zabsim_simulator::internal::{
     Runtime, Trace,
 };
 use zabsim_types::HistoryEvent;
+use zabsim_types::internal::run::AboutParts;
 use zabsim_types::internal::run::{RunReport, Verdict};
 use zabsim_types::recording::Recording;
 use zabsim_workloads::internal as workload;
@@ -220,8 +221,14 @@ pub fn run_as(
     described.branching.clone_from(&scenario.plan.branching);
     let added = added_to(&described);
     report.reproduce = reproduce(named, &report.seed, corpus.map(Corpus::dir), &added);
-    for bug in generated.plan.bugs.iter() {
-        report.about += &format!(" Injected: {bug}, {}.", bug.entry().title);
+    let bugs = generated.plan.bugs.iter();
+    let bugs = Vec::from_iter(bugs.map(|bug| format!("{bug}, {}", bug.entry().title)));
+    if !bugs.is_empty() {
+        let scenario = report.about.clone();
+        report
+            .about
+            .extend(bugs.iter().map(|bug| format!(" Injected: {bug}.")));
+        report.about_parts = Some(AboutParts { scenario, bugs });
     }
     // If a corpus was used, store the generated scenario instead of the original, so that the run
     // reproduces without the corpus.

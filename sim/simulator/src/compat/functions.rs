@@ -6,7 +6,7 @@ use super::faults::Fault;
 use super::inputs::{ExternalInput, RecordedInputs};
 use super::plan_type::Plan;
 use super::program::ProgramSpec;
-use crate::internal::spec::{Hint, hint_warnings};
+use crate::internal::spec::Hint;
 use crate::internal::{
     self as engine, Invalid, InvalidProgram, InvalidTarget, PropertyCheck, RequiredHolder,
     ResolvedCommands, SetupError,
@@ -153,13 +153,10 @@ pub fn find_servers(settings: &RealServerSettings) -> Result<(), String> {
 impl Hint {
     /// Iterates over the hints that a run raised as warnings, each with its first message.
     pub fn warnings(report: &RunReport) -> impl Iterator<Item = (Hint, &str)> {
-        let raised = Vec::from_iter(hint_warnings(&report.to_engine()).map(|(hint, _)| hint));
-        raised.into_iter().filter_map(|hint| {
-            let check = report
-                .checks
-                .iter()
-                .find(|check| check.name == hint.name())?;
-            Some((hint, &*check.detail))
+        report.checks.iter().filter_map(|check| {
+            let hint = *Hint::ALL.iter().find(|hint| hint.name() == check.name)?;
+            // The released report marks a warning only by replacing the check's usual detail.
+            (check.ok && check.detail != hint.unit()).then_some((hint, &*check.detail))
         })
     }
 }

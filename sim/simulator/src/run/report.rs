@@ -239,6 +239,9 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
         violation,
         inputs: inputs.as_ref().map(|inputs| inputs.inputs.len() as u64),
         scenario_toml: String::new(),
+        about_parts: None,
+        noteworthy_checks: Vec::new(),
+        inferred_cause: None,
     };
     if let Some(cause) = cause {
         report.set_cause(cause);

@@ -72,6 +72,7 @@ impl Hint {
 pub fn hint_warnings(report: &RunReport) -> impl Iterator<Item = (Hint, &str)> {
     report.checks.iter().filter_map(|check| {
         let hint = *Hint::ALL.iter().find(|hint| hint.name() == check.name)?;
-        (check.ok && check.detail != hint.unit()).then_some((hint, &*check.detail))
+        let is_raised = check.ok && report.noteworthy_checks.contains(&check.name);
+        is_raised.then_some((hint, &*check.detail))
     })
 }

@@ -478,5 +478,6 @@ fn describe_queues(processed: &Processed, report: &mut RunReport) {
             processed.elements,
             processed.twice.len()
         );
+        report.noteworthy_checks.push(check.name.clone());
     }
 }

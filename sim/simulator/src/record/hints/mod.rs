@@ -52,7 +52,7 @@ pub(crate) fn add_to_report(
     }
     raised.sort_by_key(|(_, misuse)| misuse.at);
     let mut reported = BTreeSet::new();
-    let mut warned = BTreeSet::new();
+
     for (hint, misuse) in raised {
         let (host, name) = (&activity.hosts[misuse.host], hint.name());
         if host.level(hint) == HintLevel::Off || !reported.insert((hint, misuse.host)) {
@@ -74,8 +74,9 @@ pub(crate) fn add_to_report(
             .checks
             .iter_mut()
             .find(|check| check.name == name && check.ok);
-        if let Some(check) = check.filter(|_| warned.insert(hint)) {
+        if let Some(check) = check.filter(|check| !report.noteworthy_checks.contains(&check.name)) {
             check.detail = message;
+            report.noteworthy_checks.push(name.into());
         }
         let event = TimelineEvent::Warning { summary };
         let entry = TimelineEntry::new(misuse.at, host.name.clone(), Topic::Process, &event);
