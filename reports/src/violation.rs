@@ -5,13 +5,20 @@ use crate::simplify::simplify;
 use crate::stored;
 use zabsim_types::Time;
 use zabsim_types::cause::Cause;
+use zabsim_types::internal::facts::{Facts, facts_of};
 use zabsim_types::internal::run::{RunReport, Topic, Verdict, Violation};
 use zabsim_types::phrases::CLAUSE_SEPARATOR;
 use zabsim_types::timeline::TimelineEvent;
 
 /// Returns the run's cause, or a reconstruction if an earlier release stored the run.
 pub(crate) fn cause(report: &RunReport) -> Cause {
-    report.cause().unwrap_or_else(|| stored::cause(report))
+    let inferred = || report.inferred_cause.clone();
+    report.cause().or_else(inferred).unwrap_or_default()
+}
+
+/// The paths, zxids and other values that the run's violation names. Empty if it has none.
+pub fn facts(report: &RunReport) -> Facts {
+    facts_of(&cause(report)).clone()
 }
 
 /// Describes the run's violation in a sentence.
@@ -26,11 +33,9 @@ pub(crate) fn is_self_explanatory(report: &RunReport) -> bool {
     cause(report).presentation().summary.is_some()
 }
 
-/// Returns the name of the process that violated the `program` check. Falls back to the first word
-/// of the message if the cause names no process.
-pub(crate) fn failed_process(report: &RunReport, violation: &Violation) -> Option<String> {
-    let recorded = cause(report).context.remove("process");
-    recorded.or_else(|| violation.message.split(' ').next().map(String::from))
+/// Returns the name of the process that violated the `program` check.
+pub(crate) fn failed_process(report: &RunReport) -> Option<String> {
+    cause(report).context.remove("process")
 }
 
 /// Returns the lines that explain a stuck run.
@@ -108,6 +113,7 @@ mod tests {
                              c1 has had it since 7.295s; it is connected to s3; c6 has not come to its end since the world healed at 20.000s: \
                              its program waits; the servers: s1 waits for nothing: it serves (apply queue 0)"
             .to_string();
+        stored::upgrade(&mut report);
         let output = reason(&report);
         assert!(
             output.starts_with("c5 has waited to hold /l since 8.547s"),
@@ -116,6 +122,7 @@ mod tests {
         let violation = report.violation.as_mut().expect("a violation");
         violation.message =
             "no leader is established (2 of 3: s1 s2); s1 waits for votes; s3 is down".to_string();
+        stored::upgrade(&mut report);
         assert_eq!(reason(&report), "no leader is established (2 of 3: s1 s2)");
     }
 
@@ -134,6 +141,7 @@ mod tests {
             at_ms: 65_000,
             message: "c5 has not come to its end since the world healed at 20.000s".to_string(),
         });
+        stored::upgrade(&mut report);
         assert_eq!(
             timed_out(&report).as_deref(),
             Some("at 65.000s, 45 s after the last fault")
@@ -141,6 +149,7 @@ mod tests {
         // A livelock is not a timeout.
         let endless = "time stands still: 1000000 events at 65.000s".to_string();
         report.violation.as_mut().expect("a violation").message = endless;
+        stored::upgrade(&mut report);
         assert_eq!(timed_out(&report), None);
     }
 }

@@ -11,14 +11,14 @@ mod columns;
 mod excerpt;
 mod hosts;
 
-pub use excerpt::trim_recording;
+pub use excerpt::trim_to_window;
 
 use crate::causes::likely_cause;
 use crate::history::embedded_diagram;
 use crate::reproduce::{seed, typed};
 use crate::text::unexercised_parts;
 use crate::timeline::{ShortTimeline, short_timeline};
-use crate::violation::{cause, is_self_explanatory, sentence, timed_out, waits};
+use crate::violation::{cause, facts, is_self_explanatory, sentence, timed_out, waits};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use flate2::Compression;
@@ -26,6 +26,7 @@ use flate2::write::ZlibEncoder;
 use hosts::HostView;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
+use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::ops::RangeInclusive;
 use zabsim_types::Time;
@@ -85,7 +86,11 @@ pub fn partial_run_page(
     // Assign these large values separately, because `json!` would copy them.
     data["run"] = encode_report(page.report, window);
     data["run"]["notice"] = json!(notice);
-    data["picture"] = columns::encode_recording(page.picture);
+    let facts = facts(page.report);
+    let held = page.picture.holds.iter().map(|hold| &*hold.object);
+    let involved: BTreeSet<&str> = held.filter(|object| facts.concerns(object)).collect();
+    data["run"]["involved_locks"] = json!(involved);
+    data["picture"] = columns::encode_recording(page.picture, &facts.zxids);
     data["hosts"] = serde_json::to_value(HostView::of(page.report, page.picture))?;
     let mut compressed = ZlibEncoder::new(Vec::new(), Compression::best());
     // Write all the data in one call. Small writes are slow, because the encoder clears its whole
@@ -157,7 +162,10 @@ fn encode_report(report: &RunReport, window: &RangeInclusive<Time>) -> Value {
     let timeline_lines = lines.iter();
     let timeline_lines =
         timeline_lines.map(|line| json!([line.at, line.who, line.topic, line.what]));
-    let (about, injected) = split_description(report);
+    let (about, injected) = match &report.about_parts {
+        Some(parts) => (&parts.scenario, &parts.bugs[..]),
+        None => (&report.about, &[][..]),
+    };
     let checks = report.checks.iter();
     let checks =
         checks.map(|check| json!([check.name, check.ok, check.examined, check.display_detail()]));
@@ -204,45 +212,10 @@ fn encode_report(report: &RunReport, window: &RangeInclusive<Time>) -> Value {
     })
 }
 
-/// Splits `report.about` into the scenario's description and the injected bugs appended to it.
-fn split_description(report: &RunReport) -> (&str, Vec<&str>) {
-    // Runs saved by the first release have "Planted" instead of "Injected".
-    let first_marker = [" Injected: ", " Planted: "]
-        .into_iter()
-        .find_map(|marker| {
-            let first = report.injected_bugs.first()?;
-            Some((marker, report.about.find(&format!("{marker}{first}, "))?))
-        });
-    let Some((marker, begin)) = first_marker else {
-        return (&report.about, Vec::new());
-    };
-    let (about, injected) = report.about.split_at(begin);
-    let injected = injected.split(marker).skip(1);
-    (
-        about,
-        injected.map(|bug| bug.trim_end_matches('.')).collect(),
-    )
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::text::tests::report;
-
-    #[test]
-    fn injected_bugs_are_split_from_the_description() {
-        let mut report = report();
-        assert_eq!(split_description(&report), ("The leader dies.", vec![]));
-        report.about += " Planted: fear#3, one. Planted: fear#34, setData accepts any version.";
-        report.injected_bugs = vec!["fear#3".to_string(), "fear#34".to_string()];
-        let injected = vec!["fear#3, one", "fear#34, setData accepts any version"];
-        assert_eq!(
-            split_description(&report),
-            ("The leader dies.", injected.clone())
-        );
-        report.about = report.about.replace("Planted", "Injected");
-        assert_eq!(split_description(&report), ("The leader dies.", injected));
-    }
 
     #[test]
     fn a_contradiction_uses_client_names() {
@@ -251,7 +224,7 @@ mod tests {
             contradiction: Some(seen.to_string()),
             ..Recording::default()
         };
-        let text = &columns::encode_recording(&recording)["contradiction"];
+        let text = &columns::encode_recording(&recording, &[])["contradiction"];
         assert_eq!(
             text,
             "c5 and c1 hold /l concurrently, and both sessions are alive"
