@@ -2,7 +2,7 @@
 
 use zabsim_types::Time;
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::run::Verdict;
+use zabsim_types::internal::run::Verdict;
 use zabsim_types::text::{quoted, short};
 
 /// Maximum number of characters of a program's text in a message.

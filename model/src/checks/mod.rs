@@ -46,7 +46,7 @@ pub(crate) use service::linearizable_writes::describe_call;
 use zabsim_collections::LookupSet;
 use zabsim_types::cause::{Cause, Diagnosis};
 use zabsim_types::diagnosis;
-use zabsim_types::run::{CheckReport, Violation};
+use zabsim_types::internal::run::{CheckReport, Violation};
 use zabsim_types::{HistoryEvent, Id, Reply, SessionId, Stat, Time, Unaware, Zxid};
 
 /// Facts about a run that the checks cannot infer from its history.
@@ -191,6 +191,7 @@ impl From<Report> for CheckReport {
             ok: report.ok(),
             examined: report.examined,
             detail: report.detail,
+            cause: None,
         }
     }
 }

@@ -7,7 +7,7 @@ use crate::checks::definitions::violated_guarantees;
 use crate::znode::recorded::{NAMES, recording};
 use crate::znode::{Settings, check_recording, options_for};
 use std::collections::BTreeMap;
-use zabsim_types::run::Verdict;
+use zabsim_types::internal::run::Verdict;
 
 /// The number of corruptions of one kind, by verdict.
 #[derive(Clone, Copy, Default)]

@@ -65,7 +65,7 @@ use std::fmt;
 use std::io::Read;
 use std::path::Path;
 use zabsim_collections::LookupSet;
-use zabsim_types::run::{Verdict, Violation};
+use zabsim_types::internal::run::{Verdict, Violation};
 use zabsim_types::{HistoryEvent, HistoryKind, Id, SessionChange, SessionId, Time};
 
 /// Options for checking a history.

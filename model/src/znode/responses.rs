@@ -263,7 +263,7 @@ impl<'a> Observed<'a> {
 #[cfg(test)]
 mod tests {
     use crate::znode::{CheckedHistory, Settings, check};
-    use zabsim_types::run::Verdict;
+    use zabsim_types::internal::run::Verdict;
 
     /// The start of a history in which two clients connect.
     const BEGIN: &str = r#"{"time_us":1,"process":1,"session":7,"type":"session","change":{"change":"connected","server":1,"conn":1,"timeout_ms":6000,"reattached":false}}

@@ -11,7 +11,7 @@ use crate::checks::{Diagnosed, Options, Report, diagnose_from};
 use crate::committed_log::{CommittedLog, CommittedTxn};
 use std::cell::OnceCell;
 use zabsim_types::cause::Cause;
-use zabsim_types::run::Violation;
+use zabsim_types::internal::run::Violation;
 use zabsim_types::{HistoryEvent, HistoryKind, ZPath};
 
 /// A history to check.

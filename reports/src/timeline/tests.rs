@@ -232,9 +232,8 @@ fn session_expiries_by_one_leader_share_a_line() {
     );
     // Previous and current sessions do not share a line.
     let former = |n, who: &str| {
-        let entry = expires(n, who);
-        let what = entry.text().replace("session", "former session");
-        TimelineEntry::from_stored_text(entry.at, entry.who, entry.topic, what)
+        let what = format!("expires the former session of {who}; 0x300000f44d10001");
+        entry(n, "s3", Topic::Session, &what)
     };
     assert_eq!(
         lines(

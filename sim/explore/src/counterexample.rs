@@ -11,7 +11,7 @@ use crate::step::{STEPS, Step};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use zab::{Bug, InjectedBugs};
-use zabsim_types::run::Verdict;
+use zabsim_types::internal::run::Verdict;
 
 /// The version of the file format.
 const SCHEMA: u64 = 1;

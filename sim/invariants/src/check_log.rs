@@ -6,7 +6,7 @@
 
 use super::{CHECKS, CheckId, STEP_CHECKS};
 use zabsim_types::cause::{Cause, Diagnosis};
-use zabsim_types::run::{CheckReport, Violation};
+use zabsim_types::internal::run::{CheckReport, Violation};
 use zabsim_types::{ServerId, Time, Zxid};
 
 /// Returns `set` or `none` for an epoch in a violation's cause. The cause omits the epoch's number,
@@ -143,6 +143,7 @@ impl CheckLog {
                     1 => result.first.clone(),
                     count => format!("{} (and {} more)", result.first, count - 1),
                 },
+                cause: None,
             })
             .collect()
     }

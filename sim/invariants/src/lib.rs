@@ -84,6 +84,7 @@ mod commit_consistency;
 mod commit_tracking;
 mod committed_durability;
 mod committed_monotonic;
+mod compat;
 mod decode;
 mod disk_only_recovery;
 mod durability_before_ack;
@@ -97,6 +98,8 @@ mod history_consistency;
 mod idle_leader;
 mod initial_history_integrity;
 mod integrity;
+#[doc(hidden)]
+pub mod internal;
 mod known_transactions;
 mod leadership;
 mod listings;
@@ -139,8 +142,8 @@ use std::sync::Arc;
 use zab::{DiskOp, Message, Phase, Zxid};
 use zabsim_server::Monitor;
 use zabsim_types::cause::Cause;
+use zabsim_types::internal::run::Violation;
 use zabsim_types::recording::ServerState;
-use zabsim_types::run::{CheckReport, Violation};
 use zabsim_types::{ServerId, Time};
 
 /// Defines `CheckId` and `STEP_CHECKS` from the list of check modules.
@@ -461,11 +464,6 @@ impl Checks {
     /// The code and fields of the first violation, if any.
     pub fn cause(&self) -> Option<Cause> {
         self.check_log.cause().cloned()
-    }
-
-    /// Each check's verdict, in the order of [`STEP_CHECKS`].
-    pub fn reports(&self) -> Vec<CheckReport> {
-        self.check_log.reports()
     }
 }
 

@@ -15,7 +15,7 @@ use proptest::prelude::*;
 use proptest::test_runner::{TestCaseError, TestRunner};
 use std::cell::RefCell;
 use std::collections::BTreeSet;
-use zabsim_types::run::Verdict;
+use zabsim_types::internal::run::Verdict;
 use zabsim_types::{HistoryKind, Zxid};
 
 /// The number of accepted, rejected and undecided histories.

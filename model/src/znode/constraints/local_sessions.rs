@@ -119,7 +119,7 @@ mod tests {
     use super::*;
     use crate::committed_log::TxnKind;
     use crate::znode::{CheckedHistory, SearchResult, Settings, check, write};
-    use zabsim_types::run::Verdict;
+    use zabsim_types::internal::run::Verdict;
 
     /// One session is upgraded by an ephemeral create, and the other stays local.
     const EVENTS: &str = r#"

@@ -182,9 +182,6 @@ pub(super) fn check_history(
         cited_events.clone_from(&first.report.about);
         (violation.clone(), first.cause.clone().unwrap_or_default())
     });
-    checks.extend(
-        all.into_iter()
-            .map(|item| zabsim_types::run::CheckReport::from(item.report).into()),
-    );
+    checks.extend(all.into_iter().map(|item| CheckReport::from(item.report)));
     found
 }

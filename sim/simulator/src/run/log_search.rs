@@ -33,7 +33,7 @@ pub(super) fn search(
     let search_result = znode::check(&file[..], &settings, &mut |_| {})
         .expect("a history that zabsim wrote is valid");
     for report in &search_result.reports {
-        let mut check = CheckReport::from(zabsim_types::run::CheckReport::from(report.clone()));
+        let mut check = CheckReport::from(report.clone());
         match search_result.verdict_of(report) {
             Verdict::Undecided => (check.ok, check.examined) = (true, 0),
             verdict => check.ok = verdict == Verdict::Pass,

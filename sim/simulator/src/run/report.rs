@@ -13,6 +13,7 @@ use crate::record::violation_writes;
 use crate::simulator::{Ending, Simulator};
 use std::panic::AssertUnwindSafe;
 use std::time::{Duration, Instant};
+use zabsim_invariants::internal::check_reports;
 use zabsim_types::Time;
 use zabsim_types::cause::Cause;
 use zabsim_types::diagnosis;
@@ -39,13 +40,7 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
     let limit = simulator.history_limit_violation();
     let mut undecided = limit.map(|limit| (limit, Cause::new("history-limit")));
     if matches!(ending, Ending::Panicked(_)) || !simulator.recorder.is_recording() {
-        checks = simulator
-            .checks
-            .invariants()
-            .reports()
-            .into_iter()
-            .map(Into::into)
-            .collect::<Vec<_>>();
+        checks = check_reports(simulator.checks.invariants());
     } else {
         let check_result = panics::caught(AssertUnwindSafe(|| {
             simulator
@@ -57,13 +52,7 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
                 .invariants()
                 .violation()
                 .zip(simulator.checks.invariants().cause());
-            checks = simulator
-                .checks
-                .invariants()
-                .reports()
-                .into_iter()
-                .map(Into::into)
-                .collect::<Vec<_>>();
+            checks = check_reports(simulator.checks.invariants());
             lost_ensembles::add_invariant_counts(&simulator.servers.log().lost, &mut checks);
             // Make room for the history checks.
             simulator.servers.release();

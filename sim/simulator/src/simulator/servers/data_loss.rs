@@ -13,6 +13,7 @@ use crate::record::committed_log::LostEnsemble;
 use crate::simulator::Simulator;
 use crate::spec::{Unsynced, quorum_config};
 use zabsim_invariants::Observed;
+use zabsim_invariants::internal::check_reports;
 use zabsim_model::{CommittedLog, CommittedTxn, TxnKind};
 use zabsim_types::internal::run::Topic;
 use zabsim_types::{Xid, Zxid};
@@ -43,13 +44,7 @@ impl Simulator {
         let lost = LostEnsemble {
             history_len: self.recorder.history().len(),
             log: self.close_log(),
-            checks: self
-                .checks
-                .invariants()
-                .reports()
-                .into_iter()
-                .map(Into::into)
-                .collect::<Vec<_>>(),
+            checks: check_reports(self.checks.invariants()),
         };
         self.servers.log.lost.push(lost);
 
