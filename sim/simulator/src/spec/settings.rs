@@ -99,9 +99,9 @@ pub const SETTINGS: &[Setting] = settings! {
     "super_digest" |plan| Text(&mut plan.ensemble.rules.super_digest),
         "digest identity of the superuser, as written in an ACL; default: none" like r#""super:D/InIHSb7yEEbrWz8b9l71RjZJU=""#;
     "min_session_timeout" |plan| Micros(&mut plan.ensemble.min_session_timeout_us),
-        "shortest session timeout that servers grant; 0 means 2 ticks";
+        "shortest session timeout that servers grant; default: 2 ticks" like r#""4s""#;
     "max_session_timeout" |plan| Micros(&mut plan.ensemble.max_session_timeout_us),
-        "longest session timeout that servers grant; 0 means 20 ticks";
+        "longest session timeout that servers grant; default: 20 ticks" like r#""2m""#;
 };
 
 /// The settings in a scenario's `[environment]`.
