@@ -72,7 +72,7 @@ pub struct Saved<'a> {
 }
 
 /// Writes a run into `dir`, creating the directory or replacing an earlier run. Returns the paths
-/// of the files. Fails if `run.json` exceeds [`RUN_BYTES_MAX`], because zabsim refuses to load a
+/// of the files. Fails if `run.json` exceeds `RUN_BYTES_MAX`, because zabsim refuses to load a
 /// larger file.
 pub fn save(dir: &Path, run: &Saved<'_>) -> Result<Vec<PathBuf>, SaveError> {
     save_with(dir, run, &[])

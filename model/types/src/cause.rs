@@ -6,7 +6,7 @@
 //!
 //! Codes, field names and field values are stable: changing one makes a known failure look new.
 //!
-//! [`RunReport::cause`](crate::report::RunReport::cause) returns the cause of a run's violation.
+//! [`RunReport::cause`](crate::run::RunReport::cause) returns the cause of a run's violation.
 
 pub(crate) mod facts;
 mod last_output;

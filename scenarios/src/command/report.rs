@@ -18,6 +18,7 @@ use zabsim_format::internal::format::time_span_us;
 use zabsim_format::internal::library::has_extension;
 use zabsim_reports::internal::{SHIVIZ_PARSER, Scene};
 use zabsim_support::atomic_file::replace_with;
+use zabsim_support::internal::require_contained;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -116,6 +117,9 @@ pub(super) fn report(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
         true => path,
         false => parent_dir(path),
     };
+    if out.is_none() {
+        require_contained(campaign_dir, &[format.file()])?;
+    }
     let out = out
         .clone()
         .unwrap_or_else(|| campaign_dir.join(format.file()));

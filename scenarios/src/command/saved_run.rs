@@ -52,8 +52,9 @@ impl Execution {
     pub(super) const ALLOWED: Execution = Execution { execute: true };
 }
 
-/// The files that commands read from a saved run, in addition to `run.json`.
-const FILES: [&str; 5] = [
+/// The files that commands read from a saved run.
+const FILES: [&str; 6] = [
+    "run.json",
     HISTORY,
     inputs::FILE,
     saved_recording::FILE,
@@ -135,7 +136,6 @@ impl SavedRun {
         reject_campaign(path)?;
         if !execution.execute {
             require_contained(file.parent().unwrap_or(Path::new("")), &FILES)?;
-            require_contained(path, &["run.json"])?;
         }
         let report = read_report(&file)?;
         let name = file.display();

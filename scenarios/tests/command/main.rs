@@ -6,3 +6,5 @@ mod datadirs;
 mod limits;
 mod reports;
 mod rewording;
+#[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
+mod untrusted_runs;

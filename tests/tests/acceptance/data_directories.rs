@@ -276,6 +276,17 @@ fn zoo_cfg_supplies_the_defaults_of_a_scenario() {
 }
 
 #[test]
+fn the_released_scenario_ignores_the_session_timeout_bounds_of_a_zoo_cfg() {
+    let bounded = format!("{ZOO_CFG}maxSessionTimeout=90000\n");
+    assert_eq!(
+        scenario_with(bounded.as_bytes(), ""),
+        scenario_with(ZOO_CFG.as_bytes(), "")
+    );
+    let error = scenario_with(ZOO_CFG.as_bytes(), "max_session_timeout = '90s'");
+    assert!(error.expect_err("a newer key").contains("newer than"));
+}
+
+#[test]
 fn an_invalid_zoo_cfg_value_is_reported_with_its_line() {
     let invalid = ZOO_CFG.replace("tickTime=500", "tickTime=2s");
     let error = scenario_with(invalid.as_bytes(), "").expect_err("2s is not a number");

@@ -34,5 +34,3 @@ mod run_page;
 mod runs;
 mod shrink;
 mod starting_tree;
-#[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
-mod untrusted_runs;

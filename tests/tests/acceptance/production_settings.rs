@@ -69,6 +69,7 @@ fn the_session_timeout_bounds_apply() {
         );
         let ran = run(settings, &keys);
         assert_eq!(ran.code, u8::from(!survives), "{settings}: {ran:?}");
+        assert_eq!(ran.out.contains("NoNode"), !survives, "{settings}: {ran:?}");
     }
     let ran = run("minSessionTimeout=50000", "");
     assert!(

@@ -53,18 +53,28 @@ fn the_final_tree_includes_the_starting_tree() {
             "[[op]]\nclient = 1\nat = \"1s\"\ndo = {{ {op} }}\nexpect = \"ok\"\n\
              [expect]\ntree = {{ {expected} }}\n"
         ));
-        assert_eq!(ran.code, code, "{op}; {expected}: {ran:?}");
+        let is_unmet = ran.out.contains("in the final tree");
+        assert_eq!(
+            (ran.code, is_unmet),
+            (code, code == 1),
+            "{op}; {expected}: {ran:?}"
+        );
     }
 }
 
 #[test]
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 fn the_expectations_of_a_program_see_the_starting_tree() {
-    for (children, passes) in [(2, true), (0, false)] {
+    for children in [2, 0] {
         let ran = run(&format!(
             "[[program]]\nname = \"app\"\nrun = [\"sleep\", \"1000\"]\n\
              expect = [{{ znode = \"/jobs\", children = {children}, within = \"1s\" }}]\n"
         ));
-        assert_eq!(ran.code == 0, passes, "{children}: {ran:?}");
+        let is_unmet = ran.out.contains("is 2 instead of");
+        assert_eq!(
+            (ran.code == 0, is_unmet),
+            (children == 2, children != 2),
+            "{ran:?}"
+        );
     }
 }

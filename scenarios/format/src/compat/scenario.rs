@@ -2,8 +2,7 @@
 //! plan's `Rules::first_configuration`.
 
 use crate::internal::Family;
-use crate::internal::format::fault_origin::OriginRule;
-use crate::internal::format::{self as engine, Expect, FormatError, LoadedTree};
+use crate::internal::format::{self as engine, Dialect, Expect, FormatError, LoadedTree};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use zabsim_simulator::ProgramSpec;
@@ -87,7 +86,7 @@ impl Scenario {
     /// Parses and validates a scenario. `file` is the name to use in errors. A scenario that uses a
     /// feature for which this type has no field is an error.
     pub fn parse(file: &str, text: &str) -> Result<Scenario, FormatError> {
-        let parsed = engine::Scenario::parse_with(file, text, OriginRule::ByLabel)?;
+        let parsed = engine::Scenario::parse_with(file, text, Dialect::Released)?;
         exactly(&parsed).map_err(|error| FormatError {
             file: file.into(),
             line: 0,

@@ -31,7 +31,7 @@ pub fn default_stop(report: &RunReport) -> Time {
 }
 
 /// Adds the stacks to the run that is saved in `dir`, if it had a violation and real processes.
-/// `run_again` must execute the same run as `finished`. Call [`save`](super::save) first.
+/// `run_again` must execute the same run as `finished`. Call [`save`] first.
 ///
 /// Returns the file, or `None` if no process was running or the second execution ended early.
 ///

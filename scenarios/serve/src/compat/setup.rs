@@ -4,6 +4,7 @@ pub use crate::internal::setup::Overrides;
 
 use std::ffi::OsStr;
 use zabsim_format::format::Scenario;
+use zabsim_types::internal::implies_generated;
 use zabsim_types::internal::released::exactly;
 
 /// The configuration of a served run.
@@ -16,7 +17,11 @@ pub struct Setup {
 
 /// Loads the named scenario, or the default one if `name` is `None`, and fills in the defaults.
 pub fn read(name: Option<&OsStr>, overrides: Overrides) -> Result<Setup, String> {
-    let setup = crate::internal::setup::read(name, overrides)?;
+    let mut setup = crate::internal::setup::read(name, overrides)?;
+    // A released fault has the origin that its label implies.
+    for fault in &mut setup.scenario.plan.faults {
+        fault.generated = implies_generated(&fault.label);
+    }
     Ok(Setup {
         scenario: exactly(&setup.scenario).map_err(|error| error.to_string())?,
         link_us: setup.link_us,

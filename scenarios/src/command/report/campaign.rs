@@ -13,6 +13,7 @@ use zabsim_campaign::{MINIMAL, SUMMARY, merge, read_summary};
 use zabsim_format::internal::library::read_bounded;
 use zabsim_reports::internal::{CampaignPage, campaign_page};
 use zabsim_support::atomic_file::replace;
+use zabsim_support::internal::require_contained;
 use zabsim_types::campaign::Summary;
 
 /// The maximum number of earlier campaigns in the trend.
@@ -144,7 +145,9 @@ fn earlier_campaigns(canonical_dir: &Path) -> Vec<PathBuf> {
         .and_then(|parent| fs::read_dir(parent).ok());
     let entries = siblings.into_iter().flatten().flatten();
     let mut dirs: Vec<PathBuf> = entries
+        .filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()))
         .map(|entry| entry.path())
+        .filter(|dir| require_contained(dir, &[SUMMARY]).is_ok())
         .filter(|dir| natural_order(dir, canonical_dir).is_lt() && dir.join(SUMMARY).is_file())
         .collect();
     dirs.sort_by(|one, other| natural_order(one, other));

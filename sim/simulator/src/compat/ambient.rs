@@ -23,9 +23,14 @@ pub fn context() -> RunContext {
             .with_borrow(|set| set.as_ref().map(|it| it.0.clone()))
             .unwrap_or_default(),
         debugger: DEBUGGER.take(),
-        starting_tree: STARTING_TREE.with_borrow(Clone::clone),
+        starting_tree: starting_tree(),
         checkpoints: CHECKPOINTS.with_borrow(Clone::clone),
     }
+}
+
+/// Returns the tree of the enclosing [`StartingTree::during`], if there is one.
+pub(super) fn starting_tree() -> Option<StartingTree> {
+    STARTING_TREE.with_borrow(Clone::clone)
 }
 
 /// Passes the data that a run captured to the enclosing [`Capture::during`], if there is one.

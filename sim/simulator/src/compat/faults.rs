@@ -46,8 +46,7 @@ impl Released for Fault {
 }
 
 impl Fault {
-    /// Returns the action's kind, one of [`FAULT_KINDS`]. [`Fault::kind`] also considers the
-    /// trigger.
+    /// Returns the fault's kind, one of [`FAULT_KINDS`](crate::FAULT_KINDS).
     pub fn kind(&self) -> &'static str {
         self.to_engine().kind()
     }

@@ -64,7 +64,7 @@ pub fn fault_free_start_us(profile: &str, plan: &Plan) -> u64 {
 /// plan, sorted by time and labeled `random-KIND-BURST`.
 ///
 /// # Panics
-/// If the profile is not in [`PROFILES`], or the plan lasts more than [`RANDOM_FAULT_TICKS_MAX`].
+/// If the profile is not in `PROFILES`, or the plan lasts more than `RANDOM_FAULT_TICKS_MAX`.
 pub fn generate_faults(seed: u64, profile: &str, plan: &Plan) -> Vec<Fault> {
     expect_exactly(&engine::generate_faults(seed, profile, &plan.to_engine()))
 }

@@ -38,7 +38,7 @@ impl<'a> Live<'a> {
     }
 
     /// Lets clients continue after the record reaches its size limit. `on_full` then receives the
-    /// inputs so far, from which [`run_recorded`] reproduces the run up to that point. Later events
+    /// inputs so far, from which `run_recorded` reproduces the run up to that point. Later events
     /// are neither recorded nor checked, so this run's verdict is meaningless.
     pub fn continue_past_record_limit(&mut self, mut on_full: impl FnMut(RecordedInputs) + 'a) {
         self.engine

@@ -53,7 +53,7 @@ impl Plan {
 /// Runs a test to its verdict, on the runtime for tests.
 ///
 /// # Panics
-/// Panics if [`validate`](crate::faults::validate) rejects the plan.
+/// Panics if [`validate`](crate::validate) rejects the plan.
 pub fn run_test(test: DirectedTest, plan: &Plan, seed: u64, options: RunOptions) -> RunOutcome {
     assert!(
         plan.ensemble.servers() > 0,

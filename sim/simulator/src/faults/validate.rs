@@ -76,10 +76,11 @@ pub fn validate_entries(plan: &Plan) -> Result<(), Invalid> {
     }
     check_settings(plan).map_err(plan_error)?;
     check_environment(&plan.environment).map_err(plan_error)?;
-    // Servers never grant a session timeout below two ticks. A client that assumes a shorter
+    // By default, servers grant no timeout below two ticks. A client that assumes a shorter
     // timeout times out on every connection.
     let min_ms = plan.ensemble.tick_ms.saturating_mul(2);
-    if plan.clients > 0 && plan.session_timeout_ms < min_ms {
+    let (granted_min_ms, _) = plan.ensemble.session_timeouts_ms();
+    if plan.clients > 0 && plan.session_timeout_ms < min_ms.min(granted_min_ms) {
         return Err(plan_error(format!(
             "the session timeout is {} ms, but the minimum is two ticks ({min_ms} ms)",
             plan.session_timeout_ms

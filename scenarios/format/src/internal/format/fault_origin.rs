@@ -1,5 +1,6 @@
 //! The `generated` key of a fault, and the upgrade of files that earlier releases wrote without it.
 
+use super::Dialect;
 use super::key_names::KeyNames;
 use super::reader::{FormatError, Table};
 use zabsim_simulator::internal::spec::Fault;
@@ -8,20 +9,11 @@ use zabsim_types::internal::implies_generated;
 /// The top-level keys that every release has written to a scenario with faults.
 const WRITTEN_KEYS: [&str; 5] = ["name", "about", "servers", "clients", "duration"];
 
-/// How to decide the origin of a fault that has no `generated` key.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum OriginRule {
-    /// The fault is scripted, unless the file has the form in which earlier releases wrote
-    /// scenarios. In such a file, the label decides.
-    ByForm,
-    /// The label decides.
-    ByLabel,
-}
-
-/// Marks the faults that an earlier release generated.
+/// Marks the faults that an earlier release generated. A fault without a `generated` key is
+/// scripted, unless the file has the form in which releases write scenarios. Then its label decides.
 pub(super) fn read(
     top: &Table<'_>,
-    rule: OriginRule,
+    dialect: Dialect,
     faults: &mut [Fault],
 ) -> Result<(), FormatError> {
     let Some(list) = top.get("fault") else {
@@ -32,7 +24,7 @@ pub(super) fn read(
     let tables = tables.collect::<Result<Vec<_>, _>>()?;
     let is_written = WRITTEN_KEYS.iter().all(|key| top.has(key))
         && tables.iter().all(|table| table.has("label"));
-    if rule == OriginRule::ByLabel || is_written {
+    if dialect == Dialect::Released || is_written {
         for (fault, table) in faults.iter_mut().zip(&tables) {
             fault.generated |= !table.has("generated") && implies_generated(&fault.label);
         }

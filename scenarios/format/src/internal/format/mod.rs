@@ -16,7 +16,7 @@ mod claims;
 mod client_options;
 mod command;
 mod expect;
-pub(crate) mod fault_origin;
+mod fault_origin;
 mod field;
 mod hints;
 mod host;
@@ -53,7 +53,6 @@ pub use tree::{LoadedTree, is_tree_file};
 pub use zabsim_simulator::internal::RequiredHolder;
 pub use zoo_cfg::parse_zoo_cfg;
 
-use fault_origin::OriginRule;
 use reader::{Source, Table};
 use source_locations::{SourceLocations, in_table};
 use std::collections::{BTreeMap, BTreeSet};
@@ -75,6 +74,16 @@ pub const BYTES_MAX: u64 = 4 << 20;
 pub const SERVERS_MAX: i64 = 21;
 /// The maximum number of clients in a scenario.
 pub const CLIENTS_MAX: i64 = 500;
+
+/// How to read a file that uses no newer key.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Dialect {
+    /// As the `zabsim` command reads it.
+    Current,
+    /// As the released types have always read it: a fault's label implies its origin, and the
+    /// session timeout bounds of a `zoo_cfg` are ignored.
+    Released,
+}
 
 /// The parser's warnings. They do not affect a run, so scenarios are equal whatever their warnings.
 #[derive(Clone, Debug, Default)]
@@ -118,7 +127,7 @@ pub struct Scenario {
 impl Scenario {
     /// Parses and validates a scenario. `file` is the name to use in errors.
     pub fn parse(file: &str, text: &str) -> Result<Scenario, FormatError> {
-        Scenario::parse_with(file, text, OriginRule::ByForm)
+        Scenario::parse_with(file, text, Dialect::Current)
     }
 
     /// Like [`Scenario::parse`], for the text in a saved run or a campaign. zabsim never writes a
@@ -135,11 +144,11 @@ impl Scenario {
         Scenario::parse(file, text)
     }
 
-    /// Like [`Scenario::parse`], with this rule for faults that have no `generated` key.
+    /// Like [`Scenario::parse`], in this dialect.
     pub(crate) fn parse_with(
         file: &str,
         text: &str,
-        origins: OriginRule,
+        dialect: Dialect,
     ) -> Result<Scenario, FormatError> {
         let source = Source::new(file, text);
         if text.trim().is_empty() {
@@ -160,7 +169,15 @@ impl Scenario {
             workloads: optional_list(&top, "workload")?,
             holds: optional_list(&top, "hold")?,
         };
-        fault_origin::read(&top, origins, &mut scenario.plan.faults)?;
+        fault_origin::read(&top, dialect, &mut scenario.plan.faults)?;
+        let bounds = ["min_session_timeout", "max_session_timeout"];
+        if dialect == Dialect::Released && !bounds.iter().any(|key| top.has(key)) {
+            let ensemble = &mut scenario.plan.ensemble;
+            (
+                ensemble.min_session_timeout_us,
+                ensemble.max_session_timeout_us,
+            ) = (0, 0);
+        }
         tree::read(&top, &mut scenario)?;
         branching::read(&top, &mut scenario)?;
         top.finish()?;

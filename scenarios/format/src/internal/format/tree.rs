@@ -7,6 +7,7 @@ use super::reader::{FormatError, Table};
 use super::{Scenario, tree_file};
 use crate::internal::text_file::has_extension;
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::fs::File;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -28,7 +29,8 @@ impl Scenario {
     /// Reads the tree that the `tree` key names, or returns `None` without that key. A process
     /// reads each path once, and all later runs share the result.
     pub fn load_tree(&self) -> Result<Option<Arc<LoadedTree>>, String> {
-        static LOADED: Mutex<BTreeMap<String, Arc<LoadedTree>>> = Mutex::new(BTreeMap::new());
+        static LOADED: Mutex<BTreeMap<(String, usize), Arc<LoadedTree>>> =
+            Mutex::new(BTreeMap::new());
         let Some(path) = self.tree.as_deref() else {
             return Ok(None);
         };
@@ -40,16 +42,12 @@ impl Scenario {
             );
         }
         let mut loaded = LOADED.lock().unwrap_or_else(PoisonError::into_inner);
-        if !loaded.contains_key(path) {
-            loaded.insert(
-                path.to_owned(),
-                Arc::new(load(
-                    Path::new(path),
-                    self.plan.ensemble.rules.frame_bytes_max,
-                )?),
-            );
-        }
-        Ok(loaded.get(path).cloned())
+        let frame_bytes_max = self.plan.ensemble.rules.frame_bytes_max;
+        let tree = match loaded.entry((path.to_owned(), frame_bytes_max)) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(new) => new.insert(Arc::new(load(Path::new(path), frame_bytes_max)?)),
+        };
+        Ok(Some(Arc::clone(tree)))
     }
 }
 

@@ -5,10 +5,17 @@ use serde_json::Value;
 use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use tempfile::TempDir;
-use zabsim_tests::{Ran, zabsim};
 
 const RECORDING: &str = "recording.json.gz";
+
+/// The exit code and the standard error of a command.
+#[derive(Debug)]
+struct Ran {
+    code: i32,
+    err: String,
+}
 
 /// A temporary directory with a run saved in `saved`.
 struct Saved(TempDir);
@@ -32,10 +39,18 @@ impl Saved {
 
     /// Runs a command line in which `@NAME` is a path in the temporary directory.
     fn zabsim(&self, line: &str) -> Ran {
-        zabsim(line.split(' ').map(|word| match word.strip_prefix('@') {
+        let words = line.split(' ').map(|word| match word.strip_prefix('@') {
             Some(name) => self.path(name),
             None => word.into(),
-        }))
+        });
+        let output = Command::new(env!("CARGO_BIN_EXE_zabsim"))
+            .args(words)
+            .output()
+            .expect("zabsim starts");
+        Ran {
+            code: output.status.code().expect("zabsim exits"),
+            err: String::from_utf8_lossy(&output.stderr).into_owned(),
+        }
     }
 
     fn take_marker(&self) -> bool {
@@ -156,6 +171,8 @@ fn links_out_of_a_run_are_refused() {
         ("history.jsonl", "check @saved"),
         (RECORDING, "diff @saved @saved"),
         ("run.json", "explain @saved"),
+        ("run.json", "explain @saved/run.json"),
+        ("report.html", "report @saved"),
     ] {
         let (link, outside) = (saved.path("saved").join(name), saved.path(name));
         fs::rename(&link, &outside)
