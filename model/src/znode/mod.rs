@@ -23,9 +23,8 @@
 //! {"type":"session","event":"connected","process":0,"session":"0x7","server":"127.0.0.1:2181","conn":1,"time_ns":2}
 //! {"type":"invoke","process":0,"session":"0x7","id":1,"op":"exists","path":"/a","time_ns":3}
 //! {"type":"fail","process":0,"session":"0x7","id":1,"result":{"error":"NoNode"},"zxid":1,"xid":1,"conn":1,"time_ns":4}
-//! {"type":"meta","event":"end","time_ns":5}
-//! "#;
-//! let checked = check(&history[..], &Settings::default(), &mut |_| {})
+//! {"type":"meta","event":"end","time_ns":5} "#; let checked = check(&history[..],
+//! &Settings::default(), &mut |_| {})
 //!     .expect("the history is valid");
 //! assert!(checked.is_legal());
 //! assert_eq!(checked.understood.sessions, 1);

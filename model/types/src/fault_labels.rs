@@ -1,5 +1,5 @@
-//! Recognizes the labels of generated faults. Earlier releases recorded a fault's origin only in its
-//! label, so their files and types need this rule.
+//! Recognizes the labels of generated faults. Earlier releases recorded a fault's origin only in
+//! its label, so their files and types need this rule.
 
 /// The prefix of the labels that zabsim gives to generated faults.
 pub const RANDOM_PREFIX: &str = "random-";

@@ -1,8 +1,8 @@
 //! Conversions between a released type and the engine's type for the same thing.
 //!
 //! A released type cannot change, so it may be unable to express a newer engine value. [`exactly`]
-//! detects that by converting the value back. A new setting or kind of fault therefore needs no code
-//! in the `compat` modules.
+//! detects that by converting the value back. A new setting or kind of fault therefore needs no
+//! code in the `compat` modules.
 
 use std::fmt;
 

@@ -2,9 +2,9 @@
 //!
 //! A campaign's runs are independent, so it can be sharded, resumed and merged. A search gives that
 //! up for feedback. Each run reports its *landmarks*, the first occurrences of abstract states
-//! (`zabsim_simulator::internal::spec::limits::Landmark`). Later runs return to a rare landmark and differ
-//! from there on. The design follows greybox fuzzers for distributed systems, such as Mallory (Meng
-//! et al., CCS 2023), and CrashFuzz (Gao et al., ICSE 2023).
+//! (`zabsim_simulator::internal::spec::limits::Landmark`). Later runs return to a rare landmark and
+//! differ from there on. The design follows greybox fuzzers for distributed systems, such as
+//! Mallory (Meng et al., CCS 2023), and CrashFuzz (Gao et al., ICSE 2023).
 //!
 //! Every run has a *concrete* scenario, which lists its seed and all its faults. A failure
 //! therefore reproduces from that scenario's file. With one worker, the whole search is

@@ -1,5 +1,5 @@
-//! The released paths of this crate. Their scenarios and plans convert to the engine's on the way in
-//! and out. The engine never uses this module.
+//! The released paths of this crate. Their scenarios and plans convert to the engine's on the way
+//! in and out. The engine never uses this module.
 
 pub mod corpus;
 pub mod derive;

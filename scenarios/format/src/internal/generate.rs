@@ -52,9 +52,9 @@ impl Scenario {
         situations::sample(self, seed).unwrap_or_else(|| random::generate_scenario(self, seed))
     }
 
-    /// Like [`generate`](Scenario::generate), but a fully generated scenario uses `family` instead of the
-    /// family that the seed selects. [`Family::Focused`] falls back to [`Family::General`] if the
-    /// scenario cannot be focused.
+    /// Like [`generate`](Scenario::generate), but a fully generated scenario uses `family` instead
+    /// of the family that the seed selects. [`Family::Focused`] falls back to [`Family::General`]
+    /// if the scenario cannot be focused.
     pub fn generate_from(&self, family: Family, seed: u64) -> Scenario {
         self.generate_with(seed, |seed| match family {
             Family::Situation => situations::sample_any(self, seed),
@@ -75,8 +75,8 @@ impl Scenario {
         self.random.as_deref().is_some_and(|it| it != "calm")
     }
 
-    /// Implements [`generate`](Scenario::generate). `generate_whole` returns the fully generated scenario
-    /// of a seed, without the faults of its profile.
+    /// Implements [`generate`](Scenario::generate). `generate_whole` returns the fully generated
+    /// scenario of a seed, without the faults of its profile.
     fn generate_with(&self, seed: u64, generate_whole: impl FnOnce(u64) -> Scenario) -> Scenario {
         let branching = self.plan.branching.clone().for_seed(seed);
         let first_seed = (branching.points.first()).map_or(seed, |point| point.parent_seed);

@@ -1,4 +1,5 @@
-//! Drives a served run of the engine, for zabsim's other crates. Any release can change this module.
+//! Drives a served run of the engine, for zabsim's other crates. Any release can change this
+//! module.
 
 pub mod served;
 pub mod setup;

@@ -1,5 +1,5 @@
-//! The released `during` methods, which set a part of the context for the runs that a closure starts
-//! on its thread. Each released function that starts a run passes [`context`] to the engine.
+//! The released `during` methods, which set a part of the context for the runs that a closure
+//! starts on its thread. Each released function that starts a run passes [`context`] to the engine.
 
 use crate::debugging::Debugger;
 use crate::environment::starting_tree::StartingTree;

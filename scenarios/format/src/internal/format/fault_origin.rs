@@ -10,7 +10,8 @@ use zabsim_types::internal::implies_generated;
 const WRITTEN_KEYS: [&str; 5] = ["name", "about", "servers", "clients", "duration"];
 
 /// Marks the faults that an earlier release generated. A fault without a `generated` key is
-/// scripted, unless the file has the form in which releases write scenarios. Then its label decides.
+/// scripted, unless the file has the form in which releases write scenarios. Then its label
+/// decides.
 pub(super) fn read(
     top: &Table<'_>,
     dialect: Dialect,
@@ -32,7 +33,8 @@ pub(super) fn read(
     Ok(())
 }
 
-/// Writes the `generated` key, unless the fault is scripted and its label does not suggest otherwise.
+/// Writes the `generated` key, unless the fault is scripted and its label does not suggest
+/// otherwise.
 pub(super) fn write(fault: &Fault, names: KeyNames, out: &mut String) {
     if matches!(names, KeyNames::Current) && (fault.generated || implies_generated(&fault.label)) {
         out.push_str(&format!("generated = {}\n", fault.generated));

@@ -4,8 +4,8 @@
 //!
 //! [`Scenario::parse`] reads a file. Each error gives the file, the line, the value found and the
 //! values allowed. [`Scenario::to_toml`] writes a scenario so that it parses to an equal one.
-//! [`Scenario::generate`] resolves the random parts for one seed into a concrete scenario, which can be
-//! written out too.
+//! [`Scenario::generate`] resolves the random parts for one seed into a concrete scenario, which
+//! can be written out too.
 
 mod acl;
 mod action;

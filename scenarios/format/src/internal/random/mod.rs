@@ -1,7 +1,7 @@
 //! Generates a whole scenario from a seed: the ensemble, timeouts, links, disks, clients and
 //! workloads. Faults come from a profile afterwards, as for any scenario
-//! ([`zabsim_simulator::internal::generate_faults`]). The result is an ordinary scenario that can be written
-//! to a file.
+//! ([`zabsim_simulator::internal::generate_faults`]). The result is an ordinary scenario that can
+//! be written to a file.
 //!
 //! This is *swarm testing* (Groce et al., ISSTA 2012): most seeds omit most features, because a
 //! feature that is always present can mask bugs. Each part of the scenario has its own random

@@ -68,8 +68,8 @@ fn the_result_does_not_depend_on_the_number_of_jobs() {
 
 #[test]
 fn a_scripted_failure_is_likely_from_the_start() {
-    // `generate` replaces the random faults by an explicit list that includes the crash. A run that is
-    // saved from a corpus has such a list too.
+    // `generate` replaces the random faults by an explicit list that includes the crash. A run that
+    // is saved from a corpus has such a list too.
     let scenario = restart("").generate(SEED);
     let run = run_scenario(&scenario, "test", SEED, false);
     let analysis = analyze_run(&scenario, &run, 2).expect("the run fails");
