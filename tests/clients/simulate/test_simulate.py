@@ -152,5 +152,161 @@ def test_profile(): pass
     assert "invalid range '7'" in run("pytest", "-k", "profile", code=1, ZABSIM_SEEDS="7")
 
 
+def outcomes(output: str) -> dict[str, str]:
+    """Return the outcome of each test in the output of `pytest -rA`."""
+    found = re.findall(r"^(PASSED|FAILED|ERROR) \S*::test_(\S+)", output, re.M)
+    return {name: outcome for outcome, name in found}
+
+
+def assert_only_broken_tests_fail(output: str, count: int) -> None:
+    found = outcomes(output)
+    wanted = {name: "FAILED" if name.startswith("broken") else "PASSED" for name in found}
+    assert found == wanted and len(found) == count, output
+
+
+def test_a_host_must_not_exit_before_its_function_returns() -> None:
+    output = run_source("""
+import os, signal, sys
+
+@pytest.mark.parametrize("leave", ["sys.exit()", "os._exit(0)"])
+@quick()
+def test_broken_exit(leave):
+    eval(leave)
+
+@quick(endless=True)
+async def test_broken_endless():
+    sys.exit(0)
+
+@quick(scenario='[[fault]]\\nat = "1s"\\ndo = { restart = "host" }')
+def test_children_and_signal_handlers_may_exit():
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+    for leave in (os._exit, sys.exit):
+        if not os.fork():
+            leave(0)
+        assert os.wait()[1] == 0
+    time.sleep(2)
+""", "-rA", code=1)
+    assert_only_broken_tests_fail(output, 4)
+    assert "exited before its function returned" in output
+
+
+def test_a_claim_must_be_entered() -> None:
+    output = run_source("""
+@quick()
+def test_broken_dropped(host):
+    with host.claim("role"):
+        pass
+    host.claim("role")
+
+@quick(endless=True)
+def test_broken_kept(host):
+    claim = host.claim('the "role"')
+    time.sleep(999)
+
+@quick()
+def test_decorator(host):
+    work = host.claim("role")(lambda: time.sleep(1))
+    work()
+    work()
+""", "-rA", code=1)
+    assert_only_broken_tests_fail(output, 3)
+    assert re.search(r'test_it.py", line 10\nerror: the claim "role" was never entered', output)
+    assert 'the claim "the "role"" was never entered' in output
+
+
+def test_an_assertion_fails_the_test_even_if_a_library_catches_it() -> None:
+    output = run_source("""
+import concurrent.futures, logging, multiprocessing.pool, weakref
+
+def wrong(*_):
+    assert False, "wrong event"
+
+def watch(host, callback):
+    import kazoo.client
+    client = kazoo.client.KazooClient(host.connect)
+    client.start()
+    client.exists("/a", callback)
+    client.create("/a")
+    time.sleep(1)
+
+@quick()
+def test_broken_watch(host):
+    logging.disable()
+    watch(host, wrong)
+
+@quick()
+def test_broken_future():
+    concurrent.futures.ThreadPoolExecutor().submit(pytest.fail, "wrong result")
+
+@quick()
+def test_broken_pool():
+    multiprocessing.pool.ThreadPool(1).apply_async(wrong).wait()
+
+@quick()
+def test_broken_finalizer():
+    weakref.finalize(threading.Event(), wrong)
+
+@quick()
+def test_handled_by_the_test(host):
+    try:
+        wrong()
+    except AssertionError:
+        logging.exception("retrying")
+    assert concurrent.futures.ThreadPoolExecutor().submit(lambda: 1 / 0).exception()
+    watch(host, lambda event: event.typo)
+""", "-rA", code=1)
+    assert_only_broken_tests_fail(output, 5)
+    assert "AssertionError: wrong event" in output
+    assert re.search(r"Warning: a callback raised AttributeError at test_it.py:\d+", output)
+
+
+def test_setup_in_the_wrong_process_is_rejected_or_named() -> None:
+    Path("conftest.py").write_text(
+        "import pytest\n@pytest.fixture(autouse=True)\ndef of_the_project(): pass\n"
+    )
+    output = run_source("""
+import os
+from unittest import mock
+
+class TestAutouse:
+    @pytest.fixture(autouse=True, name="renamed")
+    def prepare(self): pass
+
+    @quick()
+    def test_broken_autouse(self): pass
+
+    @quick(ignore_fixtures=["renamed"])
+    def test_ignored(self): pass
+
+class TestSetup:
+    def teardown_method(self): pass
+
+    @quick()
+    def test_broken_teardown(self): pass
+
+@pytest.mark.usefixtures("monkeypatch")
+@quick()
+def test_broken_mark(): pass
+
+@mock.patch("os.getcwd")
+@quick()
+def test_broken_patch(getcwd): pass
+
+@mock.patch.dict(os.environ, MODE="a")
+@quick()
+def test_broken_dictionary(): pass
+
+@pytest.mark.parametrize("mode", ["a"])
+@quick(ignore_fixtures=["of_the_project"])
+@mock.patch.dict(os.environ, MODE="a")
+def test_inner_patch(mode):
+    assert os.environ["MODE"] == mode
+""", "-rA", code=1)
+    assert_only_broken_tests_fail(output, 7)
+    assert 'the fixture "renamed"' in output
+    assert output.count("do not affect the hosts: of_the_project\n") >= 1
+    assert "move it below @zabsim.simulate" in output
+
+
 def test_the_package_is_typed() -> None:
     assert (importlib.resources.files("zabsim") / "py.typed").is_file()

@@ -8,7 +8,7 @@ import shlex
 from pathlib import Path
 from typing import Any
 
-from .host import FAILURE
+from .output import FAILURE
 
 EVENTS_MAX = 12
 EVENT_COLUMNS_MAX = 200
@@ -71,5 +71,9 @@ def describe(report: dict[str, Any], saved: Path) -> str:
     else:
         summary = f"{report['verdict']}: {'; '.join(report['unmet'])}"
     tracebacks = _tracebacks(saved)
-    text = "\n\n".join([summary, *tracebacks, _last_events(report, bool(tracebacks))])
+    return visible("\n\n".join([summary, *tracebacks, _last_events(report, bool(tracebacks))]))
+
+
+def visible(text: str) -> str:
+    """Escape the parts of a host's text that a terminal or a CI system would interpret."""
     return UNSAFE.sub(lambda found: f"{found[0][:-1]}\\x{ord(found[0][-1]):02x}", text)

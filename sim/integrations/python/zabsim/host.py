@@ -10,6 +10,7 @@ import importlib.util
 import inspect
 import os
 import pickle
+import signal
 import sys
 import threading
 import traceback
@@ -18,12 +19,28 @@ from collections.abc import Awaitable, Iterator
 from types import ModuleType
 from typing import Any
 
-# Output lines that the scenario's claim patterns and the failure message look for.
-CLAIM = "zabsim: claim"
-RELEASE = "zabsim: release"
-SESSION_CLAIM = "zabsim: session claim"
-SESSION_RELEASE = "zabsim: session release"
-FAILURE = "zabsim: uncaught exception"
+from . import lost_failures
+from .output import CLAIM, CREATED, RELEASE, SESSION_CLAIM, SESSION_RELEASE, fail, fail_with, report
+
+NOT_ENTERED = (
+    'the claim "{what}" was never entered, so no host held it\n'
+    'hint: write `with host.claim("{what}"):`'
+)
+
+
+class _Intent:
+    """A claim that the test has created. Fails the host if it is dropped before it is entered."""
+
+    def __init__(self, what: str) -> None:
+        self.what = what
+        self.is_pending = True
+        caller = sys._getframe(2)
+        self._place = (caller.f_code.co_filename, caller.f_lineno)
+
+    def __del__(self) -> None:
+        if self.is_pending:
+            file, line = self._place
+            fail_with(f'  File "{file}", line {line}\nerror: {NOT_ENTERED.format(what=self.what)}')
 
 
 class Host:
@@ -37,43 +54,38 @@ class Host:
         self._depths: Counter[tuple[str, bool]] = Counter()
         self._lock = threading.Lock()
 
-    @contextlib.contextmanager
-    def claim(self, what: str, *, with_session: bool = False) -> Iterator[None]:
+    def claim(
+        self, what: str, *, with_session: bool = False
+    ) -> contextlib._GeneratorContextManager[None]:
         """Hold `what` during a `with` block. The run fails if two hosts hold it concurrently.
 
         With `with_session`, the claim also ends when the host's newest session ends. Nested
-        claims of one name last until the outermost block ends.
+        claims of one name last until the outermost block ends. A claim that is never entered
+        fails the test.
         """
         if not what or not what.isprintable() or what != what.strip():
             raise ValueError(f"invalid claim name {what!r}: expected one trimmed, nonempty line")
+        with self._lock:
+            # An endless function may never drop the claim, so pytest's process checks it too.
+            if (what, with_session) not in self._depths:
+                self._depths[what, with_session] = 0
+                report(f"{CREATED} {what}")
+        return self._hold(_Intent(what), with_session)
+
+    @contextlib.contextmanager
+    def _hold(self, intent: _Intent, with_session: bool) -> Iterator[None]:
+        what, intent.is_pending = intent.what, False
         start, end = (SESSION_CLAIM, SESSION_RELEASE) if with_session else (CLAIM, RELEASE)
         with self._lock:
             self._depths[what, with_session] += 1
-            _report(f"{start} {what}")
+            report(f"{start} {what}")
         try:
             yield
         finally:
             with self._lock:
                 self._depths[what, with_session] -= 1
                 if not self._depths[what, with_session]:
-                    _report(f"{end} {what}")
-
-
-def _report(text: str) -> None:
-    # Writes to the descriptor, because the test may have replaced `sys.stderr`.
-    data = f"{text}\n".encode(errors="backslashreplace")
-    while data:
-        data = data[os.write(2, data):]
-
-
-def _fail(error: BaseException) -> None:
-    """Print the traceback and exit immediately, without waiting for other threads."""
-    frames = error.__traceback__
-    while frames and frames.tb_next and frames.tb_frame.f_code.co_filename == __file__:
-        frames = frames.tb_next
-    text = "".join(traceback.format_exception(type(error), error, frames))
-    _report(f"{FAILURE}\n{text.rstrip()}")
-    os._exit(1)
+                    report(f"{end} {what}")
 
 
 def _import(name: str, file: str) -> ModuleType:
@@ -92,7 +104,9 @@ def _import(name: str, file: str) -> ModuleType:
 
 def _run(program: str, host: Host) -> None:
     test = pickle.loads(base64.b64decode(os.environ["ZABSIM_TEST"]))
+    lost_failures.watch(test["file"])
     owner: Any = _import(test["module"], test["file"])
+    lost_failures.watch_pools()
     for name in test["classes"]:
         owner = getattr(owner, name)
     functions = getattr(owner, test["function"]).zabsim_functions
@@ -113,7 +127,7 @@ def _run_async(test: Awaitable[object]) -> None:
 
     def on_error(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
         if "exception" in context:
-            _fail(context["exception"])
+            fail(context["exception"])
         loop.default_exception_handler(context)
 
     async def run() -> None:
@@ -125,18 +139,21 @@ def _run_async(test: Awaitable[object]) -> None:
     gc.collect()
 
 
+def _was_terminated(error: SystemExit) -> bool:
+    """Whether the SIGTERM handler raised `error`, as it may when a fault restarts the host."""
+    handler = getattr(signal.getsignal(signal.SIGTERM), "__code__", None)
+    return any(frame.f_code is handler for frame, _ in traceback.walk_tb(error.__traceback__))
+
+
 def main() -> None:
     """Run one function of the test. The arguments are the program, host name and servers."""
     program, name, connect = sys.argv[1:]
-
-    def on_thread_error(arguments: threading.ExceptHookArgs) -> None:
-        if arguments.exc_value and not isinstance(arguments.exc_value, SystemExit):
-            _fail(arguments.exc_value)
-
-    threading.excepthook = on_thread_error
+    process = os.getpid()
     try:
         _run(program, Host(name, connect))
-    except SystemExit:
-        raise
+    except SystemExit as error:
+        if os.getpid() != process or _was_terminated(error):
+            raise
+        fail(error, lost_failures.EXITED)
     except BaseException as error:
-        _fail(error)
+        fail(error)

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 
 import pytest
 
-from . import host
+from . import output
 from .simulation import Simulation
 
 
@@ -90,11 +90,11 @@ def render(
             'kind = "job"' if program == "host" and not simulation.endless else "",
             simulation.program,
             "[[program.claims]]",
-            f"from = '{host.CLAIM} (?<what>.+)$'",
-            f"until = '{host.RELEASE} (?<what>.+)$'",
+            f"from = '{output.CLAIM} (?<what>.+)$'",
+            f"until = '{output.RELEASE} (?<what>.+)$'",
             "[[program.claims]]",
-            f"from = '{host.SESSION_CLAIM} (?<what>.+)$'",
-            f"until = '{host.SESSION_RELEASE} (?<what>.+)$'",
+            f"from = '{output.SESSION_CLAIM} (?<what>.+)$'",
+            f"until = '{output.SESSION_RELEASE} (?<what>.+)$'",
             "with_session = true",
         ]
     return "\n".join(lines) + "\n"

@@ -18,8 +18,9 @@ from typing import Any
 
 import pytest
 
-from . import command
-from .failure import commands, describe
+from . import command, fixtures, output
+from .failure import commands, describe, visible
+from .host import NOT_ENTERED
 from .scenario import SetupError, render
 from .simulation import Simulation
 
@@ -75,6 +76,29 @@ class Run:
         return report
 
 
+class HostReports:
+    """What the hosts of the passing runs reported about the test itself."""
+
+    LINE = re.compile(rb'"prints_error": ?("zabsim: (?:[^"\\]|\\.)*")')
+
+    def __init__(self) -> None:
+        self._lines: dict[str, None] = {}
+
+    def add(self, run: Run) -> None:
+        inputs = (run.out / "inputs.jsonl").read_bytes()
+        self._lines.update((json.loads(line), None) for line in self.LINE.findall(inputs))
+
+    def after(self, prefix: str) -> list[str]:
+        """Return the rest of each distinct line that starts with `prefix`."""
+        return [line[len(prefix) + 1:] for line in self._lines if line.startswith(f"{prefix} ")]
+
+    def check_claims(self) -> None:
+        entered = {*self.after(output.CLAIM), *self.after(output.SESSION_CLAIM)}
+        for what in self.after(output.CREATED):
+            if what not in entered:
+                raise SetupError(visible(NOT_ENTERED.format(what=what)))
+
+
 def _runs(
     scenario: Path, seeds: Iterator[str], scratch: str, cwd: Path
 ) -> Generator[Run, None, None]:
@@ -107,17 +131,20 @@ def _search(
     identity = "::".join([os.path.relpath(item.path, root), *names])
     name = re.sub(r"[^a-z0-9]+", "-", item.name.lower())[:40].strip("-")
     text = render(name, simulation, item, arguments)
+    fixtures.check(item, arguments, simulation.ignore_fixtures)
     directory = root / ".zabsim" / f"{name}-{hashlib.sha256(identity.encode()).hexdigest()[:8]}"
     directory.mkdir(parents=True, exist_ok=True)
     (directory.parent / ".gitignore").write_text("*\n")
     scenario = directory / "scenario.toml"
     scenario.write_text(text, encoding="utf-8")
+    hosts_reported = HostReports()
     with tempfile.TemporaryDirectory(dir=directory) as scratch:
         runs = _runs(scenario, choose_seeds(simulation.seeds), scratch, root)
         try:
             for run in runs:
                 report = run.wait()
                 if run.process.returncode == 0:
+                    hosts_reported.add(run)
                     continue
                 saved = directory / f"seed-{run.seed}"
                 shutil.rmtree(saved, ignore_errors=True)
@@ -134,6 +161,9 @@ def _search(
                 )
         finally:
             runs.close()
+    for warning in hosts_reported.after(output.WARNING):
+        item.warn(pytest.PytestWarning(visible(warning)))
+    hosts_reported.check_claims()
     return None
 
 

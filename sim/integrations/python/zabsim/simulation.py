@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import functools
 import inspect
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Any, NamedTuple, overload
 
 
@@ -27,6 +27,7 @@ class Simulation(NamedTuple):
     environment: Mapping[str, str]
     scenario: str
     program: str
+    ignore_fixtures: Collection[str]
 
 
 @overload
@@ -46,6 +47,7 @@ def simulate(
     environment: Mapping[str, str] | None = ...,
     scenario: str = ...,
     program: str = ...,
+    ignore_fixtures: Collection[str] = ...,
 ) -> Callable[[Callable[..., object]], Callable[..., None]]: ...
 
 
@@ -63,6 +65,7 @@ def simulate(
     environment: Mapping[str, str] | None = None,
     scenario: str = "",
     program: str = "",
+    ignore_fixtures: Collection[str] = (),
 ) -> Any:
     """Run a pytest test inside the simulation, once for each seed.
 
@@ -80,6 +83,7 @@ def simulate(
         environment: Variables for the hosts, which do not inherit those of pytest.
         scenario: TOML to add to the scenario, such as settings and `[[fault]]` tables.
         program: TOML keys to add to each `[[program]]` table, such as `jaas` and `tls`.
+        ignore_fixtures: Autouse fixtures that the test does not need. They run only in pytest.
     """
     if test is not None and not callable(test):
         raise TypeError("simulate takes only keyword options\nhint: write simulate(copies=3)")
@@ -104,7 +108,7 @@ def simulate(
                     wanted[name] = inspect.Parameter(name, parameter.POSITIONAL_OR_KEYWORD)
         simulation = Simulation(
             programs, endless, chosen, servers, duration, faults, environment or {}, scenario,
-            program,
+            program, ignore_fixtures,
         )
 
         @functools.wraps(function)
@@ -125,6 +129,7 @@ def simulate(
         vars(run).update(
             __signature__=inspect.Signature(list({**wanted, "request": request}.values())),
             zabsim_functions={name: each.function for name, each in programs.items()},
+            zabsim_test=run,
         )
         return run
 
