@@ -11,6 +11,8 @@ import java.lang.reflect.Method;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Arrays;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
@@ -18,11 +20,17 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.platform.commons.support.AnnotationSupport;
 import org.junit.platform.commons.support.HierarchyTraversalMode;
 import org.junit.platform.commons.support.ReflectionSupport;
+import zabsim.agent.Assertions;
 
 /** The entry point of each JVM in the simulation. Runs one test method. */
 final class HostMain {
     /** The original stdout, because a test may replace {@code System.out}. */
     private static final PrintStream STDOUT = System.out;
+
+    /** The first assertion that failed outside the test's thread, or null. */
+    private static final AtomicReference<AssertionError> LOST_ASSERTION = new AtomicReference<>();
+
+    private static volatile boolean hasReturned;
 
     private HostMain() {}
 
@@ -35,6 +43,8 @@ final class HostMain {
     public static void main(String[] arguments) {
         Path exceptionFile = Path.of(arguments[5]);
         Thread.setDefaultUncaughtExceptionHandler((thread, error) -> fail(error, exceptionFile));
+        watchAssertions(exceptionFile);
+        Runtime.getRuntime().addShutdownHook(new Thread(() -> checkExit(exceptionFile)));
         try {
             Class<?> type = Class.forName(arguments[0]);
             Method test = ReflectionSupport.findMethod(type, arguments[1], arguments[2]).get();
@@ -43,8 +53,46 @@ final class HostMain {
             boolean isWrapped = thrown instanceof InvocationTargetException;
             fail(isWrapped ? thrown.getCause() : thrown, exceptionFile);
         }
+        hasReturned = true;
         // Client libraries can leave non-daemon threads running.
         System.exit(0);
+    }
+
+    /** Fails the host if an assertion fails in another thread, where a library may catch it. */
+    private static void watchAssertions(Path exceptionFile) {
+        Thread test = Thread.currentThread();
+        Assertions.listen(error -> {
+            if (Thread.currentThread() != test && !Assertions.isExpected(error)
+                    && LOST_ASSERTION.compareAndSet(null, error)) {
+                new Thread(() -> {
+                    // Let the constructor of a subclass finish first.
+                    LockSupport.parkNanos(1_000_000);
+                    fail(error, exceptionFile);
+                }).start();
+            }
+        });
+    }
+
+    /** Fails an exiting host that has not passed. A fault's SIGTERM calls no {@code exit}. */
+    private static void checkExit(Path exceptionFile) {
+        if (LOST_ASSERTION.get() != null) {
+            fail(LOST_ASSERTION.get(), exceptionFile);
+        }
+        if (hasReturned) {
+            return;
+        }
+        for (StackTraceElement[] stack : Thread.getAllStackTraces().values()) {
+            StackTraceElement[] calls = Arrays.stream(stack)
+                .dropWhile(call -> !call.getClassName().equals(Runtime.class.getName())
+                    || !call.getMethodName().equals("exit"))
+                .toArray(StackTraceElement[]::new);
+            if (calls.length > 0) {
+                Throwable error = new IllegalStateException(
+                    "the host exited before the test method returned");
+                error.setStackTrace(calls);
+                fail(error, exceptionFile);
+            }
+        }
     }
 
     /** Reports the error and exits. Shutdown hooks are skipped, because one may be the caller. */

@@ -21,10 +21,11 @@ record Scenario(Class<?> type, Method method, ZabsimTest settings) {
         "-Djava.net.preferIPv4Stack=true");
 
     /** Returns the TOML text. A host that fails saves its exception to {@code exceptionFile}. */
-    String text(Path exceptionFile) {
+    String text(Path agent, Path exceptionFile) {
         Path bin = Path.of(System.getProperty("java.home"), "bin");
         List<String> command = new ArrayList<>(List.of(bin.resolve("java").toString()));
         command.addAll(JVM_OPTIONS);
+        command.add("-javaagent:" + agent);
         command.addAll(List.of(settings.jvmOptions()));
         String parameters = Arrays.stream(method.getParameterTypes()).map(Class::getName)
             .collect(Collectors.joining(","));

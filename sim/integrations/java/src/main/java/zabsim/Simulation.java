@@ -25,6 +25,8 @@ final class Simulation {
         Seeds seeds = Seeds.choose(scenario.settings().seeds());
         String test = scenario.type().getName() + "." + scenario.method().getName();
         Path runs = Path.of(isGradle ? "build" : "target", "zabsim", test).toAbsolutePath();
+        OtherExtensions.warning(scenario.type(), scenario.method())
+            .ifPresent(warning -> System.err.println("zabsim: " + test + ": " + warning));
         for (long seed = seeds.first(); seed <= seeds.last(); seed++) {
             run(seed, runs.resolve("seed-" + seed));
         }
@@ -34,7 +36,8 @@ final class Simulation {
         delete(directory);
         Files.createDirectories(directory);
         Path exception = directory.resolve("exception.ser");
-        Path file = Files.writeString(directory.resolve("test.toml"), scenario.text(exception));
+        String text = scenario.text(AgentJar.write(directory), exception);
+        Path file = Files.writeString(directory.resolve("test.toml"), text);
         Path output = directory.resolve("output.txt");
         Process process = start(new ProcessBuilder(Binary.find(), "run", file.toString(),
                 "--seed", Long.toString(seed), "--out", directory.toString(), "--force")

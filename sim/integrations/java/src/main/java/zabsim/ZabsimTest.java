@@ -13,8 +13,9 @@ import org.junit.jupiter.api.extension.ExtendWith;
  *
  * <p>Each host is a separate JVM that creates the test class and calls the method, with its
  * lifecycle methods. These methods can take a {@link Host}. Other JUnit extensions do not run on
- * the hosts. The test fails if a host throws in any thread, if claims overlap, or if any other
- * check fails.
+ * the hosts. The test fails if a host throws in any thread or exits, if claims overlap, or if any
+ * other check fails. An assertion also counts in a watcher or an executor's task, unless a caller
+ * catches {@link AssertionError} by name.
  *
  * <p>The system properties or environment variables {@code ZABSIM_SEED} (one seed) and {@code
  * ZABSIM_SEEDS} (a range such as {@code 1..500}) override {@link #seeds}.
