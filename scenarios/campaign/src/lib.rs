@@ -89,8 +89,8 @@ use totals::Totals;
 use worker_process::WorkerConfig;
 use zabsim_format::internal::corpus::{self, Corpus};
 use zabsim_format::internal::format::{Scenario, duration_text};
-use zabsim_runner::internal::run::warnings::ReportedWarnings;
 use zabsim_simulator::internal::Stream;
+use zabsim_simulator::internal::account::ReportedWarnings;
 use zabsim_support::clock;
 use zabsim_support::streams;
 use zabsim_types::campaign::Summary;
@@ -232,6 +232,7 @@ fn run_with(
     let mut ended = campaign.write_results(&dir, &config, &stop, cut_short);
     ended.broken = broken.or(ended.broken);
     ended.remarks.append(&mut campaign.warnings);
+    ended.remarks.extend(campaign.totals.warnings());
     ended.remarks.extend(finished_remark);
     if ended.summary.cut_short.is_none() && ended.broken.is_none() {
         ended.remarks.extend(campaign.add_to_corpus(&dir).err());

@@ -19,7 +19,7 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 use zabsim_format::internal::format::Scenario;
-use zabsim_runner::internal::run::warnings::Warning;
+use zabsim_simulator::internal::account::Warning;
 use zabsim_simulator::internal::spec::limits::Landmark;
 use zabsim_support::clock;
 

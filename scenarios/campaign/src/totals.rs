@@ -248,6 +248,11 @@ impl Totals {
         }
     }
 
+    /// Returns the warnings about what all runs of a scenario left untested.
+    pub(super) fn warnings(&self) -> Vec<String> {
+        self.unexercised.warnings()
+    }
+
     /// Counts a run's marks and their pairs, and considers the run for the corpus.
     fn add_marks(&mut self, header_index: &HeaderIndex, line: &RunLine) -> Result<(), String> {
         let mut reached = Vec::with_capacity(line.marks.len());

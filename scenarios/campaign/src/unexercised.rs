@@ -1,8 +1,8 @@
-//! Reports a failure for each subject that no run of a campaign exercised. A *subject* is a part of
-//! a scenario, such as a fault, an operation or a claim.
+//! Reports a failure or a warning for each subject that no run of a campaign exercised. A *subject*
+//! is an entry of a scenario's [`Checklist`], such as a fault, an operation or a claim.
 //!
 //! A run's journal line lists the subjects that the run missed as marks named `not-exercised-N`,
-//! where N is the index in [`subjects_of`]. Because the journal stores this information, it
+//! where N is the index in the checklist. Because the journal stores this information, it
 //! survives `--resume` and `merge`. Journals of earlier releases have no such marks and yield no
 //! such failures.
 
@@ -13,25 +13,36 @@ use super::worker::failure_of;
 use crate::spec::parse_scenario;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use zabsim_runner::internal::run::checklist::Checklist;
 use zabsim_runner::internal::run::fingerprint::{EnsemblePhase, Fingerprint};
-use zabsim_runner::internal::run::subjects::{Subject, subjects_of};
 use zabsim_simulator::internal::NOT_EXERCISED;
+use zabsim_simulator::internal::account::{Gap, Rule};
 use zabsim_types::campaign::{FailedRun, Failure};
 use zabsim_types::internal::run::Verdict;
 
 /// Maximum number of failures reported for one scenario.
 const FAILURES_MAX: usize = 20;
 
+/// The subjects of one scenario.
+#[derive(Debug, Default)]
+struct Subjects {
+    gaps: Vec<Gap>,
+    is_strict: bool,
+}
+
 /// Returns the subjects of `scenario`, or none if it does not parse.
-fn subjects(scenario: &CampaignScenario) -> Vec<Subject> {
-    let scenario = parse_scenario(scenario);
-    scenario.map_or(Vec::new(), |scenario| subjects_of(&scenario))
+fn subjects(scenario: &CampaignScenario) -> Subjects {
+    let subjects = parse_scenario(scenario).map(|scenario| Subjects {
+        gaps: Checklist::of(&scenario).gaps().to_vec(),
+        is_strict: scenario.strict,
+    });
+    subjects.unwrap_or_default()
 }
 
 /// The subjects of the scenarios in one journal header.
 #[derive(Clone, Debug)]
 pub(super) struct HeaderSubjects {
-    by_scenario: Vec<Arc<[Subject]>>,
+    by_scenario: Vec<Arc<Subjects>>,
     /// The index of the mark `not-exercised-0`, or `None` if the header has no such mark.
     first_mark: Option<usize>,
 }
@@ -53,7 +64,7 @@ pub(super) struct Unexercised(BTreeMap<String, Tally>);
 /// The missed subjects of one scenario.
 #[derive(Clone, Debug)]
 struct Tally {
-    subjects: Arc<[Subject]>,
+    subjects: Arc<Subjects>,
     /// Indices of the subjects that every run has missed.
     missed: BTreeSet<usize>,
     runs: u64,
@@ -97,38 +108,62 @@ impl Unexercised {
         }
     }
 
-    /// Returns a failure for each subject that every run missed, if its scenario ran at least
-    /// twice. Skips a scenario whose runs all failed, because the failures may have cut the runs
-    /// short.
+    /// Returns a failure for each missed subject that is an error.
     pub(super) fn failures(&self) -> Vec<Failure> {
         let mut failures: BTreeMap<String, Failure> = BTreeMap::new();
-        for tally in self.0.values().filter(|tally| tally.runs > 1) {
-            let Some(example) = &tally.example else {
-                continue;
-            };
-            let missed = tally.missed.iter().filter_map(|at| tally.subjects.get(*at));
-            for subject in missed.take(FAILURES_MAX) {
-                let what = format!("{}: {}", example.scenario, subject.complaint());
-                let message = format!("in all {} runs of {what}", tally.runs);
-                let cause = subject.cause().with("scenario", &example.scenario);
-                let fingerprint =
-                    Fingerprint::of_cause(NOT_EXERCISED, &cause, EnsemblePhase::Unknown);
-                let line = failure_of(fingerprint, message);
-                failures.entry(line.fingerprint.clone()).or_insert(Failure {
-                    fingerprint: line.fingerprint,
-                    check: line.check,
-                    shape: line.shape,
-                    phase: line.phase,
-                    verdict: Verdict::Fail.word().to_string(),
-                    runs: tally.runs,
-                    seeds: vec![example.clone()],
-                    message: line.message,
-                    saved: None,
-                    minimal: None,
-                    is_minimal: false,
-                });
-            }
+        for (runs, example, gap) in self.missed(true) {
+            let message = format!("in {} of {}: {}", all(runs), example.scenario, gap.problem);
+            let cause = gap.cause.clone().with("scenario", &example.scenario);
+            let fingerprint = Fingerprint::of_cause(NOT_EXERCISED, &cause, EnsemblePhase::Unknown);
+            let line = failure_of(fingerprint, message);
+            failures.entry(line.fingerprint.clone()).or_insert(Failure {
+                fingerprint: line.fingerprint,
+                check: line.check,
+                shape: line.shape,
+                phase: line.phase,
+                verdict: Verdict::Fail.word().to_string(),
+                runs,
+                seeds: vec![example.clone()],
+                message: line.message,
+                saved: None,
+                minimal: None,
+                is_minimal: false,
+            });
         }
         failures.into_values().collect()
+    }
+
+    /// Returns a warning for each missed subject that is not an error.
+    pub(super) fn warnings(&self) -> Vec<String> {
+        let missed = self.missed(false);
+        let warnings =
+            missed.map(|(runs, run, gap)| format!("{}: {}", run.scenario, gap.describe(runs)));
+        warnings.collect()
+    }
+
+    /// Iterates over the subjects that every run missed and that are errors, or are not. Each comes
+    /// with the number of runs and an example. Skips a scenario whose runs all failed, because the
+    /// failures may have cut the runs short.
+    fn missed(&self, is_error: bool) -> impl Iterator<Item = (u64, &FailedRun, &Gap)> {
+        let tallies = self.0.values();
+        let tallies = tallies.filter_map(|tally| Some((tally, tally.example.as_ref()?)));
+        tallies.flat_map(move |(tally, example)| {
+            let rule = Rule {
+                is_strict: tally.subjects.is_strict,
+                has_all_seeds: false,
+            };
+            let gaps = tally.missed.iter();
+            gaps.filter_map(|at| tally.subjects.gaps.get(*at))
+                .filter(move |gap| gap.is_error(rule, tally.runs) == is_error)
+                .take(FAILURES_MAX)
+                .map(move |gap| (tally.runs, example, gap))
+        })
+    }
+}
+
+fn all(runs: u64) -> String {
+    match runs {
+        1 => "the only run".to_string(),
+        _ => format!("all {runs} runs"),
     }
 }

@@ -97,11 +97,12 @@ pub(super) fn campaign(arguments: &Arguments, output: &mut Output<'_>) -> Result
     if let Some(known) = &known {
         known.mark(&mut outcome.summary, Some(&outcome.dir))?;
     }
+    let notes = known.map(|known| known.notes(&outcome.summary));
+    print_summary(&outcome, arguments.json, &notes.unwrap_or_default(), output)?;
+    // The warnings come last, so that a long summary does not push them out of view.
     for remark in &outcome.remarks {
         output.warning(remark);
     }
-    let notes = known.map(|known| known.notes(&outcome.summary));
-    print_summary(&outcome, arguments.json, &notes.unwrap_or_default(), output)?;
     let code = exit_code(&outcome.summary, arguments.allow_known);
     match outcome.broken {
         Some(reason) => Err(reason),

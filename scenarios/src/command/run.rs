@@ -1,19 +1,21 @@
 //! `zabsim run`: runs one scenario with one seed or a range of seeds.
 
+mod untested;
+
 use super::scenario_setup::{inject_bugs, remarks, select_servers};
 use super::{Output, options};
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
+use untested::RunSet;
 use zabsim_format::internal::corpus::Corpus;
 use zabsim_format::internal::format::Scenario;
 use zabsim_format::internal::library;
 use zabsim_reports::internal::{Detail, overwrite_error, reason, render};
-use zabsim_runner::internal::run::subjects::{Subject, missed_subjects, subjects_of};
-use zabsim_runner::internal::run::warnings::{ReportedWarnings, Warning, warnings_of};
 use zabsim_runner::internal::run::{Finished, RunSettings, run_as, shell_word};
 use zabsim_runner::internal::{divergence, host_files};
+use zabsim_simulator::internal::account::Warning;
 use zabsim_simulator::internal::{Checkpoints, RunContext, parse_seeds, seed_text, unchecked_lock};
 use zabsim_types::internal::run::Verdict;
 
@@ -63,6 +65,15 @@ pub(super) struct Arguments {
     /// transactions
     #[arg(short, long)]
     verbose: bool,
+    /// Append what the run exercised to this file, instead of reporting it (for pytest and JUnit)
+    #[arg(long, hide = true, value_name = "FILE", conflicts_with = "seeds")]
+    account: Option<PathBuf>,
+    /// Run nothing, and report on the runs in this file from --account
+    #[arg(long, hide = true, value_name = "FILE")]
+    conclude: Option<PathBuf>,
+    /// Treat the runs of --conclude as all the seeds that the test declares
+    #[arg(long, hide = true, requires = "conclude")]
+    all_seeds: bool,
 }
 
 pub(super) fn run(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
@@ -76,6 +87,9 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, 
     }
     for remark in remarks(&scenario) {
         output.note(&remark);
+    }
+    if let Some(file) = &arguments.conclude {
+        return untested::conclude_file(&scenario, file, arguments.all_seeds, output);
     }
     let corpus = arguments.corpus.as_deref().map(Corpus::read).transpose()?;
     if corpus.is_some() && !scenario.generate_all {
@@ -157,8 +171,13 @@ fn run_one(
             output.warning(warning);
         }
     }
+    let (warnings, errors) = match &arguments.account {
+        Some(file) => untested::append(scenario, &finished, file).map(|()| Default::default())?,
+        None => untested::of_one_run(scenario, &finished),
+    };
     if arguments.json {
         output.print_json(&json(&finished)?);
+        warnings.iter().for_each(|warning| output.warning(warning));
     } else {
         let detail = finished
             .recording
@@ -176,6 +195,9 @@ fn run_one(
                  (see docs/concepts/claims.md)\n"
             ));
         }
+        for warning in warnings {
+            output.print(&untested::report_line(&warning));
+        }
         if let Some(kept) = kept_files {
             output.print(&format!("Host files {kept}\n"));
         }
@@ -190,7 +212,8 @@ fn run_one(
             None => String::new(),
         });
     }
-    Ok(exit_code(&finished))
+    errors.iter().for_each(|error| output.error(error));
+    Ok(exit_code(&finished).max(u8::from(!errors.is_empty())))
 }
 
 /// Renders where a run was saved and which commands to try next.
@@ -220,9 +243,8 @@ pub(super) fn json(finished: &Finished) -> Result<String, String> {
 }
 
 /// Runs a range of seeds, and prints the unexpected results and a summary. Returns the exit code of
-/// the first unexpected result. If every result is as expected, returns 0, with one exception: the
-/// code is 1 if there were several runs and all of them failed to exercise the same part of the
-/// scenario.
+/// the first unexpected result. If every result is as expected, returns 1 if the runs left too much
+/// untested, and otherwise 0.
 fn run_several(
     arguments: &Arguments,
     scenario: &Scenario,
@@ -232,14 +254,10 @@ fn run_several(
 ) -> Result<u8, String> {
     let mut first_failure_code = 0;
     let mut verdicts: BTreeMap<&str, u64> = BTreeMap::new();
-    let subjects = subjects_of(scenario);
-    // Indices of the scenario's parts, such as faults and operations, that no run has exercised so
-    // far.
-    let mut missed: Vec<usize> = (0..subjects.len()).collect();
+    let mut set = RunSet::new(scenario);
     let (mut events, mut wall_ms, mut runs, mut unexpected) = (0, 0.0, 0, 0);
     // The command that reproduces the first unexpected result.
     let mut reproduce_command: Option<String> = None;
-    let mut reported = ReportedWarnings::default();
     for seed in seeds {
         let finished = run(seed);
         let report = &finished.report;
@@ -247,17 +265,8 @@ fn run_several(
         events += report.events;
         wall_ms += report.wall_ms;
         *verdicts.entry(report.verdict.word()).or_default() += 1;
-        if !missed.is_empty() {
-            let in_this_run = missed_subjects(&subjects, report, &finished.history);
-            missed.retain(|index| in_this_run.binary_search(index).is_ok());
-        }
         unexpected += u64::from(!report.as_expected);
-        for warning in warnings_of(report, finished.inputs.as_ref()) {
-            if reported.insert(&warning) {
-                let seed = zabsim_reports::internal::seed(&report.seed);
-                output.warning(&format!("seed {seed}: {}", warning.message));
-            }
-        }
+        set.add(&finished, output);
         let mut is_stdout_open = true;
         if arguments.json {
             is_stdout_open = output.print_json(&json(&finished)?);
@@ -278,11 +287,6 @@ fn run_several(
             return Ok(first_failure_code);
         }
     }
-    let missed = missed.iter().map(|index| &subjects[*index]);
-    let never_fired: Vec<&str> = missed.clone().filter_map(Subject::fault).collect();
-    // A single run can miss a trigger by chance. With only one seed, a fault that never fired
-    // therefore causes a note instead of a failure, as it does with `--seed`.
-    let is_unreached = runs > 1 && !never_fired.is_empty();
     if !arguments.json {
         let counts: Vec<_> = verdicts
             .iter()
@@ -302,29 +306,11 @@ fn run_several(
                 "Next  {again} --out saved\n      zabsim explain saved\n"
             ));
         }
-        let labels = never_fired.join(", ");
-        if is_unreached {
-            output.print(&format!(
-                "not as expected, because no run triggered: {labels}\n"
-            ));
-        } else if !never_fired.is_empty() && unexpected == 0 {
-            output.print(&format!("never triggered, so not tested: {labels}\n"));
-        }
+        set.print_summary(output);
     }
-    if first_failure_code != 0 {
-        return Ok(first_failure_code);
-    }
-    let is_failure = runs > 1 && missed.len() > 0;
-    // Report the parts that no run exercised. Skip faults unless the output is JSON, because the
-    // text output above has already listed them.
-    for subject in missed.filter(|subject| arguments.json || subject.fault().is_none()) {
-        match is_failure {
-            true => output.error(&format!(
-                "in all {runs} runs, {}\nhint: correct or remove that part of the scenario",
-                subject.complaint()
-            )),
-            false => output.note(subject.complaint()),
-        }
-    }
-    Ok(u8::from(is_failure))
+    let code = set.conclude(false, !arguments.json, output);
+    Ok(match first_failure_code {
+        0 => code,
+        failure => failure,
+    })
 }

@@ -32,6 +32,7 @@ pub use crate::record::stored_waits::longest_first;
 pub use crate::record::trace::TraceLine;
 pub use crate::record::unchecked_locks::unchecked_lock;
 pub use crate::record::unclaimed::Unclaimed;
+pub use crate::run::account;
 pub use crate::run::catalog::{checks, marks};
 pub use crate::run::commands::{ResolvedCommand, ResolvedCommands, pin_commands, resolve_commands};
 pub use crate::run::context::RunContext;

@@ -11,6 +11,7 @@
 //! Each run has its own OS thread. The madsim async runtime seeds the `HashMap` keys only once per
 //! thread, so a reused thread would keep the keys of an earlier run.
 
+pub mod account;
 pub(crate) mod catalog;
 pub(crate) mod commands;
 pub(crate) mod context;

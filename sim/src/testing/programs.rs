@@ -8,25 +8,26 @@ mod properties;
 
 use super::reporter::Reporter;
 use super::search::search;
-use super::seeds::{Seeds, choose_seeds, env_var};
+use super::seeds::{Seeds, choose_seeds, env_var, has_overrides};
 use super::{Setup, ensemble};
-use std::collections::BTreeMap;
 use std::error::Error;
 use std::future::Future;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
+use zabsim_simulator::internal::account::{
+    Account, Goal, Rule, TestSetup, check_restarts, warnings_of_programs,
+};
+use zabsim_simulator::internal::spec::Plan;
 use zabsim_simulator::internal::spec::limits::{PROCESSES_MAX, PatternBudget, RESTART_US_MIN};
 use zabsim_simulator::internal::{
-    COPIES_MAX, ClaimSpec, ProgramSpec, PropertyCheck, RequiredHolder, check_properties,
-    check_required_holders, run_with_programs,
+    COPIES_MAX, ClaimSpec, ProgramSpec, RequiredHolder, check_properties, check_required_holders,
+    run_with_programs,
 };
 use zabsim_simulator::internal::{
-    Lapse, Unclaimed, generate_host_faults, validate_host_targets, validate_programs,
+    Lapse, generate_host_faults, validate_host_targets, validate_programs,
 };
-use zabsim_simulator::internal::{
-    RunContext, RunOptions, RunOutcome, ambient, generate_faults, property_checks,
-};
+use zabsim_simulator::internal::{RunContext, RunOptions, RunOutcome, ambient, generate_faults};
 use zabsim_types::Time;
 use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, Verdict};
 
@@ -64,6 +65,7 @@ impl Setup {
             held: Vec::new(),
             patterns: PatternBudget::default(),
             seeds: (1..=100).collect(),
+            is_strict: false,
         }
     }
 }
@@ -82,6 +84,7 @@ pub struct Programs {
     /// Tracks the total size of this test's regular expressions, which is limited.
     patterns: PatternBudget,
     seeds: Vec<u64>,
+    is_strict: bool,
 }
 
 impl Programs {
@@ -277,14 +280,23 @@ impl Programs {
         self
     }
 
+    /// Fails the test, instead of warning, if its programs never connect, have no property or meet
+    /// no fault, or if a [restart](Self::restart) hides a failure.
+    pub fn strict(mut self) -> Programs {
+        self.is_strict = true;
+        self
+    }
+
     /// Runs the test once for each seed, on all CPUs. [Environment variables](crate::testing#seeds)
     /// can override the seeds.
     ///
     /// # Panics
     ///
     /// If a run does not pass. The message has the first failing seed, its last events and the
-    /// command that reproduces it. With several seeds, this method also panics if a pattern of
-    /// [`claims`](Self::claims) never matches or a property never examines anything.
+    /// command that reproduces it. This method also panics if a pattern of
+    /// [`claims`](Self::claims) never matches, a property never examines anything, or the
+    /// [`processes`](Self::processes) never connect, claim or finish. With `ZABSIM_SEED`, these
+    /// give only a warning.
     #[track_caller]
     pub fn run(self) {
         // A child process executes the test from the start. If it gets here, a later `processes`
@@ -330,41 +342,70 @@ impl Programs {
         for warning in self.specs.iter().filter_map(short_restart_warning) {
             reporter.warn(&warning);
         }
-        // Do not require unnamed claims to be exercised. They come from `Process::claim`, which a
-        // process does not have to call.
-        let claims = self.specs.iter().flat_map(|spec| &spec.claims);
-        let unexercised = Mutex::new(Unexercised {
-            claims: Unclaimed::new(claims.filter(|claim| claim.what.is_some())),
-            properties: property_checks(&self.specs),
-            marks: BTreeMap::new(),
-        });
-        let runs = match wanted {
+        let setup = self.test_setup();
+        let goals = [setup.declared_goals(), setup.implied_goals()].concat();
+        let account = Mutex::new(Account::default());
+        let run = |seed| {
+            let outcome = reporter.run_with_hosts(seed, |context| self.execute(seed, context));
+            let (report, inputs) = (&outcome.report, outcome.inputs.as_ref());
+            reporter.warn_of_run(seed, warnings_of_programs(report, &outcome.history, inputs));
+            let of_run = self.account(&goals, seed, &outcome);
+            let mut account = account.lock().expect("the mutex is not poisoned");
+            account.merge(of_run);
+            outcome
+        };
+        match wanted {
             Seeds::List(seeds) => {
-                if let Some((seed, outcome)) = self.first_failure(&seeds, &reporter, &unexercised) {
+                if let Some((seed, outcome)) = Programs::first_failure(&seeds, &run) {
                     panic!("{}", reporter.failure(&outcome, seed).full);
                 }
-                seeds.len() as u64
             }
-            Seeds::Search { seeds, time } => search(seeds, time, &reporter, |seed| {
-                let (unexercised, reporter) = (&unexercised, &reporter);
-                Box::new(move || {
-                    let outcome =
-                        reporter.run_with_hosts(seed, |context| self.execute(seed, context));
-                    let mut unexercised = unexercised.lock().expect("the mutex is not poisoned");
-                    unexercised.see(&outcome);
-                    outcome
-                })
-            }),
+            Seeds::Search { seeds, time } => {
+                let run = &run;
+                search(seeds, time, &reporter, |seed| Box::new(move || run(seed)));
+            }
+        }
+        let account = account.into_inner().expect("the mutex is not poisoned");
+        let rule = Rule {
+            is_strict: self.is_strict,
+            has_all_seeds: !has_overrides(),
         };
-        let unexercised = unexercised.into_inner().expect("the mutex is not poisoned");
-        for (mark, _) in unexercised.marks.iter().filter(|(_, hits)| **hits == 0) {
-            reporter.warn(&format!("no run hit the assertion {mark}"));
+        reporter.conclude(&account, rule);
+    }
+
+    /// Returns the parts of the test that determine what its runs should exercise.
+    fn test_setup(&self) -> TestSetup<'_> {
+        TestSetup {
+            programs: &self.specs,
+            // Only the claims of `Process::claim` have no name.
+            is_framework_claim: |claim| claim.what.is_none(),
+            has_servers: self.setup.plan.ensemble.servers() > 0,
+            is_calm: self.setup.profile == "calm" && self.setup.plan.faults.is_empty(),
+            has_requirements: !self.held.is_empty(),
         }
-        match unexercised.complaint() {
-            Some(problem) if runs > 1 => panic!("{problem}"),
-            Some(problem) => reporter.warn(&problem),
-            None => {}
-        }
+    }
+
+    /// Returns the account of the run of `seed`.
+    fn account(&self, goals: &[Goal], seed: u64, outcome: &RunOutcome) -> Account {
+        let (run, inputs) = (
+            (&outcome.report, &outcome.history[..]),
+            outcome.inputs.as_ref(),
+        );
+        let activity = self.test_setup().activity(&self.plan(seed), run, inputs);
+        let missed = goals
+            .iter()
+            .filter(|it| it.is_missed(run, activity.as_ref()));
+        let gaps = missed.map(|goal| goal.gap.clone()).collect();
+        Account::of_run(&outcome.report, activity.as_ref(), gaps)
+    }
+
+    /// Returns the plan with the random faults of `seed`.
+    fn plan(&self, seed: u64) -> Plan {
+        let (profile, mut plan) = (&self.setup.profile, self.setup.plan.clone());
+        let program_faults = generate_host_faults(seed, profile, &plan, &self.specs);
+        plan.faults.extend(generate_faults(seed, profile, &plan));
+        plan.faults.extend(program_faults);
+        plan
     }
 
     /// Runs the test with one seed, and returns the outcome instead of panicking on a failure.
@@ -373,28 +414,23 @@ impl Programs {
     }
 
     fn execute(&self, seed: u64, context: RunContext) -> RunOutcome {
-        let (profile, mut plan) = (&self.setup.profile, self.setup.plan.clone());
-        let program_faults = generate_host_faults(seed, profile, &plan, &self.specs);
-        plan.faults.extend(generate_faults(seed, profile, &plan));
-        plan.faults.extend(program_faults);
+        let plan = self.plan(seed);
         let options = RunOptions {
             context,
             ..RunOptions::default()
         };
         let specs = self.specs.clone();
         let mut outcome = run_with_programs(&plan, seed, Vec::new(), options, specs, &self.held);
+        check_restarts(&self.specs, &plan, self.is_strict, &mut outcome);
         check_properties(&self.specs, &mut outcome);
         check_required_holders(&self.specs, &self.held, &mut outcome);
         outcome
     }
 
     /// Runs the seeds concurrently, and returns the first seed in the list whose run does not pass.
-    /// Records what each passing run exercised in `unexercised`.
     fn first_failure(
-        &self,
         seeds: &[u64],
-        reporter: &Reporter,
-        unexercised: &Mutex<Unexercised>,
+        run: &(dyn Fn(u64) -> RunOutcome + Sync),
     ) -> Option<(u64, Box<RunOutcome>)> {
         let next = AtomicUsize::new(0);
         let failed: Mutex<Option<(usize, u64, Box<RunOutcome>)>> = Mutex::new(None);
@@ -407,13 +443,8 @@ impl Programs {
                         let Some(seed) = seeds.get(index) else {
                             return;
                         };
-                        let outcome =
-                            reporter.run_with_hosts(*seed, |context| self.execute(*seed, context));
+                        let outcome = run(*seed);
                         if outcome.report.verdict == Verdict::Pass {
-                            reporter.warn_once(&outcome);
-                            let mut unexercised =
-                                unexercised.lock().expect("the mutex is not poisoned");
-                            unexercised.see(&outcome);
                             continue;
                         }
                         // Start no more seeds. Only the list's first failure is reported, and all
@@ -442,33 +473,6 @@ fn short_restart_warning(spec: &ProgramSpec) -> Option<String> {
         Duration::from_micros(delay_us),
         Duration::from_micros(RESTART_US_MIN)
     ))
-}
-
-/// The claims and properties that no run has exercised so far.
-struct Unexercised {
-    claims: Unclaimed,
-    properties: Vec<PropertyCheck>,
-    /// The total hits of each coverage mark. A mark can have zero hits only if it represents an
-    /// assertion that a program declared through an Antithesis SDK.
-    marks: BTreeMap<String, u64>,
-}
-
-impl Unexercised {
-    /// Removes the claims and properties that this run exercised, and counts its marks.
-    fn see(&mut self, outcome: &RunOutcome) {
-        for reached in &outcome.report.reached {
-            *self.marks.entry(reached.mark.clone()).or_default() += reached.count;
-        }
-        self.claims.see(&outcome.history);
-        self.properties
-            .retain(|check| !outcome.report.has_examined(check.name()));
-    }
-
-    /// Describes the first unexercised claim or property, if there is one.
-    fn complaint(&self) -> Option<String> {
-        let of_property = || self.properties.first().map(PropertyCheck::complaint);
-        self.claims.complaint().or_else(of_property)
-    }
 }
 
 /// Whether a failure message shows the timeline entry `line`. The entry must concern one of the

@@ -2,7 +2,7 @@
 
 use super::assertions::{checks_no_client, source};
 use super::seeds::{SEED_VARIABLE, env_var};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::panic::Location;
@@ -10,13 +10,14 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, OnceLock};
 use zabsim_model::znode;
+use zabsim_simulator::internal::account::{Account, ReportedWarnings, Rule, Warning, warnings_of};
 use zabsim_simulator::internal::spec::limits::{Capture, HostActivity};
-use zabsim_simulator::internal::spec::{Hint, hint_warnings};
 use zabsim_simulator::internal::{
     PICTURE, RunContext, RunOutcome, divergence, parse_seed, short_seed, unchecked_lock,
 };
 use zabsim_types::internal::run::{RunReport, TimelineEntry, Verdict};
 use zabsim_types::text::by_name;
+use zabsim_types::visible::shown;
 
 /// Selects the timeline entries that a failure message shows.
 type Filter = Box<dyn Fn(&RunReport, &TimelineEntry) -> bool + Send + Sync>;
@@ -32,8 +33,8 @@ pub(super) struct Reporter {
     filter: Filter,
     /// Whether the warning about unchecked clients has been printed.
     has_warned: AtomicBool,
-    /// The hints (warnings about questionable uses of ZooKeeper) that have been printed.
-    hinted: Mutex<BTreeSet<Hint>>,
+    /// The warnings of runs that have been printed.
+    reported: Mutex<ReportedWarnings>,
     /// The inputs and effects of the programs in each failed run that has not been saved yet, by
     /// seed. They are saved with the run, so that a later run can be compared with them.
     unsaved_activity: Mutex<BTreeMap<u64, HostActivity>>,
@@ -69,7 +70,7 @@ impl Reporter {
             source: OnceLock::new(),
             filter: Box::new(filter),
             has_warned: AtomicBool::new(false),
-            hinted: Mutex::default(),
+            reported: Mutex::default(),
             unsaved_activity: Mutex::default(),
         }
     }
@@ -241,19 +242,36 @@ impl Reporter {
         self.warn_once(outcome);
     }
 
+    /// Prints the warnings of the run of `seed` that no earlier run had.
+    pub(super) fn warn_of_run(&self, seed: u64, warnings: Vec<Warning>) {
+        let mut reported = self.reported.lock().expect("the mutex is not poisoned");
+        for warning in warnings.iter().filter(|warning| reported.insert(warning)) {
+            let (seed, message) = (short_seed(seed), shown(&warning.message));
+            self.warn(&format!("warning: seed {seed}: {message}"));
+        }
+    }
+
+    /// Prints what the runs exercised, and the warnings about what they left untested.
+    ///
+    /// # Panics
+    /// If `rule` makes one of those an error.
+    #[expect(clippy::print_stdout, reason = "it belongs to the test's output")]
+    #[track_caller]
+    pub(super) fn conclude(&self, account: &Account, rule: Rule) {
+        print!("{}", account.summary().unwrap_or_default());
+        let conclusion = account.conclude(rule);
+        for warning in &conclusion.warnings {
+            self.warn(&format!("warning: {}", shown(warning)));
+        }
+        let errors = conclusion.errors;
+        assert!(errors.is_empty(), "{}", shown(&errors.join("\n")));
+    }
+
     /// Prints a passing run's hints and what it left unchecked. Each warning appears once per test.
     pub(super) fn warn_once(&self, outcome: &RunOutcome) {
-        for (hint, warning) in hint_warnings(&outcome.report) {
-            if self
-                .hinted
-                .lock()
-                .expect("the mutex is not poisoned")
-                .insert(hint)
-            {
-                let warning = zabsim_types::visible::visible(warning);
-                self.warn(&format!("seed {}: {warning}", outcome.report.seed));
-            }
-        }
+        let (report, inputs) = (&outcome.report, outcome.inputs.as_ref());
+        let seed = parse_seed(&report.seed).unwrap_or_default();
+        self.warn_of_run(seed, warnings_of(report, inputs));
         // Skip this warning for runs with external inputs, such as unmodified programs, because
         // their assertions are not in the test's source.
         if outcome.inputs.is_none()

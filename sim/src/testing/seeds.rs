@@ -50,6 +50,12 @@ pub(super) fn choose_seeds(own: impl IntoIterator<Item = u64>) -> Seeds {
     }
 }
 
+/// Whether an environment variable replaces the seeds of a test.
+pub(super) fn has_overrides() -> bool {
+    let mut variables = [SEED_VARIABLE, SEEDS_VARIABLE, DURATION_VARIABLE].into_iter();
+    variables.any(|name| env_var(name).is_some())
+}
+
 /// Parses the values of the three environment variables. Returns `None` if none is set.
 fn parse_overrides(
     seed: Option<String>,

@@ -36,6 +36,14 @@ class FalsePassTest {
         }).exceptionally(ignored -> null).join();
     }
 
+    @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 1, mustFinish = false)
+    void brokenByWaitingForever() throws InterruptedException {
+        Thread.sleep(999_000);
+    }
+
+    @ZabsimTest(hosts = 1, servers = 0, seeds = 1, strict = true)
+    void brokenByEndingBeforeAnyFault() {}
+
     @ZabsimTest(hosts = 1, faults = "calm", duration = "4s", seeds = 1,
         scenario = "[[fault]]\nat = \"3s\"\ndo = { restart = \"host\" }")
     @ExtendWith(Verifier.class)

@@ -308,5 +308,38 @@ def test_inner_patch(mode):
     assert "move it below @zabsim.simulate" in output
 
 
+def test_a_pass_needs_something_to_be_tested() -> None:
+    output = run_source("""
+@quick(endless=True)
+def test_broken_endless():
+    time.sleep(999)
+
+@quick(program="[[program.expect]]\\nsubmitted = 'a (?<item>.+)'\\nprocessed = 'b (?<item>.+)'")
+def test_broken_property():
+    pass
+
+def background():
+    time.sleep(999)
+
+@pytest.mark.filterwarnings("ignore")
+@zabsim.simulate(servers=0, seeds=2, hosts={background: 1}, strict=True)
+def test_broken_before_any_fault():
+    pass
+
+@quick(servers=2)
+def test_weak():
+    pass
+""", "-rA", code=1)
+    assert_only_broken_tests_fail(output, 4)
+    for problem in ["no host connected", "the property items:host", "in all 2 runs, no fault"]:
+        assert f"\nerror: {problem}" in output
+    assert "PytestWarning: note: " in output and "PytestWarning: no program connected" in output
+    # A seed that the user chose is only a sample.
+    assert "items:host" in run("pytest", "-k", "property", code=0, ZABSIM_SEED="1")
+
+    (scenario,) = Path(".zabsim").glob("test-weak-*/scenario.toml")
+    run("zabsim", "campaign", str(scenario), "--seeds", "1..2", "--jobs", "1", code=0)
+
+
 def test_the_package_is_typed() -> None:
     assert (importlib.resources.files("zabsim") / "py.typed").is_file()

@@ -60,6 +60,7 @@ impl Released for Scenario {
             random: self.random.clone(),
             expect: self.expect.clone(),
             seed: self.seed,
+            strict: false,
         }
     }
 

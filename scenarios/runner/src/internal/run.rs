@@ -1,6 +1,7 @@
 //! Runs one scenario with one seed: generates the plan, builds the client programs, runs the
 //! simulator and evaluates the scenario's expectations.
 
+pub mod checklist;
 pub(crate) mod claim_checks;
 pub mod commands;
 pub(crate) mod contradiction;
@@ -11,7 +12,6 @@ pub mod inputs;
 pub(crate) mod queue_duplicates;
 pub mod subjects;
 pub(crate) mod unmet_expectations;
-pub mod warnings;
 pub mod znodes;
 
 /// Re-exports fingerprints, which identify a failure independently of the seed that found it.
@@ -30,6 +30,7 @@ use zabsim_format::internal::format::Scenario;
 use zabsim_model::Options;
 use zabsim_model::{CommittedLog, znode};
 use zabsim_reports::internal::{SaveError, Saved, save_with};
+use zabsim_simulator::internal::account::check_restarts;
 use zabsim_simulator::internal::seed_text;
 use zabsim_simulator::internal::spec::limits::Captured;
 use zabsim_simulator::internal::spec::{Plan, ServerProgram, WarmUp};
@@ -210,6 +211,7 @@ pub fn run_as(
             zabsim_simulator::internal::run_live(plan, seed, clients, options, settings, drive)
         }
     };
+    check_restarts(&generated.programs, plan, scenario.strict, &mut outcome);
     expectations::evaluate(scenario, &generated, &script, &mut outcome);
     let mut report = outcome.report;
     report.seed = seed_text(seed);

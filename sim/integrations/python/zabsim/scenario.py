@@ -74,6 +74,7 @@ def render(
         f"name = {_string(name)}",
         f"servers = {simulation.servers}",
         f"duration = {_string(str(simulation.duration))}",
+        *(["strict = true"] if simulation.strict else []),
         simulation.scenario,
         "[random]",
         f"profile = {_string(simulation.faults)}",

@@ -18,9 +18,9 @@ from typing import Any
 
 import pytest
 
-from . import command, fixtures, output
-from .failure import commands, describe, visible
-from .host import NOT_ENTERED
+from . import command, fixtures
+from .account import Account
+from .failure import commands, describe
 from .scenario import SetupError, render
 from .simulation import Simulation
 
@@ -59,7 +59,9 @@ class Run:
         self.directory = Path(tempfile.mkdtemp(dir=scratch))
         self.out = self.directory / "run"
         self.log = self.directory / "stderr"
+        self.account = self.directory / "account.jsonl"
         arguments = ["run", str(scenario), f"--seed={seed}", "--out", str(self.out)]
+        arguments += ["--account", str(self.account)]
         with self.log.open("wb") as log:
             self.process = subprocess.Popen(
                 [os.path.abspath(command()), *arguments],
@@ -69,34 +71,11 @@ class Run:
     def wait(self) -> dict[str, Any]:
         """Return the run's report."""
         code = self.process.wait()
-        if not (self.out / "run.json").exists():
+        if not self.account.exists():
             message = self.log.read_text(errors="replace").strip()
             raise SetupError(f"zabsim exited with code {code} for seed {self.seed}:\n{message}")
         report: dict[str, Any] = json.loads((self.out / "run.json").read_bytes())
         return report
-
-
-class HostReports:
-    """What the hosts of the passing runs reported about the test itself."""
-
-    LINE = re.compile(rb'"prints_error": ?("zabsim: (?:[^"\\]|\\.)*")')
-
-    def __init__(self) -> None:
-        self._lines: dict[str, None] = {}
-
-    def add(self, run: Run) -> None:
-        inputs = (run.out / "inputs.jsonl").read_bytes()
-        self._lines.update((json.loads(line), None) for line in self.LINE.findall(inputs))
-
-    def after(self, prefix: str) -> list[str]:
-        """Return the rest of each distinct line that starts with `prefix`."""
-        return [line[len(prefix) + 1:] for line in self._lines if line.startswith(f"{prefix} ")]
-
-    def check_claims(self) -> None:
-        entered = {*self.after(output.CLAIM), *self.after(output.SESSION_CLAIM)}
-        for what in self.after(output.CREATED):
-            if what not in entered:
-                raise SetupError(visible(NOT_ENTERED.format(what=what)))
 
 
 def _runs(
@@ -124,7 +103,7 @@ def _runs(
 def _search(
     simulation: Simulation, item: pytest.Function, arguments: Mapping[str, object]
 ) -> str | None:
-    """Return the message for the first failing seed, or `None` if all pass."""
+    """Return the message for the first failing seed or for untested parts, or else `None`."""
     root = item.config.rootpath
     # xdist's `loadgroup` mode appends to the node ID, so build the ID from its parts.
     names = [n.name for n in item.listchain() if isinstance(n, (pytest.Class, pytest.Function))]
@@ -137,34 +116,38 @@ def _search(
     (directory.parent / ".gitignore").write_text("*\n")
     scenario = directory / "scenario.toml"
     scenario.write_text(text, encoding="utf-8")
-    hosts_reported = HostReports()
     with tempfile.TemporaryDirectory(dir=directory) as scratch:
+        account = Account(Path(scratch, "account.jsonl"))
+        failure = None
         runs = _runs(scenario, choose_seeds(simulation.seeds), scratch, root)
         try:
             for run in runs:
                 report = run.wait()
-                if run.process.returncode == 0:
-                    hosts_reported.add(run)
-                    continue
-                saved = directory / f"seed-{run.seed}"
-                shutil.rmtree(saved, ignore_errors=True)
-                run.out.rename(saved)
-                here = item.config.invocation_params.dir
-                test = shlex.quote("::".join([os.path.relpath(item.path, here), *names]))
-                location = os.path.relpath(saved, here)
-                hosts = f"\nhost files: {location}/hosts" if (saved / "hosts").is_dir() else ""
-                return (
-                    f"seed {run.seed}: {describe(report, saved)}\n\n"
-                    f"reproduce with: ZABSIM_SEED={run.seed} pytest {test}\n"
-                    f"{commands(location)}\n"
-                    f"debug with: zabsim debug {shlex.quote(location)}{hosts}"
-                )
+                account.add(run.account, run.out)
+                if run.process.returncode != 0:
+                    saved = directory / f"seed-{run.seed}"
+                    shutil.rmtree(saved, ignore_errors=True)
+                    run.out.rename(saved)
+                    failure = _describe_failure(item, names, run, describe(report, saved), saved)
+                    break
         finally:
             runs.close()
-    for warning in hosts_reported.after(output.WARNING):
-        item.warn(pytest.PytestWarning(visible(warning)))
-    hosts_reported.check_claims()
-    return None
+        return account.conclude(item, scenario, failure)
+
+
+def _describe_failure(
+    item: pytest.Function, names: list[str], run: Run, description: str, saved: Path
+) -> str:
+    here = item.config.invocation_params.dir
+    test = shlex.quote("::".join([os.path.relpath(item.path, here), *names]))
+    location = os.path.relpath(saved, here)
+    hosts = f"\nhost files: {location}/hosts" if (saved / "hosts").is_dir() else ""
+    return (
+        f"seed {run.seed}: {description}\n\n"
+        f"reproduce with: ZABSIM_SEED={run.seed} pytest {test}\n"
+        f"{commands(location)}\n"
+        f"debug with: zabsim debug {shlex.quote(location)}{hosts}"
+    )
 
 
 def run_test(

@@ -27,6 +27,7 @@ class Simulation(NamedTuple):
     environment: Mapping[str, str]
     scenario: str
     program: str
+    strict: bool
     ignore_fixtures: Collection[str]
 
 
@@ -47,6 +48,7 @@ def simulate(
     environment: Mapping[str, str] | None = ...,
     scenario: str = ...,
     program: str = ...,
+    strict: bool = ...,
     ignore_fixtures: Collection[str] = ...,
 ) -> Callable[[Callable[..., object]], Callable[..., None]]: ...
 
@@ -65,6 +67,7 @@ def simulate(
     environment: Mapping[str, str] | None = None,
     scenario: str = "",
     program: str = "",
+    strict: bool = False,
     ignore_fixtures: Collection[str] = (),
 ) -> Any:
     """Run a pytest test inside the simulation, once for each seed.
@@ -83,6 +86,8 @@ def simulate(
         environment: Variables for the hosts, which do not inherit those of pytest.
         scenario: TOML to add to the scenario, such as settings and `[[fault]]` tables.
         program: TOML keys to add to each `[[program]]` table, such as `jaas` and `tls`.
+        strict: Whether to fail, instead of warning, if the hosts never connect, check nothing or
+            meet no fault, or if a restart hides a failure.
         ignore_fixtures: Autouse fixtures that the test does not need. They run only in pytest.
     """
     if test is not None and not callable(test):
@@ -108,7 +113,7 @@ def simulate(
                     wanted[name] = inspect.Parameter(name, parameter.POSITIONAL_OR_KEYWORD)
         simulation = Simulation(
             programs, endless, chosen, servers, duration, faults, environment or {}, scenario,
-            program, ignore_fixtures,
+            program, strict, ignore_fixtures,
         )
 
         @functools.wraps(function)

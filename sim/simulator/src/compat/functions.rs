@@ -6,6 +6,7 @@ use super::faults::Fault;
 use super::inputs::{ExternalInput, RecordedInputs};
 use super::plan_type::Plan;
 use super::program::ProgramSpec;
+use crate::internal::account::{Warning, warnings_of};
 use crate::internal::spec::{Hint, hint_warnings};
 use crate::internal::{
     self as engine, Invalid, InvalidProgram, InvalidTarget, PropertyCheck, RequiredHolder,
@@ -161,6 +162,16 @@ impl Hint {
                 .find(|check| check.name == hint.name())?;
             Some((hint, &*check.detail))
         })
+    }
+}
+
+impl Warning {
+    /// Returns the warnings of a run. `inputs` is `None` if the run had no external clients.
+    pub fn all(report: &RunReport, inputs: Option<&RecordedInputs>) -> Vec<Warning> {
+        warnings_of(
+            &report.to_engine(),
+            inputs.map(Released::to_engine).as_ref(),
+        )
     }
 }
 

@@ -21,6 +21,7 @@ mod properties;
 mod protocol;
 mod server_hosts;
 mod supervisor;
+mod untested;
 
 use std::fs;
 use std::path::Path;

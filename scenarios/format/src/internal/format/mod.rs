@@ -100,6 +100,8 @@ pub struct Scenario {
     pub seed: Option<u64>,
     /// The path of the data that the servers start with, or `None` if they start empty.
     pub tree: Option<String>,
+    /// Whether the warnings about what the runs left untested are errors.
+    pub strict: bool,
 }
 
 impl Scenario {
@@ -337,6 +339,7 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
         generate_all: whole,
         expect,
         seed: top.get("seed").map(|v| read_seed(&v)).transpose()?,
+        strict: top.get("strict").map_or(Ok(false), |v| v.bool())?,
     };
     if let Some(value) = top.get("expect") {
         expect::read(value.table("[expect]")?, &mut scenario)?;

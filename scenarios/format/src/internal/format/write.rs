@@ -29,6 +29,9 @@ impl Scenario {
         if let Some(seed) = self.seed {
             line(format!("seed = \"{}\"", seed_text(seed)));
         }
+        if self.strict {
+            line("strict = true".to_string());
+        }
         if !plan.bugs.is_empty() {
             let ids: Vec<&str> = plan.bugs.iter().map(|bug| bug.entry().id).collect();
             line(format!("bugs = {ids:?}"));

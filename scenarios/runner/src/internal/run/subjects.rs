@@ -8,7 +8,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_format::internal::format::{FaultOutcome, Scenario};
-use zabsim_simulator::internal::{ClaimSpec, PropertyCheck, Unclaimed, property_checks};
+use zabsim_simulator::internal::account::{Gap, Goal, TestSetup};
+use zabsim_simulator::internal::spec::{Action, Fault};
 use zabsim_types::cause::Cause;
 use zabsim_types::internal::run::RunReport;
 use zabsim_types::text::{self, quoted};
@@ -35,10 +36,8 @@ enum Kind {
     /// The name of a resource that at least one `[[op]]` claims, and the operations that join the
     /// queue for that resource (`in_turn`). Joining the queue also counts as exercising the claim.
     ClaimedResource(String, Vec<CallId>),
-    /// The `from` pattern of a program's claim.
-    ClaimPattern(Box<ClaimSpec>),
-    /// An application property: an assertion, expectation or history check of a program.
-    Property(PropertyCheck),
+    /// A claim pattern or a property of a program.
+    Program(Box<Goal>),
 }
 
 /// Lists the subjects of a scenario. Campaign journals refer to them by index, so new kinds
@@ -86,17 +85,9 @@ pub fn subjects_of(scenario: &Scenario) -> Vec<Subject> {
         let complaint = format!("no client ever claimed {}", quoted(name));
         add(Kind::ClaimedResource(name.clone(), queued), complaint);
     }
-    let mut patterns = BTreeSet::new();
-    for claim in scenario.programs.iter().flat_map(|program| &program.claims) {
-        if patterns.insert((&claim.from, &claim.what))
-            && let Some(complaint) = Unclaimed::new([claim]).complaint()
-        {
-            add(Kind::ClaimPattern(Box::new(claim.clone())), complaint);
-        }
-    }
-    for check in property_checks(&scenario.programs) {
-        let complaint = check.complaint();
-        add(Kind::Property(check), complaint);
+    for goal in test_setup(scenario).declared_goals() {
+        let complaint = goal.gap.problem.clone();
+        add(Kind::Program(Box::new(goal)), complaint);
     }
     all
 }
@@ -117,12 +108,14 @@ impl Subject {
                 .with("path", &hold.path)
                 .with("client", hold.client)
                 .with("at-us", hold.at_us),
-            Kind::Property(check) => Cause::new("nothing-examined").with("property", check.name()),
             Kind::ClaimedResource(name, _) => Cause::new("never-claimed").with("claim", name),
-            Kind::ClaimPattern(claim) => Cause::new("pattern-never-matched")
-                .with("from", &claim.from)
-                .with("claim", claim.what.as_deref().unwrap_or_default()),
+            Kind::Program(goal) => goal.gap.cause.clone(),
         }
+    }
+
+    /// Describes the subject for the case that no run exercises it.
+    pub(crate) fn gap(&self) -> Gap {
+        Gap::of_declared(self.cause(), self.complaint.clone())
     }
 
     /// Returns the fault's label, or `None` if this subject is not a fault.
@@ -147,7 +140,7 @@ pub fn missed_subjects(
     let untriggered: BTreeSet<&String> = report.untriggered.iter().collect();
     let is_missed = |subject: &Subject| match &subject.kind {
         Kind::Fault(label) => untriggered.contains(label),
-        Kind::Property(check) => !report.has_examined(check.name()),
+        Kind::Program(goal) => goal.is_missed((report, history), None),
         Kind::Op(call) => !seen.calls.contains(call),
         Kind::Hold(hold) if hold.recipe == Recipe::Claim => {
             !seen.claims.contains(&(hold.path.as_str(), hold.client))
@@ -161,13 +154,24 @@ pub fn missed_subjects(
             let mut claims = seen.claims.range((name, 0)..=(name, u32::MAX));
             claims.next().is_none() && !queued.iter().any(|call| seen.succeeded.contains(call))
         }
-        Kind::ClaimPattern(claim) => {
-            let mut unclaimed = Unclaimed::new([&**claim]);
-            unclaimed.see(history);
-            unclaimed.complaint().is_some()
-        }
     };
     (0..all.len()).filter(|at| is_missed(&all[*at])).collect()
+}
+
+/// The start of the lines with which the `claim` methods for pytest and JUnit report a claim.
+const FRAMEWORK_PREFIX: &str = "zabsim: ";
+
+/// Returns the parts of `scenario` that determine the goals of its programs.
+pub(crate) fn test_setup(scenario: &Scenario) -> TestSetup<'_> {
+    let (plan, expect) = (&scenario.plan, &scenario.expect);
+    let is_fault = |fault: &Fault| !matches!(fault.action, Action::Mark | Action::Heal);
+    TestSetup {
+        programs: &scenario.programs,
+        is_framework_claim: |claim| claim.from.starts_with(FRAMEWORK_PREFIX),
+        has_servers: plan.ensemble.servers() > 0,
+        is_calm: scenario.random.as_deref() == Some("calm") && !plan.faults.iter().any(is_fault),
+        has_requirements: !expect.held.is_empty() || !expect.tree.is_empty(),
+    }
 }
 
 /// The calls, claims and lock requests in a history, indexed for lookup.

@@ -39,6 +39,7 @@ record Scenario(Class<?> type, Method method, ZabsimTest settings) {
             "name = \"junit\"",
             "servers = " + settings.servers(),
             "duration = " + quote(settings.duration()),
+            settings.strict() ? "strict = true" : "",
             settings.scenario(),
             "[random]",
             "profile = " + quote(settings.faults()),

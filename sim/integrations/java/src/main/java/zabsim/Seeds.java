@@ -20,6 +20,11 @@ record Seeds(long first, long last) {
         return parse("1.." + count, "number of seeds: " + count, "at least one seed");
     }
 
+    /** Whether the user replaces the seeds of every test. */
+    static boolean areOverridden() {
+        return !setting("ZABSIM_SEED").isEmpty() || !setting("ZABSIM_SEEDS").isEmpty();
+    }
+
     private static String setting(String name) {
         return System.getProperty(name, System.getenv().getOrDefault(name, "")).strip();
     }

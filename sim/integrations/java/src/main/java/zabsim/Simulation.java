@@ -6,13 +6,20 @@ import java.io.ObjectInputStream;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.List;
 import java.util.stream.Stream;
 
 /** Runs a test's seeds in order with {@code zabsim run}, and keeps the first failed run. */
 final class Simulation {
     /** zabsim's exit code for an invalid scenario or command line. */
     private static final int USAGE = 2;
+    private static final String SCENARIO = "test.toml";
+    private static final String EXCEPTION = "exception.ser";
+
+    /** The exit code and the output of zabsim. */
+    private record Result(int code, String output) {}
 
     private final Scenario scenario;
     private final boolean isGradle = System.getProperty("org.gradle.test.worker") != null;
@@ -25,41 +32,80 @@ final class Simulation {
         Seeds seeds = Seeds.choose(scenario.settings().seeds());
         String test = scenario.type().getName() + "." + scenario.method().getName();
         Path runs = Path.of(isGradle ? "build" : "target", "zabsim", test).toAbsolutePath();
+        String prefix = "zabsim: " + test + ": ";
         OtherExtensions.warning(scenario.type(), scenario.method())
-            .ifPresent(warning -> System.err.println("zabsim: " + test + ": " + warning));
-        for (long seed = seeds.first(); seed <= seeds.last(); seed++) {
-            run(seed, runs.resolve("seed-" + seed));
+            .ifPresent(warning -> System.err.println(prefix + warning));
+        Path account = Files.createTempFile(Files.createDirectories(runs), "account", ".jsonl");
+        try {
+            for (long seed = seeds.first(); seed <= seeds.last(); seed++) {
+                Path directory = runs.resolve("seed-" + seed);
+                Result run = run(seed, directory, account);
+                if (run.code() != 0) {
+                    throw failure(seed, directory, run, conclude(directory, account));
+                }
+                Result set = seed == seeds.last() ? conclude(directory, account) : null;
+                delete(directory);
+                if (set != null && set.code() != 0) {
+                    throw new AssertionError(set.output());
+                } else if (set != null) {
+                    System.err.println(prefix + "\n" + set.output());
+                }
+            }
+        } finally {
+            Files.delete(account);
         }
     }
 
-    private void run(long seed, Path directory) throws IOException, InterruptedException {
+    /** Runs one seed in {@code directory}, and appends what it exercised to {@code account}. */
+    private Result run(long seed, Path directory, Path account)
+            throws IOException, InterruptedException {
         delete(directory);
         Files.createDirectories(directory);
-        Path exception = directory.resolve("exception.ser");
-        String text = scenario.text(AgentJar.write(directory), exception);
-        Path file = Files.writeString(directory.resolve("test.toml"), text);
-        Path output = directory.resolve("output.txt");
-        Process process = start(new ProcessBuilder(Binary.find(), "run", file.toString(),
-                "--seed", Long.toString(seed), "--out", directory.toString(), "--force")
-            .redirectErrorStream(true).redirectOutput(output.toFile()));
+        String text = scenario.text(AgentJar.write(directory), directory.resolve(EXCEPTION));
+        Files.writeString(directory.resolve(SCENARIO), text);
+        return zabsimRun(directory, "output.txt", List.of("--seed", Long.toString(seed),
+            "--out", directory.toString(), "--force", "--account", account.toString()));
+    }
+
+    /** Lets zabsim report what the runs so far exercised, and decide whether that suffices. */
+    private static Result conclude(Path directory, Path account)
+            throws IOException, InterruptedException {
+        List<String> options = new ArrayList<>(List.of("--conclude", account.toString()));
+        if (!Seeds.areOverridden()) {
+            options.add("--all-seeds");
+        }
+        return zabsimRun(directory, "summary.txt", options);
+    }
+
+    /** Executes {@code zabsim run} for the scenario in {@code directory}. */
+    private static Result zabsimRun(Path directory, String log, List<String> options)
+            throws IOException, InterruptedException {
+        List<String> command = new ArrayList<>(
+            List.of(Binary.find(), "run", directory.resolve(SCENARIO).toString()));
+        command.addAll(options);
+        Path output = directory.resolve(log);
+        Process process = start(
+            new ProcessBuilder(command).redirectErrorStream(true).redirectOutput(output.toFile()));
         int code;
         try {
             code = process.waitFor();
         } finally {
             process.destroy();
         }
-        if (code == 0) {
-            delete(directory);
-            return;
-        }
-        String report = new String(Files.readAllBytes(output), StandardCharsets.UTF_8).strip();
+        String text = new String(Files.readAllBytes(output), StandardCharsets.UTF_8).strip();
         if (code == USAGE) {
-            throw new IllegalArgumentException(report);
+            throw new IllegalArgumentException(text);
         }
-        throw new AssertionError("seed " + seed + " failed\n" + report
+        return new Result(code, text);
+    }
+
+    private AssertionError failure(long seed, Path directory, Result run, Result set) {
+        return new AssertionError("seed " + seed + " failed\n" + run.output()
+            + "\n\nall seeds so far:\n" + set.output()
             + "\n\nsaved run: " + directory + "\nreproduce with: " + command(seed)
             + "\n" + ZabsimCluster.commands(directory)
-            + "\ndebug with: zabsim debug " + ZabsimCluster.shellWord(directory), load(exception));
+            + "\ndebug with: zabsim debug " + ZabsimCluster.shellWord(directory),
+            load(directory.resolve(EXCEPTION)));
     }
 
     private static Process start(ProcessBuilder builder) throws IOException {
@@ -67,7 +113,8 @@ final class Simulation {
             return builder.start();
         } catch (IOException error) {
             throw new IOException("error: cannot start " + builder.command().get(0)
-                + "\nhint: add the binary's artifact, put zabsim on the PATH, or set ZABSIM", error);
+                + "\nhint: add the binary's artifact, put zabsim on the PATH, or set ZABSIM",
+                error);
         }
     }
 

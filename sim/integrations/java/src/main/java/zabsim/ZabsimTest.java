@@ -44,6 +44,12 @@ public @interface ZabsimTest {
     /** Whether every host must return from the method. Use false for an endless loop. */
     boolean mustFinish() default true;
 
+    /**
+     * Whether to fail, instead of warning, if the hosts never connect, check nothing or meet no
+     * fault, or if a restart hides a failure.
+     */
+    boolean strict() default false;
+
     /** Additional JVM options for the hosts, which inherit no system properties. */
     String[] jvmOptions() default {};
 

@@ -1,11 +1,15 @@
 //! Collects warnings over many runs, so that each is reported only once. A warning comes from the
 //! simulated host of a program, or from a hint. A *hint* detects a likely misuse of ZooKeeper.
 
+use crate::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
+use crate::environment::host_event::HostEvent;
+use crate::record::unchecked_locks::unchecked_lock;
+use crate::spec::{Hint, hint_warnings};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use zabsim_simulator::internal::spec::{Hint, hint_warnings};
-use zabsim_simulator::internal::{ExternalInput, HostEvent, ProgramEvent, RecordedInputs};
-use zabsim_types::internal::run::RunReport;
+use zabsim_types::HistoryEvent;
+use zabsim_types::internal::run::{RunReport, Topic, Verdict};
+use zabsim_types::timeline::TimelineEvent;
 
 /// Maximum number of distinct host warnings to report. Such warnings can contain generated paths,
 /// so without a limit every run could add a new one.
@@ -32,6 +36,13 @@ impl Warning {
             ),
         }
     }
+
+    fn of_host(message: String) -> Warning {
+        Warning {
+            hint: None,
+            message,
+        }
+    }
 }
 
 /// Returns the warnings of a run. `inputs` is `None` if the run had no external clients.
@@ -41,16 +52,46 @@ pub fn warnings_of(report: &RunReport, inputs: Option<&RecordedInputs>) -> Vec<W
         if let ExternalInput::Program(_, event) = input
             && let ProgramEvent::Host(HostEvent::Warning(message)) = event
         {
-            warnings.push(Warning {
-                hint: None,
-                message: message.clone(),
-            });
+            warnings.push(Warning::of_host(message.clone()));
         }
     }
     warnings.extend(hint_warnings(report).map(|(hint, message)| Warning {
         hint: Some(hint),
         message: message.to_string(),
     }));
+    // The checks after a run of programs add their warnings only to the timeline.
+    let entries = inputs.map_or(&[][..], |_| &report.timeline).iter();
+    for entry in entries.filter(|entry| entry.topic == Topic::Process) {
+        if let TimelineEvent::Warning { summary } = entry.event()
+            && !warnings.iter().any(|it| it.message.ends_with(&summary))
+        {
+            warnings.push(Warning::of_host(summary));
+        }
+    }
+    warnings
+}
+
+/// Like [`warnings_of`], for a run of unmodified programs. Adds the notes that otherwise only
+/// the report of a single run shows: skipped faults, and a lock without claims.
+pub fn warnings_of_programs(
+    report: &RunReport,
+    history: &[HistoryEvent],
+    inputs: Option<&RecordedInputs>,
+) -> Vec<Warning> {
+    let mut warnings = warnings_of(report, inputs);
+    let refused = report.refused.iter();
+    for refused in refused.filter(|it| !it.generated) {
+        let message = format!("{} was skipped: {}", refused.fault, refused.reason);
+        warnings.push(Warning::of_host(message));
+    }
+    if report.verdict == Verdict::Pass
+        && let Some(node) = unchecked_lock(report, history)
+    {
+        warnings.push(Warning::of_host(format!(
+            "clients compete for {node}, but mutual exclusion was not checked\n\
+                 hint: add a claim (docs/concepts/claims.md)"
+        )));
+    }
     warnings
 }
 

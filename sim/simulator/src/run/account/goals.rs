@@ -1,0 +1,195 @@
+//! Lists what a test of unmodified programs should exercise, and decides whether a run did.
+
+use super::activity::Activity;
+use super::gap::{Gap, Severity};
+use crate::environment::external::RecordedInputs;
+use crate::record::unclaimed::Unclaimed;
+use crate::run::properties::{PropertyCheck, property_checks};
+use crate::spec::programs::{ClaimSpec, ProgramSpec};
+use crate::spec::{Plan, ProgramKind};
+use std::collections::BTreeSet;
+use zabsim_types::HistoryEvent;
+use zabsim_types::cause::Cause;
+use zabsim_types::internal::run::RunReport;
+
+/// The parts of a test that determine its goals.
+#[derive(Clone, Copy)]
+pub struct TestSetup<'a> {
+    /// The programs.
+    pub programs: &'a [ProgramSpec],
+    /// Whether a claim belongs to the `claim` method that a test framework gives to every test
+    /// function. The function need not call that method.
+    pub is_framework_claim: fn(&ClaimSpec) -> bool,
+    /// Whether the test has ZooKeeper servers.
+    pub has_servers: bool,
+    /// Whether the test asks for the profile without faults, and scripts none either.
+    pub is_calm: bool,
+    /// Whether the test has a requirement that is not a property of a program, such as `held`.
+    pub has_requirements: bool,
+}
+
+/// Something that at least one run of a test should exercise.
+#[derive(Clone, Debug)]
+pub struct Goal {
+    kind: Kind,
+    /// The description of the goal, for the case that no run meets it.
+    pub gap: Gap,
+}
+
+#[derive(Clone, Debug)]
+enum Kind {
+    /// The claim's `from` pattern matches.
+    Claim(Box<ClaimSpec>),
+    /// The claim of a test framework, which every run meets.
+    OptionalClaim,
+    /// The property examines something.
+    Property(PropertyCheck),
+    /// A test function that may run forever connects, claims or exercises a property.
+    Progress,
+    /// A program connects to a server or a peer.
+    Connection,
+    /// A program claims something, or evaluates an assertion of an SDK.
+    AnyProperty,
+    /// A fault hits a running program.
+    Fault,
+}
+
+impl TestSetup<'_> {
+    /// Lists the goals that the programs declare: their claim patterns, then their properties.
+    pub fn declared_goals(&self) -> Vec<Goal> {
+        let mut goals = Vec::new();
+        let mut add = |kind, cause, problem| {
+            let gap = Gap::of_declared(cause, problem);
+            goals.push(Goal { kind, gap });
+        };
+        let mut patterns = BTreeSet::new();
+        for claim in self.programs.iter().flat_map(|program| &program.claims) {
+            if patterns.insert((&claim.from, &claim.what))
+                && let Some(problem) = Unclaimed::new([claim]).complaint()
+            {
+                let cause = Cause::new("pattern-never-matched")
+                    .with("from", &claim.from)
+                    .with("claim", claim.what.as_deref().unwrap_or_default());
+                let kind = match (self.is_framework_claim)(claim) {
+                    true => Kind::OptionalClaim,
+                    false => Kind::Claim(Box::new(claim.clone())),
+                };
+                add(kind, cause, problem);
+            }
+        }
+        for check in property_checks(self.programs) {
+            let cause = Cause::new("nothing-examined").with("property", check.name());
+            let problem = check.complaint();
+            add(Kind::Property(check), cause, problem);
+        }
+        goals
+    }
+
+    /// Lists the goals that any test of programs has, without declaring them.
+    pub fn implied_goals(&self) -> Vec<Goal> {
+        let mut goals = Vec::new();
+        if self.programs.is_empty() {
+            return goals;
+        }
+        let mut add = |kind: Kind, code, problem: &str, hint: &str| {
+            let gap = Gap {
+                cause: Cause::new(code),
+                problem: problem.to_string(),
+                hint: hint.to_string(),
+                severity: match kind {
+                    Kind::Progress => Severity::Error,
+                    _ => Severity::Warning,
+                },
+                depends_on_seed: matches!(kind, Kind::Fault),
+            };
+            goals.push(Goal { kind, gap });
+        };
+        let has_kind = |program: &ProgramSpec| program.host.kind.is_some();
+        let mut claims = self.programs.iter().flat_map(|program| &program.claims);
+        let is_test_function = claims.any(self.is_framework_claim);
+        if is_test_function && self.has_servers && !self.programs.iter().any(has_kind) {
+            add(
+                Kind::Progress,
+                "no-progress",
+                "no host connected, made a claim or finished, so nothing was tested",
+                "check that it uses the connection string that zabsim provides, and where it waits",
+            );
+        }
+        if self.has_servers {
+            add(
+                Kind::Connection,
+                "no-connection",
+                "no program connected to ZooKeeper or to another host",
+                "use the connection string that zabsim provides, or test without servers",
+            );
+        }
+        if !self.has_requirements && !self.programs.iter().any(|it| self.declares_property(it)) {
+            add(
+                Kind::AnyProperty,
+                "no-property",
+                "no property of the programs was checked, only that they did not crash",
+                "add a claim or an expectation (docs/guides/properties.md), or make them jobs",
+            );
+        }
+        if !self.is_calm {
+            add(
+                Kind::Fault,
+                "no-fault",
+                "no fault was injected while the tested programs were running",
+                "keep them running longer, add faults, or choose the fault profile \"calm\"",
+            );
+        }
+        goals
+    }
+
+    /// Examines a run. `plan` has its generated faults. Returns `None` if it had no programs.
+    pub fn activity(
+        &self,
+        plan: &Plan,
+        run: (&RunReport, &[HistoryEvent]),
+        inputs: Option<&RecordedInputs>,
+    ) -> Option<Activity> {
+        let inputs = inputs.filter(|_| !self.programs.is_empty())?;
+        // A test function that must finish is the test. The other programs only support it.
+        let is_test = |program: &ProgramSpec| {
+            program.claims.iter().any(self.is_framework_claim)
+                && program.host.kind == Some(ProgramKind::Job)
+        };
+        let has_test = self.programs.iter().any(is_test);
+        let is_tested = |program: &ProgramSpec| !has_test || is_test(program);
+        Some(Activity::of((self.programs, plan), is_tested, run, inputs))
+    }
+
+    fn declares_property(&self, program: &ProgramSpec) -> bool {
+        let host = &program.host;
+        host.kind.is_some()
+            || host.history.is_some()
+            || !host.expectations.is_empty()
+            || !program.claims.iter().all(self.is_framework_claim)
+    }
+}
+
+impl Goal {
+    /// Whether a run missed this goal. Only the implied goals need its `activity`.
+    pub fn is_missed(
+        &self,
+        (report, history): (&RunReport, &[HistoryEvent]),
+        activity: Option<&Activity>,
+    ) -> bool {
+        match (&self.kind, activity) {
+            (Kind::Claim(claim), _) => {
+                let mut unclaimed = Unclaimed::new([&**claim]);
+                unclaimed.see(history);
+                unclaimed.complaint().is_some()
+            }
+            (Kind::Property(check), _) => !report.has_examined(check.name()),
+            (Kind::OptionalClaim, _) | (_, None) => false,
+            (Kind::Progress, Some(seen)) => {
+                seen.connected.is_empty() && !seen.has_examined() && !seen.has_finished
+            }
+            (Kind::Connection, Some(seen)) => seen.connected.is_empty(),
+            (Kind::AnyProperty, Some(seen)) => !seen.has_examined(),
+            (Kind::Fault, Some(seen)) => seen.faults.is_empty(),
+        }
+    }
+}

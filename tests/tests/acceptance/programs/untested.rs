@@ -1,0 +1,190 @@
+//! Tests the warnings and errors about what a set of runs left untested, and the `strict` setting.
+
+use super::run;
+use std::time::Duration;
+use zabsim_tests::Ran;
+
+const STRICT: &str = "strict = true\n";
+const CONNECT: &str = "exec 3<>/dev/tcp/s1/2181";
+const PAUSE: &str = "[[fault]]\nat = \"2s\"\ndo = { client_pause = \"app\" }\nfor = \"1s\"\n";
+const CALM: &str = "[random]\nprofile = \"calm\"\n";
+
+/// Returns the table of a program that runs `script`, with the further `keys`.
+fn app(script: &str, keys: &str) -> String {
+    format!("[[program]]\nname = \"app\"\nrun = [\"bash\", \"-c\", {script:?}]\n{keys}\n")
+}
+
+fn run_seeds(scenario: &str, seeds: &[&str]) -> Ran {
+    let temp = tempfile::tempdir().expect("a temporary directory");
+    run(temp.path(), scenario, seeds)
+}
+
+fn run_set(scenario: &str) -> Ran {
+    run_seeds(scenario, &["--seeds", "1..2"])
+}
+
+#[test]
+fn each_weakness_is_a_warning_and_with_strict_an_error() {
+    let job = "kind = \"job\"";
+    for (scenario, problem, fails_one_seed) in [
+        (app("sleep 5", job) + PAUSE, "no program connected", true),
+        (
+            app(&format!("{CONNECT}; sleep 5"), "") + PAUSE,
+            "no property",
+            true,
+        ),
+        (
+            app(CONNECT, job) + "[random]\nprofile = \"standard\"\n",
+            "no fault",
+            false,
+        ),
+        (app(&format!("{CONNECT}; sleep 5"), job), "no fault", false),
+    ] {
+        let lenient = run_set(&scenario);
+        let warning = format!("\nWarning    in all 2 runs, {problem}");
+        assert!(
+            lenient.code == 0 && lenient.out.contains(&warning),
+            "{lenient:?}"
+        );
+        assert_eq!(lenient.out.matches("Warning").count(), 1, "{lenient:?}");
+        let single = run_seeds(&scenario, &[]);
+        let warning = format!("\nWarning    {problem}");
+        assert!(
+            single.code == 0 && single.out.contains(&warning),
+            "{single:?}"
+        );
+
+        let scenario = format!("{STRICT}{scenario}");
+        let strict = run_set(&scenario);
+        let error = format!("error: in all 2 runs, {problem}");
+        assert!(
+            strict.code == 1 && strict.err.starts_with(&error),
+            "{strict:?}"
+        );
+        assert_eq!(
+            run_seeds(&scenario, &[]).code == 1,
+            fails_one_seed,
+            "{problem}"
+        );
+    }
+}
+
+#[test]
+fn a_strict_scenario_that_tests_something_passes_and_lists_it() {
+    let keys = "claims = { what = \"role\", from = \"leads\" }";
+    let script = format!("{CONNECT}; echo leads; sleep 99");
+    let ran = run_set(&format!("{STRICT}{}{PAUSE}", app(&script, keys)));
+    assert_eq!((ran.code, ran.err.as_str()), (0, ""), "{ran:?}");
+    let summary = "Connected  app\nFaults     client-pause 2\nExamined   claims 2\n";
+    assert!(ran.out.ends_with(summary), "{ran:?}");
+}
+
+#[test]
+fn the_claims_of_a_test_framework_are_optional_but_an_endless_test_must_do_something() {
+    let keys = "claims = { from = 'zabsim: claim (?<what>.+)$' }";
+    for (script, code) in [
+        ("true".to_string(), 0),
+        (format!("{CONNECT}; sleep 99"), 0),
+        ("echo zabsim: claim role; sleep 99".to_string(), 0),
+        ("sleep 99".to_string(), 1),
+    ] {
+        let ran = run_set(&app(&script, keys));
+        assert_eq!(ran.code, code, "{script}: {ran:?}");
+    }
+}
+
+/// Returns a scenario in which `script` runs under a supervisor, with the further `tables`.
+fn supervised(script: &str, kind: &str, tables: &str) -> String {
+    let keys = format!("kind = \"{kind}\"\nrestart = \"1s\"");
+    app(&format!("{CONNECT}; {script}"), &keys) + tables + CALM
+}
+
+#[test]
+fn a_failure_that_a_restart_hides_is_a_warning_and_with_strict_a_crash() {
+    for (failure, kind, tables) in [
+        ("exit 3", "job", PAUSE),
+        ("kill -9 $$", "job", PAUSE),
+        ("exit 3", "service", ""),
+    ] {
+        let rest = if kind == "job" { "true" } else { "sleep 999" };
+        let script = format!("test -e once || {{ touch once; sleep 4; {failure}; }}; {rest}");
+        let scenario = supervised(&script, kind, tables);
+        let lenient = run_set(&scenario);
+        assert_eq!(lenient.code, 0, "{lenient:?}");
+        assert_eq!(
+            lenient.err.matches("a restart hid").count(),
+            1,
+            "{lenient:?}"
+        );
+        let strict = run_seeds(&format!("{STRICT}{scenario}"), &[]);
+        assert!(
+            strict.code == 5 && strict.out.contains("was restarted"),
+            "{strict:?}"
+        );
+    }
+}
+
+#[test]
+fn an_exit_that_a_fault_ordered_is_not_a_hidden_failure() {
+    let script = "trap 'exit 1' TERM; while echo x >>f && sync f; do sleep 1; done; exit 1";
+    for action in [
+        "{ client_crash = \"app\" }\nfor = \"1s\"",
+        "{ crash = \"app\" }",
+        "{ restart = \"app\" }",
+        "{ fsync_error = \"app\" }",
+        "{ disk_full = \"app\" }\nfor = \"3s\"",
+    ] {
+        let fault = format!("[[fault]]\nat = \"2s\"\ndo = {action}\n");
+        let ran = run_set(&format!(
+            "{STRICT}{}",
+            supervised(script, "service", &fault)
+        ));
+        assert_eq!((ran.code, ran.err.as_str()), (0, ""), "{action}: {ran:?}");
+    }
+}
+
+#[test]
+fn a_service_may_exit_after_a_fault_disconnects_it() {
+    let script = "test -e once || { touch once; sleep 4; exit 1; }; sleep 999";
+    let fault = "[[fault]]\nat = \"2s\"\ndo = { crash = \"s1\" }\nfor = \"500ms\"\n";
+    let ran = run_set(&format!("{STRICT}{}", supervised(script, "service", fault)));
+    assert!(
+        ran.code == 0 && ran.err.contains("a restart hid"),
+        "{ran:?}"
+    );
+}
+
+fn cargo_test() -> zabsim::testing::Programs {
+    zabsim::programs()
+        .faults("calm", Duration::from_secs(2))
+        .seeds([1])
+}
+
+#[test]
+#[should_panic(expected = "no host connected")]
+fn an_endless_cargo_test_must_do_something() {
+    cargo_test()
+        .processes(1, |_| async {
+            std::thread::sleep(Duration::from_secs(99));
+            Ok(())
+        })
+        .run();
+}
+
+#[test]
+#[should_panic(expected = "no program connected")]
+fn a_strict_cargo_test_must_connect() {
+    cargo_test().start("app", 1, ["true"]).job().strict().run();
+}
+
+#[test]
+#[should_panic(expected = "was restarted")]
+fn a_strict_cargo_test_must_not_hide_a_failure() {
+    let script = "test -e once || { touch once; exit 1; }";
+    let test = cargo_test().start("app", 1, ["sh", "-c", script]);
+    test.without_zookeeper()
+        .job()
+        .restart(Duration::from_secs(1))
+        .strict()
+        .run();
+}
