@@ -17,10 +17,18 @@ const FACT_CHARS_MAX: usize = 200;
 /// The lowest port that the system assigns dynamically. A scenario cannot rely on such a port.
 const FIRST_DYNAMIC_PORT: u16 = 32_768;
 
+/// The shortest job in which a fault at a fixed time reliably lands, in microseconds. The time at
+/// which a job starts depends on the seed.
+const TIMED_JOB_US_MIN: u64 = 1_000_000;
+
 /// The facts about a program from which `zabsim init` derives its starter scenario.
 #[derive(Default)]
 pub(super) struct Observations<'a> {
     pub(super) uses_zookeeper: bool,
+    /// Whether the servers responded to an operation of the program.
+    pub(super) has_operations: bool,
+    /// The time at which the program started.
+    pub(super) started_at: Time,
     /// The time at which the program exited with code 0, or `None` if it did not.
     pub(super) finished_at: Option<Time>,
     /// Why the run did not pass, or `None` if it did.
@@ -42,6 +50,7 @@ impl<'a> Observations<'a> {
         let report = &finished.report;
         let mut seen = Observations {
             failure: report.violation.as_ref().map(|_| reason(report)),
+            has_operations: report.client_ops.ok + report.client_ops.failed > 0,
             ..Observations::default()
         };
         for (at, input) in finished.inputs.iter().flat_map(|all| &all.inputs) {
@@ -59,7 +68,7 @@ impl<'a> Observations<'a> {
         seen
     }
 
-    /// Records a listening port, a warning, a line of output or a successful exit.
+    /// Records a start, a listening port, a warning, a line of output or a successful exit.
     fn add_event(&mut self, at: Time, event: &'a ProgramEvent) {
         match event {
             ProgramEvent::Host(HostEvent::Listening(port)) if *port < FIRST_DYNAMIC_PORT => {
@@ -68,6 +77,7 @@ impl<'a> Observations<'a> {
             ProgramEvent::Host(HostEvent::Warning(warning)) => self.warnings.push(warning.clone()),
             ProgramEvent::Prints(line) | ProgramEvent::PrintsError(line) => self.lines.push(line),
             ProgramEvent::Ends(ProgramEnd::Exited(0)) => self.finished_at = Some(at),
+            ProgramEvent::Starts(_) => self.started_at = at,
             _ => {}
         }
     }
@@ -90,10 +100,28 @@ impl<'a> Observations<'a> {
         }
     }
 
+    /// Returns the trigger of a fault that fires while the job is running. Returns `None` if the
+    /// program is not a job, or ends too soon.
+    pub(super) fn trigger_during_job(&self) -> Option<String> {
+        let length_us = self.finished_at?.since(self.started_at);
+        let middle_ms = self.started_at.plus(length_us / 2).as_ms();
+        match length_us {
+            TIMED_JOB_US_MIN.. => Some(format!("at = \"{middle_ms}ms\"")),
+            _ if self.has_operations => Some("when = { reply = 0 }".into()),
+            _ => None,
+        }
+    }
+
+    /// Whether the program is a job that no fault can hit.
+    pub(super) fn ends_too_soon(&self) -> bool {
+        self.finished_at.is_some() && self.trigger_during_job().is_none()
+    }
+
     /// Describes the run in single lines that are safe in a terminal and in a TOML comment.
     pub(super) fn facts(&self) -> Vec<String> {
         let end = match &self.failure {
             Some(failure) => format!("failed: {failure}"),
+            None if self.ends_too_soon() => "exited with code 0, too soon for any fault".into(),
             None if self.finished_at.is_some() => "exited with code 0".into(),
             None => "kept running".into(),
         };

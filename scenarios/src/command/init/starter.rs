@@ -35,10 +35,15 @@ pub(super) fn scenario(name: &str, program: &str, seen: &Observations<'_>) -> St
     // Keep the servers if the program failed, because it may have stopped before it could connect.
     let needs_servers = seen.uses_zookeeper || has_failed || program.contains("{servers}");
     let servers = if needs_servers { 3 } else { 0 };
-    let profile = if has_failed { "calm" } else { "standard" };
+    let profile = match has_failed || seen.ends_too_soon() {
+        true => "calm",
+        false => "standard",
+    };
     text += &format!(
         "# `zabsim list format` describes every key.\n\n\
          name = \"{name}\"\n\
+         # Fail if the runs test nothing, or if a restart hides a failure.\n\
+         strict = true\n\
          # How long faults are injected. Programs then get 30 s to recover.\n\
          duration = \"{DURATION}\"\n\
          # The number of ZooKeeper servers. With 0, {{servers}} is empty.\n\
@@ -50,14 +55,17 @@ pub(super) fn scenario(name: &str, program: &str, seen: &Observations<'_>) -> St
          # Each copy is a host. Use {{name}} and {{hosts:{name}}} to tell the copies apart.\n\
          # copies = 3\n",
     );
+    let is_long_job = seen.finished_at.is_some_and(|at| at.as_ms() > JOB_MAX_MS);
     if !has_failed {
-        text += "# Restart it after a failure, as a supervisor would.\nrestart = \"1s\"\n";
         text += match seen.finished_at {
-            Some(at) if at.as_ms() > JOB_MAX_MS => {
+            Some(_) if is_long_job => {
                 "# `kind = \"job\"` is omitted: after a late crash, it could not finish in time.\n"
             }
             Some(_) => "# It must exit with code 0.\nkind = \"job\"\n",
-            None => "# It must be running at the end.\nkind = \"service\"\n",
+            None => {
+                "# It must be running at the end.\nkind = \"service\"\n\
+                 # Restart it after it exits, as a supervisor would.\nrestart = \"1s\"\n"
+            }
         };
     }
     if let Some(port) = seen.ports.first().filter(|_| seen.finished_at.is_none()) {
@@ -67,9 +75,18 @@ pub(super) fn scenario(name: &str, program: &str, seen: &Observations<'_>) -> St
         text +=
             "# Fail on well-known misuse of ZooKeeper, instead of warning.\n# hints = \"error\"\n";
     }
-    text + &suggest_claim(name, &seen.lines)
-        + &suggest_znode_expectation(seen)
-        + "\n# Next, state what the program promises: see docs/guides/properties.md.\n"
+    text += &(suggest_claim(name, &seen.lines) + &suggest_znode_expectation(seen));
+    if is_long_job {
+        text += "\n# An uncaught exception in a thread does not change the exit code.\n\
+                 [[program.expect]]\nnever_prints = '^Exception in thread '\n";
+    }
+    if let Some(trigger) = seen.trigger_during_job().filter(|_| !has_failed) {
+        text += &format!(
+            "\n# Random faults can miss a job, but this one cannot. See `zabsim list faults`.\n\
+             [[fault]]\n{trigger}\ndo = {{ client_pause = \"{name}\" }}\nfor = \"500ms\"\n"
+        );
+    }
+    text + "\n# Next, state what the program promises: see docs/guides/properties.md.\n"
 }
 
 /// Suggests a `claims` key, which checks mutual exclusion, if the output mentions a lock or

@@ -101,3 +101,43 @@ fn a_correct_job_of_any_length_passes_its_starter_scenario() {
         assert_eq!(ran.code, 0, "{ran:?}");
     }
 }
+
+#[test]
+fn a_job_that_fails_under_faults_is_not_retried() {
+    let temp = tempfile::tempdir().expect("a temporary directory");
+    let file = temp.path().join("starter.toml");
+    let script = "start=$(date +%s); for i in 1 2 3 4 5 6 7 8; do sleep 1; done; \
+                  test $(($(date +%s) - start)) -le 9";
+    let init = zabsim(["init", "--out", path_str(&file), "--", "sh", "-c", script]);
+    assert_eq!(init.code, 0, "{init:?}");
+    let ran = zabsim(["run", path_str(&file), "--seeds", "1..20"]);
+    assert_eq!(ran.code, 5, "{ran:?}");
+    assert!(
+        ran.out.contains(" pass") && !ran.out.contains("restarted"),
+        "{ran:?}"
+    );
+}
+
+#[test]
+fn a_correct_program_passes_its_strict_scenario_with_few_seeds() {
+    let temp = tempfile::tempdir().expect("a temporary directory");
+    let file = temp.path().join("starter.toml");
+    let connect = "until exec 3<>/dev/tcp/s1/2181; do sleep 1; done; : {servers}";
+    for script in [
+        "sleep 0.1".to_string(),
+        "sleep 2".to_string(),
+        "sleep 999".to_string(),
+        format!("{connect}; sleep 1"),
+        format!("{connect}; sleep 999"),
+    ] {
+        let out = ["init", "--force", "--out", path_str(&file)];
+        let init = zabsim([&out[..], &["--", "bash", "-c", &script]].concat());
+        assert_eq!(init.code, 0, "{init:?}");
+        let starter = fs::read_to_string(&file).expect("init wrote the scenario");
+        assert!(starter.contains("\nstrict = true\n"), "{starter}");
+        for seeds in ["1..2", "3..4"] {
+            let ran = zabsim(["run", path_str(&file), "--seeds", seeds]);
+            assert_eq!((ran.code, ran.err.as_str()), (0, ""), "{script}: {ran:?}");
+        }
+    }
+}
