@@ -18,7 +18,8 @@ from typing import Any
 
 import pytest
 
-from . import command
+from . import command, fixtures
+from .account import Account
 from .failure import commands, describe
 from .scenario import SetupError, render
 from .simulation import Simulation
@@ -58,7 +59,9 @@ class Run:
         self.directory = Path(tempfile.mkdtemp(dir=scratch))
         self.out = self.directory / "run"
         self.log = self.directory / "stderr"
+        self.account = self.directory / "account.jsonl"
         arguments = ["run", str(scenario), f"--seed={seed}", "--out", str(self.out)]
+        arguments += ["--account", str(self.account)]
         with self.log.open("wb") as log:
             self.process = subprocess.Popen(
                 [os.path.abspath(command()), *arguments],
@@ -68,7 +71,7 @@ class Run:
     def wait(self) -> dict[str, Any]:
         """Return the run's report."""
         code = self.process.wait()
-        if not (self.out / "run.json").exists():
+        if not self.account.exists():
             message = self.log.read_text(errors="replace").strip()
             raise SetupError(f"zabsim exited with code {code} for seed {self.seed}:\n{message}")
         report: dict[str, Any] = json.loads((self.out / "run.json").read_bytes())
@@ -100,41 +103,51 @@ def _runs(
 def _search(
     simulation: Simulation, item: pytest.Function, arguments: Mapping[str, object]
 ) -> str | None:
-    """Return the message for the first failing seed, or `None` if all pass."""
+    """Return the message for the first failing seed or for untested parts, or else `None`."""
     root = item.config.rootpath
     # xdist's `loadgroup` mode appends to the node ID, so build the ID from its parts.
     names = [n.name for n in item.listchain() if isinstance(n, (pytest.Class, pytest.Function))]
     identity = "::".join([os.path.relpath(item.path, root), *names])
     name = re.sub(r"[^a-z0-9]+", "-", item.name.lower())[:40].strip("-")
     text = render(name, simulation, item, arguments)
+    fixtures.check(item, arguments, simulation.ignore_fixtures)
     directory = root / ".zabsim" / f"{name}-{hashlib.sha256(identity.encode()).hexdigest()[:8]}"
     directory.mkdir(parents=True, exist_ok=True)
     (directory.parent / ".gitignore").write_text("*\n")
     scenario = directory / "scenario.toml"
     scenario.write_text(text, encoding="utf-8")
     with tempfile.TemporaryDirectory(dir=directory) as scratch:
+        account = Account(Path(scratch, "account.jsonl"))
+        failure = None
         runs = _runs(scenario, choose_seeds(simulation.seeds), scratch, root)
         try:
             for run in runs:
                 report = run.wait()
-                if run.process.returncode == 0:
-                    continue
-                saved = directory / f"seed-{run.seed}"
-                shutil.rmtree(saved, ignore_errors=True)
-                run.out.rename(saved)
-                here = item.config.invocation_params.dir
-                test = shlex.quote("::".join([os.path.relpath(item.path, here), *names]))
-                location = os.path.relpath(saved, here)
-                hosts = f"\nhost files: {location}/hosts" if (saved / "hosts").is_dir() else ""
-                return (
-                    f"seed {run.seed}: {describe(report, saved)}\n\n"
-                    f"reproduce with: ZABSIM_SEED={run.seed} pytest {test}\n"
-                    f"{commands(location)}\n"
-                    f"debug with: zabsim debug {shlex.quote(location)}{hosts}"
-                )
+                account.add(run.account, run.out)
+                if run.process.returncode != 0:
+                    saved = directory / f"seed-{run.seed}"
+                    shutil.rmtree(saved, ignore_errors=True)
+                    run.out.rename(saved)
+                    failure = _describe_failure(item, names, run, describe(report, saved), saved)
+                    break
         finally:
             runs.close()
-    return None
+        return account.conclude(item, scenario, failure)
+
+
+def _describe_failure(
+    item: pytest.Function, names: list[str], run: Run, description: str, saved: Path
+) -> str:
+    here = item.config.invocation_params.dir
+    test = shlex.quote("::".join([os.path.relpath(item.path, here), *names]))
+    location = os.path.relpath(saved, here)
+    hosts = f"\nhost files: {location}/hosts" if (saved / "hosts").is_dir() else ""
+    return (
+        f"seed {run.seed}: {description}\n\n"
+        f"reproduce with: ZABSIM_SEED={run.seed} pytest {test}\n"
+        f"{commands(location)}\n"
+        f"debug with: zabsim debug {shlex.quote(location)}{hosts}"
+    )
 
 
 def run_test(

@@ -122,6 +122,8 @@ pub struct Scenario {
     pub tree: Option<String>,
     /// The warnings about the file that the scenario was parsed from.
     pub warnings: ParserWarnings,
+    /// Whether the warnings about what the runs left untested are errors.
+    pub strict: bool,
 }
 
 impl Scenario {
@@ -383,6 +385,7 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
         generate_all: whole,
         expect,
         seed: top.get("seed").map(|v| read_seed(&v)).transpose()?,
+        strict: top.get("strict").map_or(Ok(false), |v| v.bool())?,
     };
     if let Some(value) = top.get("expect") {
         expect::read(value.table("[expect]")?, &mut scenario)?;
