@@ -53,6 +53,7 @@ pub fn merge(inputs: &[PathBuf], out: Option<&Path>) -> Result<Merged, String> {
     let Some(out) = out else {
         let merger = Merger::read(&journals, &resolved, None)?;
         let summary = merger.totals.summary(merger.wall_ms, Path::new(""));
+        remarks.extend(merger.totals.warnings());
         return Ok(Merged { summary, remarks });
     };
     let dir = Directory::open(out)?;
@@ -105,6 +106,7 @@ fn write_campaign(
         Corpus::read(&campaign_dir)?.copy_entries(&dir.path.join(DISCOVERIES), &found)?;
     }
     let summary = merger.totals.summary(merger.wall_ms, &dir.path);
+    remarks.extend(merger.totals.warnings());
     write_summary(&dir.path, &summary)?;
     // Rename the journal last, because its presence marks the directory as a campaign.
     if let Some(mut journal) = merger.output {
