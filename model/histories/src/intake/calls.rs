@@ -84,6 +84,8 @@ pub struct Calls {
     pub span: Option<(i64, i64)>,
     /// Whether keys have already been extracted from `[key value]` pairs.
     pub(super) is_unpaired: bool,
+    /// Whether each operation was recorded as a single entry.
+    pub(super) has_single_entries: bool,
     /// For each process, the index of its in-flight call in `calls`, or `None` if the process is
     /// idle.
     open: Lookup<i64, Option<usize>>,
@@ -250,6 +252,7 @@ impl Calls {
 
     /// Adds a call that was recorded as a single entry. `finish` assigns its positions later.
     fn push_single_entry_call(&mut self, process: i64, entry: &mut Entry, whole: Whole) {
+        self.has_single_entries = true;
         self.single_entry_times.push((whole.call, whole.end));
         self.calls.push(RawCall {
             line: entry.line,

@@ -10,7 +10,7 @@ use super::object::Object;
 use super::parts::{Bound, Part};
 use crate::linear::models::Bank;
 use crate::linear::{
-    self, Call, Core, Effort, History, Limit, Outcome, Refutation, Spec, check_parts,
+    self, Call, Core, Effort, History, Limit, Outcome, Refutation, Spec, Start, check_parts,
 };
 
 /// The result of the search.
@@ -74,6 +74,7 @@ struct RefutedHistory<S: Spec> {
     spec: S,
     history: History<S::Action>,
     refutation: Refutation,
+    start: Start,
 }
 
 impl<S: Spec> Contradiction for RefutedHistory<S> {
@@ -82,7 +83,8 @@ impl<S: Spec> Contradiction for RefutedHistory<S> {
     }
 
     fn core(&mut self, effort: Effort) -> Core {
-        linear::core(&mut self.spec, &self.history, &self.refutation, effort)
+        let (history, refutation) = (&self.history, &self.refutation);
+        linear::find_core(&mut self.spec, history, refutation, effort, self.start)
     }
 
     fn told_by(&mut self, core: Core, calls: &[u32], effort: Effort) -> Core {
@@ -212,6 +214,10 @@ fn decide_parts<S: Spec + 'static>(
                 spec,
                 history,
                 refutation,
+                start: match object {
+                    Object::MultiRegister => Start::Analysis,
+                    _ => Start::Search,
+                },
             }),
         }),
     }

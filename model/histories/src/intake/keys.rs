@@ -6,6 +6,7 @@
 //! and a result such as `[7 3]`.
 
 use super::calls::{CallOutcome, Calls, RawCall, invalid_call, steps};
+use super::entry::Kind;
 use super::error::InputError;
 use super::object::Object;
 use super::{json, status};
@@ -14,7 +15,7 @@ use rustc_hash::FxBuildHasher;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::ops::Deref;
-use zabsim_collections::CompactCollect;
+use zabsim_collections::{CompactCollect, LookupSet};
 
 /// A call on one object, with the key removed from its values.
 #[derive(Clone, Copy)]
@@ -48,19 +49,25 @@ impl CallInput<'_> {
     }
 
     /// Whether the call completed with a result that means "no effect". `is_data` is called only
-    /// for a dequeue, and returns whether a result such as `false` may be a real queue element.
+    /// for a dequeue or a lock operation. It returns whether a result such as `false` or `busy` may
+    /// be a real queue element or the name of a lock.
     fn is_rejected(&self, object: Object, is_data: impl FnOnce() -> bool) -> bool {
         let may_be_rejection = matches!(
             self.result,
             Value::Bool(false) | Value::String(_) | Value::Object(_)
         );
-        if !may_be_rejection || self.fate != CallOutcome::Ok || self.result == self.argument {
+        if !may_be_rejection || self.fate != CallOutcome::Ok {
             return false;
         }
         let reports_rejection = || status::is_rejection(&self.f, self.result);
         match self.f.as_str() {
             "read" | "get" | "contains" => false,
             "dequeue" => reports_rejection() && !is_data(),
+            // If an operation is one entry, its value serves as both argument and result.
+            "acquire" | "release" if self.result == self.argument => {
+                status::is_false(self.result) || reports_rejection() && !is_data()
+            }
+            _ if self.result == self.argument => false,
             // A set's `false` is an observation: the element was already present, or absent.
             _ if object == Object::Set && self.result.is_boolean() => false,
             _ => object != Object::Etcd && reports_rejection(),
@@ -242,6 +249,7 @@ pub(super) fn fold_by_key<'a, T>(
         });
         elements.any(|element| status::is_rejection("dequeue", element))
     });
+    let lock_names = std::cell::LazyCell::new(|| lock_names(calls, paired));
     for (place, raw) in (0u32..).zip(&calls.calls) {
         let (key, mut input) = match paired {
             true => {
@@ -258,7 +266,11 @@ pub(super) fn fold_by_key<'a, T>(
                 (raw.key.as_ref(), input)
             }
         };
-        if input.is_rejected(object, || *enqueues_rejection_values) {
+        let is_data = || match raw.f.as_str() {
+            "dequeue" => *enqueues_rejection_values,
+            _ => !calls.has_single_entries || lock_names.contains(input.result),
+        };
+        if input.is_rejected(object, is_data) {
             input.fate = CallOutcome::Refused;
         }
         add(folded.entry(key).or_insert_with(&begin), place, input)?;
@@ -268,4 +280,18 @@ pub(super) fn fold_by_key<'a, T>(
         .into_iter()
         .map(|(key, folded_value)| (text(key), folded_value)))
     .compact_collect())
+}
+
+/// The strings that name a lock although they look like a result, such as `full`. A release repeats
+/// such a name. Empty if a value such as `t` or `granted` shows that the strings are results.
+fn lock_names(calls: &Calls, paired: bool) -> LookupSet<&Value> {
+    let strings = calls.calls.iter().map(|call| match paired {
+        true => (call, &call.argument[1]),
+        false => (call, &call.argument),
+    });
+    let strings = strings.filter(|(_, value)| value.is_string());
+    let is_success = |value| status::outcome_of_flag(value) == Some(Kind::Ok);
+    let are_results = strings.clone().any(|(_, value)| is_success(value));
+    let names = strings.filter(|(call, _)| call.f == "release" && !are_results);
+    names.map(|(_, value)| value).collect()
 }

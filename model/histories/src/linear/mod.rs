@@ -36,6 +36,7 @@ mod trie;
 pub use budget::{Budget, Effort, Limit, MEMORY_MAX};
 pub use history::{Call, History, NEVER, Position};
 pub use shrink::{Core, Others, Prefix, core, replace_core};
+pub(crate) use shrink::{Start, find_core};
 // The former name, kept for compatibility.
 #[doc(hidden)]
 pub use shrink::replace_core as told_by;

@@ -92,6 +92,26 @@ pub fn core<S: Spec>(
     refutation: &Refutation,
     effort: Effort,
 ) -> Core {
+    find_core(spec, history, refutation, effort, Start::Search)
+}
+
+/// The first means by which a core is narrowed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Start {
+    /// The search.
+    Search,
+    /// The polynomial checks of [`Spec::foresee`], which also work if the search is too slow.
+    Analysis,
+}
+
+/// Like [`core`], with a choice of the first means.
+pub(crate) fn find_core<S: Spec>(
+    spec: &mut S,
+    history: &History<S::Action>,
+    refutation: &Refutation,
+    effort: Effort,
+    start: Start,
+) -> Core {
     let events = history.events().iter();
     let returned = events
         .filter(|event| *event & 1 == 1)
@@ -112,7 +132,7 @@ pub fn core<S: Spec>(
     let prefix = budget.with_sub_budget(half, |budget| {
         shrinker.longest_legal_prefix(refutation, budget)
     });
-    shrinker.core(prefix, &mut budget)
+    shrinker.core(prefix, start, &mut budget)
 }
 
 /// Replaces `core` with a core made from `calls`, a set that the caller expects to conflict and can
@@ -253,14 +273,19 @@ impl Shrinker<'_> {
     }
 
     /// Finds a small core within the shortest illegal prefix.
-    fn core(&mut self, prefix: Prefix, budget: &mut Budget) -> Core {
+    fn core(&mut self, prefix: Prefix, start: Start, budget: &mut Budget) -> Core {
         // A core of this size is small enough to read.
         const READABLE_CORE_CALLS: usize = 4;
         // The number of search steps to spend on finding a smaller core once one is known.
         const RETRY_EFFORT: u64 = 200_000;
         let (mut calls, mut others) = match self.core_from_certificate(budget) {
             Some(support) => (support, Others::AtAnyTime),
-            None => (self.initial_core(budget), Others::InTheirTime),
+            None => {
+                let analyzed = (start == Start::Analysis).then(|| self.core_from_analysis());
+                let calls = analyzed.flatten();
+                let calls = calls.unwrap_or_else(|| self.initial_core(budget));
+                (calls, Others::InTheirTime)
+            }
         };
         let mut is_minimal = self.minimize(&mut calls, others, budget);
         if others == Others::AtAnyTime && calls.len() > READABLE_CORE_CALLS {
@@ -307,6 +332,40 @@ impl Shrinker<'_> {
         (support.len() <= SUPPORT_CALLS_MAX
             && self.is_illegal(&support, Others::AtAnyTime, budget) == Some(true))
         .then_some(support)
+    }
+
+    /// Finds a core without a search, in completion order. It is illegal if the relaxed calls keep
+    /// their intervals. Returns `None` unless the analysis refutes the shortest illegal prefix.
+    ///
+    /// Each bisection finds one call of the core: the last one that the anomaly needs, and then the
+    /// others from first to last. The work is not charged to the effort, so that even the smallest
+    /// effort yields a readable explanation.
+    fn core_from_analysis(&mut self) -> Option<Vec<u32>> {
+        /// The number of bisections, after which the remaining candidates all stay in the core.
+        const BISECTIONS_MAX: usize = 32;
+        let all = self.returned[..self.shortest_illegal].to_vec();
+        let mut is_refuted = |parts: [&[u32]; 3]| {
+            let mut known = parts.concat();
+            known.sort_unstable();
+            let until = known.iter().map(|at| self.ret(*at)).max().unwrap_or(0);
+            self.full_history.fails_analysis(&known, until)
+        };
+        if !is_refuted([&all, &[], &[]]) {
+            return None;
+        }
+        let length = bisect(all.len(), |count| is_refuted([&all[..count], &[], &[]]));
+        let (mut candidates, last) = all[..length].split_at(length - 1);
+        let mut core = Vec::new();
+        for _ in 0..BISECTIONS_MAX {
+            if candidates.is_empty() || is_refuted([&core, &[], last]) {
+                return Some([&core, last].concat());
+            }
+            let suffix = |count: usize| &candidates[candidates.len() - count..];
+            let count = bisect(candidates.len(), |it| is_refuted([&core, suffix(it), last]));
+            core.push(suffix(count)[0]);
+            candidates = suffix(count - 1);
+        }
+        Some([&core, candidates, last].concat())
     }
 
     /// Returns a core to start minimizing from, in completion order. It is illegal if the relaxed
@@ -381,6 +440,20 @@ impl Shrinker<'_> {
     }
 }
 
+/// Returns a count that `suffices` while the next lower one does not. `high` must suffice, and 0
+/// must not.
+fn bisect(mut high: usize, mut suffices: impl FnMut(usize) -> bool) -> usize {
+    let mut low = 0;
+    while low + 1 < high {
+        let middle = low + (high - low) / 2;
+        match suffices(middle) {
+            true => high = middle,
+            false => low = middle,
+        }
+    }
+    high
+}
+
 /// Checks relaxed versions of a history. The trait hides the model's type, so that the shrinker is
 /// compiled only once. The parameters have the same meaning as in [`relaxed`].
 trait RelaxableHistory {
@@ -395,6 +468,9 @@ trait RelaxableHistory {
         others: Others,
         until: Position,
     ) -> Option<(Certificate, Vec<u32>)>;
+
+    /// Whether [`Spec::foresee`] refutes the history in which relaxed calls keep their intervals.
+    fn fails_analysis(&mut self, known: &[u32], until: Position) -> bool;
 
     /// Checks the relaxed history. Also returns the original index of each call.
     fn decide(
@@ -431,6 +507,11 @@ impl<S: Spec> RelaxableHistory for FullHistory<'_, S> {
             &support,
             &original_indexes,
         ))
+    }
+
+    fn fails_analysis(&mut self, known: &[u32], until: Position) -> bool {
+        let (history, _) = relaxed(self.spec, self.history, known, Others::InTheirTime, until);
+        self.spec.foresee(history.calls()).is_err()
     }
 
     fn decide(

@@ -4,6 +4,7 @@ mod cores;
 mod limits;
 mod orders;
 mod parts;
+mod transactions;
 
 use proptest::prelude::*;
 use zabsim_histories::linear::models::registers::{Access, Lists, NOTHING};

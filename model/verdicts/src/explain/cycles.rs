@@ -24,8 +24,10 @@ use zabsim_histories::intake::name;
 type TransactionSet = u128;
 /// The maximum number of transactions in the graph, limited by the size of the bit set.
 const TRANSACTIONS_MAX: usize = TransactionSet::BITS as usize;
-/// The maximum number of edges in an explanation. A longer explanation is too hard to follow.
-const EDGES_MAX: usize = 6;
+/// The maximum number of edges in an explanation for a single register, which has alternatives.
+pub(super) const REGISTER_EDGES_MAX: usize = 6;
+/// The maximum number of edges in any explanation. A longer explanation is too hard to follow.
+pub(super) const EDGES_MAX: usize = 24;
 
 /// The reason why one transaction precedes another.
 #[derive(Clone, Copy)]
@@ -309,7 +311,7 @@ impl<'a> Graph<'a> {
         let is_single_real_time_edge =
             path.len() == 1 && matches!(self.edges[&path[0]].dependency, Dependency::RealTime);
         for step in path.into_iter().filter(|_| !is_single_real_time_edge) {
-            if premises.len() <= EDGES_MAX {
+            if premises.len() <= EDGES_MAX && !premises.contains(&step) {
                 self.collect_justification(step, premises);
             }
         }
@@ -319,8 +321,8 @@ impl<'a> Graph<'a> {
     }
 
     /// The cycle with the shortest explanation: its edges, and the edges from which they were
-    /// derived. Returns `None` if no cycle can be explained in `EDGES_MAX` edges.
-    fn cycle(&self) -> Option<(Vec<Edge>, Vec<Edge>)> {
+    /// derived. Returns `None` if no cycle can be explained in `edges_max` edges.
+    fn cycle(&self, edges_max: usize) -> Option<(Vec<Edge>, Vec<Edge>)> {
         let cycles = (0..self.transactions.len()).filter(|at| self.precedes(*at, *at));
         let explanation = cycles.filter_map(|at| {
             let cycle = self.shortest_path(at, at, usize::MAX)?;
@@ -332,7 +334,7 @@ impl<'a> Graph<'a> {
             Some((cycle, premises))
         });
         let least = explanation.min_by_key(|(cycle, premises)| cycle.len() + premises.len())?;
-        (least.0.len() + least.1.len() <= EDGES_MAX).then_some(least)
+        (least.0.len() + least.1.len() <= edges_max).then_some(least)
     }
 }
 
@@ -402,10 +404,11 @@ impl EdgeFormatter<'_, '_> {
 }
 
 impl<'a> Violation<'a> {
-    /// Explains the violation as a dependency cycle. Returns `None` if there is no short cycle.
-    pub(super) fn cycle(&self) -> Option<Explanation<'a>> {
+    /// Explains the violation as a dependency cycle. Returns `None` if that takes more than
+    /// `edges_max` edges.
+    pub(super) fn cycle(&self, edges_max: usize) -> Option<Explanation<'a>> {
         let graph = self.dependency_graph()?;
-        let (mut cycle, premises) = graph.cycle()?;
+        let (mut cycle, premises) = graph.cycle(edges_max)?;
         // Rotate the cycle to the transaction that completed last, where the violation becomes
         // apparent.
         let last = (0..cycle.len()).max_by_key(|at| graph.transactions[cycle[*at].0].call.ret)?;
@@ -459,12 +462,24 @@ impl<'a> Violation<'a> {
                 written.entry(one).or_default().push(*call);
             }
         }
-        calls.compact_sort_by_key(|call| (!self.is_in_core(call), call.call.abs_diff(last)));
-        calls.truncate(TRANSACTIONS_MAX);
         let reads = |call: &CallInput<'a>| match call.fate {
             CallOutcome::Ok => external_reads(*call),
             _ => Vec::new(),
         };
+        // The core omits a writer if a read proves that it took effect, but a cycle may need it.
+        let sources = self.core.iter().flat_map(reads).filter_map(|seen| {
+            let value = list(seen.value).last().unwrap_or(seen.value);
+            match written.get(&(seen.register, value))?[..] {
+                [writer] => Some(writer.call),
+                _ => None,
+            }
+        });
+        let sources: LookupSet<_> = sources.collect();
+        let is_needed =
+            |call: &CallInput<'_>| self.is_in_core(call) || sources.contains(&call.call);
+        calls.compact_sort_by_key(|call| (!is_needed(call), call.call.abs_diff(last)));
+        calls.truncate(TRANSACTIONS_MAX);
+        calls.compact_sort_by_key(|call| (!self.is_in_core(call), call.call.abs_diff(last)));
         // Keep a transaction with unknown outcome only if a read observed a value that this
         // transaction alone wrote. Such a read proves that the transaction took effect.
         let mut seen: LookupSet<(&'a Value, &'a Value)> = LookupSet::default();

@@ -82,7 +82,7 @@ impl<'a> Violation<'a> {
             .or_else(stale_read_outside_core)
             .or_else(|| self.conflicting_reads(&written, &read))
             .or_else(|| self.intervening_value())
-            .or_else(|| self.cycle())
+            .or_else(|| self.cycle(super::cycles::REGISTER_EDGES_MAX))
             .or_else(|| self.impossible_value_sequence(&writes))
     }
 

@@ -1,10 +1,11 @@
 //! Tests the explanation of each kind of linearizability violation with a minimal history.
 
-use crate::{Verdict, decide};
+use crate::{Verdict, decide, decide_lock};
 use zabsim_histories::intake::bind::{Object, bind};
 use zabsim_histories::intake::calls::Calls;
 use zabsim_histories::intake::doubtful_initial_values;
 use zabsim_histories::intake::entries::Entries;
+use zabsim_histories::intake::locks::{CountingLock, bind_lock};
 use zabsim_histories::intake::source::Source;
 use zabsim_histories::linear::Effort;
 
@@ -15,6 +16,7 @@ fn parse_calls(text: &str) -> Calls {
     while let Some(entry) = entries.read_next().expect("the input has a valid entry") {
         calls.push(entry).expect("completions match invocations");
     }
+    calls.finish().expect("the entries have one form");
     calls
 }
 
@@ -501,4 +503,157 @@ fn the_calls_in_the_explanation_are_displayed() {
         all.sort_unstable();
         assert_eq!(all, shown, "{history}");
     }
+}
+
+#[test]
+fn a_read_of_the_transactions_own_later_update_is_explained() {
+    for (update, read, verb) in [("w", "7", "wrote"), ("append", "[7]", "appended")] {
+        let txn = |read| format!("[[:r :k {read}] [:{update} :k 7]]");
+        assert_explains(
+            Object::MultiRegister,
+            &format!("0! txn {} -> {}", txn("nil"), txn(read)),
+            &format!("process 0 read 7 in k, which it {verb} only later in the same transaction"),
+        );
+    }
+}
+
+/// Decides `before` and `after` with little effort. Between them are 40 concurrent transactions
+/// that share the register `noise` with the others, and whose orders no search can enumerate.
+fn verdict_amid_noise(before: &str, after: &str) -> Verdict {
+    let noise = |end: &str| {
+        let each = (100..140).map(|at| format!("{at}{end} txn [[:append :noise {at}]]; "));
+        each.collect::<String>()
+    };
+    let history = format!("{before}; {}{}{after}", noise(""), noise("."));
+    let history = history.replace("NOISE", "[:append :noise 0]");
+    let calls = parse_calls(&expand_shorthand(&history));
+    let bound = bind(&calls, Object::MultiRegister, None).expect("the calls are transactions");
+    decide(&calls, bound, Effort(100_000))
+}
+
+#[test]
+fn anomalies_of_transactions_are_explained_without_a_search() {
+    let concurrent = |txns: &[String]| {
+        let all =
+            |end| (txns.iter().enumerate()).map(move |(at, it)| format!("{at}{end} txn {it}"));
+        Vec::from_iter(all("").chain(all("."))).join("; ")
+    };
+    let ring = (0..8).map(|at| format!("[[:r {at} nil] [:w {} 1] NOISE]", (at + 1) % 8));
+    let pair = |one: &str, two: &str| concurrent(&[one.to_owned(), two.to_owned()]);
+    for (before, after, reason, calls) in [
+        (
+            "0! txn [[:append :x 1] NOISE]",
+            "1! txn [[:r :x []]]".to_owned(),
+            "process 1 read [] in x, but process 0 had already appended 1",
+            2,
+        ),
+        (
+            "0! txn [[:w :x 1] NOISE]; 0! txn [[:w :x 1]]; 0! txn [[:w :x 2]]",
+            "1! txn [[:r :x 1]]".to_owned(),
+            "stale read: process 1 read 1 in x",
+            2,
+        ),
+        (
+            "0! txn [[:w :x 1] NOISE]",
+            pair("[[:r :x 1] [:w :x 2]]", "[[:r :x 1] [:w :x 3]]"),
+            "lost update",
+            2,
+        ),
+        (
+            "9? txn [[:w :x 1] [:w :y 1] NOISE]",
+            "1! txn [[:r :x 1]]; 2! txn [[:r :y nil]]".to_owned(),
+            "dependency cycle",
+            2,
+        ),
+        (
+            "9! txn [NOISE]",
+            concurrent(&Vec::from_iter(ring)),
+            "dependency cycle",
+            8,
+        ),
+    ] {
+        let Verdict::Illegal(why) = verdict_amid_noise(before, &after) else {
+            panic!("{after} must not be linearizable");
+        };
+        assert!(why.reason.starts_with(reason), "{why:?}");
+        assert_eq!(why.calls.len(), calls, "{why:?}");
+    }
+}
+
+#[test]
+fn a_read_of_a_list_guides_the_search_through_concurrent_appends() {
+    let elements = Vec::from_iter((100..140).rev().map(|at| at.to_string())).join(" ");
+    let read = format!("1! txn [[:r :noise [0 {elements}]]]");
+    let verdict = verdict_amid_noise("0! txn [NOISE]", &read);
+    assert_eq!(verdict, Verdict::Legal { parts: 1 });
+}
+
+/// Whether each lock model accepts consecutive operations that are one entry each, in JSON, EDN and
+/// CSV. An operation consists of a process, a name and a value in JSON.
+fn accepts_single_entries(operations: [(u32, &str, &str); 3]) -> bool {
+    let [mut json, mut edn] = [String::new(), String::new()];
+    let mut csv = "process,f,value,start,end\n".to_owned();
+    for (start, (process, f, value)) in (1..).step_by(2).zip(operations) {
+        let end = start + 1;
+        json += &format!(
+            r#"{{"process":{process},"f":"{f}","value":{value},"start":{start},"end":{end}}}"#
+        );
+        let in_edn = value.replace(':', " ");
+        edn += &format!("{{:process {process} :f :{f} :value {in_edn} :start {start} :end {end}}}");
+        let cell = value.trim_matches('"').replace('"', "\"\"");
+        csv += &format!("{process},{f},\"{cell}\",{start},{end}\n");
+    }
+    let mut answers = Vec::new();
+    for calls in [json, edn, csv].map(|text| parse_calls(&text)) {
+        let mutexes = [Object::Mutex, Object::OwnerlessMutex].map(|it| verdict(it, &calls));
+        let others = CountingLock::all(1).map(|lock| {
+            let bound = bind_lock(&calls, lock).expect("the calls are lock operations");
+            decide_lock(&calls, bound, Effort::default())
+        });
+        let verdicts = mutexes.into_iter().chain(others);
+        answers.extend(verdicts.map(|verdict| matches!(verdict, Verdict::Legal { .. })));
+    }
+    let agree = answers.iter().all(|answer| *answer == answers[0]);
+    assert!(agree, "{operations:?}: {answers:?}");
+    answers[0]
+}
+
+#[test]
+fn a_failed_try_lock_in_a_single_entry_acquires_nothing() {
+    for (granted, denied, released) in [
+        ("true", "false", "null"),
+        ("true", r#""False""#, "true"),
+        ("null", r#""busy""#, "null"),
+        ("1", r#""timeout""#, "null"),
+        (r#""t""#, r#""f""#, r#""t""#),
+        (r#"{"acquired":true}"#, r#"{"acquired":false}"#, "null"),
+        ("[3,true]", "[3,false]", "[3,null]"),
+    ] {
+        let first = (1, "acquire", granted);
+        let history = |value| [first, (2, "try-lock", value), (1, "release", released)];
+        assert!(accepts_single_entries(history(denied)), "{denied}");
+        assert!(!accepts_single_entries(history(granted)), "{granted}");
+    }
+    let failed_release = [
+        (1, "acquire", "true"),
+        (1, "release", "false"),
+        (2, "acquire", "true"),
+    ];
+    assert!(!accepts_single_entries(failed_release));
+    // A word that the releases repeat is the name of the lock.
+    let named = [(1, "acquire"), (2, "acquire"), (1, "release")];
+    assert!(!accepts_single_entries(named.map(|(process, f)| (
+        process,
+        f,
+        r#""full""#
+    ))));
+}
+
+#[test]
+fn a_failed_poll_in_a_single_entry_dequeues_nothing() {
+    let calls = parse_calls(r#"{"process":1,"f":"poll","value":false,"start":1,"end":2}"#);
+    assert!(matches!(
+        verdict(Object::Queue, &calls),
+        Verdict::Legal { .. }
+    ));
 }

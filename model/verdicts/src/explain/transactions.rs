@@ -55,7 +55,7 @@ impl<'a> Violation<'a> {
             .simple_anomaly(self.successful_core_calls())
             .or_else(|| self.simple_anomaly(nearby_calls.into_iter())))
         .or_else(|| self.intervening_value())
-        .or_else(|| self.cycle())
+        .or_else(|| self.cycle(super::cycles::EDGES_MAX))
     }
 
     /// Finds an anomaly in the reads of one or two of `transactions`.
@@ -139,7 +139,8 @@ impl<'a> Violation<'a> {
     }
 
     /// Explains a read of a value that no transaction wrote, that only a failed transaction wrote
-    /// (aborted read), or that its writer overwrote in the same transaction (intermediate read).
+    /// (aborted read), that its writer overwrote in the same transaction (intermediate read), or
+    /// that the reader itself writes only later.
     fn explain_unwritten_value(&self, seen: &ExternalRead<'a>) -> Option<String> {
         let steps = self.steps_of(seen.register);
         let is_list = self.as_list_read(seen).is_some();
@@ -169,6 +170,12 @@ impl<'a> Violation<'a> {
                 }
                 return Some(format!("{by} read {} in {register}, which no process {verb}", format_value(value)));
             };
+            if self.is_own_later_update(seen, value, &steps) {
+                return Some(format!(
+                    "{by} read {} in {register}, which it {verb} only later in the same transaction",
+                    format_value(value)
+                ));
+            }
             let written = self.written_to(seen.register);
             let is_final_write = is_list || written.iter().any(|(_, left)| *left == value);
             (!is_final_write).then(|| {
@@ -179,6 +186,25 @@ impl<'a> Violation<'a> {
                 )
             })
         })
+    }
+
+    /// Whether the only source of `value`, which `seen` observed, is a later step of the reader.
+    /// `steps` are all micro-operations on the register.
+    fn is_own_later_update(
+        &self,
+        seen: &ExternalRead<'a>,
+        value: &Value,
+        steps: &[(CallInput<'a>, Step<'a>)],
+    ) -> bool {
+        let updates = steps.iter().filter(|(_, step)| step.kind != Kind::Read);
+        let (own, others): (Vec<_>, Vec<_>) = updates.partition(|(by, _)| by.call == seen.by.call);
+        let (earlier, later) = own.split_at(seen.own_appends);
+        let stores = |updates: &[&(_, Step<'_>)]| updates.iter().any(|(_, it)| it.value == value);
+        let is_initial = || {
+            let initial = self.initial_value_of(seen.register);
+            initial == *value || list(&initial).contains(value)
+        };
+        stores(later) && !stores(earlier) && !stores(&others) && !is_initial()
     }
 
     /// A failed transaction that tried to write or append `value` before the read returned. `None`

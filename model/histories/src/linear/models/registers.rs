@@ -5,6 +5,10 @@
 //! every read matches the state. Sources: Knossos's `multi-register`; Jepsen's `rw-register` and
 //! `list-append`; Papadimitriou, "The serializability of concurrent database updates", JACM 1979.
 
+mod dependencies;
+mod footprints;
+mod precedence;
+
 use crate::linear::trie::{Arrays, EMPTY, Name};
 use crate::linear::{Call, Spec};
 use hashbrown::{HashMap, HashSet};
@@ -29,6 +33,8 @@ pub struct Registers {
     /// The pairs of register and value that reads observed, including all prefixes of observed
     /// lists. `None` until [`Spec::foresee`] has analyzed the history.
     observed: Option<HashSet<(u32, u32), FxBuildHasher>>,
+    /// The pairs of an append-only register and a list of which a read observed an extension.
+    extended: HashSet<(u32, u32), FxBuildHasher>,
 }
 
 /// Assigns a number to each list of values. A list is stored as its prefix (the list without the
@@ -37,8 +43,8 @@ pub struct Registers {
 pub struct Lists {
     /// Maps a prefix and a last element to the list's number.
     names: HashMap<(u32, u32), u32, FxBuildHasher>,
-    /// The prefix of each list, indexed by its number minus `first_number`.
-    prefixes: Vec<u32>,
+    /// The prefix and last element of each list, indexed by its number minus `first_number`.
+    parts: Vec<(u32, u32)>,
     /// The number of the first list.
     first_number: u32,
 }
@@ -60,25 +66,25 @@ impl Lists {
     pub fn new(next: u32) -> Lists {
         Lists {
             names: HashMap::with_hasher(FxBuildHasher),
-            prefixes: Vec::new(),
+            parts: Vec::new(),
             first_number: next,
         }
     }
 
     /// Interns `list` with `element` appended.
     pub fn with(&mut self, list: u32, element: u32) -> u32 {
-        let next = self.first_number + self.prefixes.len() as u32;
+        let next = self.first_number + self.parts.len() as u32;
         let name = *self.names.entry((list, element)).or_insert(next);
         if name == next {
-            self.prefixes.push(list);
+            self.parts.push((list, element));
         }
         name
     }
 
-    /// The list without its last element. `None` if `list` is not a list.
-    fn prefix_of(&self, list: u32) -> Option<u32> {
+    /// The list without its last element, and that element. `None` if `list` is not a list.
+    fn split_last(&self, list: u32) -> Option<(u32, u32)> {
         let at = list.checked_sub(self.first_number)?;
-        self.prefixes.get(at as usize).copied()
+        self.parts.get(at as usize).copied()
     }
 }
 
@@ -99,6 +105,7 @@ impl Registers {
             initial,
             lists,
             observed: None,
+            extended: HashSet::with_hasher(FxBuildHasher),
         }
     }
 
@@ -136,10 +143,14 @@ impl Spec for Registers {
                         .with(state, at, self.value_or_unobserved(at, value));
                 }
                 Access::Append(at, element) => {
-                    let list = self.lists.with(self.contents.get(state, at), element);
-                    state = self
-                        .contents
-                        .with(state, at, self.value_or_unobserved(at, list));
+                    let prefix = self.contents.get(state, at);
+                    let list = self.lists.with(prefix, element);
+                    let list = self.value_or_unobserved(at, list);
+                    // A list never shrinks, so the read of the extension would become impossible.
+                    if list == UNOBSERVED && self.extended.contains(&(at, prefix)) {
+                        return None;
+                    }
+                    state = self.contents.with(state, at, list);
                 }
             }
         }
@@ -152,6 +163,14 @@ impl Spec for Registers {
 
     fn foresee(&mut self, calls: &[Call<Rc<[Access]>>]) -> Result<(), u32> {
         let mut observed = HashSet::with_hasher(FxBuildHasher);
+        let accesses = calls.iter().flat_map(|call| call.action.iter());
+        let overwritten: HashSet<u32, FxBuildHasher> = accesses
+            .filter_map(|access| match access {
+                Access::Write(at, _) => Some(*at),
+                _ => None,
+            })
+            .collect();
+        self.extended.clear();
         let known = calls.iter().filter(|call| call.known);
         for access in known.flat_map(|call| call.action.iter()) {
             if let Access::Read(at, value) = *access {
@@ -159,16 +178,19 @@ impl Spec for Registers {
                 // Stop at a list that is already in `observed`, because its prefixes were added
                 // with it.
                 while let Some(value) = held.filter(|value| observed.insert((at, *value))) {
-                    held = self.lists.prefix_of(value);
+                    held = self.lists.split_last(value).map(|(prefix, _)| prefix);
+                    let prefix = held.filter(|_| !overwritten.contains(&at));
+                    self.extended.extend(prefix.map(|prefix| (at, prefix)));
                 }
             }
         }
         self.observed = Some(observed);
-        Ok(())
+        let initial = |at| self.contents.get(self.initial, at);
+        dependencies::check(calls, &mut self.lists, initial)
     }
 
     fn bytes(&self) -> usize {
-        // Each interned list takes roughly 20 bytes.
-        self.contents.bytes() + self.lists.names.capacity() * 20
+        // Each interned list takes roughly 24 bytes.
+        self.contents.bytes() + self.lists.names.capacity() * 24
     }
 }
