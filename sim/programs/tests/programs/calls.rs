@@ -97,4 +97,4 @@ macro_rules! programs {
         }
     };
 }
-programs!(pipes sockets epoll events threads signals processes files timers ipc messages watches jobs);
+programs!(pipes sockets epoll events threads signals processes files timers ipc messages watches jobs names);

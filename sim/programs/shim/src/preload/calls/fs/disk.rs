@@ -106,6 +106,11 @@ impl Task {
         flags: usize,
     ) -> SysResult {
         let (id, file) = (self.file_id(fd)?, self.native_file(fd, EBADF)?);
+        if let Kind::Native(open) = &self.file(id)?.kind
+            && let Some(tid) = open.named_thread
+        {
+            return self.write_comm(fd, tid, buffers);
+        }
         let mode = self.file(id)?.flags;
         if offset.is_some_and(|offset| (offset as isize) < 0) {
             return Err(EINVAL);

@@ -129,6 +129,7 @@ impl Task {
                     ..generated(S_IFREG | 0o444)
                 }
             }
+            Some(Node::ThreadName(_)) => generated(S_IFREG | 0o644),
             Some(Node::Directory(entries)) => Stat {
                 links: entries.len() as u64 + 2,
                 ..generated(S_IFDIR | 0o555)

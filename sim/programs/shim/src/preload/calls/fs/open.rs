@@ -21,6 +21,8 @@ pub struct NativeFile {
     /// The metadata to report for a generated file, because the metadata of its native backing file
     /// is unrelated. `None` for other files.
     pub generated_stat: Option<Box<Stat>>,
+    /// The thread that a write renames, if this is a `comm` file in `/proc`.
+    pub named_thread: Option<Pid>,
 }
 
 impl Task {
@@ -44,6 +46,7 @@ impl Task {
             identity,
             listing: Listing::default(),
             generated_stat,
+            named_thread: None,
         };
         self.install(
             Ok(fd),
@@ -52,7 +55,7 @@ impl Task {
     }
 
     /// Implements `open`, `openat` and `creat` for a resolved path.
-    pub fn open_path(self, mut path: Path, flags: usize, mode: usize) -> SysResult {
+    pub fn open_path(mut self, mut path: Path, flags: usize, mode: usize) -> SysResult {
         let flags = flags as u32 as usize;
         let backing = match &path.node {
             None => return self.open_native(&path, flags, mode),
@@ -68,6 +71,7 @@ impl Task {
             Some(_) if flags & O_DIRECTORY != 0 => return Err(ENOTDIR),
             Some(Node::Contents(_)) if flags & O_ACCMODE != O_RDONLY => return Err(EACCES),
             Some(Node::Contents(bytes)) => fs::memory_file(bytes)?,
+            Some(Node::ThreadName(tid)) => fs::memory_file(&self.comm(*tid))?,
             Some(Node::Random) => return self.open_emulated(Kind::Random, flags),
             Some(Node::Terminal(end)) => return self.open_terminal(end.clone(), flags),
             Some(Node::Emulated(id)) => return self.reopen(*id, flags),
@@ -79,7 +83,13 @@ impl Task {
             key: (0, stat.inode),
             ..Identity::new(&path, &stat)
         };
-        self.install_native(backing, identity, Some(Box::new(stat)), flags)
+        let fd = self.install_native(backing, identity, Some(Box::new(stat)), flags)?;
+        if let Some(Node::ThreadName(tid)) = path.node
+            && let Kind::Native(file) = &mut self.descriptor(fd as i32)?.kind
+        {
+            file.named_thread = Some(tid);
+        }
+        Ok(fd)
     }
 
     /// Opens an emulated file through `/proc/self/fd`.

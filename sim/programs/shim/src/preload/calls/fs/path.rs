@@ -42,6 +42,8 @@ pub enum Storage {
 pub enum Node {
     /// A read-only file with these contents.
     Contents(Vec<u8>),
+    /// The `comm` file of this thread, which holds its name.
+    ThreadName(Pid),
     /// The names and file types of a directory's entries.
     Directory(Vec<(String, u32)>),
     /// A symbolic link with this visible target. Following the link uses the path's native form.

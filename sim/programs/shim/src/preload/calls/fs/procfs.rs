@@ -5,6 +5,7 @@ use crate::preload::calls::process::credentials::Id;
 use crate::preload::calls::signal::{IGNORE, bit};
 use crate::preload::kernel::clock::TICK;
 use crate::preload::prelude::*;
+use crate::preload::sys::user::Buffers;
 use crate::preload::sys::{PAGE, fs};
 
 /// The regular files that a listing of `/proc/PID` shows, separated by spaces.
@@ -73,7 +74,7 @@ impl Task {
             ["stat"] => text(self.process_stat(id)),
             ["status"] => text(self.process_status(id)),
             ["statm"] => text(format!("{PAGES} {PAGES} 0 0 0 0 0")),
-            ["comm"] => text(self.name_and_state(id).0),
+            ["comm"] => Node::ThreadName(id),
             ["cmdline"] => Node::Contents(process.image.arguments.clone()),
             ["environ"] => Node::Contents(process.image.environment.clone()),
             ["cgroup"] => text("0::/".into()),
@@ -120,6 +121,30 @@ impl Task {
             path.redirect(b"/proc");
         }
         Ok(Some(node))
+    }
+
+    /// Returns the contents of the `comm` file of thread `tid`.
+    pub(super) fn comm(self, tid: Pid) -> Vec<u8> {
+        let name = self.threads.get(&tid).map(|thread| &thread.name[..]);
+        [name.unwrap_or_default(), b"\n"].concat()
+    }
+
+    /// Renames thread `tid`, whose `comm` file is open as `fd`. This is how `pthread_setname_np`
+    /// names another thread than its caller.
+    pub(super) fn write_comm(mut self, fd: i32, tid: Pid, buffers: &Buffers) -> SysResult {
+        if self.descriptor(fd)?.flags & O_ACCMODE == O_RDONLY {
+            return Err(EBADF);
+        }
+        let bytes = buffers.gather(0, PAGE)?;
+        if self.threads.get(&tid).ok_or(ESRCH)?.pid != self.pid {
+            return Err(EINVAL);
+        }
+        let name = bytes.split(|byte| *byte == 0).next();
+        self.set_thread_name(tid, name.unwrap_or_default());
+        let contents = self.comm(tid);
+        native!(pwrite64, fd, contents.as_ptr(), contents.len(), 0)?;
+        native!(ftruncate, fd, contents.len())?;
+        Ok(buffers.length)
     }
 
     /// Returns a thread's name and its state as `/proc/PID/status` shows them.
