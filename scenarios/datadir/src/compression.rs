@@ -2,6 +2,7 @@
 
 use crate::{Damage, FILE_BYTES_MAX};
 use std::io::Read;
+use std::path::Path;
 
 /// The magic number at the start of a gzip stream.
 pub(crate) const GZIP: &[u8] = b"\x1f\x8b";
@@ -21,6 +22,19 @@ pub(crate) fn decompress(bytes: &[u8]) -> Result<Option<Vec<u8>>, Damage> {
     } else {
         Ok(None)
     }
+}
+
+/// Fails if the extension of the snapshot at `path` does not match the compression of its `bytes`.
+/// A server chooses the decoder by the extension, so it cannot load such a snapshot.
+pub(crate) fn check_name(path: &Path, bytes: &[u8]) -> Result<(), Damage> {
+    let has_extension = |extension| path.extension().is_some_and(|it| it == extension);
+    for (extension, magic) in [("gz", GZIP), ("snappy", SNAPPY)] {
+        if has_extension(extension) != bytes.starts_with(magic) {
+            let reason = "compression that does not match the file's extension";
+            return Err(Damage::new(0, reason));
+        }
+    }
+    Ok(())
 }
 
 fn gunzip(bytes: &[u8]) -> Result<Vec<u8>, Damage> {

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use zabsim_types::Zxid;
 
 /// The subdirectory of `dataDir` and `dataLogDir` that holds the files.
-const VERSION_DIRECTORY: &str = "version-2";
+pub(crate) const VERSION_DIRECTORY: &str = "version-2";
 
 /// A snapshot or a log.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -167,7 +167,7 @@ fn parse_file_name(path: &Path, prefix: &str) -> Option<DataFile> {
 }
 
 /// Returns the paths of the entries of `directory`, sorted.
-fn children(directory: &Path) -> Result<Vec<PathBuf>, Error> {
+pub(crate) fn children(directory: &Path) -> Result<Vec<PathBuf>, Error> {
     let entries = fs::read_dir(directory).map_err(io_error(directory))?;
     let paths = entries.map(|entry| entry.map(|entry| entry.path()));
     let mut paths = (paths.collect::<Result<Vec<_>, _>>()).map_err(io_error(directory))?;

@@ -48,7 +48,8 @@ pub enum Error {
     NoData(PathBuf),
     /// The directory holds the files of more than one server.
     #[error(
-        "{} and {} belong to different servers\nhint: pass each server's directory separately",
+        "{} and {} belong to different servers\nhint: pass each server's directory separately; a \
+         server refuses to start if its dataDir and dataLogDir both have logs or both have snapshots",
         .0.display(),
         .1.display()
     )]

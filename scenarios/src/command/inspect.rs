@@ -15,7 +15,7 @@ dataLogDir differs from dataDir, pass a directory that contains both.
 
 Exit codes:
   0  no problem was found
-  1  a file is damaged or missing, a log has a gap, or the servers disagree
+  1  a server cannot start, a file is damaged or missing, a log has a gap, or servers disagree
   2  invalid usage, or a directory cannot be read")]
 pub(super) struct Arguments {
     /// Read these data directories, one per server, or single snapshots or logs

@@ -1,4 +1,5 @@
-//! Compares the files of an ensemble's servers, and reports damage, gaps and divergence.
+//! Compares the files of an ensemble's servers, and reports damage, gaps, divergence and
+//! directories from which a server cannot start.
 //!
 //! Each file is read once, and about 32 bytes per transaction are kept. The few transactions that
 //! a report describes are read again from their files.
@@ -8,6 +9,7 @@ mod gaps;
 mod history;
 mod report;
 mod scan;
+mod startup;
 
 pub use history::Subject;
 pub use report::{

@@ -132,12 +132,14 @@ pub enum FindingKind {
     Epoch,
     /// Servers with the same last zxid would restart with different trees.
     TreesDiffer,
-    /// The directory lacks logs or snapshots, so some comparisons are impossible.
+    /// The directory lacks logs, which hides gaps, or snapshots, which a server needs to start.
     Incomplete,
     /// A log skips transactions that a snapshot contains. This is harmless.
     CoveredGap,
     /// A log has transactions that a later epoch dropped. This is harmless.
     Uncommitted,
+    /// The server refuses to start, for a reason that has no other kind.
+    CannotStart,
 }
 
 /// One problem or remark.

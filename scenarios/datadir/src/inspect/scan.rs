@@ -1,16 +1,19 @@
 //! Reads one server's files, and reports what is wrong with them regardless of other servers.
 
 use super::history::History;
+use super::startup::{self, RECORD_BYTES_MAX, REQUEST_BYTES_MAX};
 use super::{FindingKind, Findings, Hex, LogSummary, ServerSummary, SnapshotSummary, Transaction};
 use crate::directory::DataFile;
 use crate::log::{self, Records};
-use crate::{Change, Damage, Directory, Error, Txn, snapshot};
+use crate::{Change, Damage, Directory, Error, Txn, compression, snapshot};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::hash::{Hash, Hasher};
 use std::io::{Read, Seek, SeekFrom};
 use std::path::Path;
-use zabsim_types::Zxid;
+use xxhash_rust::xxh3::xxh3_64;
+use zabsim_collections::LookupSet;
+use zabsim_types::{Zxid, parent_of};
 
 /// The location and content hash of a logged transaction.
 #[derive(Clone, Copy)]
@@ -33,6 +36,11 @@ pub(super) struct Server<'a> {
     pub entries: Vec<Entry>,
     /// The zxids of the intact snapshots, in order.
     pub snapshots: Vec<Zxid>,
+    /// The records that exceed the default limit, each as the index of its log and its size in
+    /// bytes.
+    pub large_records: Vec<(usize, usize)>,
+    /// Whether a node or transaction has more data than a request can carry by default.
+    pub has_large_data: bool,
 }
 
 impl Server<'_> {
@@ -92,6 +100,8 @@ pub(super) fn scan<'a>(
         },
         entries: Vec::new(),
         snapshots: Vec::new(),
+        large_records: Vec::new(),
+        has_large_data: false,
     };
     let mut history = history;
     scan_snapshots(&mut server, findings, history.as_deref_mut())?;
@@ -100,28 +110,9 @@ pub(super) fn scan<'a>(
     let last = logged.max(server.snapshots.last().copied());
     server.summary.last_zxid = last.unwrap_or_default().into();
     if let Some(home) = &directory.home {
-        scan_epochs(&mut server.summary, home, findings);
-        report_missing_files(&server, findings);
+        startup::check(&mut server, home, findings)?;
     }
     Ok(server)
-}
-
-/// Reports a directory without logs as a problem, because no gap could be found in it. A directory
-/// without snapshots gets only a note.
-fn report_missing_files(server: &Server<'_>, findings: &mut Findings) {
-    let (name, lacks_logs) = (server.name(), server.directory.logs.is_empty());
-    let missing = match lacks_logs {
-        true => "no transaction log found, so gaps cannot be detected",
-        false if server.directory.snapshots.is_empty() => {
-            "no snapshot found, so only the logged transactions are checked"
-        }
-        false => return,
-    };
-    findings.add(FindingKind::Incomplete, name, |finding| {
-        finding.is_problem = lacks_logs;
-        finding.message =
-            format!("{name}: {missing}; pass a directory that contains dataDir and dataLogDir");
-    });
 }
 
 /// Adds each snapshot to `server`, and reports the damaged ones.
@@ -131,14 +122,27 @@ fn scan_snapshots(
     mut history: Option<&mut History<'_>>,
 ) -> Result<(), Error> {
     for file in &server.directory.snapshots {
-        let mut nodes = 0;
-        let sessions = snapshot::parse(&file.read()?, &mut |stored| {
+        let (bytes, mut nodes) = (file.read()?, 0);
+        // The hashes of the paths so far.
+        let mut paths = LookupSet::new();
+        let mut sessions = snapshot::parse(&bytes, &mut |stored| {
+            let (path, data) = (&stored.node.path, &stored.node.data);
+            if parent_of(path).is_some_and(|it| !paths.contains(&xxh3_64(it.as_bytes()))) {
+                return Err(format!("node {path:?} without a parent"));
+            }
+            paths.insert(xxh3_64(path.as_bytes()));
+            server.has_large_data |= data.as_ref().is_some_and(|it| it.len() > REQUEST_BYTES_MAX);
             nodes += 1;
             if let Some(history) = &mut history {
                 history.on_snapshot_node(&stored.node);
             }
             Ok(())
         });
+        // A file that the user passed alone may have any name.
+        if server.directory.home.is_some() {
+            sessions =
+                sessions.and_then(|it| compression::check_name(&file.path, &bytes).map(|()| it));
+        }
         match &sessions {
             Ok(_) => server.snapshots.push(file.zxid),
             Err(damage) => report_damage(findings, server.name(), file, damage),
@@ -163,7 +167,8 @@ fn scan_logs(
     let mut epochs = BTreeMap::new();
     for (log, file) in server.directory.logs.iter().enumerate() {
         let mut summary = LogSummary::new(file_name(file));
-        for record in Records::new(&file.read()?) {
+        let bytes = file.read()?;
+        for record in Records::new(&bytes) {
             let (offset, txn) = match record {
                 Ok(record) => record,
                 Err(damage) => {
@@ -181,6 +186,11 @@ fn scan_logs(
                     (finding.first_zxid, finding.last_zxid) = (Some(Hex(zxid)), Some(Hex(before)));
                 });
             }
+            let size = log::declared_size(&bytes[offset as usize..]) - log::PREFIX_BYTES - 1;
+            if size > RECORD_BYTES_MAX {
+                server.large_records.push((log, size));
+            }
+            server.has_large_data |= data_bytes(&txn.change) > REQUEST_BYTES_MAX;
             summary.add(&txn);
             let epoch = epochs.entry(zxid.epoch());
             let epoch = epoch.or_insert_with(|| LogSummary::new(zxid.epoch().to_string()));
@@ -204,6 +214,17 @@ fn scan_logs(
     server.entries.sort_by_key(|entry| entry.zxid);
     server.entries.dedup_by_key(|entry| entry.zxid);
     Ok(())
+}
+
+/// The size of the data that a client sent for `change`, in bytes.
+fn data_bytes(change: &Change) -> usize {
+    match change {
+        Change::Create { data, .. } | Change::SetData { data, .. } => {
+            data.as_ref().map_or(0, |data| data.len())
+        }
+        Change::Multi(parts) => parts.iter().map(data_bytes).sum(),
+        _ => 0,
+    }
 }
 
 /// Hashes the decoded transaction instead of its bytes, because some servers append a tree digest
@@ -233,40 +254,6 @@ fn report_damage(findings: &mut Findings, server: &str, file: &DataFile, damage:
         let path = file.path.display();
         finding.message = format!("{path}: {damage}");
         (finding.file, finding.offset) = (Some(path.to_string()), Some(damage.offset));
-    });
-}
-
-/// Reads `myid` and the epoch files, and checks what `QuorumPeer.loadDataBase` requires of them.
-fn scan_epochs(summary: &mut ServerSummary, home: &Path, findings: &mut Findings) {
-    let mut number = |file: &Path| {
-        let mut bytes = Vec::new();
-        let opened = File::open(Some(file).filter(|file| file.is_file())?).ok()?;
-        opened.take(64).read_to_end(&mut bytes).ok()?;
-        let number = String::from_utf8_lossy(&bytes).trim().parse::<u64>().ok();
-        if number.is_none() {
-            findings.add(FindingKind::Damaged, &summary.name, |finding| {
-                finding.message = format!("{}: no number at offset 0", file.display());
-                (finding.file, finding.offset) = (Some(file.display().to_string()), Some(0));
-            });
-        }
-        number
-    };
-    let id = number(&home.join("myid")).or_else(|| number(&home.parent()?.join("myid")));
-    let current = number(&home.join("currentEpoch"));
-    let accepted = number(&home.join("acceptedEpoch"));
-    (summary.id, summary.current_epoch, summary.accepted_epoch) = (id, current, accepted);
-    let (name, last) = (&summary.name, summary.last_zxid);
-    let problem = match (current, accepted) {
-        (Some(current), _) if current < last.0 >> 32 => {
-            format!("currentEpoch {current} is older than the last zxid {last}")
-        }
-        (Some(current), Some(accepted)) if accepted < current => {
-            format!("acceptedEpoch {accepted} is older than currentEpoch {current}")
-        }
-        _ => return,
-    };
-    findings.add(FindingKind::Epoch, name, |finding| {
-        finding.message = format!("{name}: {problem}, so the server refuses to start");
     });
 }
 
