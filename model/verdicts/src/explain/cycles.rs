@@ -10,7 +10,9 @@
 //!
 //! See Biswas and Enea, "On the Complexity of Checking Transactional Consistency", OOPSLA 2019.
 
-use super::transactions::{ExternalRead, external_reads, list, location_suffix, micro_operations};
+use super::transactions::{
+    EDGES_MAX, ExternalRead, external_reads, list, location_suffix, micro_operations,
+};
 use super::{Explanation, Violation, caller, format_value, is_before};
 use serde_json::Value;
 use std::collections::{BTreeMap, VecDeque};
@@ -26,8 +28,6 @@ type TransactionSet = u128;
 const TRANSACTIONS_MAX: usize = TransactionSet::BITS as usize;
 /// The maximum number of edges in an explanation for a single register, which has alternatives.
 pub(super) const REGISTER_EDGES_MAX: usize = 6;
-/// The maximum number of edges in any explanation. A longer explanation is too hard to follow.
-pub(super) const EDGES_MAX: usize = 24;
 
 /// The reason why one transaction precedes another.
 #[derive(Clone, Copy)]

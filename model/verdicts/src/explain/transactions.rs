@@ -15,6 +15,9 @@ use zabsim_histories::intake::calls::steps::{Kind, Step, is_step_list};
 use zabsim_histories::intake::name;
 use zabsim_histories::intake::{aborted_steps, done, first_values};
 
+/// The maximum number of edges in the explanation of a cycle. More are too hard to follow.
+pub(super) const EDGES_MAX: usize = 24;
+
 /// A read whose result depends on other transactions, because its own transaction has not
 /// overwritten the register.
 #[derive(Clone, Copy)]
@@ -55,7 +58,7 @@ impl<'a> Violation<'a> {
             .simple_anomaly(self.successful_core_calls())
             .or_else(|| self.simple_anomaly(nearby_calls.into_iter())))
         .or_else(|| self.intervening_value())
-        .or_else(|| self.cycle(super::cycles::EDGES_MAX))
+        .or_else(|| self.cycle(EDGES_MAX))
     }
 
     /// Finds an anomaly in the reads of one or two of `transactions`.
