@@ -522,7 +522,7 @@ impl Campaign {
     /// Generates the concrete scenario for `seed`, using the corpus if there is one.
     fn generate(&self, scenario: &Scenario, seed: u64) -> Scenario {
         match &self.corpus {
-            Some(corpus) => scenario.generate_with_corpus(&corpus, seed),
+            Some(corpus) => scenario.generate_with_corpus(corpus, seed),
             None => scenario.generate(seed),
         }
     }

@@ -117,7 +117,7 @@ fn shrink_with(
         named: &failure.named,
         seed: failure.seed,
         budget,
-        runner: runner,
+        runner,
     };
     let mut kept = Kept::new(file, runner);
     let mut error = None;

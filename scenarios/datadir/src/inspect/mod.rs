@@ -31,7 +31,11 @@ pub fn inspect(directories: &[Directory], subject: Option<&Subject>) -> Result<R
     let mut history = subject.map(History::new);
     let mut servers = Vec::new();
     for directory in directories {
-        servers.push(scan::scan(directory, &mut findings, history.as_mut())?);
+        let mut server = scan::scan(directory, &mut findings, history.as_mut())?;
+        if let Some(home) = &directory.home {
+            startup::check(&mut server, home, &mut findings)?;
+        }
+        servers.push(server);
     }
     gaps::find(&servers, &mut findings);
     comparison::compare_transactions(&servers, &mut findings);

@@ -1,7 +1,6 @@
 //! Reads one server's files, and reports what is wrong with them regardless of other servers.
 
 use super::history::History;
-use super::startup::{self, RECORD_BYTES_MAX, REQUEST_BYTES_MAX};
 use super::{FindingKind, Findings, Hex, LogSummary, ServerSummary, SnapshotSummary, Transaction};
 use crate::directory::DataFile;
 use crate::log::{self, Records};
@@ -14,6 +13,11 @@ use std::path::Path;
 use xxhash_rust::xxh3::xxh3_64;
 use zabsim_collections::LookupSet;
 use zabsim_types::{Zxid, parent_of};
+
+/// The default of `jute.maxbuffer`, which limits the size of a request, in bytes.
+const REQUEST_BYTES_MAX: usize = 0xf_ffff;
+/// The size of the largest record that ZooKeeper 3.6 or later reads by default, in bytes.
+const RECORD_BYTES_MAX: usize = 2 * REQUEST_BYTES_MAX;
 
 /// The location and content hash of a logged transaction.
 #[derive(Clone, Copy)]
@@ -109,9 +113,6 @@ pub(super) fn scan<'a>(
     let logged = server.entries.last().map(|entry| entry.zxid);
     let last = logged.max(server.snapshots.last().copied());
     server.summary.last_zxid = last.unwrap_or_default().into();
-    if let Some(home) = &directory.home {
-        startup::check(&mut server, home, findings)?;
-    }
     Ok(server)
 }
 

@@ -15,11 +15,6 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use zabsim_types::Zxid;
 
-/// The default of `jute.maxbuffer`, which limits the size of a request, in bytes.
-pub(super) const REQUEST_BYTES_MAX: usize = 0xf_ffff;
-/// The size of the largest record that ZooKeeper 3.6 or later reads by default, in bytes.
-pub(super) const RECORD_BYTES_MAX: usize = 2 * REQUEST_BYTES_MAX;
-
 /// Checks the directory of `server`, and adds its ID and epochs to its summary. `home` is the
 /// directory with the snapshots or, if there are none, with the logs.
 pub(super) fn check(

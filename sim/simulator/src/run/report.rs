@@ -244,7 +244,7 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
         options,
         log,
         trace: lines.map(|lines| Trace { lines }),
-        recording: recording,
+        recording,
         inputs,
         server_logs,
         captured: Default::default(),

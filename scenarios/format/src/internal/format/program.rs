@@ -298,7 +298,7 @@ pub(super) fn write(program: &ProgramSpec) -> String {
     }
     out.push_str(&write_environment(&program.environment));
     let host = &program.host;
-    out.push_str(&host::write(&host));
+    out.push_str(&host::write(host));
     if let Some(restart_us) = program.restart_us {
         out.push_str(&format!("restart = \"{}\"\n", duration_text(restart_us)));
     }

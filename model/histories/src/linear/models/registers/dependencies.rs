@@ -238,7 +238,8 @@ impl Facts<'_> {
     fn order_appends(&mut self, all: &[Footprint], initial: u32) -> Result<(), u32> {
         let longest = self.longest_list(all, initial)?;
         // For each element, its appends with its offset in each, and how often a read contains it.
-        let mut appends: Lookup<u32, (Vec<(&Footprint, usize)>, usize)> = Lookup::new();
+        type Appends<'a> = Vec<(&'a Footprint, usize)>;
+        let mut appends: Lookup<u32, (Appends<'_>, usize)> = Lookup::new();
         for footprint in all {
             for (offset, element) in appended(footprint).iter().enumerate() {
                 let (sources, _) = appends.entry(*element).or_default();
