@@ -140,6 +140,33 @@ impl Executable {
         bytes.split(|byte| *byte == 0).next().map(<[u8]>::to_vec)
     }
 
+    /// Whether the executable has functions that run before the constructors of its libraries.
+    pub fn has_preinit_array(&self) -> bool {
+        const DT_PREINIT_ARRAY: u64 = 32;
+        let dynamic = self.segments.iter().find(|it| it.kind == PT_DYNAMIC);
+        let entries = dynamic.and_then(|segment| {
+            let count = segment.file_size.min(PAGE) / size_of::<[u64; 2]>();
+            read_table::<[u64; 2]>(&self.file, segment.offset, count).ok()
+        });
+        entries.is_some_and(|all| all.iter().any(|[tag, _]| *tag == DT_PREINIT_ARRAY))
+    }
+
+    /// Whether `predicate` accepts a chunk of the segments that are not writable. The chunks
+    /// overlap, so that each short string is whole in at least one.
+    pub fn any_constant_data(&self, mut predicate: impl FnMut(&[u8]) -> bool) -> bool {
+        const WRITABLE: u32 = 2;
+        const CHUNK_BYTES: usize = 64 << 10;
+        const OVERLAP_BYTES: usize = 64;
+        let is_constant = |it: &&Segment| it.kind == PT_LOAD && it.flags & WRITABLE == 0;
+        self.segments.iter().filter(is_constant).any(|segment| {
+            (segment.offset..segment.offset.saturating_add(segment.file_size))
+                .step_by(CHUNK_BYTES)
+                .map_while(|at| fs::read_at(self.file.0, at, CHUNK_BYTES + OVERLAP_BYTES).ok())
+                .take_while(|chunk| !chunk.is_empty())
+                .any(|chunk| predicate(&chunk))
+        })
+    }
+
     /// Maps the loadable segments into this process.
     pub fn map(&self) -> SysResult<Mapped> {
         let loaded = || {
