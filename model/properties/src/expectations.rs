@@ -93,8 +93,10 @@ fn check_never_printed(run: &Observed<'_>, program: &str, pattern: &Regex) -> Ev
         .about_host(who);
         (line.at, found.with("pattern", pattern))
     });
+    let omitted = run.copies_of(program).map(|(_, copy)| copy.omitted_lines);
+    let omitted = omitted.fold(0, u64::saturating_add) as usize;
     Evaluation::new(
-        run.output_of(program).count(),
+        omitted.saturating_add(run.output_of(program).count()),
         format!("lines compared with {quoted_pattern}"),
     )
     .failing(failure)

@@ -66,6 +66,9 @@ pub struct Instance {
     pub interrupted_starts: BTreeSet<u32>,
     /// Whether the copy writes a history and a fault changed its clock.
     pub has_clock_fault: bool,
+    /// The number of the copy's lines that were matched during the run but are not in
+    /// [`Observed::output`], because they could not change any result.
+    pub omitted_lines: u64,
 }
 
 impl Instance {

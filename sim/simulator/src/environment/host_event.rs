@@ -82,6 +82,14 @@ pub enum HostEvent {
         /// Whether the program may have been about to continue the line.
         is_cut: bool,
     },
+    /// The program printed so much since it started that some lines were matched but not recorded.
+    OutputOmitted {
+        /// The number of lines that were not recorded.
+        lines: u64,
+        /// The number of lines that follow this event although they were printed earlier. They are
+        /// the last ones of the program's output.
+        late: u64,
+    },
     /// A fault changed the clock of a host that writes a history.
     ClockFault,
     /// A claim started, was renewed or ended. A claim is a program's statement that it holds a

@@ -19,6 +19,7 @@ mod limitations;
 mod power_loss;
 mod properties;
 mod protocol;
+mod sanitizers;
 mod server_hosts;
 mod supervisor;
 
@@ -213,7 +214,7 @@ fn a_failed_program_determines_the_verdict() {
             3,
             "exceeded the CPU watchdog",
         ),
-        ("\"yes\"", 5, "exceeded the output limit"),
+        ("\"yes\"", 6, "exceeded the output limit"),
     ] {
         let programs = format!("[[program]]\nname = \"worker\"\nrun = [{command_line}]\n");
         let ran = run(temp.path(), &programs, &[]);

@@ -87,6 +87,11 @@ fn host_event(event: &HostEvent) -> String {
         }
         HostEvent::Operation(text) => format!("adds to its history: {}", text.trim_end()),
         HostEvent::UnfinishedLine { text, .. } => format!("has printed without a newline: {text}"),
+        HostEvent::OutputOmitted { lines, late } => {
+            format!(
+                "has printed {lines} lines that were matched but not kept, and these last {late}"
+            )
+        }
         HostEvent::ClockFault => "has a faulty clock".into(),
         HostEvent::Claim(change) => format!("matches its claim {}", change.rule.saturating_add(1)),
         HostEvent::Committed(zxid) => format!("the ensemble has committed {zxid}"),

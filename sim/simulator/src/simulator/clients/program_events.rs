@@ -259,6 +259,7 @@ impl Simulator {
                 return period.store_in(&mut program.peer_periods);
             }
             HostEvent::UnfinishedLine { .. } => return self.log_text(Topic::Output, name, summary),
+            HostEvent::OutputOmitted { .. } => self.log_text(Topic::Process, name, summary),
             HostEvent::Connected(_) => self.log_text(Topic::Connection, name, summary),
             HostEvent::SetUp | HostEvent::Ready | HostEvent::Terminating => {
                 self.log_text(Topic::Process, name, summary)

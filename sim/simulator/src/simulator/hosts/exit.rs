@@ -1,11 +1,9 @@
 //! Describes how the processes of a program or real server ended, and distinguishes their own
 //! failures from limitations of zabsim.
 
+use super::text_volume::FLOOD_MESSAGE;
 use crate::environment::external::ProgramEnd;
 use zabsim_programs::{End, Event};
-
-/// The failure message for a program that prints more than the output limit.
-pub(crate) const OUTPUT_LIMIT_MESSAGE: &str = "was killed: it exceeded the output limit";
 
 /// A failure within this many nanoseconds of an unsupported system call is attributed to that call.
 /// Many runtimes probe for optional calls at startup and continue without them, so a later failure
@@ -59,7 +57,7 @@ pub(super) fn program_end(
         End::Exited(code) => ProgramEnd::Exited(code),
         End::Killed(signal) => ProgramEnd::Killed(signal),
         End::Unknown(reason) => return Err(reason),
-        End::Flooded => ProgramEnd::Failed(OUTPUT_LIMIT_MESSAGE.to_string()),
+        End::Flooded => return Err(FLOOD_MESSAGE.into()),
         End::Blocked(call) => {
             return Err(format!("{call} blocked outside the simulation"));
         }

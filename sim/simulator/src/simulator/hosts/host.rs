@@ -17,6 +17,7 @@ use super::exit::{Limitations, program_end};
 use super::guest::{Guest, StepTimes};
 use super::shared_files::SharedFiles;
 use super::step_report::StepReport;
+use super::text_volume::{TextRate, TextVolume};
 use crate::environment::clock::Clock;
 use crate::environment::external::{ProgramEnd, WALL_CLOCK_START_US};
 use crate::environment::host_event::HostOrder;
@@ -26,12 +27,16 @@ use std::collections::VecDeque;
 use std::io;
 use std::path::Path;
 use zabsim_collections::{CompactSort, Lookup};
-use zabsim_programs::{Control, Error, Event, Input, Launch, Options, Output, WINDOW};
+use zabsim_programs::{Control, End, Error, Event, Input, Launch, Options, Output, WINDOW};
 use zabsim_types::Time;
 
 /// The length of a step while no other host can affect this host, in microseconds. See
 /// [`Host::is_independent`].
 const INDEPENDENT_STEP_US: u64 = 100_000;
+
+/// After a step with more text than this, in bytes, the host's due effects are performed before
+/// another step is collected.
+const BACKLOG_BYTES: u64 = 4 << 20;
 
 /// A slow-disk fault specifies the extra delay of an fsync. The extra delay of a write is that
 /// delay divided by this number.
@@ -103,6 +108,9 @@ struct ProcessTree {
     has_communicated: bool,
     /// The limitations of zabsim that have made the processes' system calls fail.
     limitations: Limitations,
+    text_rate: TextRate,
+    /// Whether the text of the last step exceeded `BACKLOG_BYTES`.
+    has_backlog: bool,
 }
 
 impl Host {
@@ -143,6 +151,8 @@ impl Host {
             freed_window_bytes: 0,
             has_communicated: false,
             limitations: Limitations::default(),
+            text_rate: TextRate::default(),
+            has_backlog: false,
         });
         self.send_disk_faults(self.fails_next_sync);
         if self.is_independent() {
@@ -381,9 +391,9 @@ impl Host {
         if self.pause_count > 0 {
             return None;
         }
-        let step_started_at = self
-            .processes
-            .as_ref()
+        let has_due_effect = self.effects.front().is_some_and(|(at, _)| *at <= now);
+        let step_started_at = (self.processes.as_ref())
+            .filter(|processes| !(processes.has_backlog && has_due_effect))
             .and_then(|processes| processes.step_started_at);
         if step_started_at.is_some_and(|at| at <= now)
             && let Some(resume_at) = self.collect_step()
@@ -408,10 +418,15 @@ impl Host {
         let (at, end) = match self.guest.wait() {
             Err(error) => (start, Err(error)),
             Ok(StepReport {
-                step,
+                mut step,
                 events,
                 actions,
             }) => {
+                let text = TextVolume::of(&step);
+                processes.has_backlog = text.memory() > BACKLOG_BYTES;
+                if processes.text_rate.is_exceeded_by(step.now, text) {
+                    step.end.get_or_insert(End::Flooded);
+                }
                 let events = record_step(
                     &processes.capture,
                     &self.launch.host,

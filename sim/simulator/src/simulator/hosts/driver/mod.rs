@@ -17,6 +17,7 @@ mod backend;
 mod branches;
 mod client_port;
 mod debugging;
+mod output;
 mod peer_connections;
 mod program_effects;
 mod properties;

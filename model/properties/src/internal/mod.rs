@@ -1,0 +1,3 @@
+//! Items that are public only for zabsim's other crates. They may change in any release.
+
+pub mod sanitizers;

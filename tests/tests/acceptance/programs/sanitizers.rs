@@ -1,0 +1,94 @@
+//! Tests programs that were built with a sanitizer, and the reports of such tools.
+
+use super::cluster::Outcome;
+use std::process::Command;
+
+/// A program that commits the bug that its argument names, and then runs for a while.
+const SOURCE: &str = r#"
+#include <pthread.h>
+#include <stdlib.h>
+#include <unistd.h>
+static int shared;
+static void *count(void *unused) { shared++; return unused; }
+int main(int argc, char **argv) {
+    char bug = argv[1][0], *memory = malloc(8);
+    pthread_t thread;
+    pthread_create(&thread, 0, count, 0);
+    if (bug == 'r') count(0);
+    pthread_join(thread, 0);
+    free(memory);
+    if (bug == 'f') shared = memory[1];
+    if (bug == 'o') shared = 2147483647 + argc;
+    sleep(bug == 'n' ? 1 : 999);
+}
+"#;
+
+/// Builds [`SOURCE`] with `flags`, and runs it once for each of `bugs`.
+fn run_built<const N: usize>(flags: &str, bugs: [&str; N]) -> [Outcome; N] {
+    let temp = tempfile::tempdir().unwrap();
+    let (source, program) = (temp.path().join("app.c"), temp.path().join("app"));
+    std::fs::write(&source, SOURCE).unwrap();
+    let mut compiler = Command::new("gcc");
+    compiler.args(flags.split(' ')).args(["-g", "-pthread"]);
+    let built = compiler.arg(&source).arg("-o").arg(&program).status();
+    assert!(built.expect("gcc is installed").success());
+    bugs.map(|bug| {
+        let app = format!("[[program]]\nname = 'app'\nrun = [{program:?}, '{bug}']\n");
+        Outcome::of(&format!("servers = 0\n{app}"))
+    })
+}
+
+#[track_caller]
+fn assert_reports(outcome: &Outcome, message: &str) {
+    let Outcome { code, stdout, .. } = outcome;
+    assert!(*code == 1 && stdout.contains(message), "{stdout}");
+    assert_eq!(
+        outcome.report.violation.as_ref().unwrap().check,
+        "sanitizers"
+    );
+}
+
+#[test]
+fn a_sanitizer_build_runs_and_its_report_fails_the_run() {
+    let use_after_free = "heap-use-after-free in main";
+    for (flags, bug, message) in [
+        ("-fsanitize=address", "free", use_after_free),
+        ("-fsanitize=address -static-libasan", "free", use_after_free),
+        ("-fsanitize=thread", "race", "data race in count"),
+        (
+            "-fsanitize=undefined",
+            "overflow",
+            "signed integer overflow",
+        ),
+    ] {
+        let [correct, flawed] = run_built(flags, ["none", bug]);
+        assert_eq!(correct.code, 0, "{flags}: {}", correct.stdout);
+        assert_reports(&flawed, message);
+    }
+}
+
+#[test]
+fn a_sanitizer_that_cannot_work_is_a_limitation() {
+    let [Outcome { code, stdout, .. }] = run_built("-fsanitize=leak", ["none"]);
+    assert!(
+        code == 6 && stdout.contains("its LeakSanitizer"),
+        "{stdout}"
+    );
+}
+
+/// A command that prints the start of a report of Go's race detector.
+const RACE: &str = r"printf '=====\nWARNING: DATA RACE\nRead at 0x1:\n  main.tick()\n' | cat >&2";
+
+#[test]
+fn a_race_in_a_real_server_fails_the_run() {
+    let script = format!("{RACE}; sleep 999");
+    let server = format!("[server]\nzab = false\nrun = ['bash', '-c', {script:?}]\n");
+    let temp = tempfile::tempdir().unwrap();
+    let ran = super::run(
+        temp.path(),
+        &format!("servers = 1\nclients = 0\n{server}"),
+        &[],
+    );
+    assert_eq!(ran.code, 1, "{ran:?}");
+    assert!(ran.out.contains("in s1: data race in main.tick"), "{ran:?}");
+}
