@@ -16,6 +16,7 @@ mod hints;
 mod host_files;
 mod init;
 mod limitations;
+mod long_output;
 mod power_loss;
 mod properties;
 mod protocol;

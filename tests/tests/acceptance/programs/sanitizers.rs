@@ -1,6 +1,6 @@
 //! Tests programs that were built with a sanitizer, and the reports of such tools.
 
-use super::cluster::Outcome;
+use super::cluster::{Outcome, shell};
 use std::process::Command;
 
 /// A program that commits the bug that its argument names, and then runs for a while.
@@ -78,6 +78,18 @@ fn a_sanitizer_that_cannot_work_is_a_limitation() {
 
 /// A command that prints the start of a report of Go's race detector.
 const RACE: &str = r"printf '=====\nWARNING: DATA RACE\nRead at 0x1:\n  main.tick()\n' | cat >&2";
+
+#[test]
+fn a_race_fails_the_run_despite_restarts_and_much_output() {
+    for (keys, script) in [
+        ("kind = 'service'", format!("{RACE}; sleep 999")),
+        ("restart = '9s'", format!("{RACE}; exit 66")),
+        ("", format!("seq 200000; {RACE}; seq 999 >&2")),
+    ] {
+        let outcome = Outcome::of(&format!("servers = 0\n{}", shell("app", keys, &script)));
+        assert_reports(&outcome, "in app: data race in main.tick");
+    }
+}
 
 #[test]
 fn a_race_in_a_real_server_fails_the_run() {
