@@ -17,8 +17,8 @@ const FACT_CHARS_MAX: usize = 200;
 /// The lowest port that the system assigns dynamically. A scenario cannot rely on such a port.
 const FIRST_DYNAMIC_PORT: u16 = 32_768;
 
-/// The shortest job in which a fault at a fixed time reliably lands, in microseconds. The time at
-/// which a job starts depends on the seed.
+/// The shortest job in which a fault at a fixed time reliably lands, in microseconds. The start
+/// time of a job depends on the seed.
 const TIMED_JOB_US_MIN: u64 = 1_000_000;
 
 /// The facts about a program from which `zabsim init` derives its starter scenario.

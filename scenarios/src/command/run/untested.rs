@@ -13,7 +13,7 @@ use zabsim_runner::internal::run::Finished;
 use zabsim_runner::internal::run::checklist::{self, Checklist};
 use zabsim_simulator::internal::account::{Account, Gap, ReportedWarnings, Rule, Warning};
 
-/// What a set keeps of one run. In a file, each entry is one line of JSON.
+/// The account and warnings of one run. In a file, each entry is one line of JSON.
 #[derive(Serialize, Deserialize)]
 struct Entry {
     /// The seed, formatted for messages.

@@ -11,7 +11,7 @@ use zabsim_types::internal::run::{RunReport, Topic};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{HistoryEvent, HistoryKind, Time};
 
-/// What the programs of one run did.
+/// The connections, faults and examined items of the programs in one run.
 #[derive(Debug, Default)]
 pub struct Activity {
     /// The copies that connected to a server or communicated with a peer.

@@ -26,7 +26,7 @@ use zabsim_types::internal::run::RunReport;
 /// The maximum number of names in one list of a summary.
 const LISTED_MAX: usize = 8;
 
-/// What one or more runs of the same test exercised.
+/// The connections, faults and properties that one or more runs of the same test exercised.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Account {
     runs: u64,

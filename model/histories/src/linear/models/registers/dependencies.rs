@@ -66,7 +66,7 @@ pub(super) fn check(
     facts.find_cycle(&registers)
 }
 
-/// What the checks of single registers have proved.
+/// The results that the per-register checks have proved.
 struct Facts<'a> {
     calls: &'a [Call<Rc<[Access]>>],
     lists: &'a Lists,
