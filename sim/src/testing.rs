@@ -441,6 +441,23 @@ mod tests {
         );
     }
 
+    #[test]
+    fn a_lease_outlasts_the_value_that_its_renewal_replaces() {
+        let outcome = ensemble(3).outcome(7, |sim| async move {
+            let (one, two) = (sim.connect().await, sim.connect().await);
+            let lease = Duration::from_secs(2);
+            let first = one.claim_for("office", lease);
+            sim.sleep(Duration::from_secs(1)).await;
+            let _renewed = one.claim_for("office", lease);
+            drop(first);
+            sim.sleep(Duration::from_millis(1_500)).await;
+            let _second = two.claim("office");
+            sim.sleep(Duration::from_secs(1)).await;
+        });
+        let violation = outcome.report.violation.expect("the claims overlap");
+        assert_eq!(violation.check, "one-holder");
+    }
+
     /// A paused client cannot know that it has lost its resource. The run therefore passes although
     /// two claims overlap, and the timeline reports the overlap as excused.
     #[test]

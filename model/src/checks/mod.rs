@@ -15,9 +15,10 @@
 //! | Module | Contents |
 //! | --- | --- |
 //! | `replay` | The indexed history, and the replay of the log that all checks share |
-//! | `service`, `recipes`, `applications` | The checks, one file per property |
+//! | `service`, `recipes`, `applications`, `api` | The checks, one file per property |
 //! | `definitions`, `random_runs`, `testing` | Tests: brute-force definitions, and test histories |
 
+mod api;
 mod applications;
 #[cfg(test)]
 pub(crate) mod definitions;
@@ -40,12 +41,14 @@ pub use recipes::one_holder::excused_overlaps;
 use crate::committed_log::{CommittedLog, TxnKind};
 use crate::reference::{InitialTree, Model, Settings};
 use replay::Replay;
+use replay::api::Api;
 use replay::history::{At, History};
 use serde::{Deserialize, Serialize};
 pub(crate) use service::linearizable_writes::describe_call;
 use zabsim_collections::LookupSet;
 use zabsim_types::cause::{Cause, Diagnosis};
 use zabsim_types::diagnosis;
+use zabsim_types::internal::api_log::ApiLog;
 use zabsim_types::internal::run::{CheckReport, Violation};
 use zabsim_types::{HistoryEvent, Id, Reply, SessionId, Stat, Time, Unaware, Zxid};
 
@@ -159,6 +162,12 @@ pub const ALL: &[Check] = &[
     applications::exactly_once::CHECK,
     applications::live_traffic::CHECK,
     applications::rollout::CHECK,
+    api::client_session::CHECK,
+    api::hold_status::CHECK,
+    api::fairness::CHECK,
+    api::abandoned_nodes::CHECK,
+    api::recipe_writes::CHECK,
+    api::needless_wait::CHECK,
 ];
 
 /// The result of one check.
@@ -239,11 +248,24 @@ pub fn diagnose_from(
     witness: Option<&CommittedLog>,
     options: &Options,
 ) -> Vec<Diagnosed> {
+    diagnose_run(tree, history, &ApiLog::default(), witness, options)
+}
+
+/// Like [`diagnose_from`], and also checks the results in `api_log`.
+#[doc(hidden)]
+pub fn diagnose_run(
+    tree: Option<&InitialTree>,
+    history: &[HistoryEvent],
+    api_log: &ApiLog,
+    witness: Option<&CommittedLog>,
+    options: &Options,
+) -> Vec<Diagnosed> {
     let tree = tree.map(|tree| Model::with_tree(options.settings.clone(), tree));
-    let evidence = match Evidence::from_tree(history, witness, options, tree, Time::ZERO) {
+    let mut evidence = match Evidence::from_tree(history, witness, options, tree, Time::ZERO) {
         Ok(evidence) => evidence,
         Err(finding) => return vec![service::well_formed::CHECK.diagnose(*finding)],
     };
+    evidence.api = Api::new(api_log, &evidence.history);
     let well_formedness =
         service::well_formed::CHECK.diagnose((service::well_formed::CHECK.run)(&evidence));
     let checks = ALL
@@ -326,6 +348,8 @@ struct Evidence<'a> {
     history: History<'a>,
     /// The replay of the committed log, or `None` if no log is available.
     replay: Option<Replay<'a>>,
+    /// The results that the built-in clients returned to their callers. Empty if they are unknown.
+    api: Api<'a>,
     options: &'a Options,
     /// Violations before this time are ignored. After an ignored violation, the checks accept the
     /// responses that the clients observed, and the replay applies the offending transaction as
@@ -394,6 +418,7 @@ impl<'a> Evidence<'a> {
         Ok(Evidence {
             history,
             replay,
+            api: Api::default(),
             options,
             since,
             initial_zxid,

@@ -25,6 +25,7 @@
 //! starts: the replay then applies the transaction as logged and continues.
 
 pub(crate) mod addresses;
+pub(crate) mod api;
 pub(crate) mod call;
 pub(crate) mod contenders;
 pub(crate) mod effects;

@@ -64,6 +64,15 @@ fn the_table_names_exactly_the_documented_recipes() {
 }
 
 #[test]
+fn a_guarantee_without_a_check_has_a_reason() {
+    let lines: Vec<&str> = include_str!("../data/guarantees.txt").lines().collect();
+    for pair in lines.windows(2) {
+        let is_unchecked = pair[1].contains(&format!(" | {NONE} | "));
+        assert!(!is_unchecked || pair[0].starts_with("# "), "{}", pair[1]);
+    }
+}
+
+#[test]
 fn every_test_exists_and_every_bug_is_detected_by_its_check() {
     let catalog = read("docs/reference/bugs.md");
     for row in rows() {

@@ -45,7 +45,7 @@ impl HeaderIndex {
         let parsed = spec.scenarios.iter().map(crate::spec::parse_scenario);
         let parsed: Vec<Option<Scenario>> = parsed.map(Result::ok).collect();
         let plans = || parsed.iter().map(|one| Some(&one.as_ref()?.plan));
-        let bugs = |plan: &Plan| plan.bugs.iter().map(|bug| bug.to_string()).collect();
+        let bugs = |plan: &Plan| plan.bugs.members().map(|bug| bug.to_string()).collect();
         HeaderIndex {
             scenarios: names.collect(),
             marks: spec.probes.iter().map(|n| n.as_str().into()).collect(),

@@ -1,7 +1,7 @@
 //! Maps each injectable bug to its *home*: the scenario that `zabsim bugs hunt` runs with many
 //! seeds to detect the bug.
 
-use zab::Bug;
+use zabsim_bugs::internal::Bug;
 use zabsim_format::internal::format::{FormatError, Scenario};
 use zabsim_format::internal::library::{GENERATOR, find};
 
@@ -41,7 +41,7 @@ mod tests {
         let missed = spread(&bugs, JOBS, |bug| {
             let home = with_bugs(
                 &load(*bug).expect("the scenario is in the library"),
-                InjectedBugs::of(&[*bug]),
+                InjectedBugs::from_bugs(&[*bug]),
             );
             let check = expected_check(*bug, &results).expect("the bug has been measured");
             let caught = (1..=SEEDS).any(|seed| {

@@ -8,7 +8,8 @@
 
 use super::remove_seed_dependence;
 use super::scripts::{self, MUST_FAIL, SEEDS, with_bugs};
-use zab::{Bug, InjectedBugs};
+use zab::InjectedBugs;
+use zabsim_bugs::internal::Bug;
 use zabsim_format::internal::format::{Expect, Scenario};
 use zabsim_runner::internal::run::display_seed;
 use zabsim_runner::internal::run::fingerprint::Fingerprint;
@@ -54,7 +55,7 @@ pub(crate) fn script(
     budget: u64,
     runner: &dyn Runner,
 ) -> Result<Script, String> {
-    let scenario = with_bugs(&exposing.scenario, InjectedBugs::of(&[bug]));
+    let scenario = with_bugs(&exposing.scenario, InjectedBugs::from_bugs(&[bug]));
     let requires_bug = RequiresBug(runner);
     let request = Request {
         scenario: &scenario,

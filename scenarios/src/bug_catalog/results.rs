@@ -8,8 +8,8 @@
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::Path;
-use zab::Bug;
 use zabsim_bugs::Kind;
+use zabsim_bugs::internal::Bug;
 use zabsim_campaign::{Catch, MAJORITY, RANGES};
 use zabsim_format::internal::library::read_bounded;
 use zabsim_runner::internal::version::COMMIT;

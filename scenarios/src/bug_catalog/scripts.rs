@@ -6,7 +6,8 @@ use super::home_scenarios;
 use super::results::Results;
 use std::fmt;
 use std::ops::RangeInclusive;
-use zab::{Bug, InjectedBugs};
+use zab::InjectedBugs;
+use zabsim_bugs::internal::Bug;
 use zabsim_format::internal::format::Scenario;
 use zabsim_runner::internal::run::run_scenario;
 use zabsim_support::parallel::spread;
@@ -86,7 +87,7 @@ pub(crate) fn verify(
     let mut runs: Vec<(u64, bool)> = seeds_with_bug.map(|seed| (seed, true)).collect();
     runs.extend(seeds_without_bug.map(|seed| (seed, false)));
     let (with_bug, without_bug) = (
-        with_bugs(script, InjectedBugs::of(&[bug])),
+        with_bugs(script, InjectedBugs::from_bugs(&[bug])),
         with_bugs(script, InjectedBugs::NONE),
     );
     let reports = spread(&runs, jobs, |(seed, has_bug)| {
@@ -168,7 +169,7 @@ const REACH_RUNS_MAX: u64 = 2_000;
 /// [`home_scenarios`] names for the bug.
 pub(crate) fn is_reached(bug: Bug) -> Result<bool, String> {
     let home = home_scenarios::load(bug).map_err(|error| error.to_string())?;
-    let home = with_bugs(&home, InjectedBugs::of(&[bug]));
+    let home = with_bugs(&home, InjectedBugs::from_bugs(&[bug]));
     let mut seeds = 1..=REACH_RUNS_MAX;
     Ok(seeds.any(|seed| {
         let report = run_scenario(&home, home_scenarios::name(bug), seed, false).report;
@@ -239,7 +240,7 @@ mod tests {
         assert!(problems[0].contains("0 of 2 seeds fail"), "{problems:?}");
         let problems = right.problems(check, 3);
         assert_eq!(problems.len(), 1, "{problems:?}");
-        let failing = with_bugs(&script, InjectedBugs::of(&[Bug::EpochBeforeHistory]));
+        let failing = with_bugs(&script, InjectedBugs::from_bugs(&[Bug::EpochBeforeHistory]));
         let report = run_scenario(&failing, "x", 1, false).report;
         let mut verification = Verification::default();
         verification.record(1, true, check, Bug::SortByFullName, &report);

@@ -4,7 +4,7 @@
 use super::home_scenarios;
 use super::results::{Measurement, Results};
 use std::fmt::Write;
-use zab::Bug;
+use zabsim_bugs::internal::Bug;
 use zabsim_bugs::{Kind, Room};
 use zabsim_format::internal::library::GENERATOR;
 

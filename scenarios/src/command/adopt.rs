@@ -47,7 +47,12 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     let mut scenario =
         Scenario::parse(&from.to_string(), &text).map_err(|error| error.to_string())?;
     if !scenario.plan.bugs.is_empty() && arguments.into == Path::new(REGRESSIONS) {
-        let injected: Vec<String> = scenario.plan.bugs.iter().map(|b| b.to_string()).collect();
+        let injected: Vec<String> = scenario
+            .plan
+            .bugs
+            .members()
+            .map(|b| b.to_string())
+            .collect();
         return Err(format!(
             "{from} injects {}, so it can never pass as a regression\n\
              hint: remove `bugs` from it, or choose another directory with --into",

@@ -96,7 +96,7 @@ fn options(arguments: &Arguments) -> Result<Options, String> {
     options.states_max = arguments.max_states;
     options.reduction = !arguments.no_reduction;
     for name in &arguments.bugs {
-        options.bugs = options.bugs.and(bug_named(name)?);
+        options.bugs = options.bugs.with(bug_named(name)?);
     }
     Ok(options)
 }

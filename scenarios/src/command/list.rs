@@ -1,7 +1,7 @@
 //! `zabsim list`: prints the available scenarios, workloads, faults, checks and bugs.
 
 use super::Output;
-use zab::Bug;
+use zabsim_bugs::internal::Bug;
 use zabsim_format::internal::format::{OUTCOMES, TARGETS, spelling};
 use zabsim_format::internal::library::LIBRARY;
 use zabsim_simulator::internal::{DISK_OPS, FAULT_KINDS, MESSAGES, NOTES, PROFILES};

@@ -2,7 +2,8 @@
 
 use super::Output;
 use std::ffi::OsStr;
-use zabsim_bugs::{Bug, Component};
+use zabsim_bugs::Component;
+use zabsim_bugs::internal::Bug;
 use zabsim_campaign::CampaignScenario;
 use zabsim_format::internal::format::Scenario;
 use zabsim_format::internal::format::bug_named;
@@ -49,7 +50,7 @@ impl WorkerSetup<'_> {
 /// Adds the bugs with these IDs or aliases to those that the scenario already injects.
 pub(super) fn inject_bugs(scenario: &mut Scenario, names: &[String]) -> Result<(), String> {
     for name in names {
-        scenario.plan.bugs = scenario.plan.bugs.and(bug_named(name)?);
+        scenario.plan.bugs = scenario.plan.bugs.with(bug_named(name)?);
     }
     Ok(())
 }
@@ -145,7 +146,7 @@ fn ignored_settings_warning(scenario: &Scenario) -> Option<String> {
         ),
         (
             "bugs injected into servers",
-            scenario.plan.bugs.iter().any(is_server_bug),
+            scenario.plan.bugs.members().any(is_server_bug),
         ),
     ];
     let keys: Vec<&str> = keys.iter().filter(|key| key.1).map(|key| key.0).collect();

@@ -233,10 +233,18 @@ pub(super) async fn priority_queue(actor: &mut Actor) -> Result<(), SessionOver>
 /// The number of IDs that a client reserves at a time.
 const BLOCK_SIZE: u32 = 3;
 
+/// The number of clients that allocate blocks. Later clients allocate single IDs, which must also
+/// increase across generators.
+const CLIENTS_WITH_BLOCKS: u32 = 9;
+
 /// Allocates unique numbers from a shared generator.
 pub(super) async fn numbers(actor: &mut Actor) -> Result<(), SessionOver> {
     let path = actor.random_path("/numbers/n");
-    let mut numbers = Numbers::new(&actor.client, path, BLOCK_SIZE);
+    let block_size = match actor.client_number > CLIENTS_WITH_BLOCKS {
+        true => 1,
+        false => BLOCK_SIZE,
+    };
+    let mut numbers = Numbers::new(&actor.client, path, block_size);
     while !actor.stopping.is_set() {
         let outcome = numbers.next().await;
         actor.unless_session_over(outcome)?;

@@ -15,6 +15,16 @@ zabsim_bugs::breakable_rules! {
     reregisters_watches unless WatchesForgotten;
     /// Watches are re-registered relative to the zxid of the last reply.
     sets_watches_from_last_reply unless RelativeIsSeen;
+    /// In-flight requests fail with their connection.
+    fails_in_flight_requests unless InFlightForgotten;
+    /// Queued requests wait for the next connection.
+    keeps_queued_requests unless QueuedFailOnReconnect;
+    /// A request that was sent but got no reply has an unknown outcome.
+    reports_sent_requests unless LostReportedUnsent;
+    /// Credentials are sent again on each connection.
+    resends_credentials unless CredentialsNotResent;
+    /// A client that reaches no server declares its session expired.
+    expires_without_server unless NeverExpiresAlone;
 
     // Locks and elections
     /// After a create's reply is lost, a contender adopts only a node of the current session.
@@ -37,6 +47,24 @@ zabsim_bugs::breakable_rules! {
     gives_each_hold_a_token unless TokenReused;
     /// A hold becomes uncertain when the connection breaks.
     suspends_holds_when_disconnected unless HoldsThroughDisconnection;
+    /// `is_certain` is false while the client is disconnected.
+    reports_uncertain_holds unless CertainWhileDisconnected;
+    /// The loss of a hold wakes the tasks that await it.
+    signals_loss unless LossNotSignaled;
+    /// A hold becomes certain again when its session reattaches.
+    regains_holds unless HoldNotRegained;
+    /// A contender watches its nearest predecessor.
+    watches_nearest_predecessor unless WatchesHolder;
+    /// A reader waits for an earlier writer that is itself waiting.
+    reader_yields_to_waiting_writer unless ReadersJoinReaders;
+    /// Only one client at a time waits for a permit.
+    awaits_permit_alone unless AllAwaitPermit;
+    /// `try_acquire` grants every free permit.
+    grants_last_permit unless LastPermitRefused;
+    /// A canceled wait for a permit deletes its node.
+    deletes_node_of_canceled_permit unless CanceledPermitStays;
+    /// The holder of a reentrant lock reacquires it without queuing.
+    shares_reentrant_hold unless ReentrantQueuesTwice;
     /// A fenced resource rejects tokens below the highest that it has seen.
     refuses_stale_tokens unless ResourceIgnoresFence;
     /// A reader waits for every earlier writer.
@@ -75,6 +103,12 @@ zabsim_bugs::breakable_rules! {
     skips_lost_block unless LostBlockIsOwn;
     /// Blocks of IDs do not overlap.
     keeps_blocks_apart unless BlocksOverlap;
+    /// A generator allocates exactly one block at a time.
+    allocates_one_block unless IdsPrefetched;
+    /// A put whose reply was lost is not sent again.
+    puts_once unless PutRetried;
+    /// An addition whose outcome is unknown is reported as such.
+    reports_unknown_addition unless LostAdditionReportedFailed;
 
     // Barriers and transactions
     /// A client woken at a double barrier checks that it was admitted.
@@ -89,6 +123,12 @@ zabsim_bugs::breakable_rules! {
     passes_only_open_barrier unless AnyNewsOpens;
     /// Setting or removing a barrier is retried after a lost reply.
     retries_lost_barrier_change unless TurnedInDoubt;
+    /// After a lost reply, a client reads the barrier before it writes again.
+    changes_barrier_once unless BarrierWrittenAgain;
+    /// A waiter passes a barrier that was removed and set again.
+    notices_brief_removal unless BriefRemovalMissed;
+    /// Any client that sees all votes commits the transaction.
+    waiter_commits unless WaitsForCommitter;
     /// A transaction commits only if every participant voted yes.
     commits_with_all_votes unless SilenceIsConsent;
     /// A participant that gives up reads the outcome from ZooKeeper.

@@ -9,12 +9,15 @@ use std::sync::Arc;
 use std::time::Duration;
 use zabsim_types::{ClaimEnd, SessionId, Time};
 
-/// A program's claim to hold a resource. Dropping it ends the claim.
+/// A program's claim to hold a resource. Dropping it ends the claim, unless a later call has
+/// renewed the claim.
 #[must_use = "the claim ends when this value is dropped"]
 pub struct Claim {
     port: Port,
     /// The name of the claimed resource.
     what: Arc<str>,
+    /// Distinguishes this value from the client's other claims on the resource.
+    number: u64,
 }
 
 impl Client {
@@ -41,23 +44,24 @@ impl Client {
 
     /// Starts a claim on `what` that lasts until it is dropped, or until `end` at the latest.
     fn claim_until(&self, what: &str, end: ClaimEnd) -> Claim {
-        let (port, what) = (self.port().clone(), Arc::from(what));
-        let claim = Claim { port, what };
-        claim.send_to_driver(Some(end));
-        claim
-    }
-}
-
-impl Claim {
-    /// Starts or renews the claim until `end`. `None` ends it now.
-    fn send_to_driver(&self, end: Option<ClaimEnd>) {
-        let what = self.what.clone();
-        self.port.lock().queue_command(Command::Claim { what, end });
+        let (mut inner, what) = (self.port().lock(), Arc::<str>::from(what));
+        let number = inner.next_untraced_id();
+        inner.latest_claims.insert(what.clone(), number);
+        inner.queue_command(Command::Claim {
+            what: what.clone(),
+            end: Some(end),
+        });
+        let port = self.port().clone();
+        Claim { port, what, number }
     }
 }
 
 impl Drop for Claim {
     fn drop(&mut self) {
-        self.send_to_driver(None);
+        let (mut inner, what) = (self.port.lock(), self.what.clone());
+        if inner.latest_claims.get(&what) == Some(&self.number) {
+            inner.latest_claims.remove(&what);
+            inner.queue_command(Command::Claim { what, end: None });
+        }
     }
 }

@@ -10,7 +10,8 @@ use crate::monitor::Violation;
 use crate::step::{STEPS, Step};
 use serde::{Deserialize, Serialize};
 use std::fmt;
-use zab::{Bug, InjectedBugs};
+use zab::InjectedBugs;
+use zabsim_bugs::internal::Bug;
 use zabsim_types::internal::run::Verdict;
 
 /// The version of the file format.
@@ -85,7 +86,7 @@ impl Counterexample {
         let file = File {
             schema: SCHEMA,
             bounds: self.bounds,
-            bugs: self.bugs.iter().map(|bug| bug.to_string()).collect(),
+            bugs: self.bugs.members().map(|bug| bug.to_string()).collect(),
             violation: self.violation.clone(),
             steps: self.steps.clone(),
         };
@@ -116,7 +117,7 @@ impl Counterexample {
         let mut bugs = InjectedBugs::NONE;
         for id in &file.bugs {
             let unknown = || format!("unknown bug {id:?}\nhint: run `zabsim list bugs`");
-            bugs = bugs.and(Bug::by_name(id).ok_or_else(unknown)?);
+            bugs = bugs.with(Bug::by_name(id).ok_or_else(unknown)?);
         }
         Ok(Counterexample {
             bounds: file.bounds,

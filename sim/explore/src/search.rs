@@ -55,7 +55,7 @@ impl Options {
 /// other than ZAB.
 pub fn explore(options: &Options, progress: &mut dyn FnMut(u64)) -> Result<Report, String> {
     options.bounds.validate()?;
-    for bug in options.bugs.iter() {
+    for bug in options.bugs.members() {
         use Component::{Application, Client, Recipe, Service};
         if let component @ (Service | Client | Recipe | Application) = bug.entry().room {
             return Err(format!(

@@ -5,12 +5,13 @@ use crate::search::search;
 use crate::step::Step;
 use crate::{Bounds, Counterexample, Options, Report, Verdict, Violation, explore};
 use serde_json::{Value, json};
-use zab::{Bug, InjectedBugs};
+use zab::InjectedBugs;
+use zabsim_bugs::internal::Bug;
 
 const CACHE_CAPACITY: usize = 1 << 12;
 
 fn options(bounds: Bounds, bugs: &[Bug]) -> Options {
-    let bugs = InjectedBugs::of(bugs);
+    let bugs = InjectedBugs::from_bugs(bugs);
     Options {
         bugs,
         ..Options::new(bounds)

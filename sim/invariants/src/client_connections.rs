@@ -32,6 +32,8 @@ pub(super) struct Connection {
     pub(super) password: [u8; 16],
     /// The session that the client asked to reattach, or `NONE` for a new one.
     pub(super) requested_session: SessionId,
+    /// The session timeout in the connect request, in milliseconds.
+    pub(super) requested_timeout_ms: u32,
     /// The session on this connection, or `None` until the server confirms it.
     pub(super) session: Option<SessionId>,
     /// Whether the server is in read-only mode, in which it reports no session activity.
@@ -106,6 +108,7 @@ impl ClientConnections {
                 committed_at_start: ensemble.transactions.last_committed(),
                 password: request.password,
                 requested_session: request.session,
+                requested_timeout_ms: request.timeout_ms,
                 session: None,
                 is_read_only: false,
                 may_close: has_concurrent_reattach,

@@ -1,6 +1,6 @@
 //! Routes events between servers and clients to the client-facing checks.
 
-use super::{Checks, answers_in_order, calm, nothing_forgotten, prompt_reads};
+use super::{Checks, ServiceFacts, answers_in_order, calm, nothing_forgotten, prompt_reads};
 use zab::Message;
 use zabsim_server::{ConnId, Timer};
 use zabsim_types::{ClientFrame, Op, ProcessId, ServerFrame, ServerId, SessionId, Time, Xid};
@@ -53,6 +53,14 @@ impl Checks {
         self.ensemble.server_mut(server).is_apply_scheduled = is_scheduled;
     }
 
+    /// Records that `server` is about to process a new connection. Call this for every connection
+    /// if [`ServiceFacts::connections_max`](crate::ServiceFacts::connections_max) is set.
+    pub fn opens(&mut self, server: ServerId, conn: ConnId) {
+        if let Some(service) = &self.service {
+            self.client_limits.on_open(service, server, conn);
+        }
+    }
+
     /// Updates the model of the client connections with `event`, and runs the checks that apply to
     /// it.
     pub(super) fn on_client_event(&mut self, server: ServerId, event: &ClientEvent<'_>) {
@@ -82,6 +90,10 @@ impl Checks {
                         let admission = &mut self.session_admission;
                         admission.on_connect_reply(ensemble, check_log, connection, reply);
                         (self.session_expiry).on_timeout(reply.session, reply.timeout_ms);
+                        if let Some(service) = &self.service {
+                            let limits = &self.client_limits;
+                            limits.on_connect_reply(check_log, service, connection, reply);
+                        }
                     }
                 }
                 self.connections.on_server_frame(conn, frame);
@@ -90,6 +102,7 @@ impl Checks {
                 }
             }
             ClientEvent::Closes(conn, quiet) => {
+                self.client_limits.on_close(server, conn);
                 timeout.on_closing(ensemble, check_log, &self.connections, server, conn);
                 if self.connections.get(conn).is_none() {
                     self.readers_served
@@ -121,7 +134,10 @@ impl Checks {
                     nothing_forgotten::on_idle(check_log, server, connection, quiet);
                 }
             }
-            ClientEvent::Gone(conn) => drop(self.connections.close(conn)),
+            ClientEvent::Gone(conn) => {
+                self.client_limits.on_close(server, conn);
+                self.connections.close(conn);
+            }
             ClientEvent::Told(Message::App(payload)) => {
                 let sessions = zabsim_server::live_sessions(payload);
                 timeout.on_report_received(ensemble, server, &sessions);
@@ -160,7 +176,9 @@ impl Checks {
         frame: &ClientFrame,
     ) {
         if let ClientFrame::Connect(request) = frame {
-            (self.session_expiry).on_timeout(request.session, request.timeout_ms);
+            let clamp = |service: ServiceFacts| service.clamped_timeout_ms(request.timeout_ms);
+            let timeout_ms = self.service.and_then(clamp).unwrap_or(request.timeout_ms);
+            self.session_expiry.on_timeout(request.session, timeout_ms);
             self.session_expiry.on_frame(server, request.session);
         } else if let Some(session) = session {
             self.session_expiry.on_frame(server, session);

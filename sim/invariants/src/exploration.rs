@@ -49,6 +49,7 @@ impl Checks {
             session_admission: _,
             session_upgrades: _,
             sweeps: _,
+            client_limits: _,
         } = self;
         ensemble.servers().for_each(|server| server.hash(state));
         ensemble.transactions.hash(state);

@@ -80,6 +80,7 @@ mod calm;
 mod check_log;
 mod client_connections;
 mod client_events;
+mod client_limits;
 mod commit_consistency;
 mod commit_tracking;
 mod committed_durability;
@@ -193,6 +194,7 @@ checks! {
     SessionAdmission = session_admission,
     SessionUpgrades = session_upgrades,
     Sweeps = sweeps,
+    ClientLimits = client_limits,
 }
 
 /// The initial state and settings of the ensemble.
@@ -284,6 +286,7 @@ pub struct Checks {
     session_admission: session_admission::SessionAdmission,
     session_upgrades: session_upgrades::SessionUpgrades,
     sweeps: sweeps::Sweeps,
+    client_limits: client_limits::ClientLimits,
     /// A reused buffer for the records of the current append.
     records: Vec<Record>,
 }
@@ -312,6 +315,7 @@ impl Checks {
             session_admission: Default::default(),
             session_upgrades: Default::default(),
             sweeps: Default::default(),
+            client_limits: Default::default(),
             records: Vec::new(),
         }
     }
@@ -372,6 +376,7 @@ impl Checks {
             Observed::Crashed => {
                 self.ensemble.on_crash(server);
                 self.connections.on_crash(server);
+                self.client_limits.on_crash(server);
                 self.session_timeout.on_crash(server);
                 self.readers_served.on_crash(server);
             }

@@ -216,6 +216,9 @@ impl Checks {
             Note::Mark(mark) => {
                 self.session_timeout.on_mark(&self.ensemble, server, mark);
                 self.readers_served.on_mark(&self.ensemble, server, mark);
+                if let ("too-many-connections", Some(service)) = (*mark, &self.service) {
+                    (self.client_limits).on_rejection(&mut self.check_log, service, server);
+                }
                 if *mark == "reading-stopped" {
                     let (ensemble, check_log) = (&self.ensemble, &mut self.check_log);
                     prompt_reads::on_reading_stopped(

@@ -1,6 +1,6 @@
-//! The settings that govern what the servers do on their own initiative.
+//! The settings of the ZooKeeper service that the checks depend on.
 
-/// The service's settings that the checks `sweeps` and `session-upgrades` need.
+/// The settings that the checks `sweeps`, `session-upgrades` and `client-limits` need.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct ServiceFacts {
@@ -13,6 +13,18 @@ pub struct ServiceFacts {
     pub local_sessions: bool,
     /// Whether a local session becomes global when it creates an ephemeral node.
     pub upgrade_local_sessions: bool,
+    /// The maximum number of client connections per server, or 0 for no limit.
+    pub connections_max: u32,
+    /// The shortest and the longest session timeout in milliseconds, or `None` if they are unknown.
+    pub session_timeouts_ms: Option<(u32, u32)>,
+}
+
+impl ServiceFacts {
+    /// The timeout that a client must be granted, or `None` if the bounds are unknown.
+    pub(crate) fn clamped_timeout_ms(&self, requested_ms: u32) -> Option<u32> {
+        let (min, max) = self.session_timeouts_ms?;
+        Some(requested_ms.min(max).max(min))
+    }
 }
 
 /// ZooKeeper's defaults, except that local sessions may be upgraded once they are enabled.
@@ -23,6 +35,8 @@ impl Default for ServiceFacts {
             unused_container_ms: 0,
             local_sessions: false,
             upgrade_local_sessions: true,
+            connections_max: 0,
+            session_timeouts_ms: None,
         }
     }
 }

@@ -23,6 +23,10 @@ zab::breakable_rules! {
     applies_writes_before_reattach unless MovesBeforeItsWrites;
     /// A closeSession transaction lists all of the session's ephemeral nodes.
     deletes_all_ephemerals unless EphemeralOutlivesSession;
+    /// A session's timeout is within the configured bounds.
+    clamps_timeout unless TimeoutNotClamped;
+    /// A server closes a new connection if it is at its limit.
+    enforces_connection_limit unless OneConnectionMore;
 
     // Preparing transactions
     /// setData requires the WRITE permission.

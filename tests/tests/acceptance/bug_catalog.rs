@@ -5,7 +5,8 @@
 
 use std::fs;
 use std::path::Path;
-use zab::{Bug, InjectedBugs};
+use zab::InjectedBugs;
+use zabsim_bugs::internal::Bug;
 use zabsim_format::internal::library;
 use zabsim_runner::internal::run::run_scenario;
 use zabsim_tests::{spread, zabsim};
@@ -167,7 +168,7 @@ fn failing_report(bug: Bug) -> RunReport {
         env!("CARGO_MANIFEST_DIR")
     );
     let mut script = library::find(&file).expect("each bug has a script");
-    script.plan.bugs = InjectedBugs::of(&[bug]);
+    script.plan.bugs = InjectedBugs::from_bugs(&[bug]);
     let mut reports = (1..=20).map(|seed| run_scenario(&script, &name, seed, false).report);
     let report = reports.find(|report| report.fingerprint().is_some());
     report.expect("the script exposes its bug")

@@ -93,7 +93,7 @@ pub(crate) struct Hold<'a> {
     /// The newest zxid that the session had seen when it made the claim.
     pub newest_seen: Zxid,
     /// The history position of a disconnect notification after which the client kept the claim for
-    /// some time. `None` if there was no such notification, or if the claim was never released.
+    /// some time. `None` if there was no such notification.
     pub outlasted_disconnect: Option<At>,
 }
 
@@ -212,7 +212,26 @@ pub(crate) fn collect_holds<'a>(evidence: &Evidence<'a>, recipe: Recipe) -> Vec<
             }
         }
     }
+    // A crash also appears as a disconnect, so a claim that was never released outlasts a
+    // disconnect only if its client acts again.
+    for claim in open.values().filter_map(|claim| claim.claims.first()) {
+        holds[*claim].outlasted_disconnect = survived_disconnect(history, &holds[*claim]);
+    }
     holds
+}
+
+/// The position of the first disconnect after `hold` began, if its client has an event at a later
+/// time.
+fn survived_disconnect(history: &History<'_>, hold: &Hold<'_>) -> Option<At> {
+    let later = (hold.claimed_at as At..).zip(&history.events[hold.claimed_at..]);
+    let mut own = later.filter(|(_, event)| {
+        event.process == hold.process && !matches!(event.kind, HistoryKind::Claim(_))
+    });
+    let change = SessionChange::Disconnected;
+    let disconnect = HistoryKind::Session { change };
+    let (position, first) = own.find(|(_, event)| event.kind == disconnect)?;
+    own.any(|(_, event)| event.time > first.time)
+        .then_some(position)
 }
 
 /// The zxid of the delete that removed the node created at `token`. Returns `None` if the log has
@@ -309,6 +328,21 @@ impl<'a> ContenderIndex<'a> {
         at.checked_sub(1).map(|last| entries[last].longest_lived)
     }
 
+    /// The contenders that are older than `token` and exist at the zxid `state`, newest first.
+    pub fn predecessors_at(
+        &self,
+        object: u32,
+        token: Zxid,
+        state: Zxid,
+    ) -> impl Iterator<Item = &'a Contender> {
+        let entries = &self.by_object[object as usize];
+        let older = &entries[..entries.partition_point(|entry| entry.contender.created < token)];
+        let candidates = older.iter().rev();
+        let candidates = candidates.take_while(move |entry| entry.longest_lived.exists_at(state));
+        let contenders = candidates.map(|entry| entry.contender);
+        contenders.filter(move |contender| contender.exists_at(state))
+    }
+
     /// The oldest contender that still exists at the end of the log, if any.
     pub fn oldest_remaining(&self, object: u32) -> Option<&'a Contender> {
         let entries = &self.by_object[object as usize];
@@ -370,8 +404,9 @@ pub(crate) fn verify_claim(
             .about((claimed, &own.path, owner, session))
         });
     }
-    if let (Some(disconnected), Some(released_at)) = (hold.outlasted_disconnect, hold.released_at) {
-        let cited = [hold.claimed_at as At, disconnected, released_at as At];
+    if let Some(disconnected) = hold.outlasted_disconnect {
+        let mut cited = vec![hold.claimed_at as At, disconnected];
+        cited.extend(hold.released_at.map(|at| at as At));
         let disconnected = contenders.history.time(disconnected);
         finding.fail_with_events(disconnected, &cited, || {
             diagnosis!(

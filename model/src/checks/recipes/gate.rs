@@ -100,7 +100,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
 }
 
 /// Whether a gate with this `node_data` is closed. `None` is a missing node, which counts as open.
-fn is_closed(node_data: Option<&Data>) -> bool {
+pub(crate) fn is_closed(node_data: Option<&Data>) -> bool {
     let data = node_data.and_then(|data| data.as_deref());
     data == Some(GATE_CLOSED.as_bytes())
 }

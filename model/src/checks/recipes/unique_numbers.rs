@@ -1,14 +1,17 @@
 //! Unique numbers: an ID generator never issues a number twice.
 //!
 //! Numbers must be unique among all clients that use the same path. A client may run several
-//! generators, and the numbers from each generator must increase.
+//! generators, and the numbers from each generator must increase. Among generators with a block size
+//! of 1, a number must also exceed every number that was returned before it was requested.
 //!
 //! Source: the ticket numbers in Lamport, "A new solution of Dijkstra's concurrent programming
 //! problem" (CACM 1974).
 
+use crate::checks::replay::api::time_of;
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::Lookup;
 use zabsim_types::diagnosis;
+use zabsim_types::internal::api_log::{ApiEvent, CallResult, Method};
 use zabsim_types::{ProcessId, RecipeStep};
 
 pub(crate) const CHECK: Check = Check {
@@ -58,7 +61,45 @@ fn run(evidence: &Evidence<'_>) -> Finding {
             });
         }
     }
+    if finding.examined > 0 {
+        check_real_time_order(evidence, &mut finding);
+    }
     finding.with_detail("generated IDs".into())
+}
+
+/// Checks the order of the numbers from generators with a block size of 1.
+fn check_real_time_order(evidence: &Evidence<'_>, finding: &mut Finding) {
+    // The highest number that has been returned, by path.
+    let mut highest: Lookup<&str, i64> = Lookup::new();
+    // For each call, the highest number of its path when the call began.
+    let mut lower_bounds: Vec<Option<i64>> = Vec::new();
+    for record in evidence.api.records {
+        match record.event {
+            ApiEvent::Began { ref object, .. } => {
+                lower_bounds.push(highest.get(&&**object).copied())
+            }
+            ApiEvent::Ended {
+                call: id,
+                result: CallResult::Id(number),
+            } if *evidence.api.calls[id as usize].method == Method::NextId(1) => {
+                let (process, path) = (record.process, evidence.api.calls[id as usize].object);
+                if let Some(earlier) = lower_bounds[id as usize].filter(|bound| *bound > number) {
+                    finding.fail(time_of(record, &evidence.history), || {
+                        diagnosis!(
+                            "number-out-of-order",
+                            "client {} received ID {number} from {path}, although ID {earlier} \
+                             had been issued before it asked",
+                            process.0
+                        )
+                        .about((process, path))
+                    });
+                }
+                let highest = highest.entry(path).or_insert(number);
+                *highest = number.max(*highest);
+            }
+            _ => {}
+        }
+    }
 }
 
 #[cfg(test)]

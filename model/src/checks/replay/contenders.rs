@@ -22,6 +22,13 @@ pub(crate) struct Contender {
     pub deleted_by_session_end: bool,
 }
 
+impl Contender {
+    /// Whether the node exists in the state at `zxid`.
+    pub fn exists_at(&self, zxid: Zxid) -> bool {
+        self.created <= zxid && self.deleted.is_none_or(|deleted| zxid < deleted)
+    }
+}
+
 /// Collects the ephemeral children of every path that a recipe step names.
 pub(crate) struct ContenderTracker<'h, 'a> {
     history: &'h History<'a>,

@@ -10,8 +10,8 @@
 pub use super::scenario::Scenario;
 pub use crate::internal::format::{
     ACTIONS, Allowed, BYTES_MAX, CLIENTS_MAX, Expect, ExpectedNode, FaultOutcome, FormatError,
-    HoldOutcome, LoadedTree, OPS, OUTCOMES, RequiredHolder, SERVERS_MAX, TARGETS, bug_named,
-    duration_text, is_expressible, not_toml, parse_time_us, spelling, time_span_us,
+    HoldOutcome, LoadedTree, OPS, OUTCOMES, RequiredHolder, SERVERS_MAX, TARGETS, duration_text,
+    is_expressible, not_toml, parse_time_us, spelling, time_span_us,
 };
 
 use crate::internal::format as engine;
@@ -20,6 +20,14 @@ use zabsim_simulator::plan::{Action, Ensemble, Plan};
 use zabsim_types::HistoryEvent;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::internal::released::{Released, exactly};
+
+/// Looks up a bug by its ID or alias. The error suggests similar names.
+pub fn bug_named(name: &str) -> Result<zab::Bug, String> {
+    let id = engine::bug_named(name)?.entry().id;
+    zab::Bug::by_name(id).ok_or_else(|| {
+        format!("the type `Bug` has no variant for `{id}`\nhint: list it in a scenario's `bugs`")
+    })
+}
 
 /// Parses a control command, such as `crash = "leader"` with an optional line `for = "5s"`.
 pub fn read_command(text: &str) -> Result<(Action, Option<u64>), FormatError> {

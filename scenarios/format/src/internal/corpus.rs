@@ -339,7 +339,7 @@ mod tests {
     fn injected_bugs_come_from_the_scenario_not_the_corpus() {
         let temp_dir = tempfile::tempdir().expect("a temporary directory");
         let corpus = corpus(temp_dir.path(), 1..9);
-        let bugs = zab::InjectedBugs::of(&[zab::Bug::VoteById]);
+        let bugs = zab::InjectedBugs::from_bugs(&[zabsim_bugs::internal::Bug::VoteById]);
         let mut with_bug = swarm();
         with_bug.plan.bugs = bugs;
         assert!((0..40).all(|seed| with_bug.generate_with_corpus(&corpus, seed).plan.bugs == bugs));

@@ -226,7 +226,7 @@ pub fn run_as(
     described.branching.clone_from(&scenario.plan.branching);
     let added = added_to(&described);
     report.reproduce = reproduce(named, &report.seed, corpus.map(Corpus::dir), &added);
-    let bugs = generated.plan.bugs.iter();
+    let bugs = generated.plan.bugs.members();
     let bugs = Vec::from_iter(bugs.map(|bug| format!("{bug}, {}", bug.entry().title)));
     if !bugs.is_empty() {
         let scenario = report.about.clone();
@@ -299,7 +299,7 @@ pub fn reproduce(named: &str, seed: &str, corpus: Option<&Path>, added: &str) ->
 /// than from the scenario file.
 pub fn added_to(plan: &Plan) -> String {
     let mut options = String::new();
-    for bug in plan.bugs.iter() {
+    for bug in plan.bugs.members() {
         options += &format!(" --bug {}", shell_word(bug.to_string()));
     }
     let servers = plan

@@ -8,7 +8,8 @@ use crate::bug_catalog::make_script::{ExposingRun, Script, script};
 use crate::bug_catalog::results::{FILE, Measurement, Results};
 use crate::bug_catalog::scripts::{self, with_bugs};
 use std::path::{Component, MAIN_SEPARATOR, Path, PathBuf};
-use zab::{Bug, InjectedBugs};
+use zab::InjectedBugs;
+use zabsim_bugs::internal::Bug;
 use zabsim_campaign::{ShrinkRuns, Stop};
 use zabsim_format::internal::format::Scenario;
 use zabsim_format::internal::library::{self, LIBRARY};
@@ -190,7 +191,7 @@ fn first_exposing_run(
     runner: &dyn Runner,
 ) -> Option<(ExposingRun, String)> {
     const SEEDS: u64 = 3;
-    let with_bug = with_bugs(scenario, InjectedBugs::of(&[bug]));
+    let with_bug = with_bugs(scenario, InjectedBugs::from_bugs(&[bug]));
     (1..=SEEDS).find_map(|seed| match runner.attempt(0, &with_bug, seed, None) {
         Attempt::Shows(failure) => {
             let exposing = ExposingRun {

@@ -5,7 +5,7 @@ use super::super::{Output, cores};
 use super::{read_results, resolve_names};
 use crate::bug_catalog::scripts::{self, MUST_FAIL, SEEDS, expected_check, is_reached, verify};
 use std::path::PathBuf;
-use zab::Bug;
+use zabsim_bugs::internal::Bug;
 use zabsim_simulator::internal::parse_seeds;
 
 #[derive(clap::Args)]

@@ -8,7 +8,8 @@ use crate::bug_catalog::results::{FILE, Measurement, Results};
 use crate::bug_catalog::scripts::with_bugs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use zab::{Bug, InjectedBugs};
+use zab::InjectedBugs;
+use zabsim_bugs::internal::Bug;
 use zabsim_campaign::{CampaignScenario, Catch, Hunt, MAJORITY, RANGES, Stop};
 use zabsim_runner::internal::run::display_seed;
 use zabsim_runner::internal::version::COMMIT;
@@ -181,7 +182,7 @@ fn hunt_one(
     let hunt = Hunt {
         subject: CampaignScenario {
             name: home_scenarios::name(bug).to_string(),
-            toml: with_bugs(&home, InjectedBugs::of(&[bug])).to_toml(),
+            toml: with_bugs(&home, InjectedBugs::from_bugs(&[bug])).to_toml(),
         },
         from: arguments.from.unwrap_or(1),
         seeds,

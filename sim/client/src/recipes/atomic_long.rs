@@ -33,10 +33,12 @@
 //! # });
 //! ```
 
+use super::logged_call::{logged, update_result};
 use super::retry::{ensure_path, quorum_sync, wait_for_read_write};
 use crate::bugs::BreakableRules;
 use crate::{Client, ClientError};
 use std::sync::Arc;
+use zabsim_types::internal::api_log::{CallResult, Method};
 use zabsim_types::{CreateMode, Data, ErrorCode, RecipeStep, Stat, ZPath};
 
 /// A handle to the counter at a path, initially 0. It is cheap to create and reusable.
@@ -71,6 +73,11 @@ impl DistributedAtomicLong {
     /// Adds `by` and returns the new value. Fails with [`ClientError::ConnectionLoss`] if the
     /// outcome is unknown.
     pub async fn add(&self, by: i64) -> Result<i64, ClientError> {
+        let (method, add) = (Method::UpdateCounter, self.add_with_retries(by));
+        logged(&self.client, method, &self.path, update_result, add).await
+    }
+
+    async fn add_with_retries(&self, by: i64) -> Result<i64, ClientError> {
         self.client
             .record_step(&self.path, RecipeStep::AddWanted { by });
         loop {
@@ -87,6 +94,15 @@ impl DistributedAtomicLong {
     /// Sets the value to `to` if it equals `from`, and returns whether it did. Fails like
     /// [`DistributedAtomicLong::add`].
     pub async fn compare_and_set(&self, from: i64, to: i64) -> Result<bool, ClientError> {
+        let meaning = |result: &Result<bool, ClientError>| match result {
+            Ok(false) => CallResult::NotApplied,
+            result => update_result(result),
+        };
+        let (method, set) = (Method::UpdateCounter, self.set_if_equal(from, to));
+        logged(&self.client, method, &self.path, meaning, set).await
+    }
+
+    async fn set_if_equal(&self, from: i64, to: i64) -> Result<bool, ClientError> {
         loop {
             let read = self.read().await?;
             if read.value != from {
@@ -131,7 +147,9 @@ impl DistributedAtomicLong {
                     }
                     // If the check fails for any reason, the outcome is unknown.
                     let set = self.was_set(read, &guid).await;
-                    return set.map_err(|_| ClientError::ConnectionLoss { sent: true });
+                    return set.map_err(|_| ClientError::ConnectionLoss {
+                        sent: self.client.bugs().reports_unknown_addition(),
+                    });
                 }
                 Err(error) => return Err(error),
             }

@@ -37,9 +37,11 @@
 //! # });
 //! ```
 
+use super::logged_call::{logged, unspecified};
 use super::retry::{ensure_path, quorum_sync, wait_for_read_write};
 use crate::bugs::BreakableRules;
 use crate::{Client, ClientError, Watched, select};
+use zabsim_types::internal::api_log::Method;
 use zabsim_types::{
     CreateMode, Data, ErrorCode, GATE_CLOSED, RecipeStep, SessionId, Stat, ZPath, Zxid, parent_of,
 };
@@ -82,6 +84,11 @@ impl DistributedBarrier {
     /// Waits until the barrier is removed, retrying after connection loss. Fails with
     /// [`ClientError::SessionExpired`] if the session ends first.
     pub async fn wait(&self) -> Result<(), ClientError> {
+        let (method, wait) = (Method::AwaitBarrier, self.await_removal());
+        logged(&self.client, method, &self.path, unspecified, wait).await
+    }
+
+    async fn await_removal(&self) -> Result<(), ClientError> {
         let session = self.client.session();
         let visit = self.client.port().lock().next_id();
         self.client
@@ -99,7 +106,9 @@ impl DistributedBarrier {
                     // Clients never rewrite a barrier that is set, so a new mzxid means that it was
                     // removed in between.
                     let is_unchanged = *first_mzxid.get_or_insert(stat.mzxid) == stat.mzxid;
-                    if !is_closed(&data) || !is_unchanged {
+                    if !is_closed(&data)
+                        || !is_unchanged && self.client.bugs().notices_brief_removal()
+                    {
                         break;
                     }
                     changed
@@ -125,7 +134,8 @@ impl DistributedBarrier {
         let visit = self.client.port().lock().next_id();
         self.client
             .record_step(&self.path, RecipeStep::GateReached { visit });
-        self.write_state(closed).await?;
+        let (method, write) = (Method::ChangeBarrier, self.write_state(closed));
+        logged(&self.client, method, &self.path, unspecified, write).await?;
         self.record_state(visit, closed);
         Ok(())
     }
@@ -181,6 +191,12 @@ impl DistributedBarrier {
                     if !self.client.bugs().retries_lost_barrier_change() =>
                 {
                     return Ok(());
+                }
+                Err(ClientError::ConnectionLoss { .. })
+                    if !self.client.bugs().changes_barrier_once() =>
+                {
+                    let written = self.client.set_data(self.path.clone(), to, -1);
+                    return written.await.map(drop);
                 }
                 Err(ClientError::Service(ErrorCode::NoNode)) => {
                     let parent = parent_of(&self.path).unwrap_or("/");

@@ -33,7 +33,8 @@
 //! # });
 //! ```
 
-use super::wait_queue::{Contender, Holder, Loss, first_contender};
+use super::loss::Loss;
+use super::wait_queue::{Contender, Holder, first_contender};
 use crate::port::{HoldKind, child_path};
 use crate::{Client, ClientError, Either, select};
 use std::sync::Arc;
@@ -78,9 +79,7 @@ impl Election {
     /// ends first.
     pub async fn campaign(&self) -> Result<Leadership, ClientError> {
         let data = self.data.clone();
-        let contender =
-            Contender::enter(&self.client, &self.path, HoldKind::Election, data).await?;
-        let holder = contender.wait_until_first().await?;
+        let holder = Contender::acquire(&self.client, &self.path, HoldKind::Election, data).await?;
         Ok(Leadership { holder })
     }
 
@@ -128,12 +127,12 @@ impl Leadership {
 
     /// Whether the client is connected and, as far as it knows, still the leader.
     pub fn is_certain(&self) -> bool {
-        self.holder.is_certain()
+        self.holder.report_certain(self.holder.is_certain())
     }
 
     /// Whether the leadership is permanently lost because its session has ended.
     pub fn is_over(&self) -> bool {
-        self.holder.is_over()
+        self.holder.report_over(self.holder.is_over())
     }
 
     /// Resolves when the leadership becomes uncertain, at which point the caller must stop leading.

@@ -28,9 +28,11 @@
 //! ```
 
 use super::atomic_long::DistributedAtomicLong;
+use super::logged_call::logged;
 use crate::bugs::BreakableRules;
 use crate::{Client, ClientError};
 use std::ops::Range;
+use zabsim_types::internal::api_log::{CallResult, Method};
 use zabsim_types::{RecipeStep, ZPath};
 
 /// A generator of unique IDs, backed by the counter at a path.
@@ -63,12 +65,24 @@ impl IdGenerator {
     /// Returns the next ID. Fails if the session ends first, and can be called again in a new
     /// session.
     pub async fn next(&mut self) -> Result<i64, ClientError> {
+        let meaning = |result: &Result<i64, ClientError>| match result {
+            Ok(number) => CallResult::Id(*number),
+            Err(_) => CallResult::Unspecified,
+        };
+        let (client, path) = (self.client.clone(), self.path.clone());
+        let method = Method::NextId(self.block_size);
+        logged(&client, method, &path, meaning, self.take_from_block()).await
+    }
+
+    /// Takes the next ID of the current block, after allocating a block if necessary.
+    async fn take_from_block(&mut self) -> Result<i64, ClientError> {
         let bugs = self.client.bugs();
+        let size = self.block_size + i64::from(!bugs.allocates_one_block());
         let number = loop {
             if let Some(number) = self.unused.next() {
                 break number;
             }
-            let end = match self.counter.add(self.block_size).await {
+            let end = match self.counter.add(size).await {
                 Err(ClientError::ConnectionLoss { .. }) if !bugs.skips_lost_block() => {
                     self.counter.get().await?
                 }
@@ -77,8 +91,8 @@ impl IdGenerator {
                 end => end?,
             };
             self.unused = match bugs.keeps_blocks_apart() {
-                true => end - self.block_size..end,
-                false => end - self.block_size..end + 1,
+                true => end - size..end,
+                false => end - size..end + 1,
             };
         };
         self.client.record_step(

@@ -43,7 +43,8 @@
 //! # });
 //! ```
 
-use super::wait_queue::{Contender, Holder, Loss};
+use super::loss::Loss;
+use super::wait_queue::{Contender, Holder};
 use crate::combine::{Either, select};
 use crate::port::HoldKind;
 use crate::{Client, ClientError};
@@ -75,13 +76,13 @@ impl Lock {
     /// Waits for the lock, retrying after connection loss. Fails with
     /// [`ClientError::SessionExpired`] if the session ends first.
     pub async fn acquire(&self) -> Result<Guard, ClientError> {
-        let holder = self.enter().await?.wait_until_first().await?;
+        let holder = Contender::acquire(&self.client, &self.path, HoldKind::Lock, None).await?;
         Ok(Guard { holder })
     }
 
     /// Acquires the lock, or returns `None` if another contender holds it or is waiting for it.
     pub async fn try_acquire(&self) -> Result<Option<Guard>, ClientError> {
-        let holder = self.enter().await?.try_hold().await?;
+        let holder = Contender::try_acquire(&self.client, &self.path, HoldKind::Lock).await?;
         Ok(holder.map(|holder| Guard { holder }))
     }
 
@@ -95,13 +96,8 @@ impl Lock {
 
     /// For an injected bug: acquires the lock without checking the queue.
     pub(super) async fn acquire_unchecked(&self) -> Result<Guard, ClientError> {
-        let holder = self.enter().await?.hold_unchecked().await?;
+        let holder = Contender::acquire_unchecked(&self.client, &self.path, HoldKind::Lock).await?;
         Ok(Guard { holder })
-    }
-
-    /// Joins the lock's queue, without waiting for the lock.
-    async fn enter(&self) -> Result<Contender, ClientError> {
-        Contender::enter(&self.client, &self.path, HoldKind::Lock, None).await
     }
 }
 
@@ -124,12 +120,12 @@ impl Guard {
     /// Whether the client is connected and, as far as it knows, still the holder. Check this before
     /// each side effect.
     pub fn is_certain(&self) -> bool {
-        self.holder.is_certain()
+        self.holder.report_certain(self.holder.is_certain())
     }
 
     /// Whether the hold is permanently lost because its session has ended.
     pub fn is_over(&self) -> bool {
-        self.holder.is_over()
+        self.holder.report_over(self.holder.is_over())
     }
 
     /// Resolves when the hold becomes uncertain, at which point the caller must stop using the

@@ -24,6 +24,8 @@ pub mod group;
 pub mod id_generator;
 pub mod lock;
 pub mod locking_queue;
+mod logged_call;
+pub(crate) mod loss;
 pub mod multi_lock;
 pub mod node_cache;
 pub mod priority_queue;
@@ -35,7 +37,7 @@ pub mod ring;
 pub mod semaphore;
 pub mod tree_cache;
 pub mod two_phase_commit;
-pub(crate) mod wait_queue;
+mod wait_queue;
 
 /// Defines hidden modules that keep the module and type names of the first release working.
 macro_rules! released_aliases {

@@ -94,7 +94,11 @@ impl MultiGuard {
     /// Whether the client is connected and, as far as it knows, still holds every lock. Check this
     /// before each side effect.
     pub fn is_certain(&self) -> bool {
-        self.guards.iter().all(|(_, guard)| guard.is_certain())
+        let mut holders = self.guards.iter().map(|(_, guard)| &guard.holder);
+        let is_certain = holders.clone().all(|holder| holder.is_certain());
+        // The holds share one session, so the first stands for all of them.
+        let first = holders.next();
+        first.map_or(is_certain, |holder| holder.report_certain(is_certain))
     }
 
     /// Releases the locks in reverse order of acquisition.

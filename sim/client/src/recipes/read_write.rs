@@ -72,8 +72,7 @@ impl ReadWriteLock {
     }
 
     async fn acquire(&self, kind: HoldKind) -> Result<Guard, ClientError> {
-        let contender = Contender::enter(&self.client, &self.path, kind, None).await?;
-        let holder = contender.wait_until_first().await?;
+        let holder = Contender::acquire(&self.client, &self.path, kind, None).await?;
         Ok(Guard { holder })
     }
 }

@@ -40,6 +40,7 @@
 //! ```
 
 use super::lock::{Guard, Lock};
+use super::logged_call::{logged, unspecified};
 use super::retry::wait_for_read_write;
 use super::wait_queue::first_contender;
 use crate::bugs::BreakableRules;
@@ -49,6 +50,7 @@ use std::future::poll_fn;
 use std::ops::Deref;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::task::{Poll, Waker};
+use zabsim_types::internal::api_log::Method;
 use zabsim_types::{ErrorCode, ZPath};
 
 /// A handle to the reentrant lock at a path. Clones count as the same holder.
@@ -57,6 +59,8 @@ pub struct ReentrantLock {
     client: Client,
     lock: Lock,
     state: Arc<Mutex<SharedState>>,
+    /// Identifies this handle and its clones in the API log.
+    log_id: u64,
 }
 
 /// The state shared by the clones of a lock.
@@ -89,12 +93,25 @@ impl ReentrantLock {
             client: client.clone(),
             lock: Lock::new(client, path),
             state: Arc::default(),
+            log_id: client.port().lock().next_untraced_id(),
         }
     }
 
     /// Waits for the lock, unless this handle or a clone already holds it. Fails like
     /// [`Lock::acquire`].
     pub async fn acquire(&self) -> Result<Held, ClientError> {
+        let (method, path) = (Method::AcquireReentrant(self.log_id), self.lock.path());
+        logged(
+            &self.client,
+            method,
+            path,
+            unspecified,
+            self.share_or_queue(),
+        )
+        .await
+    }
+
+    async fn share_or_queue(&self) -> Result<Held, ClientError> {
         let guard = match self.held_or_acquirer().await {
             Either::First(guard) => guard,
             Either::Second(_acquirer) => self.share_guard(self.lock.acquire().await?),
@@ -107,7 +124,9 @@ impl ReentrantLock {
     /// held, and otherwise the right to acquire it.
     async fn held_or_acquirer(&self) -> Either<Arc<Guard>, Acquirer<'_>> {
         poll_fn(|cx| {
-            if let Some(guard) = self.current_guard() {
+            if let Some(guard) = self.current_guard()
+                && self.client.bugs().shares_reentrant_hold()
+            {
                 return Poll::Ready(Either::First(guard));
             }
             let mut state = self.lock_state();

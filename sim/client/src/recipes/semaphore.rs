@@ -69,8 +69,11 @@ impl Semaphore {
     /// Waits for a permit, retrying after connection loss. Fails with
     /// [`ClientError::SessionExpired`] if the session ends first.
     pub async fn acquire(&self) -> Result<Guard, ClientError> {
-        let _wait_guard = self.wait_lock.acquire().await?;
-        let holder = self.join_queue().await?.wait_until_first().await?;
+        let _wait_guard = match self.client.bugs().awaits_permit_alone() {
+            true => Some(self.wait_lock.acquire().await?),
+            false => None,
+        };
+        let holder = Contender::acquire(&self.client, &self.permits, self.kind(), None).await?;
         Ok(Guard { holder })
     }
 
@@ -81,7 +84,7 @@ impl Semaphore {
         }
         // Skip `wait_lock`. This call never waits, and its position in the queue decides whether it
         // gets a permit.
-        let holder = self.join_queue().await?.try_hold().await?;
+        let holder = Contender::try_acquire(&self.client, &self.permits, self.kind()).await?;
         Ok(holder.map(|holder| Guard { holder }))
     }
 
@@ -92,15 +95,13 @@ impl Semaphore {
         if taken.is_ok_and(|taken| taken.len() >= self.capacity as usize) {
             return Ok(None);
         }
-        let holder = self.join_queue().await?.hold_unchecked().await?;
+        let holder = Contender::acquire_unchecked(&self.client, &self.permits, self.kind()).await?;
         Ok(Some(Guard { holder }))
     }
 
-    /// Joins the queue for a permit, without waiting.
-    async fn join_queue(&self) -> Result<Contender, ClientError> {
-        let kind = HoldKind::Permit {
+    fn kind(&self) -> HoldKind {
+        HoldKind::Permit {
             capacity: self.capacity,
-        };
-        Contender::enter(&self.client, &self.permits, kind, None).await
+        }
     }
 }

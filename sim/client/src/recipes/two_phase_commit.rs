@@ -39,11 +39,13 @@
 //! # });
 //! ```
 
+use super::logged_call::{logged, unspecified};
 use super::retry::{ensure_path, wait_for_read_write};
 use crate::bugs::BreakableRules;
 use crate::port::child_path;
 use crate::{Client, ClientError, Multi, Watch, Watched, select_all};
 use std::sync::Arc;
+use zabsim_types::internal::api_log::Method;
 use zabsim_types::{CreateMode, ErrorCode, RecipeStep, ZPath, parent_of};
 
 /// A handle to the transaction at a path. All clients must specify the same participants.
@@ -156,6 +158,12 @@ impl TwoPhaseCommit {
     /// Waits for the outcome and returns whether the transaction committed. If all votes are yes
     /// but the last voter crashed before committing, this call commits.
     pub async fn outcome(&self) -> Result<bool, ClientError> {
+        let method = Method::AwaitOutcome(self.participants.clone());
+        let wait = self.await_outcome();
+        logged(&self.client, method, &self.path, unspecified, wait).await
+    }
+
+    async fn await_outcome(&self) -> Result<bool, ClientError> {
         loop {
             let (state, changed) = self.read_and_watch(&self.path).await?;
             if state != OPEN {
@@ -170,7 +178,7 @@ impl TwoPhaseCommit {
             }
             // `changes` has one watch on the transaction and one per missing vote, so a length of 1
             // means that all participants have voted.
-            if changes.len() == 1 {
+            if changes.len() == 1 && self.client.bugs().waiter_commits() {
                 self.commit().await?;
             } else if let Watched::SessionEnded = select_all(changes).await {
                 return Err(ClientError::SessionExpired);

@@ -25,16 +25,17 @@
 //! - **A departing contender deletes its node,** even if it is dropped or the connection breaks.
 //!   `port/cleanup.rs` does this.
 
+mod holder;
+
+pub(super) use holder::Holder;
+
+use super::logged_call::logged;
 use super::retry::{ensure_path, list_children, wait_for_read_write};
 use crate::bugs::BreakableRules;
-use crate::client::Discarded;
 use crate::port::{AbandonedNode, HoldKind, HoldRefused, child_path};
-use crate::{Client, ClientError, Multi, Watched};
-use std::future::Future;
-use std::pin::Pin;
+use crate::{Client, ClientError, Watched};
 use std::sync::Arc;
-use std::task::{Context, Poll};
-use std::time::Duration;
+use zabsim_types::internal::api_log::{ApiEvent, CallResult, Method};
 use zabsim_types::{Acl, CreateMode, Data, ErrorCode, Op, OpKind, Reply, SessionId, ZPath, Zxid};
 
 /// A participant in the queue. Dropping it deletes its node.
@@ -90,8 +91,63 @@ enum Position {
 }
 
 impl Contender {
+    /// Joins the queue at `object`, and waits until this contender becomes a holder.
+    pub(super) async fn acquire(
+        client: &Client,
+        object: &ZPath,
+        kind: HoldKind,
+        data: Data,
+    ) -> Result<Holder, ClientError> {
+        let meaning = |result: &Result<Holder, ClientError>| match result {
+            Ok(holder) => CallResult::Granted(holder.hold),
+            Err(_) => CallResult::Unspecified,
+        };
+        let acquire = async {
+            let contender = Contender::enter(client, object, kind, data).await?;
+            contender.wait_until_first().await
+        };
+        let method = Method::Acquire(kind.access());
+        logged(client, method, object, meaning, acquire).await
+    }
+
+    /// Joins the queue at `object`, and becomes a holder if that needs no waiting. Otherwise leaves
+    /// the queue and returns `None`.
+    pub(super) async fn try_acquire(
+        client: &Client,
+        object: &ZPath,
+        kind: HoldKind,
+    ) -> Result<Option<Holder>, ClientError> {
+        let meaning = |result: &Result<Option<Holder>, ClientError>| match result {
+            Ok(Some(holder)) => CallResult::Granted(holder.hold),
+            Ok(None) => CallResult::Refused,
+            Err(_) => CallResult::Unspecified,
+        };
+        let acquire = async {
+            let contender = Contender::enter(client, object, kind, None).await?;
+            contender.try_hold().await
+        };
+        let method = Method::Acquire(kind.access());
+        logged(client, method, object, meaning, acquire).await
+    }
+
+    /// For an injected bug: joins the queue at `object`, and becomes a holder without checking it.
+    pub(super) async fn acquire_unchecked(
+        client: &Client,
+        object: &ZPath,
+        kind: HoldKind,
+    ) -> Result<Holder, ClientError> {
+        let contender = Contender::enter(client, object, kind, None).await?;
+        loop {
+            match contender.register_hold() {
+                Ok(hold) => return Ok(Holder::new(contender, hold)),
+                Err(HoldRefused::Disconnected) => wait_for_read_write(client).await,
+                Err(HoldRefused::SessionOver) => return Err(ClientError::SessionExpired),
+            }
+        }
+    }
+
     /// Records the attempt to acquire `object` in the history, and joins its queue.
-    pub(super) async fn enter(
+    async fn enter(
         client: &Client,
         object: &ZPath,
         kind: HoldKind,
@@ -205,13 +261,13 @@ impl Contender {
     }
 
     /// Waits until this contender becomes a holder.
-    pub(super) async fn wait_until_first(self) -> Result<Holder, ClientError> {
+    async fn wait_until_first(self) -> Result<Holder, ClientError> {
         // Whether the watch on the predecessor has fired. Only an injected bug uses this flag.
         let mut woken = false;
         loop {
             let position = match woken && !self.client.bugs().relists_when_woken() {
                 true => Position::First,
-                false => self.position().await?,
+                false => self.position(0).await?,
             };
             let predecessor = match position {
                 Position::Behind(predecessor) => predecessor,
@@ -220,7 +276,7 @@ impl Contender {
                     continue;
                 }
                 Position::First => match self.register_hold() {
-                    Ok(hold) => return Ok(self.into_holder(hold)),
+                    Ok(hold) => return Ok(Holder::new(self, hold)),
                     Err(HoldRefused::Disconnected) => {
                         wait_for_read_write(&self.client).await;
                         woken = false;
@@ -260,7 +316,7 @@ impl Contender {
     async fn wait_for_permit(&self) -> Result<(), ClientError> {
         match self.client.get_children_watch(self.object.clone()).await {
             Ok((names, watch)) => {
-                if let Position::Full = self.position_among(&names)?
+                if let Position::Full = self.position_among(&names, 0)?
                     && let Watched::SessionEnded = watch.await
                 {
                     return Err(ClientError::SessionExpired);
@@ -273,24 +329,14 @@ impl Contender {
         }
     }
 
-    /// Becomes a holder without checking the queue. Used only by injected bugs.
-    pub(super) async fn hold_unchecked(self) -> Result<Holder, ClientError> {
-        loop {
-            match self.register_hold() {
-                Ok(hold) => return Ok(self.into_holder(hold)),
-                Err(HoldRefused::Disconnected) => wait_for_read_write(&self.client).await,
-                Err(HoldRefused::SessionOver) => return Err(ClientError::SessionExpired),
-            }
-        }
-    }
-
     /// Becomes a holder if that needs no waiting. Otherwise leaves the queue and returns `None`.
-    pub(super) async fn try_hold(self) -> Result<Option<Holder>, ClientError> {
+    async fn try_hold(self) -> Result<Option<Holder>, ClientError> {
+        let reserved = self.kind.capacity() > 1 && !self.client.bugs().grants_last_permit();
         loop {
-            match self.position().await? {
+            match self.position(usize::from(reserved)).await? {
                 Position::Behind(_) | Position::Full => return Ok(None),
                 Position::First => match self.register_hold() {
-                    Ok(hold) => return Ok(Some(self.into_holder(hold))),
+                    Ok(hold) => return Ok(Some(Holder::new(self, hold))),
                     Err(HoldRefused::Disconnected) => wait_for_read_write(&self.client).await,
                     Err(HoldRefused::SessionOver) => return Err(ClientError::SessionExpired),
                 },
@@ -302,7 +348,9 @@ impl Contender {
     ///
     /// A contender that is first in the listing stays first. The listing includes the contender's
     /// own node, so any node that the listing lacks is newer and has a higher sequence number.
-    async fn position(&self) -> Result<Position, ClientError> {
+    ///
+    /// `reserved` permits count as taken. Only an injected bug reserves any.
+    async fn position(&self, reserved: usize) -> Result<Position, ClientError> {
         let names = loop {
             match self.client.get_children(self.object.clone()).await {
                 Ok(names) => break names,
@@ -311,16 +359,16 @@ impl Contender {
                 Err(error) => return Err(error),
             }
         };
-        self.position_among(&names)
+        self.position_among(&names, reserved)
     }
 
     /// Returns this contender's position among `names`.
-    fn position_among(&self, names: &[Arc<str>]) -> Result<Position, ClientError> {
+    fn position_among(&self, names: &[Arc<str>], reserved: usize) -> Result<Position, ClientError> {
         let own = self.own_node();
         if own.owner != self.client.session() {
             return Err(ClientError::SessionExpired);
         }
-        // Without injected bugs, the next four flags are false and `capacity` is not raised.
+        // Without injected bugs, the next six flags are false and `capacity` is not raised.
         let bugs = self.client.bugs();
         let (compares_as_text, compares_full_names) = (
             !bugs.sorts_sequences_as_numbers(),
@@ -329,6 +377,8 @@ impl Contender {
         let checks_only_predecessor =
             self.kind == HoldKind::Read && !bugs.reader_waits_for_all_writers();
         let ignores_readers = self.kind == HoldKind::Write && !bugs.writer_waits_for_readers();
+        let watches_holder = !bugs.watches_nearest_predecessor();
+        let joins_readers = self.kind == HoldKind::Read && !bugs.reader_yields_to_waiting_writer();
         let mut capacity = self.kind.capacity();
         if capacity > 1 && !bugs.enforces_permit_limit() {
             capacity += 1;
@@ -338,6 +388,8 @@ impl Contender {
         // The nearest contender that this one must wait for, as its distance in the queue (negative
         // means earlier) and its name.
         let mut predecessor: Option<(i32, &str)> = None;
+        // For an injected bug: the earliest contender, as its distance in the queue and its marker.
+        let mut head: Option<(i32, &str)> = None;
         for name in names {
             let mut markers = self.kind.queue_markers().iter();
             let parsed = markers.find_map(|marker| Some((*marker, sequence_of(name, marker)?)));
@@ -361,9 +413,12 @@ impl Contender {
                 sequence.wrapping_sub(own.sequence)
             };
             present |= distance == 0;
+            if joins_readers && distance < head.map_or(0, |(earliest, _)| earliest) {
+                head = Some((distance, marker));
+            }
             if distance < 0 && must_wait_for {
                 ahead += 1;
-                if predecessor.is_none_or(|(nearest, _)| distance > nearest) {
+                if predecessor.is_none_or(|(nearest, _)| (distance > nearest) != watches_holder) {
                     predecessor = Some((distance, name));
                 }
             }
@@ -376,10 +431,13 @@ impl Contender {
         }
         Ok(match predecessor {
             None => Position::First,
+            Some(_) if head.is_some_and(|(_, marker)| marker == self.kind.marker()) => {
+                Position::First
+            }
             Some((_, name)) if checks_only_predecessor && name.contains(self.kind.marker()) => {
                 Position::First
             }
-            Some(_) if ahead < capacity => Position::First,
+            Some(_) if ahead + reserved < capacity => Position::First,
             Some(_) if capacity > 1 => Position::Full,
             Some((_, name)) => Position::Behind(child_path(&self.object, name)),
         })
@@ -403,16 +461,9 @@ impl Contender {
         let mut port = self.client.port().lock();
         let token = port.fencing_token(&self.object, own.czxid);
         let hold = port.start_hold(&self.object, self.kind, token, own.owner)?;
+        let object = self.object.clone();
+        port.log(ApiEvent::Held { hold, object });
         Ok(RegisteredHold { hold, token })
-    }
-
-    fn into_holder(mut self, RegisteredHold { hold, token }: RegisteredHold) -> Holder {
-        self.has_held = true;
-        Holder {
-            hold,
-            token,
-            contender: self,
-        }
     }
 
     fn own_node(&self) -> &OwnNode {
@@ -448,144 +499,14 @@ impl Contender {
 
 impl Drop for Contender {
     fn drop(&mut self) {
-        if !self.client.bugs().deletes_node_on_failure() && !self.has_held {
+        let bugs = self.client.bugs();
+        let is_permit = matches!(self.kind, HoldKind::Permit { .. });
+        let keeps_node =
+            !bugs.deletes_node_on_failure() || is_permit && !bugs.deletes_node_of_canceled_permit();
+        if keeps_node && !self.has_held {
             return;
         }
         self.discard(false);
-    }
-}
-
-/// A contender that has a hold. Dropping it releases the hold and deletes the node.
-pub(super) struct Holder {
-    /// The hold's ID in the port.
-    hold: u64,
-    /// The fencing token.
-    token: Zxid,
-    contender: Contender,
-}
-
-impl Holder {
-    pub(super) fn token(&self) -> Zxid {
-        self.token
-    }
-
-    pub(super) fn path(&self) -> &ZPath {
-        &self.contender.own_node().path
-    }
-
-    /// Whether the client is connected and, as far as it knows, still the holder.
-    pub(super) fn is_certain(&self) -> bool {
-        self.contender.client.port().lock().is_certain(self.hold)
-    }
-
-    /// Whether the hold is permanently lost because its session has ended.
-    pub(super) fn is_over(&self) -> bool {
-        self.contender.client.port().lock().is_over(self.hold)
-    }
-
-    /// Returns a future that resolves when the hold becomes uncertain.
-    pub(super) fn lost(&self) -> Loss {
-        let losses = self.contender.client.port().lock().losses(self.hold);
-        Loss {
-            client: self.contender.client.clone(),
-            hold: self.hold,
-            losses,
-            waiter: None,
-        }
-    }
-
-    /// Releases the hold, and waits until the node is deleted or its session has ended.
-    pub(super) async fn leave(mut self) -> Result<(), ClientError> {
-        let ended = {
-            let mut port = self.contender.client.port().lock();
-            port.drop_hold(self.hold);
-            port.session != self.contender.own_node().owner
-        };
-        if ended {
-            self.contender.node = Node::None;
-            return Ok(());
-        }
-        match self.contender.discard(true) {
-            Some(ticket) => {
-                let discarded = Discarded::new(self.contender.client.port().clone(), ticket);
-                discarded.await.map(drop)
-            }
-            None => Ok(()),
-        }
-    }
-
-    /// Releases the hold, and deletes the node and its parent atomically. Succeeds only if the
-    /// client can confirm the deletion before its session ends.
-    pub(super) async fn release_and_delete_parent(mut self) -> Result<(), ClientError> {
-        let client = self.contender.client.clone();
-        let (own, object) = (self.path().clone(), self.contender.object.clone());
-        client.port().lock().drop_hold(self.hold);
-        let mut in_doubt = false;
-        loop {
-            if client.session() != self.contender.own_node().owner {
-                return Err(ClientError::SessionExpired);
-            }
-            let both = Multi::new()
-                .delete(own.clone(), -1)
-                .delete(object.clone(), -1);
-            match client.multi(both).await {
-                Ok(_) => break,
-                Err(ClientError::ConnectionLoss { sent }) => in_doubt |= sent,
-                Err(ClientError::Service(ErrorCode::NotReadOnly)) => {
-                    wait_for_read_write(&client).await
-                }
-                Err(ClientError::MultiFailed { errors }) => match errors.first() {
-                    // Only the parent's delete failed, because another contender has a node under
-                    // it. That contender will see this holder's node and leave, so retry.
-                    Some(ErrorCode::Ok) => client.sleep(RETRY_DELAY).await,
-                    _ if in_doubt => break,
-                    _ => return Err(self.contender.deleted_error()),
-                },
-                Err(error) => return Err(error),
-            }
-        }
-        self.contender.node = Node::None;
-        Ok(())
-    }
-}
-
-/// The delay before retrying a delete that a departing contender blocks.
-const RETRY_DELAY: Duration = Duration::from_millis(10);
-
-impl Drop for Holder {
-    fn drop(&mut self) {
-        // Record the release in the history before the contender's drop deletes the node.
-        self.contender.client.port().lock().drop_hold(self.hold);
-    }
-}
-
-/// Resolves when a hold becomes uncertain. See [`Guard::lost`](super::lock::Guard::lost).
-#[must_use = "futures do nothing unless awaited"]
-pub struct Loss {
-    client: Client,
-    /// The hold's ID in the port.
-    hold: u64,
-    /// The hold's loss count when this future was created.
-    losses: u32,
-    /// This future's waiter ID, or `None` before the first poll.
-    waiter: Option<u64>,
-}
-
-impl Future for Loss {
-    type Output = ();
-
-    fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
-        let this = self.get_mut();
-        let mut port = this.client.port().lock();
-        port.poll_loss(this.hold, this.losses, &mut this.waiter, cx)
-    }
-}
-
-impl Drop for Loss {
-    fn drop(&mut self) {
-        if let Some(waiter) = self.waiter {
-            self.client.port().lock().forget_loss(self.hold, waiter);
-        }
     }
 }
 

@@ -4,6 +4,7 @@
 //! connection ends, then the session ends.
 
 use super::{InFlight, Link, Session};
+use crate::bugs::BreakableRules;
 use crate::{Effect, Outcome};
 use zabsim_types::{CallId, ErrorCode, ServerId, SessionChange, SessionId, Time, Xid};
 
@@ -15,6 +16,9 @@ impl Session {
             Link::Connecting { .. } | Link::Attaching { .. } | Link::Up { .. } => {
                 self.stop_probing(out);
                 self.fail_in_flight(out);
+                if !self.config.bugs.keeps_queued_requests() {
+                    self.fail_queued(ErrorCode::ConnectionLoss, out);
+                }
                 self.schedule_reconnect(now, out);
             }
         }
@@ -47,7 +51,9 @@ impl Session {
             {
                 self.closing &= !closes;
                 self.is_abandoned |= closes && self.abandons_on_lost_close;
-                out.push(lost_effect(call, ErrorCode::ConnectionLoss, Some(xid)));
+                if self.config.bugs.fails_in_flight_requests() {
+                    out.push(lost_effect(call, ErrorCode::ConnectionLoss, Some(xid)));
+                }
             }
         }
         if let Link::Up { .. } = self.link {

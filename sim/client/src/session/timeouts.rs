@@ -7,6 +7,7 @@
 use super::probe::Probe;
 use super::{Link, Session};
 use crate::Effect;
+use crate::bugs::BreakableRules;
 use zabsim_types::{ClientFrame, SessionId, Time};
 
 /// The maximum ping interval in microseconds (`MAX_SEND_PING_INTERVAL`).
@@ -84,6 +85,7 @@ impl Session {
     fn expiry_deadline(&self) -> Time {
         match self.id {
             SessionId::NONE => Time(u64::MAX),
+            _ if !self.config.bugs.expires_without_server() => Time(u64::MAX),
             _ => self.last_received_at.plus(self.timeout_us() * 4 / 3),
         }
     }

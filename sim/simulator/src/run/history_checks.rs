@@ -5,8 +5,10 @@ use super::{lost_ensembles, violation_of};
 use crate::simulator::{Ending, Finding, Simulator};
 use crate::spec::Plan;
 use zabsim_model::checks::Pieces;
+use zabsim_model::internal::diagnose_run;
 use zabsim_model::{CommittedLog, Options, Settings, Staleness, znode};
 use zabsim_types::diagnosis;
+use zabsim_types::internal::api_log::ApiLog;
 use zabsim_types::internal::run::CheckReport;
 use zabsim_types::{Id, Time};
 
@@ -128,6 +130,15 @@ pub(crate) fn check_segment(
     pieces.check(history, log, &options, since, ends_segment)
 }
 
+/// Takes the run's API log.
+fn api_log(simulator: &Simulator) -> ApiLog {
+    let built_in = (simulator.clients.iter()).filter(|client| client.external.is_none());
+    ApiLog {
+        clients: built_in.map(|client| client.id).collect(),
+        records: simulator.recorder.api_log().close(),
+    }
+}
+
 /// Checks the history against the committed log and the reference model, and returns the earliest
 /// violation. Appends each check's result to `checks` and stores the committed log in `log`.
 /// `cited_events` receives the indexes of the history events that the violation involves.
@@ -158,9 +169,11 @@ pub(super) fn check_history(
     let all = match lost.is_empty() {
         true => {
             let initial = simulator.initial_tree().map(|tree| &**tree);
-            zabsim_model::checks::diagnose_from(
+            let history = simulator.recorder.history();
+            diagnose_run(
                 initial,
-                simulator.recorder.history(),
+                history,
+                &api_log(simulator),
                 Some(witness),
                 options,
             )

@@ -254,7 +254,7 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
 
 /// Returns the IDs of the bugs in catalog order.
 fn bug_ids(bugs: zab::InjectedBugs) -> Vec<String> {
-    bugs.iter().map(|bug| bug.to_string()).collect()
+    bugs.members().map(|bug| bug.to_string()).collect()
 }
 
 /// Reports the liveness phase as a check. The examined items are the leader and every surviving

@@ -57,7 +57,8 @@ use reader::{Source, Table};
 use source_locations::{SourceLocations, in_table};
 use std::collections::{BTreeMap, BTreeSet};
 use toml::de::DeTable;
-use zab::{Bug, InjectedBugs};
+use zab::InjectedBugs;
+use zabsim_bugs::internal::Bug;
 use zabsim_simulator::internal::spec::settings::{ENVIRONMENT, SETTINGS, Setting};
 use zabsim_simulator::internal::spec::{Ensemble, Fault, Plan, ScriptedOp};
 use zabsim_simulator::internal::{ProgramSpec, parse_seed};
@@ -518,7 +519,7 @@ fn read_clients(value: &reader::Value<'_>) -> Result<Vec<u32>, FormatError> {
 fn read_bugs(value: &reader::Value<'_>) -> Result<InjectedBugs, FormatError> {
     let mut bugs = InjectedBugs::NONE;
     for name in value.list()? {
-        bugs = bugs.and(bug_named(name.str()?).map_err(|reason| name.error(reason))?);
+        bugs = bugs.with(bug_named(name.str()?).map_err(|reason| name.error(reason))?);
     }
     Ok(bugs)
 }

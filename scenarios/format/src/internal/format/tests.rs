@@ -509,7 +509,7 @@ fn faults_target_programs_by_name() {
 fn a_fully_generated_scenario_keeps_its_injected_bugs() {
     let text = "bugs = [\"zookeeper-4643\", \"vote-by-id-first\"]\n[random]\nprofile = \"any\"\nwhole = true\n";
     let injected = parse(text).expect("valid input");
-    let bugs = InjectedBugs::of(&[Bug::EpochBeforeHistory, Bug::VoteById]);
+    let bugs = InjectedBugs::from_bugs(&[Bug::EpochBeforeHistory, Bug::VoteById]);
     assert_eq!(injected.plan.bugs, bugs);
     assert_eq!(injected.generate(7).plan.bugs, bugs);
     for scenario in [injected.clone(), injected.generate(7)] {

@@ -33,7 +33,7 @@ impl Scenario {
             line("strict = true".to_string());
         }
         if !plan.bugs.is_empty() {
-            let ids: Vec<&str> = plan.bugs.iter().map(|bug| bug.entry().id).collect();
+            let ids: Vec<&str> = plan.bugs.members().map(|bug| bug.entry().id).collect();
             line(format!("bugs = {ids:?}"));
         }
         if let Some(path) = &self.tree {

@@ -120,6 +120,9 @@ impl Simulator {
                 }
                 ClientEvent::Asks(*conn, frame)
             }
+            Input::ClientOpened { conn } => {
+                return self.checks.on_connection(self.servers[server].id, *conn);
+            }
             Input::ClientClosed { conn } => ClientEvent::Gone(*conn),
             Input::Timer(timer) => {
                 self.check_idle(server);

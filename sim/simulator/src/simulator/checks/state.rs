@@ -7,6 +7,7 @@ use crate::environment::starting_tree::StartingTree;
 use crate::record::committed_log::Log;
 use crate::spec::{Plan, quorum_config};
 use zabsim_invariants::{Checks, Facts, Files, Observed, ServiceFacts};
+use zabsim_server::ConnId;
 use zabsim_types::{ServerId, Time};
 
 /// One observation in this many is timed.
@@ -78,6 +79,13 @@ impl StepChecks {
         self.disturbed_at = now;
     }
 
+    /// Reports that `server` is about to process a new client connection.
+    pub(super) fn on_connection(&mut self, server: ServerId, conn: ConnId) {
+        if self.is_enabled {
+            self.invariants.opens(server, conn);
+        }
+    }
+
     /// Checks an event of `server`, and returns whether an invariant is violated.
     #[inline]
     pub(super) fn observe(&mut self, now: Time, server: ServerId, observed: &Observed<'_>) -> bool {
@@ -138,6 +146,8 @@ fn new_checks(plan: &Plan) -> Checks {
     service.unused_container_ms = plan.ensemble.rules.unused_container_ms;
     service.local_sessions = plan.ensemble.local_sessions;
     service.upgrade_local_sessions = plan.ensemble.upgrade_local_sessions;
+    service.connections_max = plan.ensemble.rules.connections_max;
+    service.session_timeouts_ms = Some(plan.ensemble.session_timeouts_ms());
     Checks::new(Facts {
         joiners: non_members(&quorum, plan.ensemble.servers() as u8).collect(),
         first_configuration: plan.ensemble.rules.first_configuration.clone(),

@@ -14,6 +14,7 @@ use crate::simulator::clients::Claimant;
 use crate::spec::FIRST_SCRIPTED_CALL;
 use zabsim_client::{Command, Effect, Input, Outcome as CallOutcome};
 use zabsim_collections::CompactSort;
+use zabsim_types::internal::api_log::ApiEvent;
 use zabsim_types::{
     CallId, ClientFrame, ErrorCode, HistoryEvent, HistoryKind, Op, OpResult, Reply, ServerFrame,
     ServerId, SessionChange, SessionId,
@@ -527,6 +528,12 @@ impl Simulator {
         self.client_input(client, None, Input::Open);
     }
 
+    /// Adds an event of a client's process to the API log.
+    fn log_process_event(&self, client: usize, event: ApiEvent) {
+        let process = self.clients[client].id;
+        self.recorder.api_log().push(process, self.now, event);
+    }
+
     /// Kills a client process, and records the outcomes of its in-flight requests as unknown.
     pub(crate) fn crash_client(&mut self, client: usize) {
         let node = self.client_node(client);
@@ -541,6 +548,7 @@ impl Simulator {
         process.probe = None;
         process.port.kill();
         let id = process.id;
+        self.log_process_event(client, ApiEvent::Crashed);
         self.record(Actor::Client(id.0), &Entry::Process(ProcessEvent::Crashes));
         self.clients.executor.kill(id.0);
         self.end_claims_of(&Claimant::Client(client));
@@ -569,6 +577,7 @@ impl Simulator {
     pub(crate) fn pause_client(&mut self, client: usize) {
         if self.clients[client].pause_count == 0 {
             self.begin_unaware_span(Claimant::Client(client));
+            self.log_process_event(client, ApiEvent::Paused);
         }
         self.clients.processes[client].pause_count += 1;
         self.record(
@@ -584,6 +593,7 @@ impl Simulator {
         process.pause_count -= 1;
         if process.pause_count == 0 {
             self.end_unaware_span(&Claimant::Client(client));
+            self.log_process_event(client, ApiEvent::Resumed);
         }
         self.record(
             self.client_actor(client),

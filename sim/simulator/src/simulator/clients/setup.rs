@@ -6,10 +6,11 @@ use crate::environment::network::Node;
 use crate::environment::program::{Program, ProgramContext};
 use crate::simulator::Simulator;
 use crate::spec::random::Stream;
-use crate::spec::streams;
+use crate::spec::{history_id, streams};
 use std::collections::VecDeque;
+use zabsim_client::internal::attach_log;
 use zabsim_client::{Port, Session};
-use zabsim_types::{ProcessId, ServerId, SessionId};
+use zabsim_types::{CallId, ProcessId, ServerId, SessionId};
 
 /// A client's delay between connection attempts, in microseconds.
 const RECONNECT_US: u64 = 100_000;
@@ -61,8 +62,11 @@ impl Simulator {
         let port = Port::new(guid_seed);
         port.set_injected_bugs(self.plan.bugs);
         port.call_by(&self.clients.with_commands, client as u32);
+        let id = ProcessId(client as u32 + 1);
+        let request_base = history_id(id.0, CallId(0));
+        attach_log(&port, self.recorder.api_log(), id, request_base);
         ClientProcess {
-            id: ProcessId(client as u32 + 1),
+            id,
             session,
             session_before: SessionId::NONE,
             port,

@@ -11,6 +11,7 @@ use crate::record::trace::{Actor, Entry, Trace, TraceLine};
 use crate::simulator::Simulator;
 use crate::spec::limits::Capture;
 use std::collections::BTreeMap;
+use zabsim_client::internal::SharedLog;
 use zabsim_types::internal::run::{ClientOps, FaultRecord, RefusalRecord, TimelineEntry, Topic};
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{HistoryEvent, HistoryKind, Time};
@@ -42,6 +43,8 @@ pub(crate) struct Recorder {
     /// requested.
     landmarks: Option<Box<landmarks::Landmarks>>,
     records: Records,
+    /// The results that the built-in clients returned to their callers.
+    api_log: SharedLog,
     /// The estimated size of the history. The run ends early if it reaches its limit.
     history_size: history_limit::HistorySize,
     /// Whether events are recorded and checked.
@@ -56,6 +59,7 @@ impl Recorder {
             diagram: None,
             landmarks: None,
             records: Records::default(),
+            api_log: SharedLog::default(),
             history_size: history_limit::HistorySize::new(),
             is_recording: true,
         }
@@ -83,6 +87,10 @@ impl Recorder {
 
     pub(crate) fn history(&self) -> &[HistoryEvent] {
         &self.records.history
+    }
+
+    pub(crate) fn api_log(&self) -> &SharedLog {
+        &self.api_log
     }
 
     pub(crate) fn trace(&self) -> &Trace {
@@ -114,6 +122,7 @@ impl Recorder {
             _ => {}
         }
         self.records.history.push(event);
+        self.api_log.set_history_len(self.records.history.len());
     }
 
     pub(super) fn insert_in_timeline(&mut self, index: usize, entries: Vec<TimelineEntry>) {

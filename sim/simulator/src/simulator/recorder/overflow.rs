@@ -16,6 +16,7 @@ impl Simulator {
         self.recorder.diagram = None;
         // Free the allocations too, since they may account for most of the memory.
         self.recorder.records.history = Vec::new();
+        self.recorder.api_log.close();
         self.servers.free_committed();
         recorded
     }

@@ -1,0 +1,67 @@
+//! Records a call of a recipe's method in the [API log](crate::api_log). The requests and watches
+//! that the call uses while it is polled are attributed to it.
+
+use crate::port::Port;
+use crate::{Client, ClientError};
+use std::future::poll_fn;
+use std::pin::pin;
+use zabsim_types::ZPath;
+use zabsim_types::internal::api_log::{ApiEvent, CallResult, Method, RecipeCallId};
+
+/// Runs `body` as a call of `method` on the recipe at `object`. `meaning` interprets its result.
+pub(super) async fn logged<T>(
+    client: &Client,
+    method: Method,
+    object: &ZPath,
+    meaning: fn(&T) -> CallResult,
+    body: impl Future<Output = T>,
+) -> T {
+    let port = client.port();
+    let Some(id) = port.lock().log_call(method, object) else {
+        return body.await;
+    };
+    let mut call = OpenCall {
+        port,
+        id,
+        result: CallResult::Unspecified,
+    };
+    let mut body = pin!(body);
+    let output = poll_fn(|cx| {
+        let outer = port.lock().enter_call(id);
+        let polled = body.as_mut().poll(cx);
+        port.lock().leave_call(outer, polled.is_pending());
+        polled
+    })
+    .await;
+    call.result = meaning(&output);
+    output
+}
+
+/// Interprets a result that promises nothing about the call's writes.
+pub(super) fn unspecified<T>(_: &T) -> CallResult {
+    CallResult::Unspecified
+}
+
+/// Interprets the result of an update that takes effect if and only if it succeeds, unless it
+/// reports an unknown outcome.
+pub(super) fn update_result<T>(result: &Result<T, ClientError>) -> CallResult {
+    match result {
+        Ok(_) => CallResult::Applied,
+        Err(error) if error.is_ambiguous() => CallResult::Unspecified,
+        Err(_) => CallResult::NotApplied,
+    }
+}
+
+/// Logs the end of a call when it is dropped, so that a canceled call also ends.
+struct OpenCall<'a> {
+    port: &'a Port,
+    id: RecipeCallId,
+    result: CallResult,
+}
+
+impl Drop for OpenCall<'_> {
+    fn drop(&mut self) {
+        let (call, result) = (self.id, self.result);
+        self.port.lock().log(ApiEvent::Ended { call, result });
+    }
+}
