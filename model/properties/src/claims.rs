@@ -165,6 +165,8 @@ impl<'a> Claims<'a> {
     /// latest holder may repeat its own token.
     pub fn check_tokens(&self, unaware: &[Unaware]) -> Evaluation {
         let mut highest: BTreeMap<&str, (i128, &Period<'_>)> = BTreeMap::new();
+        // The first period with each token of each resource.
+        let mut first_uses: BTreeMap<(&str, i128), &Period<'_>> = BTreeMap::new();
         let mut fenced = self
             .periods
             .iter()
@@ -176,13 +178,19 @@ impl<'a> Claims<'a> {
             let token = text
                 .strip_prefix("0x")
                 .map_or_else(|| text.parse(), |hex| i128::from_str_radix(hex, 16));
-            let found = match (token, highest.get(&*period.what)) {
+            // Compare a token with another holder's use of it, or else with the highest token.
+            let compared = token.as_ref().ok().and_then(|token| {
+                let first = *first_uses.entry((&period.what, *token)).or_insert(period);
+                let duplicate = (first.holder.name != who).then_some((*token, first));
+                duplicate.or(highest.get(&*period.what).copied())
+            });
+            let found = match (token, compared) {
                 (Err(_), _) => diagnosis!(
                     "invalid-token",
                     "{who}'s token {} for {what} is not an integer",
                     excerpt(text)
                 ),
-                (Ok(token), Some(&(before, earlier))) if token <= before => {
+                (Ok(token), Some((before, earlier))) if token <= before => {
                     // A paused holder may report an old token late, which is allowed. A pause does
                     // not excuse two holders with the same token.
                     let is_allowed = match token == before {

@@ -78,11 +78,16 @@ fn a_pause_excuses_an_old_token_but_not_a_duplicate() {
         from: Time(0),
         until: Time(10),
     }];
-    // `a` acquires the lock with token 2, and then `b` acquires it with `token` at time `at`. The
-    // grace period of `b` ends at 15.
-    for (token, at, is_allowed) in [("1", 14, true), ("1", 15, false), ("2", 14, false)] {
+    // `a` acquires the lock with tokens 2 and 3, and then `b` acquires it with `token` at time `at`.
+    // The grace period of `b` ends at 15.
+    for (token, at, is_allowed) in [
+        ("1", 14, true),
+        ("1", 15, false),
+        ("2", 14, false),
+        ("3", 14, false),
+    ] {
         let mut claims = Claims::default();
-        for (who, token, at) in [("a", "2", 1), ("b", token, at)] {
+        for (who, token, at) in [("a", "2", 1), ("a", "3", 2), ("b", token, at)] {
             claims.acquire(
                 Holder::new(who, 0, &options, 5),
                 "lock".into(),

@@ -4,7 +4,8 @@
 //! checkpoint. The check reads the pipeline's nodes ([`zabsim_types::pipeline`]) from the committed
 //! log. Whenever the checkpoint moves, each window's result must aggregate the elements before the
 //! checkpoint, in order and once each. If the run ended with a fault-free period
-//! (`Options::quiet_end`), the checkpoint must be past all elements.
+//! (`Options::quiet_end`), the checkpoint must be past all elements, and the final results must
+//! still be right.
 //!
 //! A pipeline may exist before the log's first transaction. Such a pipeline is checked only if the
 //! log writes one of its elements, results or checkpoints. Otherwise, the log does not show that
@@ -109,6 +110,12 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     )
                     .about(path)
                 });
+            } else if let Some(reason) = pipeline.wrong_result().filter(|_| count > 0) {
+                finding.fail(end, || {
+                    let at_end =
+                        |reason: &str| format!("{path} has processed all elements, but {reason}");
+                    reason.map_message(at_end).about(path)
+                });
             }
         }
     }
@@ -160,6 +167,11 @@ impl Pipeline {
             *expected = expected.with(element);
         }
         self.processed_count = to;
+        self.wrong_result()
+    }
+
+    /// Returns a violation if the results differ from those of a sequential execution.
+    fn wrong_result(&self) -> Option<Diagnosis> {
         let windows = self.expected.keys().chain(self.results.keys());
         let mut wrong =
             windows.filter(|window| self.expected.get(window) != self.results.get(window));
@@ -238,6 +250,20 @@ mod tests {
             "{twice}"
         );
         assert!(!all("5 of 1").0, "the result omits an element");
+    }
+
+    #[test]
+    fn a_result_that_is_rewritten_after_the_last_checkpoint_is_found() {
+        let rest = [
+            ("window-0", "12 of 2"),
+            ("checkpoint", "up to 3 in windows of 100 ms"),
+            ("window-0", "17 of 3"),
+        ];
+        let (_, late) = run_check(&[&WRITES_FOR_TWO_ELEMENTS[..], &rest].concat());
+        assert!(
+            late.contains("all elements, but the result of window 0"),
+            "{late}"
+        );
     }
 
     #[test]

@@ -131,10 +131,13 @@ fn is_first_in_line(input: &Input<'_>, claim: &Claim<'_>) -> bool {
 }
 
 /// Whether the claim ended as soon as its client was notified of a disconnect. Also true if there
-/// was no disconnect, or if the claim was never released.
+/// was no disconnect, or if the client did nothing afterward.
 fn ends_with_the_connection(input: &Input<'_>, claim: &Claim<'_>) -> bool {
     let events = input.history.events;
-    let Some(end) = events.get(claim.until) else {
+    let is_own = |event: &&HistoryEvent| {
+        event.process == claim.process && !matches!(event.kind, HistoryKind::Claim(_))
+    };
+    let Some(end) = events.get(claim.until).or(events.iter().rfind(is_own)) else {
         return true;
     };
     let parts = |event: &HistoryEvent| {
@@ -143,7 +146,19 @@ fn ends_with_the_connection(input: &Input<'_>, claim: &Claim<'_>) -> bool {
             && event.kind == HistoryKind::Session { change }
             && event.time < end.time
     };
-    !events[claim.from..claim.until].iter().any(parts)
+    !events[claim.from..claim.until.min(events.len())]
+        .iter()
+        .any(parts)
+}
+
+/// Whether two claims on one object overlap in time, and a client explicitly deleted the older
+/// claim's node.
+fn overlap_illegally(input: &Input<'_>, one: &Claim<'_>, other: &Claim<'_>) -> bool {
+    let overlap = one.token != other.token && one.from < other.until && other.from < one.until;
+    let older = one.token.min(other.token);
+    let all = contenders(input, one.object);
+    let node = all.iter().find(|node| node.created == older);
+    overlap && node.is_some_and(|node| node.deleted.is_some() && !node.deleted_by_session_end)
 }
 
 /// Whether each lock claim is first in line and ends with its connection, and no two claims
@@ -169,13 +184,7 @@ pub(super) fn mutual_exclusion(input: &Input<'_>) -> bool {
         if one.token == other.token {
             return one.session == other.session;
         }
-        let overlap = one.from < other.until && other.from < one.until;
-        let older = one.token.min(other.token);
-        let all = contenders(input, one.object);
-        let node = all.iter().find(|node| node.created == older);
-        let was_deleted_explicitly =
-            node.is_some_and(|node| node.deleted.is_some() && !node.deleted_by_session_end);
-        !overlap || !was_deleted_explicitly
+        !overlap_illegally(input, one, other)
     };
     claims
         .iter()
@@ -186,7 +195,7 @@ pub(super) fn mutual_exclusion(input: &Input<'_>) -> bool {
 }
 
 /// Whether each leadership claim is first in line and ends with its connection, each term has one
-/// leader, and no client's terms decrease.
+/// leader, no client's terms decrease, and no claims overlap illegally.
 pub(super) fn one_leader(input: &Input<'_>) -> bool {
     let claims = claims(
         input,
@@ -203,7 +212,8 @@ pub(super) fn one_leader(input: &Input<'_>) -> bool {
         let has_one_leader = one.token != other.token || one.process == other.process;
         let terms_increase =
             one.process != other.process || one.from > other.from || one.token <= other.token;
-        one.object != other.object || has_one_leader && terms_increase
+        one.object != other.object
+            || has_one_leader && terms_increase && !overlap_illegally(input, one, other)
     };
     claims
         .iter()

@@ -75,6 +75,7 @@ fn a_leader_may_repeat_its_term_but_not_return_to_an_earlier_one() {
         ensemble.step(1, "/vote", RecipeStep::LeaderElected { term });
     }
     assert_verdict(&ensemble.clone().finish(), "one-leader-per-term", true);
+    ensemble.step(1, "/vote", RecipeStep::LeaderResigned { term: second });
     ensemble.step(1, "/vote", RecipeStep::LeaderElected { term: first });
     // Expect two violations: the term decreased, and the earlier term's node no longer exists.
     let detail = report(&ensemble.finish(), "one-leader-per-term").detail;
@@ -161,5 +162,73 @@ fn a_client_may_call_a_removed_instance_for_one_session_timeout() {
         ensemble.pause(pause_ms);
         ensemble.step(2, "/instance", RecipeStep::Called);
         assert_verdict(&ensemble.finish(), "live-traffic", is_legal);
+    }
+}
+
+#[test]
+fn a_claim_that_is_never_released_may_outlast_a_disconnect_only_by_a_crash() {
+    let mut ensemble = TestEnsemble::new(1, 1);
+    ensemble.execute(1, create("/lock"));
+    let token = ensemble.execute(1, ephemeral_sequential("/lock/x-"));
+    ensemble.step(1, "/lock", RecipeStep::LockAcquired { token });
+    ensemble.disconnect(1);
+    assert_verdict(&ensemble.clone().finish(), "mutual-exclusion", true);
+    ensemble.reconnect(1, 0);
+    assert_verdict(&ensemble.finish(), "mutual-exclusion", false);
+}
+
+#[test]
+fn a_leader_must_resign_before_it_deletes_its_node() {
+    for resigns_first in [true, false] {
+        let mut ensemble = TestEnsemble::new(2, 1);
+        ensemble.execute(1, create("/vote"));
+        let terms = [1, 2].map(|client| ensemble.execute(client, ephemeral_sequential("/vote/x-")));
+        ensemble.step(1, "/vote", RecipeStep::LeaderElected { term: terms[0] });
+        if resigns_first {
+            ensemble.step(1, "/vote", RecipeStep::LeaderResigned { term: terms[0] });
+        }
+        ensemble.execute(1, delete("/vote/x-0000000000"));
+        ensemble.execute(2, list("/vote"));
+        ensemble.step(2, "/vote", RecipeStep::LeaderElected { term: terms[1] });
+        assert_verdict(&ensemble.finish(), "one-leader-per-term", resigns_first);
+    }
+}
+
+#[test]
+fn a_view_may_drop_only_a_deleted_node_and_must_not_restore_it() {
+    let mut ensemble = TestEnsemble::new(1, 1);
+    let first = ensemble.execute(1, create("/a"));
+    let second = ensemble.execute(1, set("/a", "second"));
+    let (view, levels) = (1, 0);
+    ensemble.step(1, "/a", RecipeStep::ViewBegun { view, levels });
+    for version in [first, Zxid::ZERO] {
+        ensemble.step(1, "/a", RecipeStep::ViewShown { view, version });
+    }
+    assert_verdict(&ensemble.clone().finish(), "convergence", false);
+    ensemble.execute(1, delete("/a"));
+    let recreated = ensemble.execute(1, create("/a"));
+    for (version, is_legal) in [(recreated, true), (second, false)] {
+        let mut restored = ensemble.clone();
+        restored.step(1, "/a", RecipeStep::ViewShown { view, version });
+        assert_verdict(&restored.finish(), "convergence", is_legal);
+    }
+}
+
+#[test]
+fn an_admitted_participant_counts_for_its_own_round_even_if_it_never_reports() {
+    for (listed_round, is_legal) in [(2, true), (1, false)] {
+        let mut ensemble = TestEnsemble::new(2, 1);
+        ensemble.execute(1, create("/start"));
+        ensemble.execute(1, ephemeral("/start/silent"));
+        let token = ensemble.execute(2, ephemeral("/start/late"));
+        let admitted = format!("2\n{listed_round} silent\n2 late");
+        ensemble.execute(2, set("/start", &admitted));
+        let (size, round) = (2, 2);
+        ensemble.step(
+            2,
+            "/start",
+            RecipeStep::BarrierEntered { token, size, round },
+        );
+        assert_verdict(&ensemble.finish(), "barrier", is_legal);
     }
 }

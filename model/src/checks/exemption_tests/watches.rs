@@ -40,15 +40,27 @@ fn a_guarded_event_is_due_once_the_clients_credentials_are_in_effect() {
 
 #[test]
 fn an_event_for_an_unreadable_node_is_found() {
-    let mut run = run_with_guarded_change(&[], &[]);
+    assert_verdict(&run_with_leaked_event(&[]), "watches", false);
+}
+
+#[test]
+fn later_credentials_do_not_excuse_an_event_for_an_unreadable_node() {
+    assert_verdict(&run_with_leaked_event(&[add_auth()]), "watches", false);
+}
+
+/// A run in which client 1 gets an event for a node that it may not read, and then makes the
+/// requests `after_event`.
+fn run_with_leaked_event(after_event: &[Op]) -> Run {
+    let mut run = run_with_guarded_change(&[], after_event);
     let zxid = run.witness.txns.last().map(|txn| txn.zxid);
-    let last = last_position(&run, is_response);
+    let of_writer = |event: &HistoryEvent| event.process == ProcessId(2);
+    let last = run.history.iter().rposition(of_writer).expect("a write") + 1;
     let mut leaked = run.history[last].clone();
     let (kind, path) = (WatchKind::NodeDataChanged, "/a".into());
     let (conn, event) = (1, WatchEvent { kind, path });
     leaked.kind = HistoryKind::Watch { zxid, conn, event };
     run.history.insert(last, leaked);
-    assert_verdict(&run, "watches", false);
+    run
 }
 
 #[test]
@@ -116,5 +128,38 @@ fn only_a_server_before_3_9_may_deny_a_watch() {
     for is_before_3_9 in [true, false] {
         run.options.events_name_changes = !is_before_3_9;
         assert_verdict(&run, "watches", is_before_3_9);
+    }
+}
+
+/// An external client may ask to restore a watch on any path.
+#[test]
+fn a_catch_up_delete_for_an_unchanged_path_needs_the_node_to_be_absent() {
+    for (path, is_legal) in [("/absent", true), ("/zookeeper", false)] {
+        let mut ensemble = TestEnsemble::new(1, 1);
+        let zxid = ensemble.execute(1, create("/other"));
+        let mut run = ensemble.finish();
+        let mut named = NamedWatches::default();
+        (named.relative, named.data) = (zxid, vec![path.into()]);
+        let session = |change| HistoryKind::Session { change };
+        let (relative, conn, kind, path) = (zxid, 1, WatchKind::NodeDeleted, path.into());
+        let event = WatchEvent { kind, path };
+        for kind in [
+            session(SessionChange::WatchesNamed(Box::default())),
+            session(SessionChange::WatchesNamed(Box::new(named))),
+            HistoryKind::Watch {
+                zxid: None,
+                conn,
+                event,
+            },
+            session(SessionChange::WatchesSet {
+                relative,
+                zxid,
+                conn,
+            }),
+        ] {
+            let last = run.history.last().expect("a response").clone();
+            run.history.push(HistoryEvent { kind, ..last });
+        }
+        assert_verdict(&run, "watches", is_legal);
     }
 }

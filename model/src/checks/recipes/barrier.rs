@@ -4,9 +4,8 @@
 //! A client arrives by creating an ephemeral node. It may enter only if the required number of
 //! nodes existed at a single zxid. That zxid must be between the creation of the client's node and
 //! the newest zxid that its session has seen. A *round* is one use of the barrier, and nodes left
-//! over from earlier rounds do not count. A client reports its round when it enters. A node may
-//! exist before the log's first transaction. The owner of such a node reports nothing, so the
-//! node's round comes from the barrier's data.
+//! over from earlier rounds do not count. A client reports its round when it enters. If it
+//! reports nothing, for example because it crashed, its node's round comes from the barrier's data.
 //!
 //! A client may leave only if every client in its round has finished. A client finishes when it
 //! reports that it is done. A client whose session has ended also counts as finished, once the
@@ -70,10 +69,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let listed = listed_rounds(evidence, replay, &nodes);
     let round_of = |node: &Contender| {
         let path: &str = &node.path;
-        let from_data = listed
-            .get(path)
-            .filter(|_| replay.starting.precedes_log(node.created));
-        rounds.get(&node.created).or(from_data).copied()
+        rounds.get(&node.created).or(listed.get(path)).copied()
     };
     for entry in &entries {
         finding.examined += 1;
@@ -139,25 +135,17 @@ fn barrier_entry<'a>(evidence: &Evidence<'a>, hold: Hold<'a>) -> Option<Entry<'a
     }
 }
 
-/// The highest round that a barrier's data ever lists for each child, by the child's path. Covers
-/// only barriers with a child that existed before the log. `nodes` has the children of each
-/// barrier, by the barrier's object index.
+/// The highest round that a barrier's data ever lists for each child, by the child's path. The
+/// keys of `nodes` are the barriers' object indexes.
 fn listed_rounds(
     evidence: &Evidence<'_>,
     replay: &Replay<'_>,
     nodes: &Lookup<u32, Vec<&Contender>>,
 ) -> Lookup<String, u32> {
     let mut rounds: Lookup<String, u32> = Lookup::new();
-    let mut changes_by_path = None;
-    for (object, children) in nodes.in_order() {
-        if !children
-            .iter()
-            .any(|node| replay.starting.precedes_log(node.created))
-        {
-            continue;
-        }
+    let changes_by_path = lifetimes_of(replay);
+    for (object, _) in nodes.in_order() {
         let barrier = evidence.history.objects[*object as usize];
-        let changes_by_path = changes_by_path.get_or_insert_with(|| lifetimes_of(replay));
         let changes = changes_by_path.get(barrier).map_or(&[][..], Vec::as_slice);
         for data in changes.iter().filter_map(|change| change.data) {
             for (round, name) in admitted_children(data) {

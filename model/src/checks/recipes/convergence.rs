@@ -6,6 +6,8 @@
 //!
 //! - Each version that a view caches belongs to a transaction that changed that node.
 //! - Each version is newer than the one that the view cached before.
+//! - A view drops a node only if the node was deleted after the cached version. It then caches no
+//!   version from before that deletion.
 //! - A configuration setting that a client reads from a view has the cached version.
 //! - A view that reports itself fresh is at least as new as its *refresh point*.
 //!
@@ -19,7 +21,7 @@
 //! monotonic reads; Shapiro et al., "Conflict-free replicated data types" (SSS'11), eventual
 //! delivery.
 
-use crate::checks::replay::node_lifetimes::{NodeChanges, lifetimes_of};
+use crate::checks::replay::node_lifetimes::{Change, NodeChanges, lifetimes_of};
 use crate::checks::{Check, Evidence, Finding};
 use std::collections::BTreeMap;
 use zabsim_collections::Lookup;
@@ -78,7 +80,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                     continue;
                 };
                 finding.examined += 1;
-                view.cached.insert(path, version);
+                let previous = view.cached.insert(path, version).unwrap_or_default();
                 let newest = view.newest_cached.entry(path).or_default();
                 if version <= *newest && version != Zxid::ZERO {
                     let newest = *newest;
@@ -100,6 +102,27 @@ fn run(evidence: &Evidence<'_>) -> Finding {
                 *newest = version.max(*newest);
                 let changes_by_path = changes_by_path.get_or_insert_with(|| lifetimes_of(replay));
                 let changes = changes_by_path.get(path).map_or(&[][..], Vec::as_slice);
+                if version == Zxid::ZERO && previous != Zxid::ZERO {
+                    match first_deletion_from(changes, previous) {
+                        // A multi can delete a node and create it again at one zxid.
+                        Some(deletion) => *newest = Zxid(deletion.0 - 1).max(*newest),
+                        None => {
+                            finding.fail_with_events(history.time(record.at), &[record.at], || {
+                                diagnosis!(
+                                    "view-dropped-live-node",
+                                    "client {} dropped version {previous} of {path} from its view, \
+                                 but the node was never deleted",
+                                    client()
+                                )
+                                .about((
+                                    ProcessId(client()),
+                                    previous,
+                                    path,
+                                ))
+                            })
+                        }
+                    }
+                }
                 let change_index = changes.binary_search_by_key(&version, |change| change.zxid);
                 if version != Zxid::ZERO && change_index.is_err() {
                     finding.fail_with_events(history.time(record.at), &[record.at], || {
@@ -169,6 +192,13 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         "node updates and freshness reports in {} views",
         views.len()
     ))
+}
+
+/// The zxid of the first deletion among `changes` that is at or after `version`, if any.
+fn first_deletion_from(changes: &[Change<'_>], version: Zxid) -> Option<Zxid> {
+    let later = &changes[changes.partition_point(|change| change.zxid < version)..];
+    let deletion = later.iter().find(|change| change.data.is_none());
+    deletion.map(|change| change.zxid)
 }
 
 /// Returns a violation if the view is older than its refresh point. `newest_seen` is the newest

@@ -47,7 +47,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let mut overlaps = 0;
     for (_, claims) in by_object.in_order() {
         check_tokens_unshared(claims, &contenders, &mut finding);
-        overlaps += check_overlaps(claims, &contenders, &mut finding);
+        overlaps += check_overlaps(claims, &contenders, Recipe::Lock, &mut finding);
     }
     finding.with_detail(format!(
         "claims on {} locks; {overlaps} overlapped a claim whose session had ended",
@@ -79,11 +79,12 @@ fn check_tokens_unshared(
     }
 }
 
-/// Reports the illegal overlaps among the `claims` for one lock, and returns the number of legal
-/// overlaps. `claims` must be sorted by start.
-fn check_overlaps(
+/// Reports the illegal overlaps among the `claims` for one lock or election, and returns the number
+/// of legal overlaps. `claims` must be sorted by start.
+pub(super) fn check_overlaps(
     claims: &[&Hold<'_>],
     contenders: &ContenderIndex<'_>,
+    recipe: Recipe,
     finding: &mut Finding,
 ) -> u64 {
     let mut open: Vec<&Hold<'_>> = Vec::new();
@@ -100,7 +101,7 @@ fn check_overlaps(
                 Some(node) if node.deleted.is_some() && !node.deleted_by_session_end => {
                     let deleted = node.deleted.unwrap_or_default();
                     let relevant_zxids = [older.token, newer.token, deleted];
-                    let about = contenders.evidence_positions(hold, Recipe::Lock, &relevant_zxids);
+                    let about = contenders.evidence_positions(hold, recipe, &relevant_zxids);
                     finding.fail_with_events(hold.time, &about, || {
                         diagnosis!(
                             "node-deleted-while-held",

@@ -2,9 +2,9 @@
 //!
 //! A claim is the period in which a party, such as a program under test, assumes that it holds a
 //! resource (see `claim.rs` in `zabsim-types`). A claim has no fencing token or node, so claims are
-//! compared only in virtual time. An overlap is *excused* while either holder is paused, and for a
-//! grace period after that holder resumes. During that time, the holder cannot know that it has
-//! lost the resource.
+//! compared only in virtual time. An overlap is *excused* while the old holder is paused, and for a
+//! grace period after it resumes. During that time, the holder cannot know that it has lost the
+//! resource. The later claim can also be the old holder's, if a pause delayed its announcement.
 //!
 //! Source: Gray and Cheriton, "Leases" (SOSP'89); Curator's tech note on session loss;
 //! apache/samza#499.
@@ -265,18 +265,22 @@ impl<'a> UnawareSpans<'a> {
         UnawareSpans(spans)
     }
 
-    /// The first time in `from..until` at which neither holder is excused, if any.
+    /// The first time in `from..until` at which neither holder is excused, if any. The newer holder
+    /// can be excused only if it was when its claim began. Otherwise it had just won the resource,
+    /// so the older holder has lost it.
     fn first_unexcused_time(
         &self,
         from: Time,
         until: Time,
-        holders: [&ClaimPeriod<'_>; 2],
+        [older, newer]: [&ClaimPeriod<'_>; 2],
     ) -> Option<Time> {
+        let late = self.excused_until(Some(&newer.claim.who), newer.from, newer.grace_us());
+        let holders = [(older, true), (newer, late.is_some())];
         let mut at = from;
         while at < until {
-            let excuses = holders.iter().flat_map(|holder| {
-                let (who, grace_us) = (&*holder.claim.who, holder.grace_us());
-                [Some(who), None].map(|who| self.excused_until(who, at, grace_us))
+            let excuses = holders.iter().flat_map(|(holder, may_be_stale)| {
+                let who = Some(&*holder.claim.who).filter(|_| *may_be_stale);
+                [who, None].map(|who| self.excused_until(who, at, holder.grace_us()))
             });
             match excuses.flatten().max() {
                 Some(excused) => at = excused,
@@ -412,10 +416,11 @@ mod tests {
     }
 
     #[test]
-    fn consecutive_pauses_excuse_the_whole_overlap() {
+    fn consecutive_pauses_of_the_old_holder_excuse_the_whole_overlap() {
         let claims = [(0, "one", "+"), (5_000, "two", "+"), (9_000, "one", "-")];
-        let pauses = [(Some("one"), 1_000, 6_000), (Some("two"), 6_050, 8_950)];
-        assert!(run_check(&claims, &pauses).ok());
-        assert!(!run_check(&claims, &pauses[..1]).ok());
+        let first = (Some("one"), 1_000, 6_000);
+        assert!(run_check(&claims, &[first, (Some("one"), 6_050, 8_950)]).ok());
+        assert!(!run_check(&claims, &[first, (Some("two"), 6_050, 8_950)]).ok());
+        assert!(!run_check(&claims, &[first]).ok());
     }
 }

@@ -8,13 +8,15 @@
 //!   candidate does.
 //! - Leadership ends when the client is notified of a disconnect. It may resume if the session
 //!   reattaches.
+//! - Two leaderships overlap in real time only if the older leader's session has ended.
 //! - A client's terms never decrease. A paused client may still announce an older term after
 //!   another client announced a newer one. Using the term as a fencing token makes that harmless.
 //!
 //! Source: ZooKeeper's leader election recipe; Curator `LeaderLatch`; "at most one leader per term"
 //! as in Raft (Ongaro 2014) and Chubby's lease epochs.
 
-use super::claims::{ContenderIndex, Recipe, collect_holds, verify_claim};
+use super::claims::{ContenderIndex, Hold, Recipe, collect_holds, verify_claim};
+use super::mutual_exclusion::check_overlaps;
 use crate::checks::{Check, Evidence, Finding};
 use zabsim_collections::Lookup;
 use zabsim_types::diagnosis;
@@ -39,12 +41,15 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     // The highest term of each election so far. `late_claims` counts the claims on a lower term.
     let mut highest_terms = Lookup::new();
     let mut late_claims = 0;
-    for hold in collect_holds(evidence, Recipe::Election) {
-        verify_claim(&hold, &contenders, Recipe::Election, &mut finding);
+    let holds = collect_holds(evidence, Recipe::Election);
+    let mut by_object: Lookup<&str, Vec<&Hold<'_>>> = Lookup::new();
+    for hold in &holds {
+        by_object.entry(hold.object).or_default().push(hold);
+        verify_claim(hold, &contenders, Recipe::Election, &mut finding);
         let (object, term) = (hold.object, hold.token);
         let leader = *leaders.entry((object, term)).or_insert(hold.process);
         if leader != hold.process {
-            let about = contenders.evidence_positions(&hold, Recipe::Election, &[term]);
+            let about = contenders.evidence_positions(hold, Recipe::Election, &[term]);
             finding.fail_with_events(hold.time, &about, || {
                 diagnosis!(
                     "two-leaders-in-term",
@@ -58,7 +63,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         // An equal term is legal, because a session may resume leading after a disconnect.
         let previous = last_terms.insert((object, hold.process), term);
         if let Some(previous) = previous.filter(|previous| *previous > term) {
-            let about = contenders.evidence_positions(&hold, Recipe::Election, &[previous, term]);
+            let about = contenders.evidence_positions(hold, Recipe::Election, &[previous, term]);
             finding.fail_with_events(hold.time, &about, || {
                 diagnosis!(
                     "term-decreased",
@@ -71,6 +76,9 @@ fn run(evidence: &Evidence<'_>) -> Finding {
         let highest = highest_terms.entry(object).or_insert(term);
         late_claims += u64::from(term < *highest);
         *highest = term.max(*highest);
+    }
+    for (_, claims) in by_object.in_order() {
+        check_overlaps(claims, &contenders, Recipe::Election, &mut finding);
     }
     finding.with_detail(format!(
         "claims on {} terms, {late_claims} announced after a newer term began",

@@ -499,6 +499,14 @@ impl<'a> History<'a> {
         }
     }
 
+    /// Each set of identities that a client may have had before the history position `at`.
+    pub fn identities_before(&self, process: ProcessId, at: At) -> impl Iterator<Item = &[Id]> {
+        let sets = self.identities[self.client(process)].iter();
+        let earlier = sets.take_while(move |set| set.valid_from < at);
+        let attempted = earlier.map(|set| &set.attempted[..]);
+        attempted.chain([self.identities_without_auth(process)])
+    }
+
     /// The client index and position of each new connection of an external client, which is a
     /// client outside the simulator's control. Such a client's earlier identities do not carry over
     /// to a new connection.

@@ -514,7 +514,12 @@ impl<'a> Scan<'_, 'a> {
             let fired = &fired[due.trigger_index as usize];
             fired.kind == watch_event.kind
                 && fired.path == watch_event.path
-                && self.visibility(*due, history_event.process) != Visibility::No
+                && fired.guard.as_ref().is_none_or(|acl| {
+                    let mut sets = self
+                        .history
+                        .identities_before(history_event.process, self.now);
+                    sets.any(|ids| grants(acl, Perms::READ, ids))
+                })
         };
         let first = due_at_zxid.clone().map(|(due, _)| *due).find(is_match);
         let Some(due) = first.filter(|_| !client.detached) else {

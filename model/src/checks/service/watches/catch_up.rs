@@ -81,8 +81,13 @@ impl<'a> Scan<'_, 'a> {
             // server then sends a delete event.
             let never_existed = || {
                 let (_, triggers) = &self.replay.triggers[key.1 as usize];
-                let first = triggers.of(WatchList::Data).first();
-                kind == WatchKind::NodeDeleted && first.is_none_or(|(zxid, ..)| *zxid > server_zxid)
+                let was_absent = match triggers.of(WatchList::Data).first() {
+                    Some((zxid, first, _)) => {
+                        *zxid > server_zxid && *first == WatchKind::NodeCreated
+                    }
+                    None => self.replay.tree.owner_of(self.replay.path(key.1)).is_none(),
+                };
+                kind == WatchKind::NodeDeleted && was_absent
             };
             if expected != Some(kind) && !(client.is_set_watches_request && never_existed()) {
                 let about = self.evidence_positions(watch.set_at, None);
