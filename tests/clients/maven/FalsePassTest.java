@@ -23,6 +23,11 @@ class FalsePassTest {
         System.exit(0);
     }
 
+    @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 1)
+    void brokenByHalt() {
+        Runtime.getRuntime().halt(0);
+    }
+
     @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 1, mustFinish = false)
     void brokenInAWatcher(Host host) throws Exception {
         new ZooKeeper(host.getConnectString(), 5000, event -> assertEquals("other", "event"));
@@ -48,6 +53,7 @@ class FalsePassTest {
         scenario = "[[fault]]\nat = \"3s\"\ndo = { restart = \"host\" }")
     @ExtendWith(Verifier.class)
     void expectedAssertionsAndARestart() throws Exception {
+        Runtime.getRuntime().addShutdownHook(new Thread(() -> Runtime.getRuntime().halt(0)));
         Executors.newSingleThreadExecutor().submit(() -> {
             assertThrows(AssertionError.class, () -> fail("expected"));
             try {

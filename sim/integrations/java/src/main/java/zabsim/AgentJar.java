@@ -26,7 +26,7 @@ final class AgentJar {
         Path file = directory.resolve("agent.jar");
         try (ZipOutputStream jar = new ZipOutputStream(Files.newOutputStream(file))) {
             add(jar, "META-INF/MANIFEST.MF", MANIFEST.getBytes(StandardCharsets.UTF_8));
-            for (String type : List.of("Assertions", "ClassFile")) {
+            for (String type : List.of("Assertions", "ClassFile", "Halts")) {
                 String name = "zabsim/agent/" + type + ".class";
                 try (InputStream in = AgentJar.class.getResourceAsStream("/" + name)) {
                     add(jar, name, in.readAllBytes());

@@ -21,6 +21,7 @@ import org.junit.platform.commons.support.AnnotationSupport;
 import org.junit.platform.commons.support.HierarchyTraversalMode;
 import org.junit.platform.commons.support.ReflectionSupport;
 import zabsim.agent.Assertions;
+import zabsim.agent.Halts;
 
 /** The entry point of each JVM in the simulation. Runs one test method. */
 final class HostMain {
@@ -29,6 +30,8 @@ final class HostMain {
 
     /** The first assertion that failed outside the test's thread, or null. */
     private static final AtomicReference<AssertionError> LOST_ASSERTION = new AtomicReference<>();
+
+    private static final String EXITED = "the host exited before the test method returned";
 
     private static volatile boolean hasReturned;
 
@@ -45,6 +48,7 @@ final class HostMain {
         Thread.setDefaultUncaughtExceptionHandler((thread, error) -> fail(error, exceptionFile));
         watchAssertions(exceptionFile);
         Runtime.getRuntime().addShutdownHook(new Thread(() -> checkExit(exceptionFile)));
+        Halts.listen(() -> checkHalt(exceptionFile));
         try {
             Class<?> type = Class.forName(arguments[0]);
             Method test = ReflectionSupport.findMethod(type, arguments[1], arguments[2]).get();
@@ -87,11 +91,31 @@ final class HostMain {
                     || !call.getMethodName().equals("exit"))
                 .toArray(StackTraceElement[]::new);
             if (calls.length > 0) {
-                Throwable error = new IllegalStateException(
-                    "the host exited before the test method returned");
+                Throwable error = new IllegalStateException(EXITED);
                 error.setStackTrace(calls);
                 fail(error, exceptionFile);
             }
+        }
+    }
+
+    /** Fails a halting host that has not passed. After SIGTERM, a shutdown hook may halt. */
+    private static void checkHalt(Path exceptionFile) {
+        boolean isFailing = Thread.holdsLock(HostMain.class);
+        if (isFailing) {
+            return;
+        }
+        checkExit(exceptionFile);
+        if (!hasReturned && !isShuttingDown()) {
+            fail(new IllegalStateException(EXITED), exceptionFile);
+        }
+    }
+
+    private static boolean isShuttingDown() {
+        try {
+            Runtime.getRuntime().removeShutdownHook(Thread.currentThread());
+            return false;
+        } catch (IllegalStateException shuttingDown) {
+            return true;
         }
     }
 

@@ -20,13 +20,16 @@ public final class Assertions {
 
     private Assertions() {}
 
-    /** Installs the hook. The JVM calls this method before {@code main}. */
+    /** Installs this hook and the one of {@link Halts}. The JVM calls this method before {@code main}. */
     public static void premain(String options, Instrumentation jvm) throws Exception {
         byte[] hooked = read(AssertionError.class).withConstructorHook(
             internalName(Assertions.class), "created", "(Ljava/lang/AssertionError;)V");
         jvm.redefineModule(AssertionError.class.getModule(), Set.of(Assertions.class.getModule()),
             Map.of(), Map.of(), Set.of(), Map.of());
-        jvm.redefineClasses(new ClassDefinition(AssertionError.class, hooked));
+        byte[] runtime =
+            read(Runtime.class).withCallRedirected("beforeHalt", internalName(Halts.class));
+        jvm.redefineClasses(new ClassDefinition(AssertionError.class, hooked),
+            new ClassDefinition(Runtime.class, runtime));
     }
 
     /** Passes each new assertion error to {@code consumer}, while its constructor is running. */

@@ -32,6 +32,8 @@ final class ClassFile {
     private final Map<Integer, String> texts = new HashMap<>();
     /** For each class constant, the index of its name. */
     private final Map<Integer, Integer> classes = new HashMap<>();
+    /** The offset of each constant's contents, by its index. */
+    private final Map<Integer, Integer> offsets = new HashMap<>();
     /** The offset of the length of each Code attribute, by the method's name and descriptor. */
     private final Map<String, Integer> methods = new LinkedHashMap<>();
     private final int constants;
@@ -41,6 +43,7 @@ final class ClassFile {
         bytes = ByteBuffer.wrap(file).position(POOL);
         constants = bytes.getChar();
         for (int index = 1; index < constants; index++) {
+            offsets.put(index, bytes.position() + 1);
             switch (bytes.get()) {
                 case UTF8 -> {
                     byte[] text = new byte[bytes.getChar()];
@@ -144,6 +147,27 @@ final class ClassFile {
             copied = last;
         }
         out.write(file, copied, file.length - copied);
+        return result.toByteArray();
+    }
+
+    /** Returns a copy that calls the static method {@code name} of the class {@code owner}. */
+    byte[] withCallRedirected(String name, String owner) throws IOException {
+        ByteBuffer file = ByteBuffer.wrap(bytes.array().clone());
+        for (int at : offsets.values()) {
+            if (file.get(at - 1) == METHOD) {
+                int nameAndType = offsets.get((int) file.getChar(at + 2));
+                if (name.equals(text(file.getChar(nameAndType)))) {
+                    file.putChar(at, (char) (constants + 1));
+                }
+            }
+        }
+        ByteArrayOutputStream result = new ByteArrayOutputStream();
+        DataOutputStream out = new DataOutputStream(result);
+        out.write(file.putChar(POOL, (char) (constants + 2)).array(), 0, poolEnd);
+        out.writeByte(UTF8);
+        out.writeUTF(owner);
+        writeConstant(out, CLASS, constants);
+        out.write(file.array(), poolEnd, file.capacity() - poolEnd);
         return result.toByteArray();
     }
 
