@@ -6,7 +6,7 @@
 //! `(?i)\p{Any}` takes a million steps. The budget estimates both costs from the syntax tree,
 //! before any of that work starts.
 
-use regex::Regex;
+use regex::{Regex, RegexBuilder};
 use regex_syntax::ast::{
     self, Ast, ClassPerl, ClassPerlKind, ClassSet, ClassSetItem, ClassUnicode, Flag, Flags,
     RepetitionKind, RepetitionRange,
@@ -32,6 +32,10 @@ const SMALL_CLASS: u64 = 20;
 
 /// A fixed size that is added for each pattern, to limit the number of patterns.
 const PER_PATTERN: u64 = 400;
+
+/// Maximum size of one compiled pattern. The `regex` crate applies it to the reversed automaton
+/// too, which is several times larger for Unicode classes, so its default of 10 MiB is too low.
+const COMPILED_BYTES_MAX: usize = 40 << 20;
 
 const ALL_CODE_POINTS: u64 = 0x11_0000;
 
@@ -118,7 +122,9 @@ pub(crate) fn compiled(pattern: &str) -> Result<Regex, regex::Error> {
     if let Some(regex) = cache.get(pattern) {
         return Ok(regex.clone());
     }
-    let regex = Regex::new(pattern)?;
+    let regex = RegexBuilder::new(pattern)
+        .size_limit(COMPILED_BYTES_MAX)
+        .build()?;
     if cache.len() >= CACHED_MAX {
         cache.clear();
     }
