@@ -24,7 +24,7 @@ const GENERAL: Constants = constants! {
         AT_RANDOM AT_SYSINFO_EHDR AT_UID
     }
     elf as u32 {
-        PT_INTERP PT_LOAD
+        PT_DYNAMIC PT_INTERP PT_LOAD
     }
     general as i32 {
         AT_FDCWD CLD_CONTINUED CLD_EXITED CLD_KILLED CLD_STOPPED RUSAGE_CHILDREN RUSAGE_SELF

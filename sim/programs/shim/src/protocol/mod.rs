@@ -19,8 +19,9 @@ pub use messages::{Control, Event, Input, Output};
 /// Maximum number of bytes on a connection that are sent but not yet read.
 pub const WINDOW: usize = 256 << 10;
 
-/// The address at which every process maps the shim's heap.
-pub const HEAP_ADDRESS: usize = 0x5000_0000_0000;
+/// The address at which every process maps the shim's heap. It is just below the executable, where
+/// the sanitizers expect application memory.
+pub const HEAP_ADDRESS: usize = 0x5500_0000_0000;
 
 /// The size of the file that backs the shim's heap. Untouched pages cost nothing, and most programs
 /// use less than a megabyte.

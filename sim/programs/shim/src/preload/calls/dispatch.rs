@@ -43,6 +43,7 @@ impl Task {
         let (call, a) = context.call();
         self.link.call = Some(call as u32);
         self.publish_progress();
+        self.hand_over_text();
         match call {
             // Allocating and printing must not affect timing or scheduling.
             mmap | munmap | mprotect | brk | madvise | mremap | rt_sigprocmask | rt_sigreturn

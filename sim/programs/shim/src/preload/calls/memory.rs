@@ -5,6 +5,7 @@ use crate::preload::prelude::*;
 use crate::preload::sys::context::Stack;
 use crate::preload::sys::fs::InodeKey;
 use crate::preload::sys::{PAGE, arch};
+use crate::protocol::{HEAP_ADDRESS, HEAP_BYTES};
 
 /// The size of the stack on which the shim handles one thread's system calls, in bytes.
 const SHIM_STACK_SIZE: usize = 256 << 10;
@@ -89,6 +90,15 @@ impl Task {
         if flags & MAP_HUGETLB != 0 {
             return Err(ENOMEM);
         }
+        let covers_heap =
+            at < HEAP_ADDRESS + HEAP_BYTES && at.saturating_add(length) > HEAP_ADDRESS;
+        if covers_heap && flags & MAP_FIXED != 0 {
+            let is_sanitized = self.process().image.is_sanitized;
+            self.fail(match is_sanitized {
+                true => "its sanitizer needs the addresses of the shim's heap",
+                false => "it maps memory at the addresses of the shim's heap",
+            });
+        }
         let backing = if flags & MAP_ANONYMOUS == 0 {
             let Kind::Native(file) = &self.descriptor(fd as i32)?.kind else {
                 return Err(ENODEV);
@@ -97,9 +107,12 @@ impl Task {
         } else if flags & MAP_SHARED != 0 {
             Backing::Anonymous(self.next_serial())
         } else {
-            // Thread stacks are mostly unused, so they must not count toward the memory limit.
-            // `MAP_GROWSDOWN` exempts a mapping from that limit, `RLIMIT_DATA`.
-            if flags & MAP_STACK != 0 && protection == PROT_NONE {
+            // Thread stacks and a sanitizer's shadow memory are mostly unused, so they must not
+            // count toward the memory limit. `MAP_GROWSDOWN` exempts a mapping from that limit,
+            // `RLIMIT_DATA`.
+            let is_shadow = flags & (MAP_FIXED | MAP_NORESERVE) == MAP_FIXED | MAP_NORESERVE
+                && self.process().image.is_sanitized;
+            if is_shadow || flags & MAP_STACK != 0 && protection == PROT_NONE {
                 flags |= MAP_GROWSDOWN;
             }
             Backing::Private(self.pid)

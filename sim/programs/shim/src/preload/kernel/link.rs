@@ -15,6 +15,12 @@ use std::mem::take;
 /// The approximate size at which a report is sent before the end of the step.
 const REPORT_BYTES: usize = 1 << 20;
 
+/// The size of a step's text at which the step ends. Printing takes no virtual time, so otherwise
+/// the simulator might have to hold any amount of text.
+const STEP_TEXT_BYTES: usize = 8 << 20;
+/// The size that each write adds to a step's text, in addition to its own length.
+const WRITE_OVERHEAD_BYTES: usize = 32;
+
 /// The state of the current step and its unsent report.
 #[derive(Default)]
 pub struct Link {
@@ -31,6 +37,8 @@ pub struct Link {
     report: Report,
     /// The approximate size of `report`, in bytes.
     report_bytes: usize,
+    /// The size of the text in all reports of this step, in bytes.
+    text_bytes: usize,
     /// The encoded events that `queue_event_once` has already reported.
     reported: BTreeSet<Vec<u8>>,
 }
@@ -89,6 +97,9 @@ impl Task {
         | Close { .. } = output
         {
             self.expect_response();
+        }
+        if let Text { bytes, .. } = &output {
+            self.link.text_bytes += WRITE_OVERHEAD_BYTES + bytes.len();
         }
         self.reserve_report(match &output {
             Send { bytes, .. } | Text { bytes, .. } | Wrote { old: bytes, .. } => bytes.len(),
@@ -210,6 +221,13 @@ impl Task {
         self.begin_step();
     }
 
+    /// Ends the step without advancing time if the program has printed much text in it.
+    pub fn hand_over_text(self) {
+        if self.link.text_bytes > STEP_TEXT_BYTES && !self.scheduler.frozen {
+            self.end_step(self.now);
+        }
+    }
+
     /// Waits for a step and applies its inputs. The scheduler can call this after the current
     /// thread has exited, so it must not access that thread's state.
     pub fn begin_step(mut self) {
@@ -224,6 +242,7 @@ impl Task {
         self.epoch = step.epoch;
         let link = &mut self.link;
         (link.horizon_ns, link.round_trip, link.started) = (step.until, step.round_trip, true);
+        link.text_bytes = 0;
         let call = link.call.take();
         for control in step.controls {
             self.apply_control(control);

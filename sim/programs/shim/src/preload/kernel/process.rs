@@ -107,6 +107,8 @@ pub struct Image {
     pub environment: Vec<u8>,
     /// The load bias if the shim mapped the executable, or `None` if the shim was preloaded.
     pub load_bias: Option<usize>,
+    /// Whether the executable has the runtime of a sanitizer, such as AddressSanitizer.
+    pub is_sanitized: bool,
     /// The address range of the dynamic linker that preloaded the shim.
     pub linker: std::ops::Range<usize>,
     /// The initial stack pointer.

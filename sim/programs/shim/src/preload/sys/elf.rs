@@ -4,6 +4,7 @@
 use super::fs::{self, OwnedFd};
 use super::{PAGE, SysResult, native, user};
 use crate::abi::{errno::*, *};
+use std::ops::Range;
 
 const MACHINE_X86_64: u16 = 62;
 /// `ET_DYN`, the file type of a position-independent executable.
@@ -138,6 +139,53 @@ impl Executable {
         let bytes =
             fs::read_at(self.file.0, segment.offset, segment.file_size.min(PATH_MAX)).ok()?;
         bytes.split(|byte| *byte == 0).next().map(<[u8]>::to_vec)
+    }
+
+    /// Returns the value of the entry `tag` in the dynamic section, if there is one.
+    fn dynamic_entry(&self, tag: usize) -> Option<usize> {
+        let dynamic = self.segments.iter().find(|it| it.kind == PT_DYNAMIC)?;
+        let count = dynamic.file_size.min(PAGE) / size_of::<[usize; 2]>();
+        let entries = read_table::<[usize; 2]>(&self.file, dynamic.offset, count).ok()?;
+        Some(entries.iter().find(|[found, _]| *found == tag)?[1])
+    }
+
+    /// Whether the executable has functions that run before the constructors of its libraries.
+    pub fn has_preinit_array(&self) -> bool {
+        const DT_PREINIT_ARRAY: usize = 32;
+        self.dynamic_entry(DT_PREINIT_ARRAY).is_some()
+    }
+
+    /// Returns the file offsets of the table that has the names of the dynamic symbols.
+    pub fn symbol_names(&self) -> Option<Range<usize>> {
+        const DT_STRTAB: usize = 5;
+        const DT_STRSZ: usize = 10;
+        let address = self.dynamic_entry(DT_STRTAB)?;
+        let mut loaded = self.segments.iter().filter(|it| it.kind == PT_LOAD);
+        let segment = loaded.rfind(|it| it.address <= address)?;
+        let start = segment.offset.checked_add(address - segment.address)?;
+        Some(start..start.checked_add(self.dynamic_entry(DT_STRSZ)?)?)
+    }
+
+    /// Returns the file offsets of each segment that is not writable.
+    pub fn constant_data(&self) -> impl Iterator<Item = Range<usize>> {
+        const WRITABLE: u32 = 2;
+        let is_constant = |it: &&Segment| it.kind == PT_LOAD && it.flags & WRITABLE == 0;
+        let segments = self.segments.iter().filter(is_constant);
+        segments.map(|it| it.offset..it.offset.saturating_add(it.file_size))
+    }
+
+    /// Reads a range of file offsets in chunks. They overlap, so that each short string is whole in
+    /// at least one.
+    pub fn chunks(&self, offsets: Range<usize>) -> impl Iterator<Item = Vec<u8>> {
+        const CHUNK_BYTES: usize = 32 << 10;
+        const OVERLAP_BYTES: usize = 64;
+        let end = offsets.end;
+        let read =
+            move |at| fs::read_at(self.file.0, at, (CHUNK_BYTES + OVERLAP_BYTES).min(end - at));
+        let chunks = offsets
+            .step_by(CHUNK_BYTES)
+            .map_while(move |at| read(at).ok());
+        chunks.take_while(|chunk| !chunk.is_empty())
     }
 
     /// Maps the loadable segments into this process.

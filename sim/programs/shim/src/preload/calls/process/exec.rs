@@ -1,6 +1,7 @@
 //! Implements `execve`. Every new executable runs under the shim: either the dynamic linker
 //! preloads the shim, or the shim starts first and loads the executable.
 
+use super::sanitizers::add_default_options;
 use crate::preload::calls::fs::path::{Path, file_name};
 use crate::preload::calls::signal::{DEFAULT, IGNORE};
 use crate::preload::kernel::process::Image;
@@ -199,11 +200,16 @@ impl Task {
         {
             arguments.insert(1, java_option.to_vec());
         }
+        let is_sanitized = self.is_sanitized(&executable, variable(&environment, b"LD_PRELOAD="));
+        if is_sanitized {
+            add_default_options(&mut environment);
+        }
         let mut exec = PendingExec {
             image: Image {
                 executable: self.visible_path(&canonical),
                 arguments: StringArray::new(&arguments).bytes,
                 environment: StringArray::new(&environment).bytes,
+                is_sanitized,
                 ..Image::default()
             },
             name: file_name(&name).to_vec(),
@@ -211,7 +217,7 @@ impl Task {
             ..PendingExec::default()
         };
         let shim = format!("/proc/self/fd/{}", reserved::LIBRARY).into_bytes();
-        if self.can_preload(&executable, &environment)? {
+        if self.can_preload(&executable, &environment)? && !is_sanitized {
             // Append a new `LD_PRELOAD`, because the dynamic linker uses the last definition.
             environment.push(
                 [

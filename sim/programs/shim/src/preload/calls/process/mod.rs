@@ -7,6 +7,7 @@ pub mod credentials;
 pub mod exec;
 mod exit;
 mod limits;
+mod sanitizers;
 
 use crate::preload::kernel::Kernel;
 use crate::preload::kernel::process::Process;
