@@ -99,6 +99,7 @@ pub fn is_setup_complete(line: &str) -> bool {
 pub fn check(run: &Observed<'_>) -> (Evaluation, BTreeMap<String, u64>) {
     let (mut marks, mut failed) = (BTreeMap::new(), BTreeMap::new());
     let (mut examined, mut invalid) = (0, None);
+    let mut beyond_limit = None;
     for line in run
         .assertions
         .iter()
@@ -143,16 +144,17 @@ pub fn check(run: &Observed<'_>) -> (Evaluation, BTreeMap<String, u64>) {
                  values from messages to details"
             )
             .about_host(who);
-            invalid = Some((line.at, found));
+            beyond_limit = Some((line.at, found));
             marks.clear();
             break;
         }
     }
     let evaluation = Evaluation::new(examined, "assertion results that SDKs reported");
-    (
-        evaluation.failing(failed.into_values().chain(invalid)),
-        marks,
-    )
+    let evaluation = evaluation.failing(failed.into_values().chain(invalid));
+    match beyond_limit {
+        Some((at, found)) => (evaluation.undecided(at, found), marks),
+        None => (evaluation, marks),
+    }
 }
 
 /// Describes a failed assertion. The source location appears only in the message and not in the

@@ -9,6 +9,8 @@ pub mod claims;
 mod evaluation;
 pub mod expectations;
 pub mod history;
+#[doc(hidden)]
+pub mod internal;
 mod observed;
 mod spec;
 #[cfg(test)]
@@ -54,5 +56,9 @@ pub const CHECKS: &[(&str, &str)] = &[
     (
         "fencing-tokens",
         "Each new holder of a claim has a higher token.",
+    ),
+    (
+        "sanitizers",
+        "No sanitizer or Go race detector reports a bug.",
     ),
 ];

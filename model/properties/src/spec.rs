@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 /// The name of the capture group that contains a fencing token.
 pub const TOKEN: &str = "token";
 /// The name of the capture group that contains a program's view of a node.
-pub(crate) const VIEW: &str = "view";
+pub const VIEW: &str = "view";
 /// The name of the capture group that identifies a work item.
 pub(crate) const ITEM: &str = "item";
 

@@ -290,3 +290,23 @@ fn diff_finds_a_difference_beyond_its_first_trace_window() {
         "{text}"
     );
 }
+
+/// The program prints all its output without sleeping, and `ulimit` bounds zabsim to 500 MB.
+#[test]
+#[ignore = "takes 20 s; the nightly script runs it"]
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+fn half_a_gigabyte_of_output_is_matched_in_bounded_memory() {
+    let half = "yes DEBUG $(seq -s x 70) | head -c 250000000";
+    for (middle, exit_code) in [("harmless", 0), ("secret", 1)] {
+        let shell = Shell::with(&format!(
+            "servers = 0\n[[program]]\nname = 'app'\nexpect = {{ never_prints = 'secret' }}\n\
+             run = ['sh', '-c', '{half}; echo {middle}; {half}']\n"
+        ));
+        let mut command = Command::new("sh");
+        let script = "ulimit -Sd 500000 && exec \"$0\" run s.toml --out saved";
+        command.args(["-c", script, env!("CARGO_BIN_EXE_zabsim")]);
+        let output = command.current_dir(&shell.dir).output().expect("sh starts");
+        assert_eq!(output.status.code(), Some(exit_code), "{output:?}");
+        shell.zabsim("replay saved", 0);
+    }
+}

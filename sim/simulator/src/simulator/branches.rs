@@ -27,7 +27,7 @@ pub(crate) struct Branches {
     /// The length of the warm-up in microseconds, or `None` if there is none or it has ended.
     warm_up_us: Option<u64>,
     /// Whether the run has unmodified programs, which start during the warm-up.
-    has_programs: bool,
+    pub(super) has_programs: bool,
     /// The built-in clients' async programs, while they wait for the end of the warm-up.
     waiting: Vec<Program>,
     /// The branch points that have not been passed.

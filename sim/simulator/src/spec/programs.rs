@@ -174,6 +174,10 @@ pub(crate) fn without_escapes(line: &str) -> Cow<'_, str> {
             r"|^\x{feff}",
         ))
     });
+    // Most lines have no escape sequence, and this test is much faster than the pattern.
+    if line.is_ascii() && memchr::memchr3(0x1b, 0x0e, 0x0f, line.as_bytes()).is_none() {
+        return Cow::Borrowed(line);
+    }
     ESCAPES.replace_all(line, "")
 }
 

@@ -24,6 +24,32 @@ fn a_full_recording_ends_the_run() {
     assert!(timeline.any(|line| line.what.contains("recording reaches its limit of 1 MiB")));
 }
 
+#[test]
+fn programs_that_fill_the_recording_leave_the_run_undecided() {
+    use zabsim::types::ProgramId;
+    use zabsim::{ProgramEvent, RecordedInputs};
+    for (line_bytes, verdict) in [(1, Verdict::Pass), (2 << 20, Verdict::Undecided)] {
+        let events = [
+            ProgramEvent::Starts("app".into()),
+            ProgramEvent::Prints("x".repeat(line_bytes)),
+        ];
+        let inputs = events.map(|it| (Time::ZERO, ExternalInput::Program(ProgramId(1), it)));
+        let recorded = RecordedInputs {
+            settings: SETTINGS,
+            inputs: inputs.into(),
+            end: Time::from_ms(5_000),
+        };
+        let outcome = run_recorded(
+            &Plan::of(3, 0),
+            1,
+            Vec::new(),
+            RunOptions::default(),
+            recorded,
+        );
+        assert_eq!(outcome.report.verdict, verdict);
+    }
+}
+
 /// Requests after the limit are served but not checked. Earlier ones are checked as if the run had
 /// ended at the limit.
 #[test]

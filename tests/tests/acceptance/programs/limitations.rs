@@ -44,19 +44,38 @@ while True:
 
 #[test]
 fn a_limit_that_fails_a_system_call_is_named() {
+    let pass_files = "a, b = socketpair(AF_UNIX, SOCK_DGRAM); f = os.open('.', 0)
+while True: send_fds(a, [b'x'], [f] * 200)";
+    let send_datagrams = "s = socket(AF_UNIX, SOCK_DGRAM); s.bind('s')
+while True: socket(AF_UNIX, SOCK_DGRAM).sendto(bytes(9999), 's')";
+    let create_queues = "import ctypes
+while ctypes.CDLL(None).msgget(0, 0o600) >= 0: pass
+os._exit(1)";
     for (script, limit) in [
         ("bytes(8 << 30)", "memory"),
+        (pass_files, "descriptors in Unix socket queues"),
+        (send_datagrams, "unread Unix datagrams"),
+        (create_queues, "System V IPC objects"),
         ("while True: os.dup(0)", "open files"),
         ("while True: os.fork() or time.sleep(99)", "processes"),
         ("open('f', 'w').truncate(2 << 30)", "the size of a file"),
     ] {
         let Outcome { code, stdout, .. } = Outcome::of(&python("app", "", script));
-        // The scenario chooses the memory size, so exceeding it is the program's failure.
-        assert_eq!(code == 6, limit != "memory", "{stdout}");
+        assert_eq!(code, 6, "{stdout}");
         assert!(
             stdout.contains(&format!("zabsim's limit on {limit}")),
             "{stdout}"
         );
+    }
+}
+
+#[test]
+fn a_chosen_memory_limit_or_a_later_failure_is_the_programs_own() {
+    let probe = "try: bytes(8 << 30)\nexcept MemoryError: time.sleep(2)\nos._exit(1)";
+    for (keys, script) in [("memory_mib = 512", "bytes(1 << 30)"), ("", probe)] {
+        let Outcome { code, stdout, .. } = Outcome::of(&python("app", keys, script));
+        assert_eq!(code, 5, "{stdout}");
+        assert!(stdout.contains("zabsim's limit on memory"), "{stdout}");
     }
 }
 

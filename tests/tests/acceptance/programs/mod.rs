@@ -16,9 +16,11 @@ mod hints;
 mod host_files;
 mod init;
 mod limitations;
+mod long_output;
 mod power_loss;
 mod properties;
 mod protocol;
+mod sanitizers;
 mod server_hosts;
 mod supervisor;
 mod untested;
@@ -214,7 +216,7 @@ fn a_failed_program_determines_the_verdict() {
             3,
             "exceeded the CPU watchdog",
         ),
-        ("\"yes\"", 5, "exceeded the output limit"),
+        ("\"yes\"", 6, "exceeded the output limit"),
     ] {
         let programs = format!("[[program]]\nname = \"worker\"\nrun = [{command_line}]\n");
         let ran = run(temp.path(), &programs, &[]);

@@ -362,7 +362,7 @@ pub enum Event {
         /// The cause and its effect.
         message: String,
     },
-    /// A system call failed because of a limit that the scenario cannot raise.
+    /// A system call failed because of one of zabsim's limits.
     LimitReached {
         /// A noun phrase that names the limit.
         limit: String,

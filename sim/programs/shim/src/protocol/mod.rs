@@ -19,6 +19,9 @@ pub use messages::{Control, Event, Input, Output};
 /// Maximum number of bytes on a connection that are sent but not yet read.
 pub const WINDOW: usize = 256 << 10;
 
+/// The `limit` of an [`Event::LimitReached`] that reports a failed allocation.
+pub const MEMORY_LIMIT: &str = "zabsim's limit on memory (`memory_mib`)";
+
 /// The address at which every process maps the shim's heap. It is just below the executable, where
 /// the sanitizers expect application memory.
 pub const HEAP_ADDRESS: usize = 0x5500_0000_0000;

@@ -13,6 +13,7 @@ use crate::spec::ProgramKind;
 use crate::spec::programs::{ProgramSpec, regex};
 use std::collections::BTreeMap;
 use zabsim_properties::history::Model;
+use zabsim_properties::internal::sanitizers;
 use zabsim_properties::{Evaluation, Expectation, HistorySpec, assertions, expectations};
 use zabsim_types::internal::run::{CheckReport, Reached, RunReport, TimelineEntry, Topic, Verdict};
 use zabsim_types::timeline::TimelineEvent;
@@ -168,6 +169,7 @@ pub fn check_properties(programs: &[ProgramSpec], outcome: &mut RunOutcome) {
     let mut results: Vec<_> = declared
         .map(|(name, property)| (name, evaluate(property)))
         .collect();
+    results.extend(sanitizers::check(&run).map(|found| (sanitizers::CHECK.into(), found)));
     if !run.assertions.is_empty() {
         let (evaluation, marks) = assertions::check(&run);
         if evaluation.examined == 0 && evaluation.failures.is_empty() {
@@ -237,8 +239,11 @@ fn add_results(report: &mut RunReport, results: &[(String, Evaluation)]) {
     let becomes_violation = match (&report.violation, first.verdict) {
         (None, _) => true,
         // If the existing violation is a limitation of zabsim, keep it. The limitation stopped the
-        // programs before they could meet their expectations.
-        (Some(existing), _) if existing.check == zabsim_types::internal::run::LIMITATION => false,
+        // programs before they could meet their expectations. A sanitizer's report is a bug even
+        // then.
+        (Some(existing), _) if existing.check == zabsim_types::internal::run::LIMITATION => {
+            name == sanitizers::CHECK
+        }
         // A program often exits because of the violation that it has just reported. A property
         // failure therefore replaces a program failure, unless the program failed first.
         (Some(existing), Verdict::Fail) if existing.check == "program" => {

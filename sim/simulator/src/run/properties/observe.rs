@@ -11,6 +11,7 @@ use crate::spec::programs::{Lapse, ProgramSpec, without_escapes};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_model::holders::calm;
 use zabsim_properties::claims::{Claims, Holder};
+use zabsim_properties::internal::sanitizers;
 use zabsim_properties::{Instance, Observed};
 use zabsim_types::internal::run::Verdict;
 use zabsim_types::{GRACE_US, HistoryEvent, HistoryKind, Time};
@@ -20,11 +21,11 @@ use zabsim_types::{GRACE_US, HistoryEvent, HistoryKind, Time};
 type ClaimEvents = Vec<(Time, usize, ClaimChange)>;
 
 /// Collects the observations and claim events of a run. The programs' output lines are copied only
-/// if `needs_output` is set.
+/// if `needs_output` is set, or from the first line on that mentions a sanitizer.
 pub(super) fn observe<'a>(
     inputs: &RecordedInputs,
     outcome: &'a RunOutcome,
-    needs_output: bool,
+    mut needs_output: bool,
 ) -> (Observed<'a>, ClaimEvents) {
     let (mut run, mut claims, mut begin) = (Observed::default(), Vec::new(), None);
     (run.end, run.log) = (inputs.end, outcome.log.as_ref());
@@ -70,8 +71,11 @@ pub(super) fn observe<'a>(
             ProgramEvent::Host(HostEvent::Claim(change)) => {
                 claims.push((at, index, change.clone()))
             }
-            ProgramEvent::Prints(text) | ProgramEvent::PrintsError(text) if needs_output => {
-                run.output.push(run.line(at, index, plain(text)));
+            ProgramEvent::Prints(text) | ProgramEvent::PrintsError(text) => {
+                needs_output = needs_output || sanitizers::may_be_mentioned(text);
+                if needs_output {
+                    run.output.push(run.line(at, index, plain(text)));
+                }
             }
             ProgramEvent::Starts(_) => {
                 begin.get_or_insert(at);

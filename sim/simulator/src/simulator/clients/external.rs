@@ -281,7 +281,7 @@ impl Simulator {
     }
 
     /// Adds `bytes` to the record's estimated size. Adds a timeline entry when the size reaches the
-    /// limit.
+    /// limit. A run with programs is then undecided, because they cannot finish.
     pub(in crate::simulator) fn add_to_record(&mut self, bytes: u64) {
         let was_full = self.is_record_full();
         let external = self.clients.external_mut();
@@ -293,6 +293,10 @@ impl Simulator {
                      not checked"
             );
             self.log_text(Topic::Phase, "", what);
+            if self.branches.has_programs {
+                let reason = format!("their traffic and output reached the limit of {mib} MiB");
+                self.control.halt_at_limitation("the programs", &reason);
+            }
         }
     }
 

@@ -1,16 +1,14 @@
 //! Describes how the processes of a program or real server ended, and distinguishes their own
 //! failures from limitations of zabsim.
 
+use super::text_volume::FLOOD_MESSAGE;
 use crate::environment::external::ProgramEnd;
-use zabsim_programs::{End, Event};
+use zabsim_programs::{End, Event, MEMORY_LIMIT};
 
-/// The failure message for a program that prints more than the output limit.
-pub(crate) const OUTPUT_LIMIT_MESSAGE: &str = "was killed: it exceeded the output limit";
-
-/// A failure within this many nanoseconds of an unsupported system call is attributed to that call.
-/// Many runtimes probe for optional calls at startup and continue without them, so a later failure
-/// is the program's own.
-const UNSUPPORTED_CALL_WINDOW_NS: u64 = 1_000_000_000;
+/// A failure within this many nanoseconds of an unsupported system call or a refused allocation is
+/// attributed to it. Many runtimes probe for optional calls and for memory at startup and continue
+/// without them, so a later failure is the program's own.
+const ATTRIBUTION_WINDOW_NS: u64 = 1_000_000_000;
 
 /// The limitations of zabsim that may explain a program's failure.
 #[derive(Default)]
@@ -19,12 +17,26 @@ pub(super) struct Limitations {
     reached_limit: Option<String>,
     /// The time in nanoseconds and the name of the most recent unsupported call, if any.
     unsupported_call: Option<(u64, String)>,
+    /// Whether the scenario sets the memory size. Exceeding it is then the program's own failure.
+    has_chosen_memory: bool,
+    /// The time in nanoseconds of the most recent allocation beyond the default size, if any.
+    refused_allocation_ns: Option<u64>,
 }
 
 impl Limitations {
+    pub(super) fn new(has_chosen_memory: bool) -> Limitations {
+        Limitations {
+            has_chosen_memory,
+            ..Limitations::default()
+        }
+    }
+
     /// Records `event` if it reports a limitation.
     pub(super) fn observe(&mut self, at_ns: u64, event: &Event) {
         match event {
+            Event::LimitReached { limit } if limit == MEMORY_LIMIT => {
+                self.refused_allocation_ns = Some(at_ns).filter(|_| !self.has_chosen_memory);
+            }
             Event::LimitReached { limit } => self.reached_limit = Some(limit.clone()),
             Event::Unsupported { call } => self.unsupported_call = Some((at_ns, call.clone())),
             _ => {}
@@ -47,9 +59,15 @@ pub(super) fn program_end(
     {
         return Err(format!("it failed after it reached {limit}"));
     }
+    let has_failed_soon_after = |cause_ns: u64| {
+        at_ns.saturating_sub(cause_ns) < ATTRIBUTION_WINDOW_NS
+            && matches!(end, End::Exited(1..) | End::Killed(_))
+    };
+    if (limitations.refused_allocation_ns).is_some_and(has_failed_soon_after) {
+        return Err(format!("it failed after it reached {MEMORY_LIMIT}"));
+    }
     if let Some((called_ns, call)) = &limitations.unsupported_call
-        && at_ns.saturating_sub(*called_ns) < UNSUPPORTED_CALL_WINDOW_NS
-        && matches!(end, End::Exited(1..) | End::Killed(_))
+        && has_failed_soon_after(*called_ns)
     {
         return Err(format!(
             "it failed immediately after it used {call}, which is not simulated"
@@ -59,7 +77,7 @@ pub(super) fn program_end(
         End::Exited(code) => ProgramEnd::Exited(code),
         End::Killed(signal) => ProgramEnd::Killed(signal),
         End::Unknown(reason) => return Err(reason),
-        End::Flooded => ProgramEnd::Failed(OUTPUT_LIMIT_MESSAGE.to_string()),
+        End::Flooded => return Err(FLOOD_MESSAGE.into()),
         End::Blocked(call) => {
             return Err(format!("{call} blocked outside the simulation"));
         }

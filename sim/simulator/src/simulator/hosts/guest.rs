@@ -7,11 +7,15 @@
 use super::restart_image::{ImageSlot, start_paused};
 use super::step_report::StepReport;
 use super::tape::{HashedAsText, Tape};
+use super::text_volume::TextVolume;
 use std::io;
 use std::mem::take;
 use zabsim_programs::{
     Checkpoint, Control, Copies, Error, Input, Launch, Options, Program, Snapshot,
 };
+
+/// The maximum size of the text on a tape, in bytes. A host that prints more gets no checkpoint.
+const TAPE_TEXT_BYTES_MAX: u64 = 64 << 20;
 
 /// The times of a step on the host's monotonic clock, and that clock's offset from the wall clock.
 /// All are in nanoseconds.
@@ -26,6 +30,8 @@ pub(super) struct StepTimes {
 #[derive(Default)]
 pub(crate) struct Guest {
     pub(crate) tape: Tape,
+    /// The size of the text that the tape has recorded, in bytes.
+    taped_bytes: u64,
     /// The cache that speeds up restarts (see `restart_image.rs`), or `None` unless the run has
     /// continued from a checkpoint.
     pub(super) image_slot: Option<ImageSlot>,
@@ -92,6 +98,7 @@ impl Guest {
     pub(super) fn kill(&mut self) {
         *self = Guest {
             tape: take(&mut self.tape),
+            taped_bytes: self.taped_bytes,
             image_slot: self.image_slot.take(),
             ..Guest::default()
         };
@@ -148,6 +155,12 @@ impl Guest {
             })
         });
         let mut report = report.ok_or("the run differs from its checkpoint")??;
+        if let Tape::Recording(_) = self.tape {
+            self.taped_bytes += TextVolume::of(&report.step).memory();
+            if self.taped_bytes > TAPE_TEXT_BYTES_MAX {
+                self.tape = Tape::Off;
+            }
+        }
         if let Some(earlier) = self.before_pause.take() {
             report.step.outputs.splice(..0, earlier.step.outputs);
             report.events.splice(..0, earlier.events);

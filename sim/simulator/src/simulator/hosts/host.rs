@@ -17,6 +17,7 @@ use super::exit::{Limitations, program_end};
 use super::guest::{Guest, StepTimes};
 use super::shared_files::SharedFiles;
 use super::step_report::StepReport;
+use super::text_volume::{TextRate, TextVolume};
 use crate::environment::clock::Clock;
 use crate::environment::external::{ProgramEnd, WALL_CLOCK_START_US};
 use crate::environment::host_event::HostOrder;
@@ -26,12 +27,16 @@ use std::collections::VecDeque;
 use std::io;
 use std::path::Path;
 use zabsim_collections::{CompactSort, Lookup};
-use zabsim_programs::{Control, Error, Event, Input, Launch, Options, Output, WINDOW};
+use zabsim_programs::{Control, End, Error, Event, Input, Launch, Options, Output, WINDOW};
 use zabsim_types::Time;
 
 /// The length of a step while no other host can affect this host, in microseconds. See
 /// [`Host::is_independent`].
 const INDEPENDENT_STEP_US: u64 = 100_000;
+
+/// After a step with more text than this, in bytes, the host's due effects are performed before
+/// another step is collected.
+const BACKLOG_BYTES: u64 = 4 << 20;
 
 /// A slow-disk fault specifies the extra delay of an fsync. The extra delay of a write is that
 /// delay divided by this number.
@@ -60,6 +65,8 @@ pub(crate) struct Host {
     /// Whether this host shares files with other hosts. Hosts that share files run their steps one
     /// at a time, so that their file accesses have a deterministic order.
     pub(crate) shares_files: bool,
+    /// Whether the scenario sets the memory limit in `launch`, which otherwise is zabsim's default.
+    pub(crate) has_chosen_memory: bool,
     /// The paths outside the host's directories that its processes have read or written.
     pub(crate) outside_files: SharedFiles,
     /// The monotonic clock.
@@ -103,6 +110,9 @@ struct ProcessTree {
     has_communicated: bool,
     /// The limitations of zabsim that have made the processes' system calls fail.
     limitations: Limitations,
+    text_rate: TextRate,
+    /// Whether the text of the last step exceeded `BACKLOG_BYTES`.
+    has_backlog: bool,
 }
 
 impl Host {
@@ -113,6 +123,7 @@ impl Host {
             disk,
             guest: Guest::default(),
             shares_files: false,
+            has_chosen_memory: false,
             outside_files: SharedFiles::default(),
             clock: Clock::new(0, 0),
             wall_offset_us: WALL_CLOCK_START_US,
@@ -142,7 +153,9 @@ impl Host {
             needs_step: false,
             freed_window_bytes: 0,
             has_communicated: false,
-            limitations: Limitations::default(),
+            limitations: Limitations::new(self.has_chosen_memory),
+            text_rate: TextRate::default(),
+            has_backlog: false,
         });
         self.send_disk_faults(self.fails_next_sync);
         if self.is_independent() {
@@ -381,9 +394,9 @@ impl Host {
         if self.pause_count > 0 {
             return None;
         }
-        let step_started_at = self
-            .processes
-            .as_ref()
+        let has_due_effect = self.effects.front().is_some_and(|(at, _)| *at <= now);
+        let step_started_at = (self.processes.as_ref())
+            .filter(|processes| !(processes.has_backlog && has_due_effect))
             .and_then(|processes| processes.step_started_at);
         if step_started_at.is_some_and(|at| at <= now)
             && let Some(resume_at) = self.collect_step()
@@ -408,10 +421,15 @@ impl Host {
         let (at, end) = match self.guest.wait() {
             Err(error) => (start, Err(error)),
             Ok(StepReport {
-                step,
+                mut step,
                 events,
                 actions,
             }) => {
+                let text = TextVolume::of(&step);
+                processes.has_backlog = text.memory() > BACKLOG_BYTES;
+                if processes.text_rate.is_exceeded_by(step.now, text) {
+                    step.end.get_or_insert(End::Flooded);
+                }
                 let events = record_step(
                     &processes.capture,
                     &self.launch.host,

@@ -20,12 +20,12 @@ mod restart_image;
 pub(crate) mod shared_files;
 mod step_report;
 mod tape;
+mod text_volume;
 pub(crate) mod zookeeper;
 
 pub(crate) use checkpoint::{CheckpointUse, HostsCheckpoint};
 pub(crate) use disk::Loss;
 pub(super) use driver::accepts_client;
-pub(crate) use exit::OUTPUT_LIMIT_MESSAGE;
 pub(crate) use host::{Effect, Host};
 
 use crate::spec::Plan;

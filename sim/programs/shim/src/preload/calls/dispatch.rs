@@ -43,7 +43,6 @@ impl Task {
         let (call, a) = context.call();
         self.link.call = Some(call as u32);
         self.publish_progress();
-        self.hand_over_text();
         match call {
             // Allocating and printing must not affect timing or scheduling.
             mmap | munmap | mprotect | brk | madvise | mremap | rt_sigprocmask | rt_sigreturn
@@ -81,6 +80,12 @@ impl Task {
             self.raise(SIGXFSZ);
         } else if result == Err(EMFILE) && self.descriptor_limit() == reserved::FIRST {
             self.report_fixed_limit("zabsim's limit on open files");
+        } else if result == Err(ETOOMANYREFS) {
+            self.report_fixed_limit("zabsim's limit on descriptors in Unix socket queues");
+        } else if result == Err(ENOBUFS) {
+            self.report_fixed_limit("zabsim's limit on unread Unix datagrams");
+        } else if result == Err(ENOSPC) && matches!(call, shmget | semget | msgget) {
+            self.report_fixed_limit("zabsim's limit on System V IPC objects");
         }
         result
     }

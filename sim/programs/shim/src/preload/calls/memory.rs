@@ -5,7 +5,7 @@ use crate::preload::prelude::*;
 use crate::preload::sys::context::Stack;
 use crate::preload::sys::fs::InodeKey;
 use crate::preload::sys::{PAGE, arch};
-use crate::protocol::{HEAP_ADDRESS, HEAP_BYTES};
+use crate::protocol::{HEAP_ADDRESS, HEAP_BYTES, MEMORY_LIMIT};
 
 /// The size of the stack on which the shim handles one thread's system calls, in bytes.
 const SHIM_STACK_SIZE: usize = 256 << 10;
@@ -120,7 +120,7 @@ impl Task {
         let start =
             native!(mmap, at, length, protection, flags, fd, offset).inspect_err(|error| {
                 if *error == ENOMEM && protection & PROT_WRITE != 0 {
-                    self.warn_of_limit("zabsim's limit on memory (`memory_mib`) or a `ulimit`");
+                    self.report_memory_limit();
                 }
             })?;
         self.record_mapping(
@@ -129,6 +129,18 @@ impl Task {
             (flags & MAP_SHARED != 0).then_some((backing, offset)),
         );
         Ok(start)
+    }
+
+    /// Reports that an allocation has failed. Each failure has its own event, because a program may
+    /// recover from one and fail after the next.
+    fn report_memory_limit(mut self) {
+        let limits = self.process().attributes.limits;
+        if limits[RLIMIT_DATA][0] < self.setup.memory_bytes || limits[RLIMIT_AS][0] < u64::MAX {
+            return self.warn_of_limit(&format!("{MEMORY_LIMIT} or a `ulimit`"));
+        }
+        self.warn_of_limit(MEMORY_LIMIT);
+        let limit = MEMORY_LIMIT.into();
+        self.queue_event(Event::LimitReached { limit });
     }
 
     pub fn munmap(self, at: usize, length: usize) -> SysResult {

@@ -14,7 +14,8 @@ use crate::simulator::{Finding, Simulator};
 use crate::spec::{Action, FIRST_REAL_VERSION, Unsynced};
 use zab::PeerState;
 use zabsim_programs::Control;
-use zabsim_types::internal::run::{CheckReport, Topic};
+use zabsim_properties::internal::sanitizers;
+use zabsim_types::internal::run::{CheckReport, Topic, Violation};
 use zabsim_types::recording::ServerState;
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{Op, OpResult, ServerId, SessionId, SyncMode};
@@ -190,8 +191,29 @@ impl ServerBackend for HostBackend {
         let (report, lost) = simulator.observed_durability();
         checks.retain(|check| check.examined > 0);
         checks.push(report);
-        lost
+        lost.or_else(|| sanitizer_finding(simulator, checks))
     }
+}
+
+/// Returns the first bug that a sanitizer has reported in a server, and adds its failed check.
+fn sanitizer_finding(simulator: &Simulator, checks: &mut Vec<CheckReport>) -> Option<Finding> {
+    let hosts = simulator.hosts.as_ref()?;
+    let servers = hosts.ensemble.servers.iter().zip(&hosts.names);
+    let failures = servers.filter_map(|(server, name)| server.output.sanitizer_failure(name));
+    let first = failures.min_by_key(|failure| failure.at)?;
+    let violation = Violation {
+        check: sanitizers::CHECK.to_string(),
+        at_ms: first.at.as_ms(),
+        message: first.diagnosis.message,
+    };
+    checks.push(CheckReport {
+        name: violation.check.clone(),
+        ok: false,
+        examined: 1,
+        cause: None,
+        detail: violation.message.clone(),
+    });
+    Some((violation, first.diagnosis.cause))
 }
 
 /// Adds a timeline entry for an event of a server's host.

@@ -17,6 +17,7 @@ mod backend;
 mod branches;
 mod client_port;
 mod debugging;
+mod output;
 mod peer_connections;
 mod program_effects;
 mod properties;
@@ -329,6 +330,7 @@ impl Simulator {
             let name = self.hosts().names[host].clone();
             self.control.halt_at_limitation(&name, &reason);
         } else {
+            self.record_omitted_lines(host);
             self.report(host, HostEvent::Limitation(reason));
         }
     }

@@ -6,28 +6,21 @@
 use super::CRASH_LOOP_FAILURES;
 use crate::environment::client_process::program_address;
 use crate::environment::event_queue::Event;
-use crate::environment::external::{ExternalInput, ProgramEnd, ProgramEvent};
+use crate::environment::external::{ExternalInput, ProgramEvent};
 use crate::environment::host_event::HostEvent;
 use crate::simulator::Simulator;
 use crate::simulator::hosts::network::{Delivery, Flow, HostId};
-use crate::simulator::hosts::programs::{Phase, Programs, Tap, Unit, program_host};
+use crate::simulator::hosts::programs::{Phase, Programs, Unit, program_host};
 use crate::simulator::hosts::shared_files;
-use crate::simulator::hosts::{Effect, Hosts, OUTPUT_LIMIT_MESSAGE};
+use crate::simulator::hosts::{Effect, Hosts};
 use crate::spec::programs::ProgramSpec;
 use crate::spec::{ProgramKind, Readiness};
 use zabsim_programs::{Control, Event as GuestEvent, Input, Output};
 use zabsim_types::ProgramId;
 use zabsim_types::timeline::ConnectionEnd;
 
-/// Maximum number of lines that a program may print. A byte limit is not enough, because each
-/// stored line has a fixed overhead.
-const LINES_MAX: u32 = 100_000;
-
 /// Maximum number of warnings about one host.
 const WARNINGS_MAX: usize = 20;
-
-/// The number of a program's standard error stream.
-const STDERR: u32 = 2;
 
 impl Simulator {
     /// Creates a host for each copy of each program. Nothing starts yet.
@@ -209,11 +202,13 @@ impl Simulator {
     /// Performs the program's effects that are due, and then handles its supervisor's timers.
     pub(super) fn perform_program_effects(&mut self, host: HostId) {
         let now = self.now;
-        while let Some(effect) = self.host(host).next_effect(now) {
+        while self.control.limitation().is_none()
+            && let Some(effect) = self.host(host).next_effect(now)
+        {
             match effect {
                 Effect::Exit(end) => self.flush_output_and_exit(host, end),
                 Effect::Output(Output::Text { stream, bytes }) => {
-                    self.buffer_output(host, stream, &bytes)
+                    self.program_writes(host, stream, &bytes)
                 }
                 Effect::Output(output) if self.intercept_client_port(host, &output) => {}
                 effect => {
@@ -313,34 +308,6 @@ impl Simulator {
                 }
             }
             _ => {}
-        }
-    }
-
-    /// Handles a line of output: records it, and matches it against the patterns that claim a
-    /// resource or signal readiness. Text from a tapped file (see `properties.rs`) is passed to
-    /// `record_tapped_text` instead.
-    pub(super) fn program_prints(&mut self, host: HostId, stream: u32, bytes: &[u8]) {
-        self.observe_line_landmark(host, bytes);
-        let unit = self.unit(host);
-        if let Some(tap) = Tap::of(stream, &unit.options) {
-            return self.record_tapped_text(host, tap, bytes);
-        }
-        unit.lines += 1;
-        if unit.lines > LINES_MAX {
-            return self.program_exited(host, ProgramEnd::Failed(OUTPUT_LIMIT_MESSAGE.to_string()));
-        }
-        let line = String::from_utf8_lossy(bytes);
-        let line = line.trim_end_matches(['\n', '\r']).to_string();
-        let (claims, is_ready) = (unit.claims.read(&line), unit.is_ready_line(&line));
-        let printed = match stream {
-            STDERR => ProgramEvent::PrintsError(line),
-            _ => ProgramEvent::Prints(line),
-        };
-        for event in std::iter::once(printed).chain(claims) {
-            self.report(host, event);
-        }
-        if is_ready {
-            self.on_program_ready(host);
         }
     }
 }

@@ -6,7 +6,6 @@
 use crate::environment::external::ProgramEnd;
 use crate::environment::host_event::HostEvent;
 use crate::simulator::Simulator;
-use crate::simulator::hosts::OUTPUT_LIMIT_MESSAGE;
 use crate::simulator::hosts::network::HostId;
 use crate::simulator::hosts::programs::{Phase, START_TIMEOUT_US, Tap, Unit, log_streams};
 use crate::spec::{Expectation, ProgramKind, Readiness};
@@ -16,17 +15,13 @@ use zabsim_types::Time;
 
 /// Maximum total number of lines of assertions, operations and poll results from one copy of a
 /// program.
-const TAPPED_LINES_MAX: u32 = 500_000;
+const TAPPED_LINES_MAX: usize = 500_000;
+/// Maximum total size of those lines, in bytes.
+const TAPPED_BYTES_MAX: usize = 64 << 20;
 
 /// Whether the program is a check command.
 fn is_check(unit: &Unit) -> bool {
     unit.options.kind == Some(ProgramKind::Check)
-}
-
-/// Whether `bytes` can be decoded without waiting for the rest of a UTF-8 character. Text with an
-/// invalid byte can, because it is decoded as Latin-1.
-fn ends_with_whole_character(bytes: &[u8]) -> bool {
-    !str::from_utf8(bytes).is_err_and(|error| error.error_len().is_none())
 }
 
 /// Decodes UTF-8. Invalid bytes are decoded as Latin-1 instead of being replaced, so that different
@@ -41,19 +36,6 @@ fn decode_history(bytes: &[u8]) -> String {
 }
 
 impl Simulator {
-    /// Handles a write to an output stream. `bytes` has no newline, except possibly at its end.
-    pub(super) fn buffer_output(&mut self, host: HostId, stream: u32, bytes: &[u8]) {
-        let (now, unit) = (self.now, self.unit(host));
-        let is_complete = match Tap::of(stream, &unit.options) {
-            // Do not wait for a newline, because a history entry needs the time of its own write.
-            Some(Tap::History) => ends_with_whole_character,
-            _ => |bytes: &[u8]| bytes.ends_with(b"\n"),
-        };
-        if let Some(text) = unit.line_buffers.append(now, stream, bytes, is_complete) {
-            self.program_prints(host, stream, &text);
-        }
-    }
-
     /// Handles a program's exit. Its unfinished lines count as complete, unless a `restart` fault
     /// was stopping the program.
     pub(super) fn flush_output_and_exit(&mut self, host: HostId, end: ProgramEnd) {
@@ -61,10 +43,6 @@ impl Simulator {
             for (stream, written_at, bytes) in self.unit(host).line_buffers.take_unfinished() {
                 self.warn_of_unfinished_claim(host, written_at, &String::from_utf8_lossy(&bytes));
                 self.program_prints(host, stream, &bytes);
-                // Stop if that line exceeded the output limit and so has already ended the program.
-                if !self.unit(host).has_process() {
-                    return;
-                }
             }
         }
         self.program_exited(host, end);
@@ -98,6 +76,7 @@ impl Simulator {
         host: HostId,
         may_continue: impl Fn(Time) -> bool,
     ) {
+        self.record_omitted_lines(host);
         for (stream, written_at, bytes) in self.unit(host).line_buffers.take_unfinished() {
             let text = String::from_utf8_lossy(&bytes).into_owned();
             let is_cut = may_continue(written_at);
@@ -126,13 +105,28 @@ impl Simulator {
         }
     }
 
+    /// Counts a write to a tapped file, and returns whether it is within the limits. If not, halts
+    /// the run.
+    pub(super) fn admit_tapped_text(&mut self, host: HostId, text: &[u8]) -> bool {
+        let (lines, bytes) = &mut self.unit(host).tapped;
+        *bytes += text.len();
+        let all_lines = *lines + memchr::memchr_iter(b'\n', text).count().max(1);
+        let is_within = all_lines <= TAPPED_LINES_MAX && *bytes <= TAPPED_BYTES_MAX;
+        if !is_within {
+            let reason = format!(
+                "its assertions, history and polls exceed the limit of {} MiB or \
+                 {TAPPED_LINES_MAX} lines",
+                TAPPED_BYTES_MAX >> 20
+            );
+            self.report_limitation(host, reason);
+        }
+        is_within
+    }
+
     /// Records a line of SDK output or of a poll result, or a write to the history.
     pub(super) fn record_tapped_text(&mut self, host: HostId, tap: Tap, bytes: &[u8]) {
         let unit = self.unit(host);
-        unit.tapped_lines += 1;
-        if unit.tapped_lines > TAPPED_LINES_MAX {
-            return self.program_exited(host, ProgramEnd::Failed(OUTPUT_LIMIT_MESSAGE.to_string()));
-        }
+        unit.tapped.0 += 1;
         let line = String::from_utf8_lossy(bytes)
             .trim_end_matches(['\n', '\r'])
             .to_string();

@@ -23,6 +23,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use zab::FileName;
 use zabsim_collections::CompactCollect;
 use zabsim_programs::{Input, Output};
+use zabsim_properties::internal::sanitizers;
 use zabsim_server::{ConnId, Effect as ServerEffect, Input as ServerInput};
 use zabsim_types::internal::run::Topic;
 use zabsim_types::{ServerFrame, diagnosis};
@@ -191,6 +192,9 @@ impl Simulator {
             Output::Text { bytes, .. } => {
                 observed.output.append(now, &bytes);
                 self.observe_line_landmark(server, &bytes);
+                if let Some(reason) = sanitizers::limitation(&String::from_utf8_lossy(&bytes)) {
+                    self.report_limitation(server, reason);
+                }
             }
             Output::Send { connection, .. }
             | Output::End { connection }

@@ -13,9 +13,6 @@ use std::time::Duration;
 use std::{env, io};
 use zabsim_programs::Launch;
 
-/// Maximum number of bytes that a program may print.
-const OUTPUT_BYTES_MAX: u64 = 4 << 20;
-
 /// Thread preemptions per 1,000 system calls. One seed in four uses this rate to expose race
 /// conditions, and the others use zero.
 const PREEMPTIONS_PER_MILLE: u32 = 20;
@@ -49,9 +46,11 @@ pub(crate) fn program_host(
     );
     launch.seed = stream.next_u64();
     launch.switches = preemptions_per_mille(seed);
-    launch.limits.output_bytes = OUTPUT_BYTES_MAX;
+    // The host limits the rate of the output instead.
+    launch.limits.output_bytes = u64::MAX;
     if let Some(mib) = options.memory_mib {
         launch.limits.memory_bytes = u64::from(mib) << 20;
+        host.has_chosen_memory = true;
     }
     if let Some(limit) = options.watchdog_us.map(Duration::from_micros) {
         (launch.limits.silence, launch.limits.busy) = (limit, limit);

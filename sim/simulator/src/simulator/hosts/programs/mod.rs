@@ -6,6 +6,7 @@ mod connections;
 mod files;
 mod launch;
 mod line_buffers;
+mod output_filter;
 mod placeholders;
 mod security;
 mod taps;
@@ -121,11 +122,10 @@ pub(crate) struct Unit {
     /// Whether the copy is a service that has not been ready since the recovery period ended. That
     /// period is the time allowed for recovery after all faults have ended.
     pub(crate) is_overdue: bool,
-    /// The number of output lines so far, counted to enforce a limit.
-    pub(crate) lines: u32,
-    /// The number of lines of assertion SDK output, history and poll results so far, counted to
-    /// enforce a limit.
-    pub(crate) tapped_lines: u32,
+    /// The numbers of lines and of bytes of assertion SDK output, history and poll results so far,
+    /// counted to enforce a limit.
+    pub(crate) tapped: (usize, usize),
+    pub(crate) output_filter: output_filter::OutputFilter,
     pub(crate) line_buffers: line_buffers::LineBuffers,
     pub(crate) claims: claims::ClaimReader,
     /// The copy's connections to the ensemble, by socket number.
@@ -165,6 +165,11 @@ impl Programs {
         stream.shuffle(&mut slots);
         let mut slots = slots.into_iter();
         for (number, (spec, options)) in specs.iter().zip(&options).enumerate() {
+            let ready_line = match &options.ready {
+                Some(Readiness::Line(pattern)) => Some(regex(pattern)),
+                _ => None,
+            };
+            let output_filter = output_filter::OutputFilter::new(spec, &specs, ready_line.as_ref());
             units.extend((1..=spec.copies).zip(&mut slots).map(|(index, slot)| Unit {
                 spec: number,
                 index,
@@ -182,18 +187,15 @@ impl Programs {
                 started_at: Time::ZERO,
                 probation_until: Time::ZERO,
                 is_overdue: false,
-                lines: 0,
-                tapped_lines: 0,
+                tapped: (0, 0),
+                output_filter: output_filter.clone(),
                 line_buffers: line_buffers::LineBuffers::default(),
                 claims: claims::ClaimReader::new(&spec.claims, options, &overlapping),
                 connections: BTreeMap::new(),
                 security: zabsim_security::Security::default(),
                 traffic: traffic::Traffic::default(),
                 warnings: BTreeSet::new(),
-                ready_line: match &options.ready {
-                    Some(Readiness::Line(pattern)) => Some(regex(pattern)),
-                    _ => None,
-                },
+                ready_line: ready_line.clone(),
                 restart_us: spec.restart_us,
             }));
         }

@@ -1,7 +1,10 @@
 //! Collects a real server's output across restarts. The output is not part of the run's trace,
 //! because it contains machine-specific paths and would change the trace hash.
 
+use crate::spec::programs::without_escapes;
 use std::io::Write;
+use zabsim_properties::internal::sanitizers;
+use zabsim_properties::{Failure, Instance, Observed};
 use zabsim_types::Time;
 
 /// Maximum number of output bytes kept per server.
@@ -16,6 +19,8 @@ pub(crate) struct ServerOutput {
     line: String,
     /// The time and text of the Java exception that accompanied the last message, if any.
     cause: Option<(Time, String)>,
+    /// The lines of the first report of a sanitizer, each with its time.
+    report: Vec<(Time, String)>,
 }
 
 /// An exception counts as the cause of a message for at most this many microseconds.
@@ -43,6 +48,12 @@ impl ServerOutput {
                 );
             }
         }
+        let plain = without_escapes(line.trim_end());
+        if (1..=sanitizers::REPORT_LINES_MAX).contains(&self.report.len())
+            || self.report.is_empty() && sanitizers::starts_report(&plain)
+        {
+            self.report.push((now, plain.into_owned()));
+        }
         let line = line.trim();
         if let Some(cause) = line.strip_prefix("Caused by: ") {
             self.cause = Some((now, cause.to_string()));
@@ -66,6 +77,18 @@ impl ServerOutput {
             Some((_, cause)) => format!("{}, because of {cause}", self.line),
             None => self.line.clone(),
         }
+    }
+
+    /// The first bug that a sanitizer has reported in the server `name`, if any.
+    pub(crate) fn sanitizer_failure(&self, name: &str) -> Option<Failure> {
+        let mut run = Observed::default();
+        run.instances
+            .push(Instance::new(name.into(), "server".into()));
+        let lines = self.report.iter();
+        run.output = lines
+            .map(|(at, line)| run.line(*at, 0, line.clone()))
+            .collect();
+        sanitizers::check(&run)?.failures.pop()
     }
 
     pub(crate) fn take_log(&mut self) -> Vec<u8> {

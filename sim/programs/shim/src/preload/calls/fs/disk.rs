@@ -89,9 +89,13 @@ impl Task {
 
     /// Reports the `length` bytes that were written if `file` is tapped, and returns `length`.
     fn report_text(self, file: &Identity, buffers: &Buffers, length: usize) -> SysResult {
+        const CHUNK_BYTES: usize = 4 << 20;
         if let Some(stream) = self.tapped_stream(file) {
-            let bytes = buffers.gather(0, length)?;
-            self.queue_output(Output::Text { stream, bytes });
+            for done in (0..length).step_by(CHUNK_BYTES) {
+                let bytes = buffers.gather(done, CHUNK_BYTES.min(length - done))?;
+                self.queue_output(Output::Text { stream, bytes });
+                self.hand_over_text();
+            }
         }
         Ok(length)
     }

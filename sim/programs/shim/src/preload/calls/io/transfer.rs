@@ -144,6 +144,7 @@ impl Task {
                 self.write_terminal(&end, buffers, done)
             }
             &mut Kind::Console(stream) => {
+                self.hand_over_text();
                 let bytes = buffers.gather(done, WINDOW)?;
                 let length = bytes.len();
                 self.queue_output(Output::Text { stream, bytes });

@@ -1,0 +1,5 @@
+//! Items that are public only for zabsim's other crates. They may change in any release.
+
+pub mod sanitizers;
+
+pub use crate::spec::VIEW;

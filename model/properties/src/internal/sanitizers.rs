@@ -1,0 +1,207 @@
+//! Finds the reports of Go's race detector and of the sanitizers of GCC, Clang and Rust in a
+//! program's output.
+//!
+//! Many of these tools let the program continue, and change only its exit code. A service never
+//! exits, so its report would otherwise go unnoticed.
+
+use crate::evaluation::{EXCERPT_CHARS_MAX, Evaluation};
+use crate::observed::{Line, Observed};
+use regex::Regex;
+use std::sync::LazyLock;
+use zabsim_types::diagnosis;
+use zabsim_types::text::short;
+
+/// The names of the sanitizers, for which `{tool}` stands in a pattern.
+const TOOLS: &str = "((?:Address|HWAddress|Leak|Memory|Thread|UndefinedBehavior)Sanitizer)";
+
+/// The name of the check.
+pub const CHECK: &str = "sanitizers";
+
+/// The number of lines after the first one that belong to a report, at most.
+pub const REPORT_LINES_MAX: usize = 200;
+
+fn compile(pattern: &str) -> Regex {
+    Regex::new(&pattern.replace("{tool}", TOOLS)).expect("the pattern is valid")
+}
+
+/// Whether `text`, which may have several lines, can contain a line for which [`starts_report`] or
+/// [`limitation`] has a result.
+pub fn may_be_mentioned(text: &str) -> bool {
+    let words = ["Sanitizer", "DATA RACE", "runtime error"];
+    words.iter().any(|word| text.contains(word))
+}
+
+/// Whether `line` is the first line of a report of a bug.
+pub fn starts_report(line: &str) -> bool {
+    parse_header(line).is_some()
+}
+
+/// The reason why the program cannot be simulated, if `line` reports that a tool cannot work.
+pub fn limitation(line: &str) -> Option<String> {
+    let tool = failed_tool(line)?;
+    Some(format!(
+        "its {tool} does not work in the simulation; use a build without it"
+    ))
+}
+
+/// The name of the tool, if `line` reports that the tool itself cannot work.
+fn failed_tool(line: &str) -> Option<&str> {
+    static FAILURE: LazyLock<Regex> = LazyLock::new(|| {
+        compile(concat!(
+            r"^(?:==\d+==)?(?:ERROR: |FATAL: )?{tool}:? (?:CHECK failed|",
+            r"failed to (?:allocate|mmap)|has encountered a fatal error|can ?not mmap|",
+            r"(?:allocator is )?out of memory|",
+            r"unexpected memory mapping|unsupported VMA|memory layout is incompatible)",
+        ))
+    });
+    let found = may_be_mentioned(line).then(|| FAILURE.captures(line))??;
+    Some(found.get(1)?.as_str())
+}
+
+/// The first line of a report.
+struct Header<'a> {
+    tool: &'a str,
+    /// The kind of bug, such as `heap-use-after-free`.
+    kind: &'a str,
+    /// The source location, if the line has one.
+    place: Option<&'a str>,
+}
+
+fn parse_header(line: &str) -> Option<Header<'_>> {
+    static SANITIZER: LazyLock<Regex> = LazyLock::new(|| {
+        compile(concat!(
+            r"(?:ERROR|WARNING): {tool}: ([A-Za-z][A-Za-z /-]*?)",
+            r"(?: on | at | \(|[^A-Za-z /-]|$)",
+        ))
+    });
+    static UNDEFINED: LazyLock<Regex> =
+        LazyLock::new(|| compile(r"(\S+:\d+:\d+|^<unknown>): runtime error: ([^:]+)"));
+    if !may_be_mentioned(line) || failed_tool(line).is_some() {
+        return None;
+    }
+    let (tool, kind, place) = if line.contains("WARNING: DATA RACE") {
+        ("Go's race detector", "data race", None)
+    } else if let Some(found) = SANITIZER.captures(line) {
+        let (_, [tool, kind]) = found.extract();
+        (tool, kind.trim_end(), None)
+    } else {
+        let (_, [place, kind]) = UNDEFINED.captures(line)?.extract();
+        ("UndefinedBehaviorSanitizer", kind, Some(place))
+    };
+    Some(Header { tool, kind, place })
+}
+
+/// The function of the innermost stack frame in `line`, if `line` is a frame outside the tool.
+fn function_of(line: &str) -> Option<&str> {
+    static FRAME: LazyLock<Regex> =
+        LazyLock::new(|| compile(r"^ +#\d+ (?:0x\w+ in )?([A-Za-z_][^ (]*)|^  (\S+)\(\)$"));
+    let is_tool = line.contains("sanitizer") || line.contains("san.so") || line.contains("san_");
+    let found = FRAME.captures(line).filter(|_| !is_tool)?;
+    let function = found.get(1).or(found.get(2))?.as_str();
+    Some(function).filter(|it| !it.starts_with("runtime.") && !it.starts_with("__interceptor"))
+}
+
+/// Fails at the first report in the programs' output. Returns `None` if there is no report.
+pub fn check(run: &Observed<'_>) -> Option<Evaluation> {
+    let mut lines = run.output.iter();
+    let (first, header) = lines.find_map(|line| Some((line, parse_header(&line.text)?)))?;
+    let is_same_process = |it: &&Line| (it.instance, it.start) == (first.instance, first.start);
+    let mut report = lines.filter(is_same_process).take(REPORT_LINES_MAX);
+    let place = (header.place).or_else(|| report.find_map(|line| function_of(&line.text)));
+    let shown = |text: &str| short(text.escape_debug().to_string(), EXCERPT_CHARS_MAX);
+    let (author, tool) = (run.author(first), header.tool);
+    let kind = short(
+        header.kind.replace(char::is_control, " "),
+        EXCERPT_CHARS_MAX,
+    );
+    let location = place.map_or(String::new(), |place| format!(" in {}", shown(place)));
+    let found = diagnosis!(
+        "sanitizer-report",
+        "{tool} found a bug in {}: {kind}{location}",
+        author.name
+    );
+    // The fingerprint omits a source line, which changes when the program is edited.
+    let function = place.filter(|_| header.place.is_none()).unwrap_or_default();
+    let found = (found.about_host(&author.name))
+        .with("program", &author.program)
+        .with_error(format!("{kind} {}", shown(function)));
+    Some(Evaluation::new(1, "reports").failing([(first.at, found)]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Instance;
+    use zabsim_types::Time;
+
+    /// The message for a program that prints `output`, or `None` if that has no report.
+    fn message(output: &str) -> Option<String> {
+        let mut run = Observed::default();
+        run.instances
+            .push(Instance::new("app".into(), "app".into()));
+        let lines = output.lines().map(|it| run.line(Time::ZERO, 0, it.into()));
+        run.output = lines.collect();
+        Some(check(&run)?.failures.remove(0).diagnosis.message)
+    }
+
+    #[test]
+    fn each_tool_is_recognized() {
+        for (output, expected) in [
+            (
+                "WARNING: DATA RACE\nWrite at 0x00c0 by goroutine 7:\n  runtime.mapassign()\n      \
+                 /go/map.go:1 +0x0\n  main.(*cache).put()\n",
+                "Go's race detector found a bug in app: data race in main.(*cache).put",
+            ),
+            (
+                "==1==ERROR: AddressSanitizer: heap-use-after-free on address 0x6020 at pc 0x55\n    \
+                 #0 0x7f in __interceptor_memcpy a.inc:827\n    #1 0x55 in copy /src/a.c:6\n",
+                "AddressSanitizer found a bug in app: heap-use-after-free in copy",
+            ),
+            (
+                "WARNING: ThreadSanitizer: data race (pid=1)\n    #0 count /src/a.c:5 (a+0x11)\n",
+                "ThreadSanitizer found a bug in app: data race in count",
+            ),
+            (
+                "==7==WARNING: MemorySanitizer: use-of-uninitialized-value",
+                "MemorySanitizer found a bug in app: use-of-uninitialized-value",
+            ),
+            (
+                "worker | ==7==ERROR: LeakSanitizer: detected memory leaks",
+                "LeakSanitizer found a bug in app: detected memory leaks",
+            ),
+            (
+                "a.c:6:15: runtime error: signed integer overflow: 2147483647 + 1 cannot be",
+                "UndefinedBehaviorSanitizer found a bug in app: signed integer overflow in a.c:6:15",
+            ),
+        ] {
+            assert_eq!(message(output).as_deref(), Some(expected));
+        }
+    }
+
+    #[test]
+    fn similar_lines_are_no_reports() {
+        for line in [
+            "panic: runtime error: index out of range [3] with length 3",
+            "server.go:12: runtime error: invalid memory address",
+            "built with AddressSanitizer, which finds no DATA RACE",
+            "WARNING: HtmlSanitizer: removed a tag",
+            "==1==WARNING: AddressSanitizer failed to allocate 0x7fffffff bytes",
+        ] {
+            assert_eq!((message(line), failed_tool(line)), (None, None), "{line}");
+        }
+    }
+
+    #[test]
+    fn a_failure_of_the_tool_is_not_a_bug_of_the_program() {
+        for line in [
+            "FATAL: ThreadSanitizer: unexpected memory mapping 0x5000-0x6000",
+            "==1==ERROR: AddressSanitizer failed to allocate 0xdfff0001000 (1) bytes",
+            "==1==LeakSanitizer has encountered a fatal error.",
+            "==1==ERROR: AddressSanitizer: out of memory: allocator is trying to allocate 0x8",
+            "AddressSanitizer: CHECK failed: asan_thread.cpp:1",
+        ] {
+            assert_eq!(message(line), None, "{line}");
+            assert!(failed_tool(line).is_some(), "{line}");
+        }
+    }
+}
