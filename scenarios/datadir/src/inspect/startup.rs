@@ -89,15 +89,21 @@ impl Startup<'_, '_> {
         };
         if loaded.is_none() {
             let is_data_dir = self.home.join("currentEpoch").exists() || self.id_file().is_some();
-            let mut text =
-                "there are transaction logs but no intact snapshot, so ZooKeeper 3.5 or \
-                            later refuses to start; "
-                    .to_owned();
-            text += match is_data_dir || !directory.snapshots.is_empty() {
-                true => "only an upgrade from 3.4 may set zookeeper.snapshot.trust.empty=true",
-                false => "if this is a dataLogDir, pass a directory that also contains dataDir",
+            // A dataLogDir has only logs, and is complete together with its dataDir.
+            let is_problem = is_data_dir || !directory.snapshots.is_empty();
+            let text = match is_problem {
+                true => {
+                    "there are transaction logs but no intact snapshot, so ZooKeeper 3.5 or \
+                         later refuses to start; only an upgrade from 3.4 may set \
+                         zookeeper.snapshot.trust.empty=true"
+                }
+                false => {
+                    "no snapshot found; if this is a dataLogDir, pass a directory that also \
+                          contains dataDir; from such a dataDir, ZooKeeper 3.5 or later refuses \
+                          to start"
+                }
             };
-            self.report(FindingKind::Incomplete, true, None, &text);
+            self.report(FindingKind::Incomplete, is_problem, None, text);
         }
         // The server reads from the last log that starts at or before its snapshot.
         let renamed = renamed(&logs, "log", &directory.logs)?;
@@ -237,8 +243,9 @@ impl Startup<'_, '_> {
         let Some(file) = self.id_file() else {
             // A copy of `version-2` alone cannot contain the file.
             if is_member && self.home != self.server.directory.path {
-                let reason = "this member of an ensemble has no myid file";
-                self.refuse(FindingKind::CannotStart, None, reason);
+                // Backups omit the file, and containers write it when they start.
+                let text = "no myid file found; a member of an ensemble needs one to start";
+                self.report(FindingKind::Incomplete, false, None, text);
             }
             return;
         };

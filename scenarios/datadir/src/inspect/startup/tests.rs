@@ -117,8 +117,6 @@ fn logs_need_a_snapshot_that_the_server_can_load() {
     assert_starts(&[]);
     assert_refuses("snapshot.trust.empty", &[none()]);
     assert_refuses("no intact snapshot", &[none(), put(LOG, header(b"ZKLG"))]);
-    let standalone = [none(), remove("myid"), remove(CURRENT), remove(ACCEPTED)];
-    assert_refuses("if this is a dataLogDir", &standalone);
     assert_refuses("no intact snapshot", &[put(SNAPSHOT, &plain[..50])]);
     assert_refuses("without a parent", &[put(SNAPSHOT, snapshot("/a/b"))]);
     assert_refuses("extension", &[put(SNAPSHOT, gzip(&plain))]);
@@ -135,6 +133,9 @@ fn a_new_server_needs_no_log() {
 
 #[test]
 fn a_part_of_a_directory_needs_no_other_files() {
+    let data_log_dir = [SNAPSHOT, "myid", CURRENT, ACCEPTED].map(remove);
+    assert_eq!(problems_at("", &data_log_dir), [""; 0]);
+    assert_eq!(problems_at("", &[remove("myid")]), [""; 0]);
     assert_eq!(problems_at(LOG, &[remove(SNAPSHOT)]), [""; 0]);
     assert_eq!(problems_at("version-2", &[remove("myid")]), [""; 0]);
 }
@@ -200,7 +201,6 @@ fn numbers_are_parsed_as_the_server_does() {
 
 #[test]
 fn only_a_member_of_an_ensemble_needs_an_id() {
-    assert_refuses("no myid", &[remove("myid")]);
     assert_refuses("no ID", &[put("myid", "-1")]);
     assert_starts(&[remove("myid"), remove(CURRENT), remove(ACCEPTED)]);
 }
