@@ -5,7 +5,7 @@ mod junit;
 mod page;
 
 pub use junit::junit;
-pub use page::{CampaignPage, campaign_page};
+pub use page::{CampaignPage, campaign_page, campaign_page_with_warnings};
 
 use crate::numbers::grouped;
 use crate::reproduce::{seed, typed};

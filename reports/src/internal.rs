@@ -1,6 +1,8 @@
 //! The interface for zabsim's other crates, with the engine's types. Any release can change it.
 
-pub use crate::campaign::{CampaignPage, campaign_page, junit, render_campaign};
+pub use crate::campaign::{
+    CampaignPage, campaign_page, campaign_page_with_warnings, junit, render_campaign,
+};
 pub use crate::chrome::chrome_trace;
 pub use crate::detail::Detail;
 pub use crate::explain::{explain, explain_with_history};
@@ -11,7 +13,9 @@ pub use crate::files::{
 };
 pub use crate::history::{Bar, HistoryPage, Tone, history_page};
 pub use crate::lead_up::ClientHistory;
-pub use crate::page::{RunPage, partial_run_page, run_page, trim_to_window};
+pub use crate::page::{
+    RunPage, partial_run_page, run_page, run_page_with_warnings, trim_to_window,
+};
 pub use crate::reproduce::{seed, typed};
 pub use crate::shiviz::{SHIVIZ_PARSER, shiviz};
 pub use crate::sqlite::{RunId, RunRow, Tables, ViolationRow, sqlite};

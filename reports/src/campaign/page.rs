@@ -30,6 +30,11 @@ pub struct CampaignPage<'a> {
 
 /// Renders the report as HTML.
 pub fn campaign_page(page: &CampaignPage<'_>) -> String {
+    campaign_page_with_warnings(page, &[])
+}
+
+/// Like [`campaign_page`], and shows `warnings` in the header.
+pub fn campaign_page_with_warnings(page: &CampaignPage<'_>, warnings: &[String]) -> String {
     let summary = page.summary;
     let markup = html! {
         (DOCTYPE)
@@ -37,7 +42,7 @@ pub fn campaign_page(page: &CampaignPage<'_>) -> String {
             (head(&html! { (headline(summary)) " – " (visible(page.name)) }, include_str!("page.css")))
             body {
                 main {
-                    (heading(page))
+                    (heading(page, warnings))
                     (failures_section(page))
                     (availability_section(summary))
                     (coverage_section(summary))
@@ -69,7 +74,7 @@ fn runs_per_second(summary: &Summary) -> f64 {
 }
 
 /// Renders the report's header: the outcome, the scenarios and the totals.
-fn heading(page: &CampaignPage<'_>) -> Markup {
+fn heading(page: &CampaignPage<'_>, warnings: &[String]) -> Markup {
     let summary = page.summary;
     let tone = if summary.failures.is_empty() {
         "good"
@@ -104,6 +109,9 @@ fn heading(page: &CampaignPage<'_>) -> Markup {
             p.soft.theirs { "Commit " code { (visible(&summary.commit)) } }
             @if let Some(reason) = &summary.cut_short {
                 p.notice.theirs { "Incomplete: " (visible(reason)) }
+            }
+            @for warning in warnings {
+                p.notice.theirs { "Warning: " @for line in warning.lines() { (visible(line)) br; } }
             }
             dl.facts { @for (label, value) in facts { div { dt { (label) } dd { (value) } } } }
             (verdict_bar(summary))

@@ -78,6 +78,16 @@ pub fn partial_run_page(
     window: &RangeInclusive<Time>,
     notice: Option<&str>,
 ) -> io::Result<String> {
+    run_page_with_warnings(page, window, notice, &[])
+}
+
+/// Like [`partial_run_page`], and adds `warnings` to those of the run's report.
+pub fn run_page_with_warnings(
+    page: &RunPage<'_>,
+    window: &RangeInclusive<Time>,
+    notice: Option<&str>,
+    warnings: &[String],
+) -> io::Result<String> {
     let mut data = json!({
         "promise": page.promise,
         "writes": page.writes,
@@ -86,6 +96,10 @@ pub fn partial_run_page(
     // Assign these large values separately, because `json!` would copy them.
     data["run"] = encode_report(page.report, window);
     data["run"]["notice"] = json!(notice);
+    let mut missed = unexercised_parts(page.report);
+    let warnings = warnings.iter().map(|it| it.replace('\n', "; "));
+    missed.extend(warnings.map(|warning| format!("Warning: {warning}.")));
+    data["run"]["missed"] = json!(missed);
     let facts = facts(page.report);
     let held = page.picture.holds.iter().map(|hold| &*hold.object);
     let involved: BTreeSet<&str> = held.filter(|object| facts.concerns(object)).collect();
@@ -188,7 +202,6 @@ fn encode_report(report: &RunReport, window: &RangeInclusive<Time>) -> Value {
         "waits": waits,
         "course": report.violation.as_ref().and_then(|violation| likely_cause(report, violation)),
         "waiting": waiting.collect::<Vec<_>>(),
-        "missed": unexercised_parts(report),
         "scenario": report.scenario,
         "about": about,
         "planted": injected,

@@ -5,6 +5,7 @@
 //! process holds a lock on `campaign.lock`.
 
 use super::journal::JOURNAL;
+use super::warnings::Warnings;
 use std::fs::{self, File, TryLockError};
 use std::path::{Path, PathBuf};
 use zabsim_format::internal::library::read_bounded;
@@ -164,7 +165,8 @@ pub fn is_saved(dir: &Path) -> bool {
     has_file(WHY) || has_file("run.json") && has_file("scenario.toml")
 }
 
-/// Writes the JSON, text and JUnit summaries, each atomically.
+/// Writes the JSON, text and JUnit summaries, each atomically. The text ends with the stored
+/// [`Warnings`].
 pub fn write_summary(dir: &Path, summary: &Summary) -> Result<(), String> {
     write_summary_with(dir, summary, "")
 }
@@ -172,9 +174,13 @@ pub fn write_summary(dir: &Path, summary: &Summary) -> Result<(), String> {
 /// Like [`write_summary`], and appends `notes` to `summary.txt`.
 pub(super) fn write_summary_with(dir: &Path, summary: &Summary, notes: &str) -> Result<(), String> {
     let json = serde_json::to_string_pretty(summary).map_err(|error| error.to_string())?;
+    let warnings = Warnings::read(dir)?.messages().into_iter();
+    let notes = warnings.fold(notes.to_owned(), |text, it| {
+        text + "\nwarning: " + &it + "\n"
+    });
     for (name, text) in [
         (SUMMARY, visible_json(&json) + "\n"),
-        (SUMMARY_TEXT, render_campaign(summary) + &shown(notes)),
+        (SUMMARY_TEXT, render_campaign(summary) + &shown(&notes)),
         (JUNIT, junit(summary)?),
     ] {
         replace(&dir.join(name), &text)?;

@@ -4,4 +4,5 @@
 pub use crate::files::require_contained_campaign;
 pub use crate::run_metrics::measure;
 pub use crate::spec::parse_scenario;
+pub use crate::warnings::Warnings;
 pub use crate::worker::failure;

@@ -49,6 +49,7 @@ mod subject_marks;
 mod test_failure;
 mod totals;
 mod unexercised;
+mod warnings;
 mod worker;
 mod worker_process;
 
@@ -86,6 +87,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use totals::Totals;
+use warnings::Warnings;
 use worker_process::WorkerConfig;
 use zabsim_format::internal::corpus::{self, Corpus};
 use zabsim_format::internal::format::{Scenario, duration_text};
@@ -501,7 +503,8 @@ impl Campaign {
             remarks: Vec::new(),
             broken: None,
         };
-        let written = write_summary(&dir.path, &ended.summary);
+        let written = self.write_warnings(&dir.path);
+        let written = written.and_then(|()| write_summary(&dir.path, &ended.summary));
         let saved = written.and_then(|()| self.save_failures(dir, config, stop));
         let rewritten = saved.and_then(|remarks| {
             ended.remarks = remarks;
@@ -510,6 +513,13 @@ impl Campaign {
         });
         ended.broken = rewritten.err();
         ended
+    }
+
+    /// Stores the current warnings, and keeps those that earlier processes found in single runs.
+    fn write_warnings(&self, dir: &Path) -> Result<(), String> {
+        let mut warnings = Warnings::combine(self.totals.warnings(), [dir])?;
+        warnings.add_runs(self.warnings.iter().cloned());
+        warnings.write(dir)
     }
 
     fn summary(&self, dir: &Directory, wall_ms: u64, cut_short: Option<String>) -> Summary {

@@ -12,6 +12,7 @@ use super::journal::{self, JOURNAL, Journal, Line, RunLine};
 use super::seeds::Intervals;
 use super::spec::CampaignSpec;
 use super::totals::{ToSave, Totals};
+use super::warnings::Warnings;
 use super::worker::failure_of;
 use super::{DISCOVERIES, corpus_snapshot};
 use std::collections::{BTreeMap, BTreeSet};
@@ -53,7 +54,8 @@ pub fn merge(inputs: &[PathBuf], out: Option<&Path>) -> Result<Merged, String> {
     let Some(out) = out else {
         let merger = Merger::read(&journals, &resolved, None)?;
         let summary = merger.totals.summary(merger.wall_ms, Path::new(""));
-        remarks.extend(merger.totals.warnings());
+        let dirs = journals.iter().filter_map(|journal| journal.parent());
+        remarks.extend(Warnings::combine(merger.totals.warnings(), dirs)?.messages());
         return Ok(Merged { summary, remarks });
     };
     let dir = Directory::open(out)?;
@@ -106,7 +108,9 @@ fn write_campaign(
         Corpus::read(&campaign_dir)?.copy_entries(&dir.path.join(DISCOVERIES), &found)?;
     }
     let summary = merger.totals.summary(merger.wall_ms, &dir.path);
-    remarks.extend(merger.totals.warnings());
+    let warnings = Warnings::combine(merger.totals.warnings(), campaign_dirs())?;
+    remarks.extend(warnings.messages());
+    warnings.write(&dir.path)?;
     write_summary(&dir.path, &summary)?;
     // Rename the journal last, because its presence marks the directory as a campaign.
     if let Some(mut journal) = merger.output {

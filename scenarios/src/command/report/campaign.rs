@@ -9,9 +9,10 @@ use crate::command::saved_run::{Execution, Reopened, SavedRun, lacks_report};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{cmp, fs};
+use zabsim_campaign::internal::Warnings;
 use zabsim_campaign::{MINIMAL, SUMMARY, merge, read_summary};
 use zabsim_format::internal::library::read_bounded;
-use zabsim_reports::internal::{CampaignPage, campaign_page};
+use zabsim_reports::internal::{CampaignPage, campaign_page_with_warnings};
 use zabsim_support::atomic_file::replace;
 use zabsim_support::internal::require_contained;
 use zabsim_types::campaign::Summary;
@@ -52,13 +53,16 @@ fn render_page(
     remarks: &mut Vec<String>,
 ) -> Result<String, String> {
     let campaign_dir = parent_dir(journal);
-    let summary = match campaign_dir.join(SUMMARY) {
-        file if file.exists() => read_summary(&file)?,
+    let (summary, warnings) = match campaign_dir.join(SUMMARY) {
+        file if file.exists() => (
+            read_summary(&file)?,
+            Warnings::read(campaign_dir)?.messages(),
+        ),
         // The campaign is still running or was killed, so compute the summary from the journal.
         _ => {
             let merged = merge(&[journal.to_path_buf()], None)?;
-            remarks.extend(merged.remarks);
-            merged.summary
+            remarks.extend(merged.remarks.iter().cloned());
+            (merged.summary, merged.remarks)
         }
     };
     let canonical_dir = campaign_dir
@@ -83,7 +87,7 @@ fn render_page(
         true => write_run_reports(campaign_dir, &summary, execution, remarks),
         false => BTreeSet::new(),
     };
-    Ok(campaign_page(&CampaignPage {
+    let page = CampaignPage {
         name: &name(&canonical_dir),
         minimal: &minimal.collect(),
         drawn: &rendered,
@@ -92,7 +96,8 @@ fn render_page(
             .filter_map(|dir| Some((name(dir), read_summary(&dir.join(SUMMARY)).ok()?)))
             .collect::<Vec<_>>(),
         summary: &summary,
-    }))
+    };
+    Ok(campaign_page_with_warnings(&page, &warnings))
 }
 
 /// Writes an HTML report into the directory of each saved run. Returns the fingerprints of the

@@ -90,3 +90,21 @@ fn a_silent_program_satisfies_never_prints() {
     );
     assert!(!junit.contains("<failure"), "{junit}");
 }
+
+#[test]
+fn the_summary_and_the_report_keep_the_warnings_after_a_resume_or_merge() {
+    let test_dir = TestDir::new();
+    let script = "test -e once || { touch once; exit 1; }";
+    campaign(&test_dir, script, "kind = 'job'\nrestart = '1s'", 0);
+    test_dir.assert_exit(0, "campaign --resume --out out");
+    test_dir.assert_exit(0, "merge out --out merged");
+    for dir in ["out", "merged"] {
+        test_dir.assert_exit(0, &format!("report {dir}"));
+        for file in ["summary.txt", "report.html"] {
+            let text = fs::read_to_string(test_dir.path(dir).join(file)).expect("the file exists");
+            for warning in ["in all 2 runs, no fault", "a restart hid a failure"] {
+                assert!(text.contains(warning), "{dir}/{file} lacks {warning:?}");
+            }
+        }
+    }
+}
