@@ -165,6 +165,10 @@ pub struct ClaimOptions {
     /// A periodic query whose results are matched instead of the program's output. `None` matches
     /// the output.
     pub poll: Option<Poll>,
+    /// Whether the claim belongs to the `claim` method that a test framework gives to every test
+    /// function. The function need not call that method.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub framework: bool,
 }
 
 impl ClaimOptions {

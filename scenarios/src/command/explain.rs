@@ -3,12 +3,14 @@
 mod cause;
 
 use super::Output;
+use super::run::report_line;
 use super::saved_run::excerpt;
 use super::saved_run::{
     Execution, Reopened, SavedRun, describe_writes, recording_of, violated_guarantee,
 };
 use std::path::PathBuf;
 use zabsim_reports::internal::{ClientHistory, explain_with_history, seed, typed};
+use zabsim_runner::internal::run::checklist::Checklist;
 use zabsim_runner::internal::run::shell_word;
 
 #[derive(clap::Args)]
@@ -74,5 +76,9 @@ pub(super) fn explain(arguments: &Arguments, output: &mut Output<'_>) -> Result<
         ));
     }
     output.print(&format!("Reproduce  {}\n", typed(&report.reproduce)));
+    let untested = Checklist::of(&saved.scenario).conclude_run(&finished);
+    for warning in untested.messages() {
+        output.print(&report_line(&warning));
+    }
     Ok(0)
 }

@@ -2,6 +2,8 @@
 
 mod untested;
 
+pub(super) use untested::report_line;
+
 use super::scenario_setup::{inject_bugs, remarks, select_servers};
 use super::{Output, options};
 use std::collections::BTreeMap;
@@ -13,9 +15,10 @@ use zabsim_format::internal::corpus::Corpus;
 use zabsim_format::internal::format::Scenario;
 use zabsim_format::internal::library;
 use zabsim_reports::internal::{Detail, overwrite_error, reason, render};
+use zabsim_runner::internal::run::checklist::Checklist;
 use zabsim_runner::internal::run::{Finished, RunSettings, run_as, shell_word};
 use zabsim_runner::internal::{divergence, host_files, saved_recording};
-use zabsim_simulator::internal::account::Warning;
+use zabsim_simulator::internal::account::{Conclusion, Warning};
 use zabsim_simulator::internal::{Checkpoints, RunContext, parse_seeds, seed_text, unchecked_lock};
 use zabsim_types::internal::run::Verdict;
 
@@ -180,9 +183,12 @@ fn run_one(
             output.warning(warning);
         }
     }
-    let (warnings, errors) = match &arguments.account {
-        Some(file) => untested::append(scenario, &finished, file).map(|()| Default::default())?,
-        None => untested::of_one_run(scenario, &finished),
+    let checklist = Checklist::of(scenario);
+    let Conclusion { warnings, errors } = match &arguments.account {
+        Some(file) => {
+            untested::append(&checklist, &finished, file).map(|()| Conclusion::default())?
+        }
+        None => checklist.conclude_run(&finished),
     };
     if arguments.json {
         output.print_json(&json(&finished)?);
@@ -206,7 +212,7 @@ fn run_one(
             ));
         }
         for warning in warnings {
-            output.print(&untested::report_line(&warning));
+            output.print(&report_line(&warning));
         }
         if let Some(kept) = kept_files {
             output.print(&format!("Host files {kept}\n"));

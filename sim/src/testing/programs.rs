@@ -16,7 +16,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use zabsim_simulator::internal::account::{
-    Account, Goal, Rule, TestSetup, check_restarts, warnings_of_programs,
+    Account, Goal, Rule, TestSetup, check_restarts, missed_goals, warnings_of_programs,
 };
 use zabsim_simulator::internal::spec::Plan;
 use zabsim_simulator::internal::spec::limits::{PROCESSES_MAX, PatternBudget, RESTART_US_MIN};
@@ -172,7 +172,7 @@ impl Programs {
             .environment(SERVERS, "{servers}")
             .environment(NAME, "{name}");
         programs.last().claims.push(claims);
-        programs
+        programs.claim_options(|options| options.framework = true)
     }
 
     /// Returns the program that was added last.
@@ -377,8 +377,7 @@ impl Programs {
     fn test_setup(&self) -> TestSetup<'_> {
         TestSetup {
             programs: &self.specs,
-            // Only the claims of `Process::claim` have no name.
-            is_framework_claim: |claim| claim.what.is_none(),
+            has_built_in_clients: false,
             has_servers: self.setup.plan.ensemble.servers() > 0,
             is_calm: self.setup.profile == "calm" && self.setup.plan.faults.is_empty(),
             has_requirements: !self.held.is_empty(),
@@ -392,10 +391,8 @@ impl Programs {
             outcome.inputs.as_ref(),
         );
         let activity = self.test_setup().activity(&self.plan(seed), run, inputs);
-        let missed = goals
-            .iter()
-            .filter(|it| it.is_missed(run, activity.as_ref()));
-        let gaps = missed.map(|goal| goal.gap.clone()).collect();
+        let missed = missed_goals(goals.iter(), run, activity.as_ref());
+        let gaps = missed.iter().map(|goal| goal.gap.clone()).collect();
         Account::of_run(&outcome.report, activity.as_ref(), gaps)
     }
 

@@ -4,9 +4,11 @@ use crate::command::saved_run::excerpt::window_note;
 use crate::command::saved_run::{SavedRun, describe_writes, recording_of, violated_guarantee};
 use zabsim_campaign::MINIMAL;
 use zabsim_format::internal::library::read_bounded;
-use zabsim_reports::internal::{RunPage, facts, partial_run_page, run_page, trim_to_window};
+use zabsim_reports::internal::{RunPage, facts, run_page_with_warnings, trim_to_window};
 use zabsim_runner::internal::run::Finished;
+use zabsim_runner::internal::run::checklist::Checklist;
 use zabsim_simulator::internal::spec::limits::StepWindow;
+use zabsim_types::Time;
 
 /// Renders the HTML report. `finished` and `window` come from [`SavedRun::recorded`]. `window` is
 /// the period that was recorded in detail, or `None` for the whole run.
@@ -22,6 +24,7 @@ pub(super) fn page(
         false => None,
     };
     let writes = describe_writes(&finished);
+    let untested = Checklist::of(&saved.scenario).conclude_run(&finished);
     trim(&mut finished, window);
     let page = RunPage {
         report: &finished.report,
@@ -30,13 +33,9 @@ pub(super) fn page(
         writes: &writes,
         minimal: minimal.as_deref(),
     };
-    let html = match window {
-        None => run_page(&page),
-        Some(window) => {
-            let notice = format!("{}.", window_note(window, page.report));
-            partial_run_page(&page, &(window.from..=window.until), Some(&notice))
-        }
-    };
+    let notice = window.map(|window| format!("{}.", window_note(window, page.report)));
+    let window = window.map_or(Time::ZERO..=Time(u64::MAX), |it| it.from..=it.until);
+    let html = run_page_with_warnings(&page, &window, notice.as_deref(), &untested.messages());
     html.map_err(|error| error.to_string())
 }
 

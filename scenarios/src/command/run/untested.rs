@@ -11,7 +11,7 @@ use std::path::Path;
 use zabsim_format::internal::format::Scenario;
 use zabsim_runner::internal::run::Finished;
 use zabsim_runner::internal::run::checklist::{self, Checklist};
-use zabsim_simulator::internal::account::{Account, Gap, ReportedWarnings, Rule, Warning};
+use zabsim_simulator::internal::account::{Account, ReportedWarnings, Warning};
 
 /// The account and warnings of one run. In a file, each entry is one line of JSON.
 #[derive(Serialize, Deserialize)]
@@ -35,7 +35,6 @@ impl Entry {
 /// The runs of one scenario so far.
 pub(super) struct RunSet {
     checklist: Checklist,
-    is_strict: bool,
     account: Account,
     reported: ReportedWarnings,
 }
@@ -44,7 +43,6 @@ impl RunSet {
     pub(super) fn new(scenario: &Scenario) -> RunSet {
         RunSet {
             checklist: Checklist::of(scenario),
-            is_strict: scenario.strict,
             account: Account::default(),
             reported: ReportedWarnings::default(),
         }
@@ -87,10 +85,7 @@ impl RunSet {
         has_text_report: bool,
         output: &mut Output<'_>,
     ) -> u8 {
-        let conclusion = self.account.conclude(Rule {
-            is_strict: self.is_strict,
-            has_all_seeds,
-        });
+        let conclusion = self.account.conclude(self.checklist.rule(has_all_seeds));
         for warning in &conclusion.warnings {
             match has_text_report {
                 true => _ = output.print(&report_line(warning)),
@@ -105,32 +100,17 @@ impl RunSet {
 }
 
 /// Formats a warning as part of a text report.
-pub(super) fn report_line(warning: &str) -> String {
+pub(in crate::command) fn report_line(warning: &str) -> String {
     format!("Warning    {}\n", warning.replace('\n', "\n           "))
 }
 
-/// Returns the warnings and the errors about what a single run left untested. Omits the warnings
-/// that the run's report has as notes.
-pub(super) fn of_one_run(scenario: &Scenario, finished: &Finished) -> (Vec<String>, Vec<String>) {
-    if !finished.report.as_expected {
-        return Default::default();
-    }
-    let checklist = Checklist::of(scenario);
-    let rule = Rule {
-        is_strict: scenario.strict,
-        has_all_seeds: false,
-    };
-    let missed = checklist.missed(finished).into_iter();
-    let implied = missed.filter(|index| *index >= checklist.subjects().len());
-    let gaps = implied.map(|index| &checklist.gaps()[index]);
-    let (errors, warnings): (Vec<&Gap>, _) = gaps.partition(|gap| gap.is_error(rule, 1));
-    let describe = |gaps: Vec<&Gap>| gaps.iter().map(|gap| gap.describe(1)).collect();
-    (describe(warnings), describe(errors))
-}
-
 /// Appends the entry of a run to `file`.
-pub(super) fn append(scenario: &Scenario, finished: &Finished, file: &Path) -> Result<(), String> {
-    let entry = Entry::of(&Checklist::of(scenario), finished);
+pub(super) fn append(
+    checklist: &Checklist,
+    finished: &Finished,
+    file: &Path,
+) -> Result<(), String> {
+    let entry = Entry::of(checklist, finished);
     let line = serde_json::to_string(&entry).map_err(|error| error.to_string())? + "\n";
     let opened = OpenOptions::new().create(true).append(true).open(file);
     let written = opened.and_then(|mut opened| opened.write_all(line.as_bytes()));

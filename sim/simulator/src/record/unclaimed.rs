@@ -29,6 +29,9 @@ impl Unclaimed {
     /// does not count. A program that buffers its output produces such claims, because it prints
     /// each claim together with its release. They cannot reveal an overlap between holders.
     pub fn see(&mut self, history: &[HistoryEvent]) {
+        if self.0.is_empty() {
+            return;
+        }
         let claims = history.iter().filter_map(|event| match &event.kind {
             HistoryKind::Claim(claim) => Some((event, claim)),
             _ => None,
@@ -52,6 +55,12 @@ impl Unclaimed {
                 });
             }
         }
+    }
+
+    /// Whether the pattern of `spec` is still unmatched.
+    pub(crate) fn contains(&self, spec: &ClaimSpec) -> bool {
+        let mut rules = self.0.iter();
+        rules.any(|(pattern, what)| pattern.as_str() == spec.from && *what == spec.what)
     }
 
     /// Returns a message about the first unmatched pattern, or `None` if all have matched.

@@ -1,8 +1,10 @@
 //! Tests the warnings and errors about what a set of runs left untested, and the `strict` setting.
 
 use super::run;
+use crate::run_page::READY;
 use std::time::Duration;
-use zabsim_tests::Ran;
+use zabsim_tests::browser::Browser;
+use zabsim_tests::{Ran, zabsim};
 
 const STRICT: &str = "strict = true\n";
 const CONNECT: &str = "exec 3<>/dev/tcp/s1/2181";
@@ -81,7 +83,7 @@ fn a_strict_scenario_that_tests_something_passes_and_lists_it() {
 
 #[test]
 fn the_claims_of_a_test_framework_are_optional_but_an_endless_test_must_do_something() {
-    let keys = "claims = { from = 'zabsim: claim (?<what>.+)$' }";
+    let keys = "claims = { from = 'zabsim: claim (?<what>.+)$', framework = true }";
     for (script, code) in [
         ("true".to_string(), 0),
         (format!("{CONNECT}; sleep 99"), 0),
@@ -90,6 +92,38 @@ fn the_claims_of_a_test_framework_are_optional_but_an_endless_test_must_do_somet
     ] {
         let ran = run_set(&app(&script, keys));
         assert_eq!(ran.code, code, "{script}: {ran:?}");
+    }
+}
+
+#[test]
+fn any_endless_program_must_do_something_unless_there_are_no_servers() {
+    let ran = run_set(&app("sleep 99", ""));
+    assert!(
+        ran.code == 1 && ran.err.contains("no host connected"),
+        "{ran:?}"
+    );
+    assert_eq!(
+        run_set(&format!("servers = 0\n{}", app("sleep 99", ""))).code,
+        0
+    );
+}
+
+#[test]
+fn the_reports_of_a_saved_run_repeat_its_warnings() {
+    let temp = tempfile::tempdir().expect("a temporary directory");
+    let saved = temp.path().join("saved");
+    let saved = super::path_str(&saved);
+    run(temp.path(), &app("true", "kind = 'job'"), &["--out", saved]);
+    let explained = zabsim(["explain", saved]);
+    assert!(
+        explained.out.contains("no program connected"),
+        "{explained:?}"
+    );
+    assert_eq!(zabsim(["report", saved]).code, 0);
+    if let Some(mut browser) = Browser::start("the_reports_of_a_saved_run_repeat_its_warnings") {
+        browser.open(&temp.path().join("saved/report.html"), READY);
+        let shown = browser.value("document.body.innerText").to_string();
+        assert!(shown.contains("no program connected"), "{shown}");
     }
 }
 

@@ -110,6 +110,7 @@ pub(super) fn read_claim_options(claim: &Table<'_>) -> Result<ClaimOptions, Form
     options.shared = read_flag(claim, "shared")?;
     options.reentrant = read_flag(claim, "reentrant")?;
     options.fencing = read_flag(claim, "fencing")?;
+    options.framework = read_flag(claim, "framework")?;
     options.poll = claim.get("poll").as_ref().map(read_poll).transpose()?;
     Ok(options)
 }
@@ -240,6 +241,7 @@ pub(super) fn write_claim_options(options: &ClaimOptions) -> Vec<String> {
         .raw("holders", options.holders)
         .flag("shared", options.shared)
         .flag("reentrant", options.reentrant)
-        .flag("fencing", options.fencing);
+        .flag("fencing", options.fencing)
+        .flag("framework", options.framework);
     pairs.raw("poll", poll).0
 }

@@ -5,7 +5,8 @@ use super::Finished;
 use super::subjects::{Subject, missed_subjects, subjects_of, test_setup};
 use zabsim_format::internal::format::Scenario;
 use zabsim_simulator::internal::account::{
-    Account, Activity, Gap, Goal, Warning, warnings_of, warnings_of_programs,
+    Account, Activity, Conclusion, Gap, Goal, Rule, Warning, missed_goals, warnings_of,
+    warnings_of_programs,
 };
 use zabsim_types::internal::run::Verdict;
 
@@ -16,6 +17,7 @@ pub struct Checklist {
     subjects: Vec<Subject>,
     implied: Vec<Goal>,
     gaps: Vec<Gap>,
+    is_strict: bool,
 }
 
 impl Checklist {
@@ -33,6 +35,7 @@ impl Checklist {
             gaps: gaps.collect(),
             subjects,
             implied,
+            is_strict: scenario.strict,
         }
     }
 
@@ -59,11 +62,32 @@ impl Checklist {
         Account::of_run(&finished.report, activity.as_ref(), gaps)
     }
 
+    /// Returns the rule for a set of runs. See [`Rule::has_all_seeds`].
+    pub fn rule(&self, has_all_seeds: bool) -> Rule {
+        Rule {
+            is_strict: self.is_strict,
+            has_all_seeds,
+        }
+    }
+
+    /// Describes what a single run left untested, except for what its report has as notes.
+    pub fn conclude_run(&self, finished: &Finished) -> Conclusion {
+        let mut conclusion = Conclusion::default();
+        if finished.report.as_expected {
+            let run = (&finished.report, &finished.history[..]);
+            for goal in missed_goals(self.implied.iter(), run, activity(finished).as_ref()) {
+                conclusion.add(&goal.gap, self.rule(false), 1);
+            }
+        }
+        conclusion
+    }
+
     fn missed_with(&self, finished: &Finished, activity: Option<&Activity>) -> Vec<usize> {
         let run = (&finished.report, &finished.history[..]);
         let mut missed = missed_subjects(&self.subjects, run.0, run.1);
+        let goals = missed_goals(self.implied.iter(), run, activity);
         let implied = (self.subjects.len()..).zip(&self.implied);
-        let implied = implied.filter(|(_, goal)| goal.is_missed(run, activity));
+        let implied = implied.filter(|(_, goal)| goals.iter().any(|it| it.gap == goal.gap));
         missed.extend(implied.map(|(index, _)| index));
         missed
     }

@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_format::internal::format::{FaultOutcome, Scenario};
-use zabsim_simulator::internal::account::{Gap, Goal, TestSetup};
+use zabsim_simulator::internal::account::{Gap, Goal, TestSetup, missed_goals};
 use zabsim_simulator::internal::spec::{Action, Fault};
 use zabsim_types::cause::Cause;
 use zabsim_types::internal::run::RunReport;
@@ -138,9 +138,14 @@ pub fn missed_subjects(
     }
     let seen = HistoryIndex::of(history);
     let untriggered: BTreeSet<&String> = report.untriggered.iter().collect();
+    let goals = all.iter().filter_map(|subject| match &subject.kind {
+        Kind::Program(goal) => Some(&**goal),
+        _ => None,
+    });
+    let missed_goals = missed_goals(goals, (report, history), None);
     let is_missed = |subject: &Subject| match &subject.kind {
         Kind::Fault(label) => untriggered.contains(label),
-        Kind::Program(goal) => goal.is_missed((report, history), None),
+        Kind::Program(goal) => missed_goals.iter().any(|it| it.gap == goal.gap),
         Kind::Op(call) => !seen.calls.contains(call),
         Kind::Hold(hold) if hold.recipe == Recipe::Claim => {
             !seen.claims.contains(&(hold.path.as_str(), hold.client))
@@ -158,16 +163,13 @@ pub fn missed_subjects(
     (0..all.len()).filter(|at| is_missed(&all[*at])).collect()
 }
 
-/// The start of the lines with which the `claim` methods for pytest and JUnit report a claim.
-const FRAMEWORK_PREFIX: &str = "zabsim: ";
-
 /// Returns the parts of `scenario` that determine the goals of its programs.
 pub(crate) fn test_setup(scenario: &Scenario) -> TestSetup<'_> {
     let (plan, expect) = (&scenario.plan, &scenario.expect);
     let is_fault = |fault: &Fault| !matches!(fault.action, Action::Mark | Action::Heal);
     TestSetup {
         programs: &scenario.programs,
-        is_framework_claim: |claim| claim.from.starts_with(FRAMEWORK_PREFIX),
+        has_built_in_clients: plan.clients > 0,
         has_servers: plan.ensemble.servers() > 0,
         is_calm: scenario.random.as_deref() == Some("calm") && !plan.faults.iter().any(is_fault),
         has_requirements: !expect.held.is_empty() || !expect.tree.is_empty(),

@@ -1,14 +1,13 @@
 //! Collects what the programs of one run did: their connections, the faults that hit them, and the
 //! items that their properties examined.
 
-use crate::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
-use crate::environment::host_event::HostEvent;
+use super::events::RunEvents;
+use crate::environment::external::{ProgramEvent, RecordedInputs};
 use crate::run::properties::property_checks;
+use crate::spec::Plan;
 use crate::spec::programs::ProgramSpec;
-use crate::spec::{Fault, Plan};
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_types::internal::run::{RunReport, Topic};
-use zabsim_types::timeline::TimelineEvent;
+use zabsim_types::internal::run::RunReport;
 use zabsim_types::{HistoryEvent, HistoryKind, Time};
 
 /// The connections, faults and examined items of the programs in one run.
@@ -35,31 +34,24 @@ impl Activity {
         inputs: &RecordedInputs,
     ) -> Activity {
         let mut activity = Activity::default();
-        let copies = copies(programs);
+        let events = RunEvents::of(programs, plan, report, inputs);
         // The first start and the final exit of each tested copy, by its index.
         let mut lifetimes: BTreeMap<usize, (Time, Time)> = BTreeMap::new();
-        for (at, input) in &inputs.inputs {
-            let (ExternalInput::Connect(id, _) | ExternalInput::Program(id, _)) = input else {
-                continue;
-            };
-            let index = id.0 as usize - 1;
-            let Some((name, program)) = copies.get(index) else {
-                continue;
-            };
-            match input {
-                _ if is_connection(input) => _ = activity.connected.insert(name.clone()),
-                ExternalInput::Program(_, ProgramEvent::Starts(_)) if is_tested(program) => {
-                    lifetimes.entry(index).or_insert((*at, inputs.end));
+        for copy in events.of_copies() {
+            match copy.event {
+                _ if copy.is_connection() => _ = activity.connected.insert(copy.name.into()),
+                Some(ProgramEvent::Starts(_)) if is_tested(copy.program) => {
+                    lifetimes.entry(copy.index).or_insert((copy.at, inputs.end));
                 }
-                ExternalInput::Program(_, ProgramEvent::Ends(_)) => {
-                    if let Some((_, end)) = lifetimes.get_mut(&index) {
-                        (*end, activity.has_finished) = (*at, true);
+                Some(ProgramEvent::Ends(_)) => {
+                    if let Some((_, end)) = lifetimes.get_mut(&copy.index) {
+                        (*end, activity.has_finished) = (copy.at, true);
                     }
                 }
                 _ => {}
             }
         }
-        for period in fault_periods(plan, report) {
+        for period in &events.faults {
             let mut lifetimes = lifetimes.values();
             if lifetimes.any(|(start, end)| period.start <= *end && *start <= period.end) {
                 let kind = period.fault.kind().to_string();
@@ -88,56 +80,4 @@ impl Activity {
     pub(super) fn has_examined(&self) -> bool {
         self.examined.values().any(|count| *count > 0)
     }
-}
-
-/// Returns the name and the program of each copy, in the order of their IDs.
-pub(super) fn copies(programs: &[ProgramSpec]) -> Vec<(String, &ProgramSpec)> {
-    let copies = programs.iter().flat_map(|program| {
-        let names = program.names().into_iter();
-        names.map(move |name| (name, program))
-    });
-    copies.collect()
-}
-
-/// Whether `input` shows that a program reached a server or a peer.
-pub(super) fn is_connection(input: &ExternalInput) -> bool {
-    use HostEvent::{Connected, Contacted};
-    matches!(
-        input,
-        ExternalInput::Connect(..)
-            | ExternalInput::Program(_, ProgramEvent::Host(Connected(_) | Contacted))
-    )
-}
-
-/// The time in which a fault was active. A fault without a lasting effect ends when it starts.
-pub(super) struct FaultPeriod<'a> {
-    pub(super) fault: &'a Fault,
-    pub(super) start: Time,
-    pub(super) end: Time,
-}
-
-/// Returns the periods of the faults of `plan` that were injected, in the order of their start.
-pub(super) fn fault_periods<'a>(plan: &'a Plan, report: &RunReport) -> Vec<FaultPeriod<'a>> {
-    let faults = plan.faults.iter();
-    let faults: BTreeMap<&str, &Fault> = faults.map(|fault| (&*fault.label, fault)).collect();
-    let mut periods: Vec<FaultPeriod<'a>> = Vec::new();
-    let entries = report.timeline.iter();
-    for entry in entries.filter(|entry| matches!(entry.topic, Topic::Fault | Topic::FaultOver)) {
-        match entry.event() {
-            TimelineEvent::FaultInjected { label, .. } => {
-                periods.extend(faults.get(&*label).map(|fault| FaultPeriod {
-                    fault,
-                    start: entry.at,
-                    end: entry.at,
-                }));
-            }
-            TimelineEvent::FaultEnded { label, .. } => {
-                if let Some(period) = periods.iter_mut().rfind(|it| it.fault.label == label) {
-                    period.end = entry.at;
-                }
-            }
-            _ => {}
-        }
-    }
-    periods
 }

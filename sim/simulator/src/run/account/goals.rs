@@ -6,7 +6,7 @@ use crate::environment::external::RecordedInputs;
 use crate::record::unclaimed::Unclaimed;
 use crate::run::properties::{PropertyCheck, property_checks};
 use crate::spec::programs::{ClaimSpec, ProgramSpec};
-use crate::spec::{Plan, ProgramKind};
+use crate::spec::{ClaimOptions, Plan, ProgramKind};
 use std::collections::BTreeSet;
 use zabsim_types::HistoryEvent;
 use zabsim_types::cause::Cause;
@@ -17,9 +17,8 @@ use zabsim_types::internal::run::RunReport;
 pub struct TestSetup<'a> {
     /// The programs.
     pub programs: &'a [ProgramSpec],
-    /// Whether a claim belongs to the `claim` method that a test framework gives to every test
-    /// function. The function need not call that method.
-    pub is_framework_claim: fn(&ClaimSpec) -> bool,
+    /// Whether built-in clients run in addition to the programs.
+    pub has_built_in_clients: bool,
     /// Whether the test has ZooKeeper servers.
     pub has_servers: bool,
     /// Whether the test asks for the profile without faults, and scripts none either.
@@ -44,7 +43,7 @@ enum Kind {
     OptionalClaim,
     /// The property examines something.
     Property(PropertyCheck),
-    /// A test function that may run forever connects, claims or exercises a property.
+    /// A test that may run forever connects, claims or exercises a property.
     Progress,
     /// A program connects to a server or a peer.
     Connection,
@@ -63,14 +62,14 @@ impl TestSetup<'_> {
             goals.push(Goal { kind, gap });
         };
         let mut patterns = BTreeSet::new();
-        for claim in self.programs.iter().flat_map(|program| &program.claims) {
+        for (claim, options) in self.programs.iter().flat_map(claims_of) {
             if patterns.insert((&claim.from, &claim.what))
                 && let Some(problem) = Unclaimed::new([claim]).complaint()
             {
                 let cause = Cause::new("pattern-never-matched")
                     .with("from", &claim.from)
                     .with("claim", claim.what.as_deref().unwrap_or_default());
-                let kind = match (self.is_framework_claim)(claim) {
+                let kind = match options.framework {
                     true => Kind::OptionalClaim,
                     false => Kind::Claim(Box::new(claim.clone())),
                 };
@@ -105,14 +104,13 @@ impl TestSetup<'_> {
             goals.push(Goal { kind, gap });
         };
         let has_kind = |program: &ProgramSpec| program.host.kind.is_some();
-        let mut claims = self.programs.iter().flat_map(|program| &program.claims);
-        let is_test_function = claims.any(self.is_framework_claim);
-        if is_test_function && self.has_servers && !self.programs.iter().any(has_kind) {
+        let has_other_test = self.has_built_in_clients || self.has_requirements;
+        if self.has_servers && !has_other_test && !self.programs.iter().any(has_kind) {
             add(
                 Kind::Progress,
                 "no-progress",
                 "no host connected, made a claim or finished, so nothing was tested",
-                "check that it uses the connection string that zabsim provides, and where it waits",
+                "use the connection string that zabsim provides, or test without servers",
             );
         }
         if self.has_servers {
@@ -123,7 +121,7 @@ impl TestSetup<'_> {
                 "use the connection string that zabsim provides, or test without servers",
             );
         }
-        if !self.has_requirements && !self.programs.iter().any(|it| self.declares_property(it)) {
+        if !self.has_requirements && !self.programs.iter().any(declares_property) {
             add(
                 Kind::AnyProperty,
                 "no-property",
@@ -152,44 +150,49 @@ impl TestSetup<'_> {
         let inputs = inputs.filter(|_| !self.programs.is_empty())?;
         // A test function that must finish is the test. The other programs only support it.
         let is_test = |program: &ProgramSpec| {
-            program.claims.iter().any(self.is_framework_claim)
+            claims_of(program).any(|(_, options)| options.framework)
                 && program.host.kind == Some(ProgramKind::Job)
         };
         let has_test = self.programs.iter().any(is_test);
         let is_tested = |program: &ProgramSpec| !has_test || is_test(program);
         Some(Activity::of((self.programs, plan), is_tested, run, inputs))
     }
-
-    fn declares_property(&self, program: &ProgramSpec) -> bool {
-        let host = &program.host;
-        host.kind.is_some()
-            || host.history.is_some()
-            || !host.expectations.is_empty()
-            || !program.claims.iter().all(self.is_framework_claim)
-    }
 }
 
-impl Goal {
-    /// Whether a run missed this goal. Only the implied goals need its `activity`.
-    pub fn is_missed(
-        &self,
-        (report, history): (&RunReport, &[HistoryEvent]),
-        activity: Option<&Activity>,
-    ) -> bool {
-        match (&self.kind, activity) {
-            (Kind::Claim(claim), _) => {
-                let mut unclaimed = Unclaimed::new([&**claim]);
-                unclaimed.see(history);
-                unclaimed.complaint().is_some()
-            }
-            (Kind::Property(check), _) => !report.has_examined(check.name()),
-            (Kind::OptionalClaim, _) | (_, None) => false,
-            (Kind::Progress, Some(seen)) => {
-                seen.connected.is_empty() && !seen.has_examined() && !seen.has_finished
-            }
-            (Kind::Connection, Some(seen)) => seen.connected.is_empty(),
-            (Kind::AnyProperty, Some(seen)) => !seen.has_examined(),
-            (Kind::Fault, Some(seen)) => seen.faults.is_empty(),
+fn claims_of(program: &ProgramSpec) -> impl Iterator<Item = (&ClaimSpec, &ClaimOptions)> {
+    let claims = program.claims.iter().enumerate();
+    claims.map(|(index, claim)| (claim, program.host.claim(index)))
+}
+
+fn declares_property(program: &ProgramSpec) -> bool {
+    let host = &program.host;
+    host.kind.is_some()
+        || host.history.is_some()
+        || !host.expectations.is_empty()
+        || claims_of(program).any(|(_, options)| !options.framework)
+}
+
+/// Returns the `goals` that a run missed. Only the implied goals need its `activity`.
+pub fn missed_goals<'a>(
+    goals: impl Iterator<Item = &'a Goal> + Clone,
+    (report, history): (&RunReport, &[HistoryEvent]),
+    activity: Option<&Activity>,
+) -> Vec<&'a Goal> {
+    let mut unclaimed = Unclaimed::new(goals.clone().filter_map(|goal| match &goal.kind {
+        Kind::Claim(claim) => Some(&**claim),
+        _ => None,
+    }));
+    unclaimed.see(history);
+    let is_missed = |goal: &&Goal| match (&goal.kind, activity) {
+        (Kind::Claim(claim), _) => unclaimed.contains(claim),
+        (Kind::Property(check), _) => !report.has_examined(check.name()),
+        (Kind::OptionalClaim, _) | (_, None) => false,
+        (Kind::Progress, Some(seen)) => {
+            seen.connected.is_empty() && !seen.has_examined() && !seen.has_finished
         }
-    }
+        (Kind::Connection, Some(seen)) => seen.connected.is_empty(),
+        (Kind::AnyProperty, Some(seen)) => !seen.has_examined(),
+        (Kind::Fault, Some(seen)) => seen.faults.is_empty(),
+    };
+    goals.filter(is_missed).collect()
 }

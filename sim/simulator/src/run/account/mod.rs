@@ -8,6 +8,7 @@
 //! This module reads only recorded data, so a replay without the programs gives the same results.
 
 mod activity;
+mod events;
 mod gap;
 mod goals;
 mod restarts;
@@ -15,7 +16,7 @@ mod warnings;
 
 pub use activity::Activity;
 pub use gap::{Gap, Rule, Severity};
-pub use goals::{Goal, TestSetup};
+pub use goals::{Goal, TestSetup, missed_goals};
 pub use restarts::check_restarts;
 pub use warnings::{ReportedWarnings, Warning, warnings_of, warnings_of_programs};
 
@@ -104,11 +105,7 @@ impl Account {
             return conclusion;
         }
         for gap in &self.gaps {
-            let text = gap.describe(self.runs);
-            match gap.is_error(rule, self.runs) {
-                true => conclusion.errors.push(text),
-                false => conclusion.warnings.push(text),
-            }
+            conclusion.add(gap, rule, self.runs);
         }
         let unreached = self.marks.iter().filter(|(_, hits)| **hits == 0);
         let unreached = unreached.map(|(mark, _)| format!("no run hit the assertion {mark}"));
@@ -139,6 +136,22 @@ pub struct Conclusion {
     pub errors: Vec<String>,
     /// Problems that do not fail the set.
     pub warnings: Vec<String>,
+}
+
+impl Conclusion {
+    /// Adds a `gap` that all of the `runs` have, as an error or a warning.
+    pub fn add(&mut self, gap: &Gap, rule: Rule, runs: u64) {
+        let text = gap.describe(runs);
+        match gap.is_error(rule, runs) {
+            true => self.errors.push(text),
+            false => self.warnings.push(text),
+        }
+    }
+
+    /// Returns the errors followed by the warnings, for a report that has no exit code.
+    pub fn messages(self) -> Vec<String> {
+        [self.errors, self.warnings].concat()
+    }
 }
 
 fn list(items: impl ExactSizeIterator<Item = String>) -> String {

@@ -4,13 +4,13 @@
 //! program's host. A service may also exit by design after it loses its session or a peer. Such an
 //! exit cannot be told from a bug, so it gives a warning even in a strict test.
 
-use super::activity::{FaultPeriod, copies, fault_periods, is_connection};
-use crate::environment::external::{ExternalInput, ProgramEnd, ProgramEvent, RecordedInputs};
+use super::events::{FaultPeriod, RunEvents};
+use crate::environment::external::{ProgramEnd, ProgramEvent};
 use crate::environment::host_event::HostEvent;
 use crate::run::RunOutcome;
 use crate::spec::programs::ProgramSpec;
 use crate::spec::{Action, HostTarget, Plan, ProgramFault, ProgramKind, Target};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::cause::LastOutput;
 use zabsim_types::internal::run::{TimelineEntry, Topic, Verdict};
 use zabsim_types::timeline::TimelineEvent;
@@ -37,7 +37,7 @@ struct Failure<'a> {
 }
 
 /// The state of a copy since its latest start.
-#[derive(Clone, Default)]
+#[derive(Default)]
 struct Incarnation {
     output: LastOutput,
     is_terminating: bool,
@@ -59,7 +59,8 @@ pub fn check_restarts(
     if report.verdict != Verdict::Pass {
         return;
     }
-    let failures = hidden_failures(programs, inputs, &fault_periods(plan, report));
+    let events = RunEvents::of(programs, plan, report, inputs);
+    let failures = hidden_failures(&events);
     if let Some(first) = failures.iter().find(|it| is_strict && !it.may_be_intended) {
         let Failure { name, how, .. } = first;
         let mut found = diagnosis!("restarted", "{name} failed with {how} and was restarted")
@@ -90,30 +91,21 @@ pub fn check_restarts(
 }
 
 /// Returns the failures that a restart followed and no fault ordered, in time order.
-fn hidden_failures<'a>(
-    programs: &'a [ProgramSpec],
-    inputs: &RecordedInputs,
-    faults: &[FaultPeriod<'_>],
-) -> Vec<Failure<'a>> {
-    let copies = copies(programs);
-    let mut incarnations = vec![Incarnation::default(); copies.len()];
+fn hidden_failures<'a>(events: &'a RunEvents<'_>) -> Vec<Failure<'a>> {
+    let mut incarnations: BTreeMap<usize, Incarnation> = BTreeMap::new();
     let mut connected = BTreeSet::new();
-    // The fsync errors that have explained an exit, as indices into `faults` and `copies`.
+    // The fsync errors that have explained an exit, as indices of a fault and a copy.
     let mut used_errors = BTreeSet::new();
     let mut failures = Vec::new();
-    for (at, input) in &inputs.inputs {
-        let (ExternalInput::Connect(id, _) | ExternalInput::Program(id, _)) = input else {
-            continue;
-        };
-        let (at, index) = (*at, id.0 as usize - 1);
-        if is_connection(input) {
+    for copy in events.of_copies() {
+        let (at, index, name, program) = (copy.at, copy.index, copy.name, copy.program);
+        if copy.is_connection() {
             connected.insert(index);
         }
-        let (ExternalInput::Program(_, event), Some((name, program))) = (input, copies.get(index))
-        else {
+        let Some(event) = copy.event else {
             continue;
         };
-        let current = &mut incarnations[index];
+        let current = incarnations.entry(index).or_default();
         let how = match event {
             ProgramEvent::Stops(ProgramEnd::Exited(code)) if *code != 0 => {
                 format!("exit code {code}")
@@ -124,7 +116,7 @@ fn hidden_failures<'a>(
                 continue;
             }
         };
-        let earlier = || (faults.iter().enumerate()).filter(|(_, fault)| fault.start <= at);
+        let earlier = || (events.faults.iter().enumerate()).filter(|(_, fault)| fault.start <= at);
         let is_recent = |fault: &FaultPeriod<'_>| at <= fault.end.plus(REACTION_US);
         let is_killed = *event == ProgramEvent::Stops(ProgramEnd::Killed(SIGKILL))
             && earlier().any(|(_, fault)| fault.start == at);
@@ -145,7 +137,7 @@ fn hidden_failures<'a>(
         }
         failures.push(Failure {
             at,
-            name: name.clone(),
+            name: name.into(),
             program: &program.name,
             how,
             error: current.output.error(at),

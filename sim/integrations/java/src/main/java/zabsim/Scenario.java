@@ -51,7 +51,7 @@ record Scenario(Class<?> type, Method method, ZabsimTest settings) {
             "environment = { PATH = " + quote(literal(bin + ":/usr/bin:/bin")) + " }",
             settings.mustFinish() ? "kind = \"job\"" : "",
             "claims = { from = '" + Host.HOLDS + "(?<what>.+) at .+$', until = '" + Host.RELEASES
-                + "(?<what>.+)$', grace = \"200ms\" }",
+                + "(?<what>.+)$', grace = \"200ms\", framework = true }",
             settings.program(),
             "");
     }

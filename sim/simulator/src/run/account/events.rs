@@ -1,0 +1,115 @@
+//! Indexes the recorded data of a run of programs: the events of each copy of a program, and the
+//! periods in which faults were active.
+
+use crate::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
+use crate::environment::host_event::HostEvent;
+use crate::spec::programs::ProgramSpec;
+use crate::spec::{Fault, Plan};
+use std::collections::BTreeMap;
+use zabsim_types::Time;
+use zabsim_types::internal::run::{RunReport, Topic};
+use zabsim_types::timeline::TimelineEvent;
+
+/// The copies of a run's programs, their recorded inputs, and the run's faults.
+pub(super) struct RunEvents<'a> {
+    /// The name and the program of each copy, in the order of their IDs.
+    copies: Vec<(String, &'a ProgramSpec)>,
+    inputs: &'a RecordedInputs,
+    /// The faults that were injected, in the order of their start.
+    pub(super) faults: Vec<FaultPeriod<'a>>,
+}
+
+/// A connection or another event of one copy of a program.
+pub(super) struct CopyEvent<'a> {
+    pub(super) at: Time,
+    /// The index of the copy among those of all programs.
+    pub(super) index: usize,
+    pub(super) name: &'a str,
+    pub(super) program: &'a ProgramSpec,
+    /// `None` for a connection to a server.
+    pub(super) event: Option<&'a ProgramEvent>,
+}
+
+impl<'a> RunEvents<'a> {
+    /// Indexes a run of `programs`. `plan` has the run's generated faults.
+    pub(super) fn of(
+        programs: &'a [ProgramSpec],
+        plan: &'a Plan,
+        report: &RunReport,
+        inputs: &'a RecordedInputs,
+    ) -> RunEvents<'a> {
+        let copies = programs.iter().flat_map(|program| {
+            let names = program.names().into_iter();
+            names.map(move |name| (name, program))
+        });
+        RunEvents {
+            copies: copies.collect(),
+            inputs,
+            faults: fault_periods(plan, report),
+        }
+    }
+
+    /// Iterates over the events of all copies, in time order.
+    pub(super) fn of_copies(&self) -> impl Iterator<Item = CopyEvent<'_>> {
+        self.inputs.inputs.iter().filter_map(|(at, input)| {
+            let (id, event) = match input {
+                ExternalInput::Connect(id, _) => (id, None),
+                ExternalInput::Program(id, event) => (id, Some(event)),
+                _ => return None,
+            };
+            let (at, index) = (*at, id.0 as usize - 1);
+            let (name, program) = self.copies.get(index)?;
+            Some(CopyEvent {
+                at,
+                index,
+                name,
+                program,
+                event,
+            })
+        })
+    }
+}
+
+impl CopyEvent<'_> {
+    /// Whether the copy reached a server or a peer.
+    pub(super) fn is_connection(&self) -> bool {
+        use HostEvent::{Connected, Contacted};
+        matches!(
+            self.event,
+            None | Some(ProgramEvent::Host(Connected(_) | Contacted))
+        )
+    }
+}
+
+/// The time in which a fault was active. A fault without a lasting effect ends when it starts.
+pub(super) struct FaultPeriod<'a> {
+    pub(super) fault: &'a Fault,
+    pub(super) start: Time,
+    pub(super) end: Time,
+}
+
+/// Returns the periods of the faults of `plan` that were injected, in the order of their start.
+fn fault_periods<'a>(plan: &'a Plan, report: &RunReport) -> Vec<FaultPeriod<'a>> {
+    let faults = plan.faults.iter();
+    let faults: BTreeMap<&str, &Fault> = faults.map(|fault| (&*fault.label, fault)).collect();
+    let mut periods: Vec<FaultPeriod<'a>> = Vec::new();
+    let entries = report.timeline.iter();
+    for entry in entries.filter(|entry| matches!(entry.topic, Topic::Fault | Topic::FaultOver)) {
+        match entry.event() {
+            TimelineEvent::FaultInjected { label, .. } => {
+                periods.extend(faults.get(&*label).map(|fault| FaultPeriod {
+                    fault,
+                    start: entry.at,
+                    end: entry.at,
+                }));
+            }
+            TimelineEvent::FaultEnded { label, .. } => {
+                if let Some(period) = periods.iter_mut().rfind(|it| it.fault.label == label) {
+                    period.end = entry.at;
+                }
+            }
+            _ => {}
+        }
+    }
+    periods
+}
