@@ -152,3 +152,15 @@ fn permits_and_semaphores_require_each_other() {
         assert!(ran.code == 2 && ran.err.contains("--permits"), "{ran:?}");
     }
 }
+
+#[test]
+fn a_try_lock_in_one_entry_acquires_only_if_its_value_is_true() {
+    for (is_acquired, code) in [(false, 0), (true, 1)] {
+        let history = format!(
+            r#"{{"process":1,"f":"acquire","value":true,"start":1,"end":2}}
+            {{"process":2,"f":"acquire","value":{is_acquired},"start":3,"end":4}}
+            {{"process":1,"f":"release","start":5,"end":6}}"#
+        );
+        assert_output(&check(history, &[]), code, &[]);
+    }
+}

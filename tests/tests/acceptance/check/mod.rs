@@ -662,3 +662,24 @@ proptest! {
         prop_assert!(!ran.err.contains("panicked"), "{}", ran.err);
     }
 }
+
+#[test]
+fn a_stale_read_after_many_concurrent_transactions_needs_no_search() {
+    let entry = |process: u32, kind: &str, value: &str| {
+        format!("{{:process {process}, :type :{kind}, :f :txn, :value [{value}]}}\n")
+    };
+    let first = "[:append 0 1] [:append 1 1]";
+    let mut history = entry(0, "invoke", first) + &entry(0, "ok", first);
+    for kind in ["invoke", "ok"] {
+        for process in 1..=28 {
+            let value = format!("[:append 1 {0}] [:append 2 {0}]", process + 1);
+            history += &entry(process, kind, &value);
+        }
+    }
+    history += &(entry(0, "invoke", "[:r 0 nil]") + &entry(0, "ok", "[:r 0 []]"));
+    assert_output(
+        &check(history, &["--effort", "2000000"]),
+        1,
+        &["had already appended 1"],
+    );
+}

@@ -459,3 +459,12 @@ fn a_failure_is_explained_with_the_programs_last_output() {
         "{explained}"
     );
 }
+
+#[test]
+fn a_program_can_name_a_thread_through_proc() {
+    let temp = tempfile::tempdir().expect("a temporary directory");
+    let script = "printf worker >/proc/self/task/$$/comm && [ $(cat /proc/$$/comm) = worker ]";
+    let program = format!("[[program]]\nname = 'app'\nrun = ['sh', '-c', '{script}']");
+    let ran = run(temp.path(), &program, &[]);
+    assert_eq!(ran.code, 0, "{ran:?}");
+}
