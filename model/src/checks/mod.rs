@@ -38,6 +38,7 @@ pub use pieces::Pieces;
 pub use recipes::one_holder::excused_overlaps;
 
 use crate::committed_log::{CommittedLog, TxnKind};
+use crate::reference::start::Start;
 use crate::reference::{InitialTree, Model, Settings};
 use replay::Replay;
 use replay::history::{At, History};
@@ -46,6 +47,7 @@ pub(crate) use service::linearizable_writes::describe_call;
 use zabsim_collections::LookupSet;
 use zabsim_types::cause::{Cause, Diagnosis};
 use zabsim_types::diagnosis;
+use zabsim_types::internal::access::AccessControl;
 use zabsim_types::internal::run::{CheckReport, Violation};
 use zabsim_types::{HistoryEvent, Id, Reply, SessionId, Stat, Time, Unaware, Zxid};
 
@@ -239,17 +241,25 @@ pub fn diagnose_from(
     witness: Option<&CommittedLog>,
     options: &Options,
 ) -> Vec<Diagnosed> {
-    let tree = tree.map(|tree| Model::with_tree(options.settings.clone(), tree));
+    diagnose(Start::from_tree(tree), history, witness, options)
+}
+
+/// Like [`diagnose_all`], for servers that started as `start` describes.
+#[doc(hidden)]
+pub fn diagnose(
+    start: Start<'_>,
+    history: &[HistoryEvent],
+    witness: Option<&CommittedLog>,
+    options: &Options,
+) -> Vec<Diagnosed> {
+    let tree = Some(start.model(&options.settings));
     let evidence = match Evidence::from_tree(history, witness, options, tree, Time::ZERO) {
         Ok(evidence) => evidence,
         Err(finding) => return vec![service::well_formed::CHECK.diagnose(*finding)],
     };
-    let well_formedness =
-        service::well_formed::CHECK.diagnose((service::well_formed::CHECK.run)(&evidence));
-    let checks = ALL
-        .iter()
-        .map(|check| check.diagnose((check.run)(&evidence)));
-    std::iter::once(well_formedness).chain(checks).collect()
+    let checks = std::iter::once(&service::well_formed::CHECK).chain(ALL);
+    let diagnosed = checks.map(|check| check.diagnose((check.run)(&evidence)));
+    diagnosed.collect()
 }
 
 /// Whether the check `name` accepts a history and log, given `sessions` that were created before
@@ -260,9 +270,11 @@ pub(crate) fn accepts(
     witness: &CommittedLog,
     options: &Options,
     sessions: &[SessionId],
+    access: AccessControl,
 ) -> bool {
     let check = ALL.iter().find(|check| check.name == name);
-    let tree = Replay::tree_with(&options.settings, sessions);
+    let mut tree = Replay::tree_with(&options.settings, sessions);
+    tree.access = access;
     let evidence = Evidence::from_tree(history, Some(witness), options, Some(tree), Time::ZERO);
     match (check, evidence) {
         (Some(check), Ok(evidence)) => (check.run)(&evidence).first.is_none(),
@@ -384,6 +396,7 @@ impl<'a> Evidence<'a> {
             Some(logged_sessions) => logged_sessions.contains(&session),
             None => !options.settings.local_sessions,
         });
+        history.access = tree.as_ref().map(|tree| tree.access).unwrap_or_default();
         let initial_zxid = tree.as_ref().map_or(Zxid::ZERO, Model::initial_zxid);
         let initial_sessions = tree.as_ref().map_or(Vec::new(), Model::initial_sessions);
         let replay = witness.map(|witness| {

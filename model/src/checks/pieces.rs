@@ -15,9 +15,11 @@
 use super::service::well_formed;
 use super::{ALL, Evidence, Options, Report};
 use crate::committed_log::CommittedLog;
+use crate::reference::start::Start;
 use crate::reference::{InitialTree, Model};
 use std::sync::Arc;
 use zabsim_collections::Lookup;
+use zabsim_types::internal::access::AccessControl;
 use zabsim_types::{HistoryEvent, Time};
 
 /// An incremental checker. Remembers where the last finished piece ended, and the tree there.
@@ -31,6 +33,8 @@ pub struct Pieces {
     tree: Option<Model>,
     /// The tree before the first piece, or `None` for an empty database.
     initial: Option<Arc<InitialTree>>,
+    /// Whether the servers enforce ACLs, and which schemes they accept.
+    access: AccessControl,
     /// How much of the current piece each check had examined at the previous call.
     examined: Lookup<&'static str, u64>,
 }
@@ -42,6 +46,12 @@ impl Pieces {
             initial,
             ..Pieces::default()
         }
+    }
+
+    /// Replaces the servers' default access control settings.
+    #[doc(hidden)]
+    pub fn with_access(self, access: AccessControl) -> Pieces {
+        Pieces { access, ..self }
     }
 
     /// Runs every check on the events after the last finished piece. Violations before `since` are
@@ -78,8 +88,8 @@ impl Pieces {
         let txns = log.txns[self.finished_txns..].to_vec();
         let witness = CommittedLog { txns };
         let tree = self.tree.clone().or_else(|| {
-            let initial = self.initial.as_ref()?;
-            Some(Model::with_tree(options.settings.clone(), initial))
+            let (tree, access) = (self.initial.as_deref(), self.access);
+            Some(Start { tree, access }.model(&options.settings))
         });
         let evidence = match Evidence::from_tree(events, Some(&witness), options, tree, since) {
             Ok(evidence) => evidence,

@@ -437,7 +437,7 @@ impl<'a> Replay<'a> {
                     path: path.clone(),
                     data: false,
                     child: false,
-                    guard: (!grants(acl, Perms::READ, &[])).then(|| acl.clone()),
+                    guard: (!grants(acl, Perms::READ, &[], model.access)).then(|| acl.clone()),
                 });
             }
             let trigger = (txn.zxid, *kind, fired_index as u32);

@@ -17,8 +17,10 @@ use zabsim_types::{WatchEvent, Zxid, text};
 
 /// The implementation under test, with the connections that one case has opened to it. A parameter
 /// `conn` is a connection's name in the case, such as `A`.
-// Callers know the concrete backend, so they need no `Send` bound on these futures.
-#[allow(async_fn_in_trait)]
+#[allow(
+    async_fn_in_trait,
+    reason = "callers know the concrete backend, so they need no `Send` bound"
+)]
 pub trait Backend {
     /// Whether the backend sees the server's frames. A client library hides their xids, and
     /// everything that follows the reply to a `closeSession`.

@@ -16,6 +16,7 @@
 //! Source: recordings of a standalone Apache ZooKeeper 3.9.5 made by this project.
 
 mod compare;
+pub(crate) mod configuration;
 mod interpreter;
 mod model_replay;
 mod outcome;
@@ -25,8 +26,9 @@ mod responses;
 mod streams;
 
 pub use compare::{Comparison, Mismatch};
+pub use configuration::recorded_settings;
 pub use interpreter::{Backend, block_on, run_step, run_steps};
-pub use model_replay::{recorded_settings, run_on_model};
+pub use model_replay::run_on_model;
 pub use outcome::{Difference, Outcome};
 pub use read::{Action, Case, Connect, Resume, Step, parse, parse_each};
 pub use request::{Request, Unreadable};

@@ -5,6 +5,7 @@
 //! that a real server has among those requests must be resolved explicitly.
 
 use super::compare::{Comparison, Mismatch, describe_events};
+use super::configuration::recorded_configuration;
 use super::interpreter::{Backend, block_on, run_steps};
 use super::outcome::{Difference, Outcome};
 use super::read::{Case, Connect, Resume, Step};
@@ -15,6 +16,7 @@ use crate::reference::{Notice, Service, Settings};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use zabsim_collections::CompactSort;
+use zabsim_types::internal::access::AccessControl;
 use zabsim_types::{ConnectReply, ErrorCode, Op, ServerId, SessionId, WatchEvent, Zxid};
 
 /// A way in which a race among pipelined requests can resolve.
@@ -50,8 +52,6 @@ impl Race {
     }
 }
 
-/// The digest of `super:test`, the super user of the recorded servers.
-const SUPER_DIGEST: &str = "super:D/InIHSb7yEEbrWz8b9l71RjZJU=";
 /// The minimum and maximum session timeout of the recorded servers: 2 and 20 ticks of 250 ms.
 const TIMEOUTS_MS: (i64, i64) = (500, 5_000);
 
@@ -68,8 +68,8 @@ pub fn run_on_model(case: &Case) -> Outcome {
 
 /// Executes `case`, resolving every race in the way that `race` specifies.
 fn run_with(case: &Case, race: Race) -> Outcome {
-    let settings = match recorded_settings(case.config.as_ref()) {
-        Ok(settings) => settings,
+    let (settings, access) = match recorded_configuration(case.config.as_ref()) {
+        Ok(configuration) => configuration,
         Err(mismatch) => {
             return Outcome {
                 steps: 0,
@@ -81,7 +81,7 @@ fn run_with(case: &Case, race: Race) -> Outcome {
             };
         }
     };
-    let mut backend = ModelBackend::new(settings, race);
+    let mut backend = ModelBackend::new(settings, access, race);
     let mut differences = Vec::new();
     block_on(run_steps(&mut backend, case, |found| {
         differences.push(found)
@@ -90,30 +90,6 @@ fn run_with(case: &Case, race: Race) -> Outcome {
         differences,
         steps: case.steps.len(),
     }
-}
-
-/// The recorded server's settings, from a case's `config`. `None` yields the defaults.
-///
-/// Returns an error if the configuration has an unknown setting.
-pub fn recorded_settings(config: Option<&Value>) -> Result<Settings, Mismatch> {
-    let mut settings = Settings {
-        super_digest: Some(SUPER_DIGEST.into()),
-        ..Settings::zookeeper_3_9_5()
-    };
-    for (section, options) in config.and_then(Value::as_object).into_iter().flatten() {
-        for option in options.as_array().into_iter().flatten() {
-            match option.as_str().unwrap_or_default() {
-                "enforceQuota=true" => settings.enforce_quota = true,
-                "reconfigEnabled=true" => settings.reconfig_enabled = true,
-                "-Dzookeeper.extendedTypesEnabled=false" => settings.extended_types = false,
-                _ => {
-                    let at = format!("config.{section}");
-                    return Err(Mismatch::new(&at, option, "an unsupported setting"));
-                }
-            }
-        }
-    }
-    Ok(settings)
 }
 
 /// The reference model, with the connections of one case.
@@ -144,9 +120,9 @@ struct Conn {
 }
 
 impl ModelBackend {
-    fn new(settings: Settings, race: Race) -> ModelBackend {
+    fn new(settings: Settings, access: AccessControl, race: Race) -> ModelBackend {
         ModelBackend {
-            service: Service::with(settings),
+            service: Service::with(settings).with_access(access),
             comparison: Comparison::exact(),
             conns: BTreeMap::new(),
             race,

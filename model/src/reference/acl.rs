@@ -12,6 +12,7 @@ use zabsim_collections::CompactSort;
 use zabsim_types::authentication::{
     SASL, X509, is_distinguished_name, is_principal, verified_identity,
 };
+use zabsim_types::internal::access::AccessControl;
 use zabsim_types::{Acl, AclEntry, ErrorCode, Id, Perms, Zxid};
 
 /// The context in which a request's permissions are checked.
@@ -30,8 +31,8 @@ pub struct AccessContext<'a> {
 
 /// Whether `acl` grants any of `wanted` to `ids`. An empty ACL grants everything, although no
 /// request can set one.
-pub(crate) fn grants(acl: &Acl, wanted: Perms, ids: &[Id]) -> bool {
-    if acl.is_open() || acl.entries().is_empty() {
+pub(crate) fn grants(acl: &Acl, wanted: Perms, ids: &[Id], access: AccessControl) -> bool {
+    if access.skip_acl || acl.is_open() || acl.entries().is_empty() {
         return true;
     }
     if ids.iter().any(|id| &*id.scheme == SUPER) {
@@ -39,7 +40,7 @@ pub(crate) fn grants(acl: &Acl, wanted: Perms, ids: &[Id]) -> bool {
     }
     let entries = acl.entries().iter();
     entries
-        .filter(|entry| entry.perms.allows(wanted))
+        .filter(|entry| entry.perms.allows(wanted) && !access.lacks_provider(&entry.id.scheme))
         .any(|entry| is_anyone(&entry.id) || ids.iter().any(|id| id_matches(id, &entry.id)))
 }
 
@@ -57,8 +58,9 @@ pub(crate) fn missing_provider(scheme: &str) -> Id {
 }
 
 /// Whether the server of the connection with identities `ids` has a provider for `scheme`.
-fn has_provider(scheme: &str, ids: &[Id]) -> bool {
-    !(ids.iter()).any(|id| (&*id.scheme, &*id.id) == (MISSING_PROVIDER, scheme))
+fn has_provider(scheme: &str, ids: &[Id], access: AccessControl) -> bool {
+    !access.lacks_provider(scheme)
+        && !(ids.iter()).any(|id| (&*id.scheme, &*id.id) == (MISSING_PROVIDER, scheme))
 }
 
 /// Returns the optional providers (`sasl`, `x509`) that `acl` needs. Returns an empty list if any
@@ -93,7 +95,11 @@ fn id_matches(id: &Id, listed: &Id) -> bool {
 
 /// Validates a requested ACL, removes duplicates and expands `auth:` to the connection's proven
 /// identities.
-pub(super) fn normalize_acl(requested: &Acl, ids: &[Id]) -> Result<Acl, ErrorCode> {
+pub(super) fn normalize_acl(
+    requested: &Acl,
+    ids: &[Id],
+    access: AccessControl,
+) -> Result<Acl, ErrorCode> {
     if requested.is_open() {
         return Ok(Acl::OPEN);
     }
@@ -112,8 +118,8 @@ pub(super) fn normalize_acl(requested: &Acl, ids: &[Id]) -> Result<Acl, ErrorCod
             "auth" => {
                 let before = normalized.len();
                 // An IP address does not count as authenticated.
-                let authenticated =
-                    (ids.iter()).filter(|id| is_authenticated(id) && has_provider(&id.scheme, ids));
+                let authenticated = (ids.iter())
+                    .filter(|id| is_authenticated(id) && has_provider(&id.scheme, ids, access));
                 normalized.extend(authenticated.map(|id| AclEntry {
                     perms: entry.perms,
                     id: id.clone(),
@@ -122,7 +128,7 @@ pub(super) fn normalize_acl(requested: &Acl, ids: &[Id]) -> Result<Acl, ErrorCod
                     return Err(ErrorCode::InvalidACL);
                 }
             }
-            scheme if is_valid(&entry.id) && has_provider(scheme, ids) => {
+            scheme if is_valid(&entry.id) && has_provider(scheme, ids, access) => {
                 normalized.push(entry.clone())
             }
             _ => return Err(ErrorCode::InvalidACL),
@@ -271,6 +277,14 @@ fn in_network(address: &str, listed: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn grants(acl: &Acl, wanted: Perms, ids: &[Id]) -> bool {
+        super::grants(acl, wanted, ids, AccessControl::default())
+    }
+
+    fn normalize_acl(requested: &Acl, ids: &[Id]) -> Result<Acl, ErrorCode> {
+        super::normalize_acl(requested, ids, AccessControl::default())
+    }
 
     fn me() -> Id {
         Id::new("digest", &digest("me:secret"))

@@ -259,7 +259,7 @@ impl Model {
             return Err(ErrorCode::EphemeralOnLocalSession);
         }
         let parent_path = prefix_before_last_slash(requested)?;
-        let acl = normalize_acl(acl, rights.ids)?;
+        let acl = normalize_acl(acl, rights.ids, self.access)?;
         let parent = self.node(parent_path)?;
         self.check_permission(parent, Perms::CREATE, rights)?;
         let path: ZPath = if mode.is_sequential() {
@@ -414,7 +414,7 @@ impl Model {
         let rewind = rewinds_to(requested);
         let acl = match rewind {
             Some(_) => Acl::OPEN,
-            None => normalize_acl(requested, rights.ids)?,
+            None => normalize_acl(requested, rights.ids, self.access)?,
         };
         let node = self.node(path)?;
         self.check_permission(node, Perms::ADMIN, rights)?;

@@ -18,6 +18,7 @@ mod rewind;
 mod service;
 mod settings;
 mod size;
+pub(crate) mod start;
 #[cfg(test)]
 mod tests;
 mod tree;

@@ -9,6 +9,7 @@ use super::tree::{Life, Node, Nodes};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use zabsim_collections::{Lookup, LookupSet};
+use zabsim_types::internal::access::AccessControl;
 use zabsim_types::{
     Acl, CONFIG_NODE, Data, ErrorCode, Op, OpResult, Perms, Reply, SessionId, WatchKind, ZPath,
     Zxid,
@@ -75,6 +76,8 @@ pub struct Model {
     pub(super) has_former_states: bool,
     /// Whether a leader that lags in applying transactions may use a former ACL, as ZooKeeper does.
     pub(crate) acls_may_lag: bool,
+    /// Whether ACLs are enforced, and which schemes they may use.
+    pub(crate) access: AccessControl,
     /// The entries that undo the current transaction.
     pub(super) undo: Vec<Undo>,
     /// The entries that undo earlier transactions, or `None` if journaling is off.
@@ -191,6 +194,7 @@ impl Model {
             triggers: Vec::new(),
             has_former_states: false,
             acls_may_lag: true,
+            access: AccessControl::default(),
             undo: Vec::new(),
             journal: None,
         }
@@ -543,7 +547,7 @@ impl Model {
         rights: AccessContext<'_>,
     ) -> Result<(), ErrorCode> {
         let as_of = rights.as_of.filter(|_| self.acls_may_lag);
-        if grants(node.acl_at(as_of), wanted, rights.ids) {
+        if grants(node.acl_at(as_of), wanted, rights.ids, self.access) {
             Ok(())
         } else {
             Err(ErrorCode::NoAuth)

@@ -7,6 +7,7 @@ use super::settings::Settings;
 use super::size::frame_len;
 use super::watches::WatchTable;
 use zabsim_collections::Lookup;
+use zabsim_types::internal::access::AccessControl;
 use zabsim_types::{
     AddWatchMode, ErrorCode, Id, Op, OpResult, Perms, Reply, SessionId, WatchEvent, WatchKind,
     ZPath, Zxid,
@@ -65,6 +66,12 @@ impl Service {
             model: Model::with(settings),
             ..Service::default()
         }
+    }
+
+    /// Replaces the default access control settings.
+    pub(crate) fn with_access(mut self, access: AccessControl) -> Service {
+        self.model.access = access;
+        self
     }
 
     /// The server's current state.
@@ -354,7 +361,7 @@ impl Service {
         let ids = &self.ids;
         let may_read = |session: SessionId, list: &_| {
             let ids = ids.get(&session).map_or(&[][..], Vec::as_slice);
-            grants(list, Perms::READ, ids)
+            grants(list, Perms::READ, ids, self.model.access)
         };
         let fired = self.watches.fire(self.model.triggers(), may_read);
         let notice = |(session, event)| Notice {

@@ -33,7 +33,7 @@
 pub(crate) mod conflict;
 mod constraints;
 pub mod fill;
-mod read;
+pub(crate) mod read;
 #[cfg(test)]
 mod reader_tests;
 #[cfg(test)]
@@ -256,6 +256,7 @@ pub fn check_with_summary(
     let mut history = History::new(events, &options.identities, super_digest)
         .map_err(|(_, what)| InputError::new(0, what.message))?;
     history.initial = recording.initial_tree();
+    history.access = recording.options.access;
     if options.settings.local_sessions {
         constraints::local_sessions::mark_closes(&mut history);
     }

@@ -17,7 +17,7 @@
 //! most [`CLOCK_SLACK_MS`].
 
 mod fields;
-pub(super) mod native_format;
+pub(crate) mod native_format;
 mod operations;
 mod recorded_format;
 mod reorder;

@@ -763,10 +763,7 @@ impl<'h, 'a> Search<'h, 'a> {
 
 /// The model before the first transaction, including the sessions that have no creation in the log.
 fn initial_model(history: &History<'_>, constraints: &Constraints, settings: &Settings) -> Model {
-    let mut model = match history.initial {
-        Some(tree) => Model::with_tree(settings.clone(), tree),
-        None => Model::with(settings.clone()),
-    };
+    let mut model = history.start().model(settings);
     if constraints.is_subtree {
         for session in sessions(history, constraints) {
             model.create_session(Stamp {

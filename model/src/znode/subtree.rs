@@ -101,10 +101,12 @@ impl WholeHistory<'_, '_> {
         let Some(subtree) = subtree else {
             return (SubtreeResult::Unknown, 0);
         };
-        let Ok(history) = History::new(&subtree.events, self.history.given_identities(), digest)
+        let Ok(mut history) =
+            History::new(&subtree.events, self.history.given_identities(), digest)
         else {
             return (SubtreeResult::Unknown, 0);
         };
+        history.access = self.history.access;
         // A subtree search starts with all sessions open, so local sessions need no upgrades.
         let settings = Settings {
             local_sessions: false,
@@ -129,6 +131,7 @@ impl WholeHistory<'_, '_> {
                         &CommittedLog { txns },
                         &options,
                         &sessions,
+                        history.access,
                     )
                 }))
             }

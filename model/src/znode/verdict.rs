@@ -7,7 +7,7 @@
 use super::conflict::{ConflictContext, DiagnosedConflict, SentenceParts};
 use super::fill::{self, OtherLogs, Proof, ReconstructedLog, SearchOptions, SearchResult};
 use super::{CheckedHistory, HistorySummary, search};
-use crate::checks::{Diagnosed, Options, Report, diagnose_from};
+use crate::checks::{Diagnosed, Options, Report, diagnose};
 use crate::committed_log::{CommittedLog, CommittedTxn};
 use std::cell::OnceCell;
 use zabsim_types::cause::Cause;
@@ -60,7 +60,7 @@ impl Case<'_, '_> {
             };
         let has_response_conflict = || {
             let found = || {
-                let reports = diagnose_from(context.history.initial, events, None, options);
+                let reports = diagnose(context.history.start(), events, None, options);
                 first_report(&reports).and_then(|report| context.describe_report(report))
             };
             response_conflict.get_or_init(found).is_some()
@@ -93,8 +93,8 @@ impl Case<'_, '_> {
             } else {
                 let accepts = |txns: &[CommittedTxn]| {
                     let txns = txns.to_vec();
-                    let (initial, log) = (context.history.initial, CommittedLog { txns });
-                    let reports = diagnose_from(initial, events, Some(&log), options);
+                    let (start, log) = (context.history.start(), CommittedLog { txns });
+                    let reports = diagnose(start, events, Some(&log), options);
                     first_report(&reports).is_none()
                 };
                 match fill::search_other_logs(context.history, search_options, &accepts) {
@@ -127,8 +127,8 @@ impl Case<'_, '_> {
             cause: None,
         }];
         let events = &self.context.recording.events;
-        let (initial, log) = (self.context.history.initial, Some(&filled.witness));
-        reports.extend(diagnose_from(initial, events, log, self.options));
+        let (start, log) = (self.context.history.start(), Some(&filled.witness));
+        reports.extend(diagnose(start, events, log, self.options));
         reports
     }
 

@@ -267,7 +267,7 @@ pub enum Op {
 /// An operation without its arguments: for tables, triggers and counters.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[allow(missing_docs)] // The variants are documented in `Op`.
+#[allow(missing_docs, reason = "the variants are documented in `Op`")]
 pub enum OpKind {
     Create,
     Delete,

@@ -28,13 +28,15 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use zabsim_model::Settings;
 use zabsim_model::conformance::{
-    Action, Case, Connect, Difference, Mismatch, Outcome, block_on, recorded_settings, run_steps,
+    Action, Case, Connect, Difference, Mismatch, Outcome, block_on, run_steps,
 };
+use zabsim_model::internal::recorded_configuration;
 use zabsim_serve::internal::served::serve_in_steps;
 use zabsim_simulator::internal::spec::{Environment, Plan};
 use zabsim_simulator::internal::{DirectedTest, Rules};
 use zabsim_simulator::internal::{RunOptions, run_test};
 use zabsim_types::ServerId;
+use zabsim_types::internal::access::AccessControl;
 use zabsim_types::internal::run::{RunReport, Verdict};
 
 /// The servers' tick. A server grants no session timeout below two ticks, so the tick must not
@@ -115,17 +117,20 @@ fn run_attempts(
     case: &Case,
     placement: Placement,
     seed: u64,
-    run_once: fn(&Case, &Rules, Attempt) -> AttemptResult,
+    run_once: fn(&Case, &Configuration, Attempt) -> AttemptResult,
 ) -> OnEnsemble {
     if case.standalone_only {
         return OnEnsemble::StandaloneOnly;
     }
-    let rules = match recorded_settings(case.config.as_ref()) {
-        Ok(settings) => rules(settings),
+    let configuration = match recorded_configuration(case.config.as_ref()) {
+        Ok((settings, access)) => Configuration {
+            rules: rules(settings),
+            access,
+        },
         Err(unknown) => return OnEnsemble::Unplayable(unknown.to_string()),
     };
     let mut attempts = (0..if case.racy { RACES_MAX } else { 1 })
-        .map(|number| run_once(case, &rules, Attempt::new(placement, seed, number)));
+        .map(|number| run_once(case, &configuration, Attempt::new(placement, seed, number)));
     let first = attempts.next().expect("there is at least one attempt");
     let is_conclusive = |run: &AttemptResult| !run.passed_checks || run.differences.is_empty();
     let conclusive = match is_conclusive(&first) {
@@ -136,6 +141,20 @@ fn run_attempts(
         steps: case.steps.len(),
         differences: conclusive.unwrap_or(first).differences,
     })
+}
+
+/// The settings of the recorded server.
+struct Configuration {
+    rules: Rules,
+    access: AccessControl,
+}
+
+impl Configuration {
+    fn apply(&self, plan: &mut Plan) {
+        plan.ensemble.rules = self.rules.clone();
+        plan.ensemble.skip_acl = self.access.skip_acl;
+        plan.ensemble.set_providers(self.access);
+    }
 }
 
 /// The parameters of one attempt to replay a case.
@@ -166,14 +185,14 @@ struct AttemptResult {
 }
 
 /// Makes one attempt in the simulator, with the client library if that can replay the case.
-fn run_once(case: &Case, rules: &Rules, attempt: Attempt) -> AttemptResult {
+fn run_once(case: &Case, configuration: &Configuration, attempt: Attempt) -> AttemptResult {
     let use_frames = replay_mode::needs_frames(case);
     let found: Arc<Mutex<Vec<Difference>>> = Arc::default();
     let (differences, replayed) = (found.clone(), Arc::new(case.clone()));
     let mut plan = Plan::for_test(3);
     plan.ensemble.tick_ms = if use_frames { frame_replay::TICK } else { TICK }.as_millis() as u32;
     plan.ensemble.sweep_interval_ms = SWEEP_INTERVAL.as_millis() as u32;
-    plan.ensemble.rules = rules.clone();
+    configuration.apply(&mut plan);
     plan.session_timeout_ms = u32::try_from(timeout_ms(case)).unwrap_or(u32::MAX);
     let test = DirectedTest::by(move |sim| async move {
         let report = move |difference: Difference| {
@@ -194,12 +213,16 @@ fn run_once(case: &Case, rules: &Rules, attempt: Attempt) -> AttemptResult {
 }
 
 /// Makes one attempt over TCP, against an in-process `zabsim serve`.
-fn run_once_over_tcp(case: &Case, rules: &Rules, attempt: Attempt) -> AttemptResult {
+fn run_once_over_tcp(
+    case: &Case,
+    configuration: &Configuration,
+    attempt: Attempt,
+) -> AttemptResult {
     let change = |plan: &mut Plan| {
         plan.ensemble.tick_ms = frame_replay::TICK.as_millis() as u32;
         plan.ensemble.sweep_interval_ms = SWEEP_INTERVAL.as_millis() as u32;
         plan.ensemble.read_only_mode = false;
-        plan.ensemble.rules = rules.clone();
+        configuration.apply(plan);
         // The requests of a race can overlap only if the simulation has delays, which
         // `zabsim serve` disables by default. Enable delays in every other attempt.
         if case.racy && attempt.seed.is_multiple_of(2) {

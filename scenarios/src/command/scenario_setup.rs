@@ -55,7 +55,7 @@ pub(super) fn inject_bugs(scenario: &mut Scenario, names: &[String]) -> Result<(
 }
 
 /// Switches the scenario to real servers if `zookeeper` is given. Fails if the scenario needs real
-/// servers that cannot be found.
+/// servers that cannot be found, or has a workload that conflicts with its starting tree.
 pub(super) fn select_servers(
     scenario: &mut Scenario,
     zookeeper: Option<&str>,
@@ -70,7 +70,11 @@ pub(super) fn select_servers(
         // Validate again, because real servers support fewer features than simulated ones.
         zabsim_simulator::internal::validate(&scenario.plan)?;
     }
-    scenario.load_tree()?;
+    if let Some(loaded) = scenario.load_tree()?.filter(|_| !scenario.generate_all)
+        && let Some(conflict) = scenario.tree_conflicts(loaded.start.tree()).pop()
+    {
+        return Err(conflict);
+    }
     zabsim_simulator::internal::ProgramSpec::check_all(&scenario.programs)
         .map_err(|error| error.to_string())?;
     let real_server = scenario.plan.ensemble.real_servers.as_ref();
@@ -87,7 +91,13 @@ pub(super) fn remarks(scenario: &Scenario) -> impl Iterator<Item = String> {
     ]
     .map(|remark| remark(scenario));
     let loaded = scenario.load_tree().ok().flatten();
-    let tree_warnings = loaded.map_or(Vec::new(), |loaded| loaded.warnings.clone());
+    let tree_warnings = loaded.map_or(Vec::new(), |loaded| {
+        [
+            loaded.warnings.clone(),
+            scenario.tree_conflicts(loaded.start.tree()),
+        ]
+        .concat()
+    });
     all.into_iter().flatten().chain(tree_warnings)
 }
 

@@ -102,7 +102,8 @@ pub struct RunOutcome {
     pub server_logs: BTreeMap<String, Vec<u8>>,
     /// The data that the context's capture left out or collected.
     pub captured: Captured,
-    /// The tree that precedes `log`. `None` if the servers started empty, or lost all their data.
+    /// The tree that precedes `log`. `None` if the servers started empty. Servers that lose all
+    /// their data start from this tree again.
     pub starting_tree: Option<Arc<InitialTree>>,
 }
 
@@ -246,10 +247,7 @@ fn simulate_with(
             .recorder
             .set_capture(capture.clone(), options.record);
         let ending = catch_panic(&mut simulator, driver);
-        let has_kept_data = simulator.servers.log().lost.is_empty();
-        let starting_tree = simulator.initial_tree().filter(|_| has_kept_data).cloned();
         let mut outcome = conclude(simulator, ending, started);
-        outcome.starting_tree = starting_tree;
         outcome.captured = capture.update(std::mem::take);
         outcome
     })
@@ -375,14 +373,10 @@ fn long_timeouts_us(plan: &Plan) -> u64 {
     let ensemble = &plan.ensemble;
     let tick_us = u64::from(ensemble.tick_ms) * 1_000;
     let limit_us = |key: &str, ticks: u32| {
-        let configured = ensemble
-            .real_servers
-            .as_ref()
-            .and_then(|real| real.configuration.get(key)?.trim().parse().ok());
+        let configured = ensemble.configured_number(key);
         u64::from(configured.unwrap_or(ticks).min(LIMIT_TICKS_MAX)) * tick_us
     };
-    let (min_ms, max_ms) = ensemble.session_timeouts_ms();
-    let session_us = u64::from(plan.session_timeout_ms.max(min_ms).min(max_ms)) * 1_000;
+    let session_us = u64::from(ensemble.granted_timeout_ms(plan.session_timeout_ms)) * 1_000;
     let timeouts_us = [
         limit_us("initLimit", ensemble.init_limit),
         limit_us("syncLimit", ensemble.sync_limit),

@@ -99,6 +99,20 @@ pub struct RealServerSettings {
 }
 
 impl RealServerSettings {
+    /// Returns the value of ZooKeeper's system property `zookeeper.NAME`. A line of `configuration`
+    /// overrides a `-D` option of the command, which overrides one in the environment.
+    pub(crate) fn property(&self, name: &str) -> Option<&str> {
+        let prefix = format!("-Dzookeeper.{name}=");
+        let arguments = match &self.program {
+            ServerProgram::Command(arguments) => &arguments[..],
+            ServerProgram::ZooKeeper(_) => &[],
+        };
+        let texts = (self.environment.iter().map(|(_, it)| it)).chain(arguments);
+        let mut options = texts.flat_map(|text| text.split_whitespace()).rev();
+        let configured = self.configuration.get(name).map(|value| value.trim());
+        configured.or_else(|| options.find_map(|option| option.strip_prefix(&prefix)))
+    }
+
     /// Returns the default settings for `program`.
     pub fn new(program: ServerProgram) -> RealServerSettings {
         RealServerSettings {

@@ -215,6 +215,42 @@ fn logs_in_a_subdirectory_are_found_and_missing_logs_are_reported() {
 }
 
 #[test]
+fn logs_without_a_snapshot_are_a_problem_only_in_a_data_dir() {
+    let logs = tempfile::tempdir().expect("a temporary directory");
+    let version = logs.path().join("version-2");
+    fs::create_dir(&version).expect("a writable directory");
+    for log in ["log.13", "log.23"] {
+        let original = sample_dir("3.8.0-plain").join("version-2").join(log);
+        fs::copy(original, version.join(log)).expect("the log exists");
+    }
+    let ran = inspect(&[logs.path()], &[]);
+    assert!(ran.code == 0 && ran.out.contains("note: "), "{ran:?}");
+
+    for file in ["currentEpoch", "acceptedEpoch"] {
+        fs::write(version.join(file), "0").expect("a writable directory");
+    }
+    let ran = inspect(&[logs.path()], &[]);
+    assert!(
+        ran.code == 1 && ran.out.contains("no intact snapshot"),
+        "{ran:?}"
+    );
+}
+
+#[test]
+fn the_expected_tree_includes_the_nodes_of_a_data_directory() {
+    let work = tempfile::tempdir().expect("a temporary directory");
+    let (file, tree) = (work.path().join("tree.toml"), sample_dir("3.9.5-gz"));
+    for is_present in [true, false] {
+        let scenario = format!(
+            "name = 'tree'\ntree = {tree:?}\nduration = '3s'\nexpect.tree.'/app' = {is_present}"
+        );
+        fs::write(&file, scenario).expect("a writable directory");
+        let ran = zabsim(["run", path_str(&file)]);
+        assert_eq!(ran.code, u8::from(!is_present), "{ran:?}");
+    }
+}
+
+#[test]
 fn a_data_directory_in_place_of_a_history_gets_a_hint() {
     let snapshot = sample_dir("3.8.0-plain").join("version-2/snapshot.21");
     for command in ["check", "run"] {
@@ -276,8 +312,8 @@ fn zoo_cfg_supplies_the_defaults_of_a_scenario() {
 }
 
 #[test]
-fn the_released_scenario_ignores_the_session_timeout_bounds_of_a_zoo_cfg() {
-    let bounded = format!("{ZOO_CFG}maxSessionTimeout=90000\n");
+fn the_released_scenario_ignores_the_newer_settings_of_a_zoo_cfg() {
+    let bounded = format!("{ZOO_CFG}maxSessionTimeout=90000\nskipACL=yes\nauthProvider.1=Own\n");
     assert_eq!(
         scenario_with(bounded.as_bytes(), ""),
         scenario_with(ZOO_CFG.as_bytes(), "")

@@ -1,6 +1,7 @@
 //! Acceptance tests that span crates. They share one binary, because each additional test binary is
 //! linked separately and runs sequentially.
 
+mod access_control;
 mod bad_input;
 mod bug_catalog;
 mod check;

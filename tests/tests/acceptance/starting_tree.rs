@@ -1,5 +1,6 @@
-//! Tests that expectations see the tree that the servers start with.
+//! Tests that expectations and workloads see the tree that the servers start with.
 
+use serde_json::json;
 use std::fs;
 use zabsim_tests::{Ran, zabsim};
 
@@ -58,6 +59,74 @@ fn the_final_tree_includes_the_starting_tree() {
             (ran.code, is_unmet),
             (code, code == 1),
             "{op}; {expected}: {ran:?}"
+        );
+    }
+}
+
+#[test]
+fn servers_that_lose_all_data_start_from_the_tree_again() {
+    let ran = run(r#"
+        servers = 1
+        op = [{ client = 1, at = "1s", do = { delete = "/settings" }, expect = "ok" }]
+        fault = [{ at = "2s", do = { wipe = "all" }, for = "100ms" }]
+        expect = { data_loss = true, tree = { "/settings" = "blue" } }
+    "#);
+    assert_eq!(ran.code, 0, "{ran:?}");
+}
+
+/// Runs the workload `kind` on a tree of these nodes, each of which has the ACL `acl`.
+fn run_workload(kind: &str, paths: &[&str], acl: &str, keys: &str) -> Ran {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let [tree, scenario] = ["tree.jsonl", "tree.toml"].map(|it| dir.path().join(it));
+    let mut lines = vec![
+        json!({ "time_us": 0, "type": "settings", "settings": {} }),
+        json!({ "time_us": 0, "type": "tree", "zxid": 9, "sessions": [], "nodes": paths.len() }),
+    ];
+    lines.extend((1..).zip(paths).map(|(zxid, path)| {
+        json!({
+            "node": path, "data": "anVuaw==", "zxids": [zxid, zxid, zxid], "times": [1, 1],
+            "counters": [0, 0, 1], "acl": [[31, acl, if acl == "world" { "anyone" } else { "a:b" }]],
+        })
+    }));
+    lines.push(json!({ "time_us": 0, "type": "end", "events": 0 }));
+    let lines = Vec::from_iter(lines.iter().map(|line| format!("{line}\n")));
+    fs::write(&tree, lines.concat()).expect("the directory is writable");
+    let text = format!(
+        "name = 'tree'\nduration = '2s'\ntree = {tree:?}\n{keys}\n[[workload]]\nkind = '{kind}'"
+    );
+    fs::write(&scenario, text).expect("the directory is writable");
+    zabsim(["run".into(), scenario])
+}
+
+#[test]
+fn a_workload_that_cannot_use_the_tree_is_rejected() {
+    let transaction = ["/transactions", "/transactions/t0"];
+    for (kind, paths, acl, keys, error) in [
+        (
+            "commitment",
+            &transaction[..],
+            "world",
+            "",
+            "needs an empty",
+        ),
+        ("commitment", &transaction[..1], "world", "", ""),
+        ("lock", &["/locks", "/locks/l0"], "world", "", ""),
+        ("lock", &["/locks"], "digest", "", "an ACL on /locks"),
+        ("lock", &["/locks"], "digest", "skip_acl = true", ""),
+        (
+            "registers",
+            &["/registers"],
+            "digest",
+            "",
+            "an ACL on /registers",
+        ),
+        ("registers", &["/locks"], "digest", "", ""),
+    ] {
+        let ran = run_workload(kind, paths, acl, keys);
+        let code = if error.is_empty() { 0 } else { 2 };
+        assert!(
+            ran.code == code && ran.err.contains(error),
+            "{kind}: {ran:?}"
         );
     }
 }

@@ -204,7 +204,9 @@ struct Client {
 fn all_acls_allow_reads(input: &Input<'_>) -> bool {
     fn restricts_reads(op: &Op) -> bool {
         match op {
-            Op::SetAcl { acl, .. } | Op::Create { acl, .. } => !grants(acl, Perms::READ, &[]),
+            Op::SetAcl { acl, .. } | Op::Create { acl, .. } => {
+                !grants(acl, Perms::READ, &[], Default::default())
+            }
             Op::Multi { ops } => ops.iter().any(restricts_reads),
             _ => false,
         }

@@ -7,16 +7,18 @@
 pub(crate) use super::call::{At, Call, NEVER, Outcome, StatSummary};
 use super::index::{ById, Clients};
 use super::providers::missing_providers;
-use crate::reference::digest;
+use crate::reference::start::Start;
+use crate::reference::{digest, grants};
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::authentication::verified_identity;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
+use zabsim_types::internal::access::AccessControl;
 use zabsim_types::{
-    CallId, HistoryEvent, HistoryKind, Id, Op, ProcessId, RecipeStep, SessionChange, SessionId,
-    Time, Xid, Zxid,
+    Acl, CallId, HistoryEvent, HistoryKind, Id, Op, Perms, ProcessId, RecipeStep, SessionChange,
+    SessionId, Time, Xid, Zxid,
 };
 
 /// An outcome or notification that a client received.
@@ -81,6 +83,8 @@ pub(crate) struct History<'a> {
     /// The servers' initial tree, for use when the log must be reconstructed. `None` is an empty
     /// database.
     pub initial: Option<&'a crate::reference::InitialTree>,
+    /// Whether the servers enforce ACLs, and which schemes they accept.
+    pub access: AccessControl,
     /// The identities that every connection has.
     common: Vec<Id>,
     /// The identities that the caller passed to `new`, including the addresses of individual
@@ -148,6 +152,7 @@ impl<'a> History<'a> {
             syncs: Vec::new(),
             sessions: Vec::new(),
             initial: None,
+            access: AccessControl::default(),
             common: Vec::new(),
             given: common.to_vec(),
             common_overrides: Lookup::default(),
@@ -172,6 +177,17 @@ impl<'a> History<'a> {
         history.fill_addresses();
         history.fill_identities(super_digest);
         Ok(history)
+    }
+
+    /// The state in which the servers started.
+    pub fn start(&self) -> Start<'a> {
+        let (tree, access) = (self.initial, self.access);
+        Start { tree, access }
+    }
+
+    /// Whether `acl` lets a client with the identities `ids` read a node.
+    pub fn may_read(&self, acl: &Acl, ids: &[Id]) -> bool {
+        grants(acl, Perms::READ, ids, self.access)
     }
 
     /// The last transaction of the initial tree, or zero if the servers started empty.

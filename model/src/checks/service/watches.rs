@@ -54,13 +54,13 @@ use crate::checks::replay::Replay;
 use crate::checks::replay::history::{At, Call, History, NEVER, Step};
 use crate::checks::{Check, Evidence, Finding};
 use crate::committed_log::partition_near;
-use crate::reference::{WatchList, grants, watch_of};
+use crate::reference::{WatchList, watch_of};
 use client::{Client, Due, Key, Kind, Watch, keys_of};
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::diagnosis;
 use zabsim_types::{
-    AddWatchMode, ErrorCode, HistoryEvent, HistoryKind, Id, NamedWatches, Op, Perms, ProcessId,
-    Reply, SessionChange, SessionId, Time, WatchEvent, WatchKind, Zxid,
+    AddWatchMode, ErrorCode, HistoryEvent, HistoryKind, Id, NamedWatches, Op, ProcessId, Reply,
+    SessionChange, SessionId, Time, WatchEvent, WatchKind, Zxid,
 };
 
 pub(crate) const CHECK: Check = Check {
@@ -587,21 +587,24 @@ impl<'a> Scan<'_, 'a> {
     fn visibility(&self, due: Due, process: ProcessId) -> Visibility {
         match &self.replay.fired[due.trigger_index as usize].guard {
             None => Visibility::Yes,
-            Some(acl) if !grants(acl, Perms::READ, self.history.all_identities(process)) => {
+            Some(acl)
+                if !self
+                    .history
+                    .may_read(acl, self.history.all_identities(process)) =>
+            {
                 Visibility::No
             }
             Some(acl)
-                if grants(
-                    acl,
-                    Perms::READ,
-                    self.history.identities_without_auth(process),
-                ) =>
+                if self
+                    .history
+                    .may_read(acl, self.history.identities_without_auth(process)) =>
             {
                 Visibility::Yes
             }
             Some(acl) => {
                 let mut known = self.credentials.get(&process).into_iter().flatten();
-                match known.any(|(since, ids)| *since < due.zxid && grants(acl, Perms::READ, ids)) {
+                match known.any(|(since, ids)| *since < due.zxid && self.history.may_read(acl, ids))
+                {
                     true => Visibility::Yes,
                     false => Visibility::Maybe,
                 }

@@ -10,11 +10,13 @@
 use crate::checks::{Options, Staleness};
 use crate::committed_log::{CommittedLog, CommittedTxn};
 use crate::intake::json_error_message;
+use crate::reference::start::Start;
 use crate::reference::{InitialTree, Settings};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::io::{self, Write};
 use std::net::Ipv4Addr;
+use zabsim_types::internal::access::AccessControl;
 use zabsim_types::{HistoryEvent, ProcessId, Time, Unaware};
 
 /// The check options from the settings line, other than the servers' configuration.
@@ -30,6 +32,8 @@ pub(crate) struct CheckOptions {
     pub leader_may_lag: bool,
     /// Clients that have their own IP address: [`Options::client_addresses`].
     pub addresses: Vec<(ProcessId, Ipv4Addr)>,
+    /// Whether the servers enforce ACLs, and which schemes they accept.
+    pub access: AccessControl,
 }
 
 /// The `type` of the settings line.
@@ -57,6 +61,9 @@ pub(crate) struct SettingsLine {
     /// The clients that have their own IP address.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub addresses: Vec<(ProcessId, Ipv4Addr)>,
+    /// The servers' access control settings, or `None` for the defaults.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub access: Option<AccessControl>,
 }
 
 /// The real servers that a history was recorded from.
@@ -136,6 +143,7 @@ impl Metadata {
             unaware: line.unaware,
             leader_may_lag: line.leader_may_lag,
             addresses: line.addresses,
+            access: line.access.unwrap_or_default(),
         };
         Ok(())
     }
@@ -216,8 +224,19 @@ pub fn write_from(
     events: &[HistoryEvent],
     log: Option<&CommittedLog>,
 ) -> io::Result<()> {
-    let mut writer = Writer::begin(out, options, None)?;
-    if let Some(tree) = tree {
+    write_history(Start::from_tree(tree), out, options, events, log)
+}
+
+/// Like [`write()`], for servers that started as `start` describes.
+pub fn write_history(
+    start: Start<'_>,
+    out: impl Write,
+    options: &Options,
+    events: &[HistoryEvent],
+    log: Option<&CommittedLog>,
+) -> io::Result<()> {
+    let mut writer = Writer::with_access(out, options, None, start.access)?;
+    if let Some(tree) = start.tree {
         writer.initial_tree(tree)?;
     }
     for event in events {
@@ -238,10 +257,15 @@ pub struct Writer<W> {
 impl<W: Write> Writer<W> {
     /// Writes the settings line. `recorded` describes the real servers, and is `None` for a
     /// simulated run.
-    pub fn begin(
+    pub fn begin(out: W, options: &Options, recorded: Option<Recorded>) -> io::Result<Writer<W>> {
+        Writer::with_access(out, options, recorded, AccessControl::default())
+    }
+
+    fn with_access(
         mut out: W,
         options: &Options,
         recorded: Option<Recorded>,
+        access: AccessControl,
     ) -> io::Result<Writer<W>> {
         let line = SettingsLine {
             time_us: 0,
@@ -252,6 +276,7 @@ impl<W: Write> Writer<W> {
             unaware: options.unaware.clone(),
             leader_may_lag: options.leader_may_lag,
             addresses: options.client_addresses().collect(),
+            access: (access != AccessControl::default()).then_some(access),
             recorded,
         };
         out.write_all(&line_of(&line)?)?;

@@ -10,11 +10,11 @@
 //! check then reports the loss.
 
 use crate::checks::replay::history::{Call, History, Step};
-use crate::reference::{Trigger, WatchList, grants, watch_of};
+use crate::reference::{Trigger, WatchList, watch_of};
 use std::collections::BTreeMap;
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
 use zabsim_types::{
-    AddWatchMode, ErrorCode, HistoryKind, Op, Perms, ProcessId, Reply, SessionChange, WatchEvent,
+    AddWatchMode, ErrorCode, HistoryKind, Op, ProcessId, Reply, SessionChange, WatchEvent,
     WatchKind, WatcherType, ZPath, Zxid, parent_of,
 };
 
@@ -142,7 +142,7 @@ impl UnchangedSpans {
                 above = parent_of(path);
             }
         }
-        forbidden && grants(&trigger.acl, Perms::READ, history.common())
+        forbidden && history.may_read(&trigger.acl, history.common())
     }
 
     /// Whether `at` is in an interval in which a watch of this `kind` on `path` did not fire.
@@ -163,14 +163,14 @@ impl UnchangedSpans {
                 .for_each(|op| self.record_restricted_paths(op, history)),
             Op::Create {
                 path, acl, mode, ..
-            } if !grants(acl, Perms::READ, history.common()) => {
+            } if !history.may_read(acl, history.common()) => {
                 if mode.is_sequential() {
                     self.restricted_prefixes.push(path.clone());
                 } else {
                     self.restricted_paths.insert(path.clone());
                 }
             }
-            Op::SetAcl { path, acl, .. } if !grants(acl, Perms::READ, history.common()) => {
+            Op::SetAcl { path, acl, .. } if !history.may_read(acl, history.common()) => {
                 self.restricted_paths.insert(path.clone());
             }
             _ => {}

@@ -1,5 +1,6 @@
 //! Items that are public only for zabsim's other crates. Any release can change them.
 
+pub mod access;
 pub mod committed_log;
 pub mod facts;
 pub mod released;

@@ -27,8 +27,9 @@ use std::io::Write;
 use std::path::Path;
 use zabsim_format::internal::corpus::Corpus;
 use zabsim_format::internal::format::Scenario;
+use zabsim_model::CommittedLog;
 use zabsim_model::Options;
-use zabsim_model::{CommittedLog, znode};
+use zabsim_model::internal::{Start, write_history};
 use zabsim_reports::internal::{SaveError, Saved, save_with};
 use zabsim_simulator::internal::account::check_restarts;
 use zabsim_simulator::internal::seed_text;
@@ -75,10 +76,17 @@ impl Finished {
         let trace = self.trace.as_ref().map(|trace| trace.to_string());
         let loaded = self.generated.load_tree().ok().flatten();
         let tree = loaded.as_ref().map(|loaded| &**loaded.start.tree());
+        let access = self.generated.plan.ensemble.access_control();
         let saved = Saved {
             report: &self.report,
             history: &|out| {
-                znode::write_from(tree, out, &self.options, &self.history, self.log.as_ref())
+                write_history(
+                    Start { tree, access },
+                    out,
+                    &self.options,
+                    &self.history,
+                    self.log.as_ref(),
+                )
             },
             scenario: &self.generated.to_toml(),
             trace: trace.as_deref(),
@@ -256,7 +264,8 @@ pub fn run_as(
         let (history, log) = (&outcome.history, outcome.log.as_ref());
         contradiction::add_evidence(recording, &|out| {
             let tree = loaded.as_ref().map(|loaded| &**loaded.start.tree());
-            znode::write_from(tree, out, &outcome.options, history, log)
+            let access = generated.plan.ensemble.access_control();
+            write_history(Start { tree, access }, out, &outcome.options, history, log)
         });
     }
     let mut files = script.left.take();

@@ -9,24 +9,30 @@
 use crate::auth::{Identities, user};
 use std::net::IpAddr;
 use zabsim_types::authentication::{SASL, X509, is_distinguished_name, is_principal};
+use zabsim_types::internal::access::AccessControl;
 use zabsim_types::{Acl, AclEntry, ErrorCode, Id, Perms};
 
 /// Whether `acl` grants at least one of the permissions in `required` to `ids`.
-pub(crate) fn allows(acl: &Acl, required: Perms, ids: &Identities) -> bool {
-    if acl.is_open() || ids.is_super() {
+pub(crate) fn allows(acl: &Acl, required: Perms, ids: &Identities, access: AccessControl) -> bool {
+    if access.skip_acl || acl.is_open() || ids.is_super() {
         return true;
     }
     let granting = acl
         .entries()
         .iter()
-        .filter(|entry| entry.perms.allows(required));
+        .filter(|entry| entry.perms.allows(required) && !access.lacks_provider(&entry.id.scheme));
     let mut grantees = granting.map(|entry| &entry.id);
     grantees.any(|listed| is_anyone(listed) || ids.iter().any(|id| matches_entry(id, listed)))
 }
 
 /// Like [`allows`], but returns `NoAuth` if the permission is missing.
-pub(crate) fn check(acl: &Acl, required: Perms, ids: &Identities) -> Result<(), ErrorCode> {
-    match allows(acl, required, ids) {
+pub(crate) fn check(
+    acl: &Acl,
+    required: Perms,
+    ids: &Identities,
+    access: AccessControl,
+) -> Result<(), ErrorCode> {
+    match allows(acl, required, ids, access) {
         true => Ok(()),
         false => Err(ErrorCode::NoAuth),
     }
@@ -50,7 +56,11 @@ fn matches_entry(id: &Id, listed: &Id) -> bool {
 }
 
 /// Validates a requested ACL, removes duplicates and expands `auth:` entries.
-pub(crate) fn normalize(requested: &Acl, ids: &Identities) -> Result<Acl, ErrorCode> {
+pub(crate) fn normalize(
+    requested: &Acl,
+    ids: &Identities,
+    access: AccessControl,
+) -> Result<Acl, ErrorCode> {
     if requested.is_open() {
         return Ok(Acl::OPEN);
     }
@@ -60,7 +70,7 @@ pub(crate) fn normalize(requested: &Acl, ids: &Identities) -> Result<Acl, ErrorC
             continue;
         }
         if &*entry.id.scheme != "auth" {
-            if !is_valid(&entry.id) {
+            if !is_valid(&entry.id) || access.lacks_provider(&entry.id.scheme) {
                 return Err(ErrorCode::InvalidACL);
             }
             normalized.push(entry.clone());
@@ -71,7 +81,8 @@ pub(crate) fn normalize(requested: &Acl, ids: &Identities) -> Result<Acl, ErrorC
         let mut authenticated = ids
             .authenticated()
             .iter()
-            .filter(|id| matches!(&*id.scheme, "digest" | SASL | X509));
+            .filter(|id| matches!(&*id.scheme, "digest" | SASL | X509))
+            .filter(|id| !access.lacks_provider(&id.scheme));
         let first = authenticated.next().ok_or(ErrorCode::InvalidACL)?;
         normalized.extend(
             std::iter::once(first)
@@ -163,6 +174,14 @@ impl Network {
 mod tests {
     use super::*;
     use crate::auth::digest;
+
+    fn allows(acl: &Acl, required: Perms, ids: &Identities) -> bool {
+        super::allows(acl, required, ids, AccessControl::default())
+    }
+
+    fn normalize(requested: &Acl, ids: &Identities) -> Result<Acl, ErrorCode> {
+        super::normalize(requested, ids, AccessControl::default())
+    }
 
     fn my_identities() -> Identities {
         Identities::new(vec![Id::new("digest", &digest("me:secret"))])

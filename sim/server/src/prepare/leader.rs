@@ -13,6 +13,7 @@ use crate::prepare::{Ensemble, Overlay, due_for_sweep, prepare};
 use crate::{Config, ConnId, Note, Rules};
 use std::collections::VecDeque;
 use zab::{InjectedBugs, PeerId, Time};
+use zabsim_types::internal::access::AccessControl;
 use zabsim_types::{SessionId, Xid, Zxid};
 
 /// The request pipeline and session state of an established leader.
@@ -27,6 +28,7 @@ pub(crate) struct Leader {
     /// The changes that are prepared but not yet applied to the tree.
     overlay: Overlay,
     rules: Rules,
+    access: AccessControl,
     sweep_interval_us: u64,
     /// The time of the next sweep of containers and TTL nodes. First set by `take_over`.
     next_sweep: Time,
@@ -50,13 +52,14 @@ pub(crate) struct Revalidation {
 }
 
 impl Leader {
-    pub(crate) fn new(config: &Config, epoch: zab::Epoch) -> Leader {
+    pub(crate) fn new(config: &Config, access: AccessControl, epoch: zab::Epoch) -> Leader {
         Leader {
             queue: VecDeque::new(),
             tracker: Tracker::new(config.zab.tick_us, config.zab.bugs),
             deferred_messages: Vec::new(),
             overlay: Overlay::default(),
             rules: config.rules.clone(),
+            access,
             sweep_interval_us: u64::from(config.sweep_interval_ms) * 1_000,
             next_sweep: Time(0),
             last_proposed: Zxid::new(epoch.0, 0),
@@ -126,7 +129,7 @@ impl Leader {
             &mut self.overlay,
             &mut self.tracker,
             db,
-            &self.rules,
+            (&self.rules, self.access),
             &ensemble,
             &request,
             (zxid, now),

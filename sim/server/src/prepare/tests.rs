@@ -85,7 +85,7 @@ impl Fixture {
             &mut self.overlay,
             &mut self.tracker,
             &self.db,
-            &self.rules,
+            (&self.rules, Default::default()),
             &ensemble,
             &request,
             (zxid, self.now),

@@ -103,7 +103,7 @@ actions! {
         target: Target => Servers,
         /// The number of effects of the triggering step that run before the crash.
         after_effects: u32 => Number(0..=u32::MAX as i64),
-        /// Which unsynced writes survive: random, lost, kept or torn.
+        /// The outcome for unsynced writes: random, lost, kept or torn.
         unsynced: Unsynced => Unsynced,
     }
     /// Restarts hosts that are down. Running programs get SIGTERM and restart one at a time.

@@ -183,7 +183,7 @@ pub(crate) enum DeferredEvent {
 pub(crate) struct PendingCrash {
     /// Number of effects to perform before the crash.
     pub(crate) after_effects: u32,
-    /// Which unsynced writes survive.
+    /// The outcome for unsynced writes.
     pub(crate) unsynced: Unsynced,
     /// Microseconds until the process is restarted, or `None` for no automatic restart.
     pub(crate) restart_after_us: Option<u64>,

@@ -5,6 +5,7 @@ use super::{lost_ensembles, violation_of};
 use crate::simulator::{Ending, Finding, Simulator};
 use crate::spec::Plan;
 use zabsim_model::checks::Pieces;
+use zabsim_model::internal::{Start, diagnose};
 use zabsim_model::{CommittedLog, Options, Settings, Staleness, znode};
 use zabsim_types::diagnosis;
 use zabsim_types::internal::run::CheckReport;
@@ -111,7 +112,7 @@ pub(crate) fn check_segment(
     if !simulator.servers.log().lost.is_empty() {
         let (history, log) = (simulator.recorder.history(), simulator.servers.log());
         let all = lost_ensembles::check(
-            simulator.initial_tree(),
+            &|| simulator.new_pieces(),
             history,
             &log.lost,
             log.committed_so_far(),
@@ -157,16 +158,17 @@ pub(super) fn check_history(
     let witness = log.insert(witness);
     let all = match lost.is_empty() {
         true => {
-            let initial = simulator.initial_tree().map(|tree| &**tree);
-            zabsim_model::checks::diagnose_from(
-                initial,
+            let tree = simulator.initial_tree().map(|tree| &**tree);
+            let access = simulator.plan.ensemble.access_control();
+            diagnose(
+                Start { tree, access },
                 simulator.recorder.history(),
                 Some(witness),
                 options,
             )
         }
         false => lost_ensembles::check(
-            simulator.initial_tree(),
+            &|| simulator.new_pieces(),
             simulator.recorder.history(),
             &lost,
             witness,

@@ -31,7 +31,7 @@ pub struct Live<'a> {
 
 impl<'a> Live<'a> {
     pub(crate) fn new(simulator: &'a mut Simulator) -> Live<'a> {
-        let pieces = Pieces::starting_from(simulator.initial_tree().cloned());
+        let pieces = simulator.new_pieces();
         Live {
             simulator,
             pieces,

@@ -3,6 +3,7 @@
 //! imported from a file.
 
 use crate::simulator::{Finding, Simulator};
+use zabsim_model::internal::{Start, write_history};
 use zabsim_model::znode::{self, Settings};
 use zabsim_model::{CommittedLog, Options};
 use zabsim_types::internal::run::{CheckReport, Verdict, Violation};
@@ -24,8 +25,16 @@ pub(super) fn search(
     checks: &mut Vec<CheckReport>,
 ) -> SearchOutcome {
     let mut file = Vec::new();
-    znode::write(&mut file, options, simulator.recorder.history(), None)
-        .expect("writing to memory cannot fail");
+    let access = simulator.plan.ensemble.access_control();
+    let start = Start { tree: None, access };
+    write_history(
+        start,
+        &mut file,
+        options,
+        simulator.recorder.history(),
+        None,
+    )
+    .expect("writing to memory cannot fail");
     let settings = Settings {
         options: Some(options.clone()),
         ..Settings::default()

@@ -27,6 +27,7 @@ use zabsim_types::timeline::TimelineEvent;
 /// Performs the end-of-run checks and builds the report. `started` is the real time at which the
 /// run began.
 pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instant) -> RunOutcome {
+    let starting_tree = simulator.initial_tree().cloned();
     let server_logs = simulator.take_server_logs();
     simulator.capture_host_directories();
     simulator.capture_landmarks();
@@ -236,7 +237,8 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
         report.set_cause(cause);
     }
     if let (Some(log), Some(inputs)) = (&log, &inputs) {
-        hints::add_to_report(&mut report, &records.history, log, inputs, &programs);
+        let nodes = (starting_tree.as_deref(), log);
+        hints::add_to_report(&mut report, &records.history, nodes, inputs, &programs);
     }
     RunOutcome {
         report,
@@ -248,7 +250,7 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
         inputs,
         server_logs,
         captured: Default::default(),
-        starting_tree: None,
+        starting_tree,
     }
 }
 

@@ -37,7 +37,7 @@ table! {
         target: Target = Required "crash" Servers,
         /// The number of effects of the triggering step that run before the crash.
         after_effects: u32 = Rare "after_effects" Number(0..=u32::MAX as i64),
-        /// Which unsynced writes survive: random, lost, kept or torn.
+        /// The outcome for unsynced writes: random, lost, kept or torn.
         unsynced: Unsynced = Rare "unsynced" Unsynced,
     } [
         "crash": "A server's machine crashes. The seed decides whether unsynced writes are lost, \

@@ -9,6 +9,8 @@ use super::{Plan, RealServerSettings};
 use std::collections::BTreeMap;
 use zabsim_server::Rules;
 use zabsim_types::ServerId;
+use zabsim_types::authentication::{SASL, X509};
+use zabsim_types::internal::access::AccessControl;
 
 /// A row of a settings table.
 pub struct Setting {
@@ -41,6 +43,9 @@ const COUNT_MAX: i64 = u32::MAX as i64;
 
 /// The maximum of `init_limit` and `sync_limit`.
 pub const LIMIT_TICKS_MAX: u32 = 1_000_000;
+
+/// The values of `auth_providers`, starting with the default.
+const AUTH_PROVIDERS: [&str; 5] = ["auto", "none", "sasl", "x509", "sasl,x509"];
 
 /// The top-level settings of a scenario.
 pub const SETTINGS: &[Setting] = settings! {
@@ -102,6 +107,10 @@ pub const SETTINGS: &[Setting] = settings! {
         "shortest session timeout that servers grant; default: 2 ticks" like r#""4s""#;
     "max_session_timeout" |plan| Micros(&mut plan.ensemble.max_session_timeout_us),
         "longest session timeout that servers grant; default: 20 ticks" like r#""2m""#;
+    "skip_acl" |plan| Flag(&mut plan.ensemble.skip_acl),
+        "whether every permission check passes (skipACL); ACLs are still validated";
+    "auth_providers" |plan| Word(&mut plan.ensemble.auth_providers, &AUTH_PROVIDERS),
+        "optional ACL schemes: none, sasl, x509 or sasl,x509; auto gives built-in servers both";
 };
 
 /// The settings in a scenario's `[environment]`.
@@ -176,6 +185,11 @@ pub struct Ensemble {
     pub min_session_timeout_us: u64,
     /// The longest session timeout that servers grant, in microseconds. 0 means the default.
     pub max_session_timeout_us: u64,
+    /// Whether every permission check passes. See [`Self::access_control`].
+    pub skip_acl: bool,
+    /// The schemes of the optional authentication providers, separated by commas, or `none`. With
+    /// `auto`, built-in servers have all providers, and real servers only those that they configure.
+    pub auth_providers: String,
     /// The real server program to run, or `None` for the built-in server.
     pub real_servers: Option<RealServerSettings>,
 }
@@ -204,6 +218,75 @@ impl Ensemble {
             bound(self.min_session_timeout_us, defaults_ms.0),
             bound(self.max_session_timeout_us, defaults_ms.1),
         )
+    }
+
+    /// Returns the value of a numeric `zoo.cfg` key that overrides a setting of real servers.
+    pub(crate) fn configured_number(&self, key: &str) -> Option<u32> {
+        let configuration = &self.real_servers.as_ref()?.configuration;
+        configuration.get(key)?.trim().parse().ok()
+    }
+
+    /// Returns the session timeout that a client gets for `requested_ms`, in milliseconds.
+    pub(crate) fn granted_timeout_ms(&self, requested_ms: u32) -> u32 {
+        let (min_ms, max_ms) = self.session_timeouts_ms();
+        let [configured_min_ms, configured_max_ms] = self.configured_bounds_ms();
+        (requested_ms.max(configured_min_ms.unwrap_or(min_ms)))
+            .min(configured_max_ms.unwrap_or(max_ms))
+    }
+
+    /// Returns the session timeout that random faults aim at, in microseconds. It is the requested
+    /// one unless a bound is set, because `serve` and real servers can have other default bounds.
+    pub fn targeted_timeout_us(&self, requested_ms: u32) -> u64 {
+        let has_bound = self.min_session_timeout_us > 0
+            || self.max_session_timeout_us > 0
+            || self.configured_bounds_ms() != [None; 2];
+        let timeout_ms = match has_bound {
+            true => self.granted_timeout_ms(requested_ms),
+            false => requested_ms,
+        };
+        u64::from(timeout_ms) * 1_000
+    }
+
+    fn configured_bounds_ms(&self) -> [Option<u32>; 2] {
+        ["minSessionTimeout", "maxSessionTimeout"].map(|key| self.configured_number(key))
+    }
+
+    /// Returns the access control settings that the checks assume. Real servers may load providers
+    /// in ways that zabsim cannot see, so the checks infer the missing ones from their responses.
+    pub fn access_control(&self) -> AccessControl {
+        let real = self.real_servers.as_ref();
+        let configured = real.and_then(|real| real.property("skipACL"));
+        let has = |scheme| {
+            real.is_some() || self.auth_providers == AUTH_PROVIDERS[0] || self.has_provider(scheme)
+        };
+        AccessControl {
+            skip_acl: configured.map_or(self.skip_acl, |value| value == "yes"),
+            sasl: has(SASL),
+            x509: has(X509),
+        }
+    }
+
+    /// Whether `auth_providers` lists `scheme`.
+    pub(crate) fn has_provider(&self, scheme: &str) -> bool {
+        self.auth_providers.split(',').any(|it| it == scheme)
+    }
+
+    /// Sets `auth_providers` to exactly the providers of `access`.
+    pub fn set_providers(&mut self, access: AccessControl) {
+        let index = 1 + usize::from(access.sasl) + 2 * usize::from(access.x509);
+        self.auth_providers = AUTH_PROVIDERS[index].to_string();
+    }
+
+    /// Resets the settings that a `zoo.cfg` can supply but the released `Ensemble` cannot express,
+    /// except those for whose key `is_kept` returns true.
+    pub fn reset_newer_settings(&mut self, is_kept: impl Fn(&str) -> bool) {
+        if !is_kept("min_session_timeout") && !is_kept("max_session_timeout") {
+            (self.min_session_timeout_us, self.max_session_timeout_us) = (0, 0);
+        }
+        self.skip_acl &= is_kept("skip_acl");
+        if !is_kept("auth_providers") {
+            self.auth_providers = AUTH_PROVIDERS[0].to_string();
+        }
     }
 
     /// Whether the servers can be observed only through their responses to clients. This is the
@@ -241,6 +324,8 @@ impl Ensemble {
             read_only_mode: false,
             min_session_timeout_us: 0,
             max_session_timeout_us: 0,
+            skip_acl: false,
+            auth_providers: AUTH_PROVIDERS[0].to_string(),
             real_servers: None,
         }
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 /// A peer's state as reported in elections (`QuorumPeer.ServerState`).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-#[allow(missing_docs)] // the names are ZooKeeper's own
+#[allow(missing_docs, reason = "the names are ZooKeeper's own")]
 pub enum PeerState {
     Looking,
     Following,

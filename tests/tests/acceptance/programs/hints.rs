@@ -74,6 +74,29 @@ fn a_hint_of_level_error_fails_a_rust_test() {
     assert!(message.contains("lost-ephemeral"), "{message}");
 }
 
+/// Watches `/settings` and sends no pings, so the watch ends with its session.
+#[test]
+#[ignore = "another test starts it as a program"]
+fn watch_once() {
+    let mut client = Client::connect("s1:2181");
+    let (path, watch) = ("/settings".into(), true);
+    let read = client.execute(Op::GetData { path, watch });
+    read.expect("the node exists");
+    thread::sleep(Duration::from_secs(999));
+}
+
+#[test]
+fn a_lost_watch_on_a_node_of_the_starting_tree_is_reported() {
+    let temp = tempfile::tempdir().expect("a temporary directory");
+    let tree = temp.path().join("nodes.toml");
+    std::fs::write(&tree, "'/settings' = 'blue'").expect("the directory is writable");
+    let mut command = register_once_command();
+    command[1] = "programs::hints::watch_once".to_string();
+    let scenario = format!("tree = {tree:?}\n[[program]]\nname = 'app'\nrun = {command:?}\n");
+    let ran = run(temp.path(), &scenario, &[]);
+    assert!(ran.out.contains("hints.md#lost-watch"), "{ran:?}");
+}
+
 #[test]
 fn the_manual_has_a_section_for_each_hint() {
     let page = include_str!("../../../../docs/reference/hints.md");

@@ -374,7 +374,8 @@ impl Sampler<'_> {
     /// timeout.
     fn outage_us(&mut self) -> u64 {
         let tick_us = self.branch.tick_us();
-        let session_us = u64::from(self.scenario().plan.session_timeout_ms) * 1_000;
+        let plan = &self.scenario().plan;
+        let session_us = plan.ensemble.targeted_timeout_us(plan.session_timeout_ms);
         match self.stream.per_mille(500) {
             true => logarithmic_us(self.stream, tick_us / 10, session_us),
             false => session_us.saturating_sub(tick_us) + self.stream.range((1, 4 * tick_us)),

@@ -20,6 +20,7 @@ mod fault_origin;
 mod field;
 mod hints;
 mod host;
+mod java_properties;
 pub(crate) mod key_names;
 mod limits;
 #[cfg(test)]
@@ -34,6 +35,7 @@ mod source_locations;
 pub mod spelling;
 mod target;
 mod tree;
+mod tree_conflicts;
 pub mod tree_file;
 mod trigger;
 mod write;
@@ -172,13 +174,11 @@ impl Scenario {
             holds: optional_list(&top, "hold")?,
         };
         fault_origin::read(&top, dialect, &mut scenario.plan.faults)?;
-        let bounds = ["min_session_timeout", "max_session_timeout"];
-        if dialect == Dialect::Released && !bounds.iter().any(|key| top.has(key)) {
-            let ensemble = &mut scenario.plan.ensemble;
-            (
-                ensemble.min_session_timeout_us,
-                ensemble.max_session_timeout_us,
-            ) = (0, 0);
+        if dialect == Dialect::Released {
+            scenario
+                .plan
+                .ensemble
+                .reset_newer_settings(|key| top.has(key));
         }
         tree::read(&top, &mut scenario)?;
         branching::read(&top, &mut scenario)?;
@@ -410,12 +410,12 @@ fn read_seed(value: &reader::Value<'_>) -> Result<u64, FormatError> {
 fn read_ensemble(top: &Table<'_>, warnings: &mut ParserWarnings) -> Result<Ensemble, FormatError> {
     let number =
         |key, default: i64, min, max| top.get(key).map_or(Ok(default), |v| v.int::<i64>(min, max));
-    let (defaults, warning) = match top.get("zoo_cfg") {
+    let (defaults, found) = match top.get("zoo_cfg") {
         Some(file) => zoo_cfg::read(tree::without_here(file.str()?).as_ref())
             .map_err(|reason| file.error(reason))?,
-        None => (Ensemble::of(3), None),
+        None => (Ensemble::of(3), Vec::new()),
     };
-    warnings.0.extend(warning);
+    warnings.0.extend(found);
     // A scenario with only programs may have no servers, because programs can implement their own
     // consensus.
     let voters = number(

@@ -13,13 +13,19 @@ pub(super) fn client_crash(g: &mut Generator<'_>) {
 
 /// Samples a duration that is long enough for a silent client's session to expire.
 pub(super) fn beyond_session_timeout(g: &mut Generator<'_>) -> u64 {
-    let session = u64::from(g.plan.session_timeout_ms) * 1_000;
+    let session = g
+        .plan
+        .ensemble
+        .targeted_timeout_us(g.plan.session_timeout_ms);
     session + g.duration_from_milliticks(1_000, 4_000)
 }
 
 /// Samples a duration close to the session timeout, so that the next request races with the expiry.
 pub(super) fn near_session_timeout(g: &mut Generator<'_>) -> u64 {
-    let session = u64::from(g.plan.session_timeout_ms) * 1_000;
+    let session = g
+        .plan
+        .ensemble
+        .targeted_timeout_us(g.plan.session_timeout_ms);
     (session + g.duration_from_milliticks(0, 2_500)).saturating_sub(g.tick_us() * 3 / 2)
 }
 

@@ -82,7 +82,10 @@ pub(super) fn reconnect_during_expiry(g: &mut Generator<'_>) {
     };
     // The session timeout runs from the last heartbeat, which may be well before the fault. The
     // silence can therefore be shorter than the timeout.
-    let session = u64::from(g.plan.session_timeout_ms) * 1_000;
+    let session = g
+        .plan
+        .ensemble
+        .targeted_timeout_us(g.plan.session_timeout_ms);
     let silent = session * 5 / 6 + g.duration_from_milliticks(0, 4_000);
     let silence = match g.stream.per_mille(750) {
         true => Action::ClientPause { clients },

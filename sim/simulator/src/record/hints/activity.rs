@@ -6,7 +6,7 @@ use crate::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
 use crate::environment::host_event::HostEvent;
 use crate::spec::{Hint, HintLevel};
 use std::collections::BTreeMap;
-use zabsim_model::{CommittedLog, CommittedTxn, TxnKind};
+use zabsim_model::{CommittedLog, CommittedTxn, InitialTree, TxnKind};
 use zabsim_types::recording::ProgramLane;
 use zabsim_types::{
     CallId, HistoryEvent, HistoryKind, Op, SessionChange, SessionId, Time, Xid, Zxid,
@@ -147,7 +147,7 @@ impl<'a> Activity<'a> {
     /// Indexes a finished run. `lanes` lists the copies of the programs, each with its clients.
     pub(super) fn new(
         history: &'a [HistoryEvent],
-        log: &'a CommittedLog,
+        (tree, log): (Option<&'a InitialTree>, &'a CommittedLog),
         inputs: &RecordedInputs,
         lanes: &[ProgramLane],
     ) -> Self {
@@ -164,6 +164,9 @@ impl<'a> Activity<'a> {
         };
         activity.read_inputs(inputs);
         activity.read_history(log, lanes);
+        if let Some(tree) = tree {
+            activity.read_tree(tree);
+        }
         activity.read_log(log);
         activity
     }
@@ -247,6 +250,22 @@ impl<'a> Activity<'a> {
                 }
                 _ => {}
             }
+        }
+    }
+
+    /// Records the nodes of the starting tree that a call names. Omits ephemeral nodes, because
+    /// their sessions are unknown, and may be earlier sessions of the same program.
+    fn read_tree(&mut self, tree: &'a InitialTree) {
+        let ops = self.calls.iter().flat_map(Call::ops);
+        let named = ops.filter_map(|op| tree.node(op.path()?));
+        for initial in named.filter(|node| node.owner == SessionId::NONE) {
+            let node = Node {
+                path: &initial.path,
+                created: initial.czxid,
+                owner: None,
+                removal: None,
+            };
+            self.nodes.insert(node.path, vec![node]);
         }
     }
 

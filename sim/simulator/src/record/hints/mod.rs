@@ -15,7 +15,7 @@ use crate::environment::external::RecordedInputs;
 use crate::spec::{Hint, HintLevel};
 use activity::{Activity, Findings, path_shape};
 use std::collections::BTreeSet;
-use zabsim_model::CommittedLog;
+use zabsim_model::{CommittedLog, InitialTree};
 use zabsim_types::internal::run::{CheckReport, RunReport, TimelineEntry, Topic, Verdict};
 use zabsim_types::recording::ProgramLane;
 use zabsim_types::timeline::TimelineEvent;
@@ -26,18 +26,18 @@ const MANUAL: &str = "docs/reference/hints.md";
 
 /// Adds a check for each hint to `report`, and at most one warning for each hint and copy of a
 /// program. If the run has passed so far, the earliest hint at the level `Error` fails it. `lanes`
-/// lists the copies of the programs, each with its clients.
+/// lists the copies of the programs, each with its clients. `tree` precedes `log`.
 pub(crate) fn add_to_report(
     report: &mut RunReport,
     history: &[HistoryEvent],
-    log: &CommittedLog,
+    (tree, log): (Option<&InitialTree>, &CommittedLog),
     inputs: &RecordedInputs,
     lanes: &[ProgramLane],
 ) {
     if lanes.iter().all(|lane| lane.clients.is_empty()) {
         return;
     }
-    let activity = Activity::new(history, log, inputs, lanes);
+    let activity = Activity::new(history, (tree, log), inputs, lanes);
     let mut raised = Vec::new();
     for &hint in Hint::ALL {
         let findings = detect(hint, &activity);

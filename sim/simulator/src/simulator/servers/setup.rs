@@ -14,6 +14,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use zab::QuorumConfig;
 use zabsim_model::InitialTree;
+use zabsim_model::checks::Pieces;
 use zabsim_types::ServerId;
 
 impl Simulator {
@@ -42,6 +43,12 @@ impl Simulator {
     /// The tree that the servers started from, or `None` for an empty database.
     pub(crate) fn initial_tree(&self) -> Option<&Arc<InitialTree>> {
         self.servers.starting_tree.as_ref().map(StartingTree::tree)
+    }
+
+    /// Returns an incremental checker for a history that begins when the servers first start.
+    pub(crate) fn new_pieces(&self) -> Pieces {
+        let pieces = Pieces::starting_from(self.initial_tree().cloned());
+        pieces.with_access(self.plan.ensemble.access_control())
     }
 
     /// Returns the servers' default clock reading at time zero, in microseconds. It is not earlier

@@ -30,7 +30,11 @@ impl Simulator {
         }
         let process = &mut self.servers.processes[server];
         assert!(!process.is_up(), "{} is already running", process.id);
-        process.state_machine = Some(self.servers.software.start(&process.config));
+        let mut machine = self.servers.software.start(&process.config);
+        if let Some(server) = machine.server_mut() {
+            server.set_access_control(self.plan.ensemble.access_control());
+        }
+        process.state_machine = Some(machine);
         process.fatal = None;
         process.start_at = None;
         let id = process.id;

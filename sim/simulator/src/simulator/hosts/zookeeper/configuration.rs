@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::path::Path;
 use std::{env, fs, io};
+use zabsim_types::internal::access::OPTIONAL_PROVIDERS;
 
 /// Creates the servers' hosts below `root`, each with its configuration and command. `run` executes
 /// a training run if the JVM's class archive must be built.
@@ -129,6 +130,14 @@ fn zoo_cfg_entries(
             "DigestAuthenticationProvider.superDigest",
             digest.to_string(),
         );
+    }
+    if ensemble.skip_acl && settings.property("skipACL").is_none() {
+        set("skipACL", "yes".to_string());
+    }
+    for (scheme, class) in OPTIONAL_PROVIDERS {
+        if ensemble.has_provider(scheme) {
+            set(&format!("authProvider.{scheme}"), class.to_string());
+        }
     }
     if ensemble.rules.first_configuration.is_some() {
         set("reconfigEnabled", "true".to_string());

@@ -1,6 +1,5 @@
 //! Rejects server settings that hide the committed log from zabsim, which would otherwise report
 //! false violations. With `zab = false`, zabsim does not observe the log.
-//! `skipACL` is always rejected, because the reference model cannot express it.
 
 use crate::spec::RealServerSettings;
 
@@ -19,19 +18,8 @@ const UNOBSERVABLE: [(&str, &str, &str); 3] = [
 /// `configuration` or as a Java system property in their environment.
 pub(super) fn check_settings(servers: &RealServerSettings) -> Result<(), String> {
     let is_set = |name: &str, value: &str| {
-        let configured = servers.configuration.get(name);
-        let property = format!("-Dzookeeper.{name}={value}");
-        let mut options = (servers.environment.iter()).flat_map(|(_, it)| it.split_whitespace());
-        configured.is_some_and(|it| it.trim().eq_ignore_ascii_case(value))
-            || options.any(|option| option == property)
+        (servers.property(name)).is_some_and(|it| it.eq_ignore_ascii_case(value))
     };
-    if is_set("skipACL", "yes") {
-        return Err(
-            "with skipACL=yes, zabsim cannot check the responses, because its model \
-                    enforces ACLs\nhint: remove the setting, or authenticate as the super user"
-                .to_string(),
-        );
-    }
     match (UNOBSERVABLE.iter()).find(|(name, value, _)| servers.speaks_zab && is_set(name, value)) {
         Some((name, value, prevented)) => Err(format!(
             "with {name}={value}, zabsim cannot {prevented}\n\
@@ -65,13 +53,6 @@ mod tests {
             servers.speaks_zab = false;
             assert_eq!(check_settings(&servers), Ok(()));
         }
-    }
-
-    #[test]
-    fn skipping_acls_is_rejected_by_name() {
-        let error = check_settings(&servers_with("skipACL", "yes")).expect_err("not modeled");
-        assert!(error.starts_with("with skipACL="), "{error}");
-        assert_eq!(check_settings(&servers_with("skipACL", "no")), Ok(()));
     }
 
     #[test]
