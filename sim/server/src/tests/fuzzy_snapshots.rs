@@ -29,6 +29,7 @@ impl Live {
                     sweep_interval_ms: 0,
                     ..config(1)
                 },
+                Default::default(),
                 Epoch(1),
             ),
             log: Vec::new(),

@@ -103,9 +103,10 @@ impl TestSetup<'_> {
             };
             goals.push(Goal { kind, gap });
         };
-        let has_kind = |program: &ProgramSpec| program.host.kind.is_some();
+        // A program that must finish or become ready is tested even if it connects to nothing.
+        let has_target = |it: &ProgramSpec| it.host.kind.is_some() || it.host.ready.is_some();
         let has_other_test = self.has_built_in_clients || self.has_requirements;
-        if self.has_servers && !has_other_test && !self.programs.iter().any(has_kind) {
+        if self.has_servers && !has_other_test && !self.programs.iter().any(has_target) {
             add(
                 Kind::Progress,
                 "no-progress",
