@@ -5,7 +5,7 @@ use super::{lost_ensembles, violation_of};
 use crate::simulator::{Ending, Finding, Simulator};
 use crate::spec::Plan;
 use zabsim_model::checks::Pieces;
-use zabsim_model::internal::diagnose_run;
+use zabsim_model::internal::{Start, diagnose_run};
 use zabsim_model::{CommittedLog, Options, Settings, Staleness, znode};
 use zabsim_types::diagnosis;
 use zabsim_types::internal::api_log::ApiLog;
@@ -113,7 +113,7 @@ pub(crate) fn check_segment(
     if !simulator.servers.log().lost.is_empty() {
         let (history, log) = (simulator.recorder.history(), simulator.servers.log());
         let all = lost_ensembles::check(
-            simulator.initial_tree(),
+            &|| simulator.new_pieces(),
             history,
             &log.lost,
             log.committed_so_far(),
@@ -168,18 +168,18 @@ pub(super) fn check_history(
     let witness = log.insert(witness);
     let all = match lost.is_empty() {
         true => {
-            let initial = simulator.initial_tree().map(|tree| &**tree);
-            let history = simulator.recorder.history();
+            let tree = simulator.initial_tree().map(|tree| &**tree);
+            let access = simulator.plan.ensemble.access_control();
             diagnose_run(
-                initial,
-                history,
+                Start { tree, access },
+                simulator.recorder.history(),
                 &api_log(simulator),
                 Some(witness),
                 options,
             )
         }
         false => lost_ensembles::check(
-            simulator.initial_tree(),
+            &|| simulator.new_pieces(),
             simulator.recorder.history(),
             &lost,
             witness,
