@@ -1,6 +1,6 @@
 //! Stores a campaign's warnings in `warnings.json`, from which its summary and its HTML report show
-//! them. The journal does not have the warnings of single runs, so `--resume` and `merge` take those
-//! from this file.
+//! them. The journal does not have the warnings of single runs, so `--resume` and `merge` take
+//! those from this file.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;

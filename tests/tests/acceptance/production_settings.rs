@@ -108,7 +108,8 @@ fn a_program_gets_a_session_timeout_above_twenty_ticks() {
         run = ["bash", "-c", """
             exec 3<>/dev/tcp/s1/2181
             zeros() { head -c $1 /dev/zero; }
-            { zeros 3; printf ,; zeros 13; printf '\\1_\\220'; zeros 11; printf '\\20'; zeros 16; } >&3
+            { zeros 3; printf ,; zeros 13; printf '\\1_\\220'
+              zeros 11; printf '\\20'; zeros 16; } >&3
             [ $(head -c 12 <&3 | tail -c 4 | od -An -tu4 --endian=big) = 90000 ]"""]
     "#;
     let ran = run("maxSessionTimeout=120000", keys);

@@ -85,7 +85,8 @@ fn run_workload(kind: &str, paths: &[&str], acl: &str, keys: &str) -> Ran {
     lines.extend((1..).zip(paths).map(|(zxid, path)| {
         json!({
             "node": path, "data": "anVuaw==", "zxids": [zxid, zxid, zxid], "times": [1, 1],
-            "counters": [0, 0, 1], "acl": [[31, acl, if acl == "world" { "anyone" } else { "a:b" }]],
+            "counters": [0, 0, 1],
+            "acl": [[31, acl, if acl == "world" { "anyone" } else { "a:b" }]],
         })
     }));
     lines.push(json!({ "time_us": 0, "type": "end", "events": 0 }));

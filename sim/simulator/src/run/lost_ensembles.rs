@@ -12,8 +12,8 @@ use zabsim_types::internal::run::CheckReport;
 use zabsim_types::{HistoryEvent, HistoryKind, SessionId, Time};
 
 /// Runs every history check on each ensemble of the run, and returns one merged report for each
-/// check. `log` is the current ensemble's log. `new_pieces` returns the checker of one ensemble. Only
-/// violations at or after `since` count.
+/// check. `log` is the current ensemble's log. `new_pieces` returns the checker of one ensemble.
+/// Only violations at or after `since` count.
 pub(super) fn check(
     new_pieces: &dyn Fn() -> Pieces,
     history: &[HistoryEvent],

@@ -188,7 +188,7 @@ pub struct Ensemble {
     /// Whether every permission check passes. See [`Self::access_control`].
     pub skip_acl: bool,
     /// The schemes of the optional authentication providers, separated by commas, or `none`. With
-    /// `auto`, built-in servers have all providers, and real servers only those that they configure.
+    /// `auto`, built-in servers have all providers, and real servers only their configured ones.
     pub auth_providers: String,
     /// The real server program to run, or `None` for the built-in server.
     pub real_servers: Option<RealServerSettings>,
