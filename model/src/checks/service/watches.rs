@@ -518,7 +518,7 @@ impl<'a> Scan<'_, 'a> {
                     let mut sets = self
                         .history
                         .identities_before(history_event.process, self.now);
-                    sets.any(|ids| grants(acl, Perms::READ, ids))
+                    sets.any(|ids| self.history.may_read(acl, ids))
                 })
         };
         let first = due_at_zxid.clone().map(|(due, _)| *due).find(is_match);
