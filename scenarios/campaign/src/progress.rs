@@ -119,6 +119,10 @@ fn estimate(goal: Goal, runs: u64, elapsed_ms: u64, rate_milli: u64) -> (u64, u6
 }
 
 fn status_line(totals: &Totals, rate_milli: u64, left_ms: u64) -> String {
+    // Without a run there is no rate from which to estimate the remaining time.
+    if totals.runs() == 0 {
+        return "waiting for the first run to finish".to_string();
+    }
     let (reached, marks) = totals.marks();
     let failures = match totals.failures() {
         0 => "no failures".to_string(),
@@ -184,6 +188,9 @@ mod tests {
         progress.report(&Totals::default(), 10_001);
         let log = String::from_utf8(log).expect("valid UTF-8");
         assert_eq!(log.lines().count(), 1, "{log}");
-        assert!(log.contains("no failures"), "{log}");
+        assert!(
+            log.ends_with(" waiting for the first run to finish\n"),
+            "{log}"
+        );
     }
 }
