@@ -73,7 +73,7 @@ fn print_catalog(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, S
 }
 
 /// Returns the relative path from the directory of `file` to the working directory, for use in
-/// links: `../` for `docs/bugs.md`. Empty if `file` is absolute or contains `..`.
+/// links: `../../` for `docs/reference/bugs.md`. Empty if `file` is absolute or contains `..`.
 fn path_to_root(file: &Path) -> String {
     let directory = file.parent().unwrap_or(Path::new(""));
     let directories = directory

@@ -40,8 +40,7 @@ fn every_bug_is_found_as_the_readme_claims() {
 #[test]
 fn the_index_and_the_book_list_every_page() {
     let pages = load(&["docs/**.md"]);
-    // Skip the pages directly in docs/. They are the two tables of contents, and stubs that link to
-    // moved pages.
+    // Skip the pages directly in docs/, which are the two tables of contents.
     let chapters: Vec<&str> = pages
         .iter()
         .filter_map(|page| page.name.strip_prefix("docs/"))
@@ -54,6 +53,21 @@ fn the_index_and_the_book_list_every_page() {
         for chapter in &chapters {
             assert!(listed.contains(chapter), "{list} does not list {chapter}");
         }
+    }
+}
+
+#[test]
+fn every_redirect_leads_to_a_page() {
+    let book = Text::file("docs/book.toml").content;
+    let redirects = book.lines().filter(|line| line.starts_with("\"/"));
+    let targets: Vec<&str> = redirects
+        .filter_map(|line| line.split('"').nth(3))
+        .collect();
+    assert!(!targets.is_empty());
+    let pages = load(&["docs/**.md"]);
+    for target in targets {
+        let source = format!("docs/{}", target.replace(".html", ".md"));
+        assert!(pages.iter().any(|page| page.name == source), "{target}");
     }
 }
 
