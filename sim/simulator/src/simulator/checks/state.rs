@@ -20,6 +20,8 @@ const SAMPLE_NS_MAX: u64 = 50_000;
 /// The checks of the protocol's invariants, which run after each event.
 pub(crate) struct StepChecks {
     pub(super) invariants: Checks,
+    /// The servers' settings, which outlast a reset of the checks.
+    service: ServiceFacts,
     /// The time of the last disturbance, such as a fault, restart or role change.
     pub(super) disturbed_at: Time,
     /// Whether the step checks run. They need to observe every step of every server, so they are
@@ -36,8 +38,10 @@ pub(crate) struct StepChecks {
 
 impl StepChecks {
     pub(in crate::simulator) fn new(plan: &Plan) -> StepChecks {
+        let service = service_facts(plan);
         StepChecks {
-            invariants: new_checks(plan),
+            invariants: new_checks(plan).with_service(service),
+            service,
             disturbed_at: Time::ZERO,
             is_enabled: true,
             observations: 0,
@@ -59,7 +63,13 @@ impl StepChecks {
 
     /// Forgets all observations, and frees their memory.
     pub(crate) fn reset(&mut self, plan: &Plan) {
-        self.invariants = new_checks(plan);
+        self.invariants = new_checks(plan).with_service(self.service);
+    }
+
+    /// Expects the servers to grant session timeouts in this range instead of the plan's.
+    pub(in crate::simulator) fn set_session_timeouts(&mut self, range_ms: (u32, u32)) {
+        self.service.session_timeouts_ms = Some(range_ms);
+        self.invariants = self.invariants.clone().with_service(self.service);
     }
 
     /// Ignores all later observations.
@@ -138,9 +148,7 @@ impl StepChecks {
     }
 }
 
-/// Creates the step checks in their initial state.
-fn new_checks(plan: &Plan) -> Checks {
-    let quorum = quorum_config(plan);
+fn service_facts(plan: &Plan) -> ServiceFacts {
     let mut service = ServiceFacts::default();
     service.sweep_interval_ms = plan.ensemble.sweep_interval_ms;
     service.unused_container_ms = plan.ensemble.rules.unused_container_ms;
@@ -148,6 +156,12 @@ fn new_checks(plan: &Plan) -> Checks {
     service.upgrade_local_sessions = plan.ensemble.upgrade_local_sessions;
     service.connections_max = plan.ensemble.rules.connections_max;
     service.session_timeouts_ms = Some(plan.ensemble.session_timeouts_ms());
+    service
+}
+
+/// Creates the step checks in their initial state.
+fn new_checks(plan: &Plan) -> Checks {
+    let quorum = quorum_config(plan);
     Checks::new(Facts {
         joiners: non_members(&quorum, plan.ensemble.servers() as u8).collect(),
         first_configuration: plan.ensemble.rules.first_configuration.clone(),
@@ -157,5 +171,4 @@ fn new_checks(plan: &Plan) -> Checks {
         tick_us: u64::from(plan.ensemble.tick_ms) * 1_000,
         quorum,
     })
-    .with_service(service)
 }

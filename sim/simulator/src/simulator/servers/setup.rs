@@ -66,6 +66,9 @@ impl Simulator {
     /// Applies the session timeouts and the clock that external clients expect.
     pub(in crate::simulator) fn configure_servers(&mut self, settings: &ExternalSettings) {
         let default_start_us = self.clock_start_us();
+        if let Some(timeout_range_ms) = settings.session_timeout_ms {
+            self.checks.set_session_timeouts(timeout_range_ms);
+        }
         for server in &mut self.servers.processes {
             if let Some(timeout_range_ms) = settings.session_timeout_ms {
                 server.config.session_timeout_ms = timeout_range_ms;
