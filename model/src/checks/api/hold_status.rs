@@ -71,6 +71,8 @@ struct Loss<'a> {
 struct Client<'a> {
     /// Whether the client is connected to a read-write server.
     is_attached: bool,
+    /// Whether a request to close the session is pending.
+    is_closing: bool,
     /// The history position of the last change of the session's state, if any.
     changed_at: Option<At>,
     holds: Vec<Hold<'a>>,
@@ -156,12 +158,9 @@ impl<'a> Client<'a> {
     ) -> Option<Diagnosis> {
         // A task is woken in the step that loses its hold, before anything else can be logged.
         let is_missed = |loss: &&mut Loss<'_>| loss.has_occurred && loss.is_awaited;
-        let may_precede_wakeup = matches!(
-            record.event,
-            ApiEvent::LossWoken { .. } | ApiEvent::Requested { .. }
-        );
+        let is_wakeup = matches!(record.event, ApiEvent::LossWoken { .. });
         let missed = self.losses.iter_mut().find(is_missed);
-        let missed = missed.filter(|_| !may_precede_wakeup).map(|loss| {
+        let missed = missed.filter(|_| !is_wakeup).map(|loss| {
             loss.is_awaited = false;
             diagnosis!(
                 "loss-not-signaled",
@@ -188,8 +187,11 @@ impl<'a> Client<'a> {
                     status: Status::Certain,
                     reentrant: None,
                 });
-                return (!self.is_attached).then(|| {
-                    let reason = Status::Uncertain.reason();
+                return (!self.is_attached || self.is_closing).then(|| {
+                    let reason = match self.is_closing {
+                        true => "it is closing its session",
+                        false => Status::Uncertain.reason(),
+                    };
                     diagnosis!(
                         "acquired-while-detached",
                         "acquired {object}, although {reason}"
@@ -198,7 +200,11 @@ impl<'a> Client<'a> {
                 });
             }
             ApiEvent::Released { hold } => self.holds.retain(|other| other.id != hold),
-            ApiEvent::Closing => self.set_status(Status::Over),
+            ApiEvent::Closing => {
+                self.is_closing = true;
+                self.set_status(Status::Over);
+            }
+            ApiEvent::CloseEnded => self.is_closing = false,
             ApiEvent::Crashed => *self = Client::default(),
             ApiEvent::IsCertain { hold, result } => {
                 return check_report(self.hold(hold)?, "is_certain", Status::Certain, result);

@@ -86,6 +86,8 @@ pub enum ApiEvent {
     LossDropped { future: u64 },
     /// The caller asked to close the session.
     Closing,
+    /// The latest request to close the session has an outcome.
+    CloseEnded,
     /// A fault paused the process.
     Paused,
     /// The process resumed.

@@ -11,6 +11,9 @@
 //!   session reattaches in time, the leader continues in the same term. It keeps its node, because
 //!   recreating the node would cause a failover after every brief disconnection.
 //!
+//! A leader does not notice if another client deletes its node. Two leaders then overlap, which
+//! fails `one-leader-per-term`.
+//!
 //! ```
 //! # zabsim::check([1], |sim| async move {
 //! # let example = async {
