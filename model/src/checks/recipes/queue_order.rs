@@ -6,10 +6,14 @@
 //! it is older than the taken element, or was in the client's listing of the queue. The check does
 //! not require that an element is processed, because a client may crash after taking it.
 //!
+//! A client identifies an element by its creation zxid. Elements that share that zxid, because one
+//! multi or a tree file created them, are not checked.
+//!
 //! Source: Herlihy and Wing, "Linearizability" (TOPLAS 1990), with the order given by the log;
 //! ZooKeeper's queue recipe.
 
 use super::elements::{ChangeKind, each_change};
+use crate::checks::replay::Replay;
 use crate::checks::{Check, Evidence, Finding};
 use std::collections::BTreeSet;
 use zabsim_collections::{Lookup, LookupSet};
@@ -45,13 +49,23 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     let queues: LookupSet<u32> = taken().map(|(record, ..)| record.object).collect();
     let mut finding = evidence.finding();
     let seen = taken().map(|(record, item, seen)| ((record.client, record.object, item), seen));
-    let deletions = match collect_deletions(evidence, &queues, &seen.collect()) {
-        Ok(deletions) => deletions,
+    let replay = match evidence.completed_replay() {
+        Ok(replay) => replay,
         Err(reason) => return Finding::skipped(&reason),
     };
+    let deletions = collect_deletions(evidence, replay, &queues, &seen.collect());
+    // The number of elements, by queue index and creation zxid.
+    let mut created: Lookup<(u32, Zxid), u32> = Lookup::new();
+    each_change(evidence, replay, &queues, |change| {
+        let count = created.entry((change.queue, change.item)).or_default();
+        *count += u32::from(matches!(change.what, ChangeKind::Created));
+    });
     // The index of the client that reported taking each element, by queue index and creation zxid.
     let mut takers: Lookup<(u32, Zxid), u32> = Lookup::new();
     for (record, item, _) in taken() {
+        if matches!(created.get(&(record.object, item)), Some(2..)) {
+            continue;
+        }
         finding.examined += 1;
         let queue = history.objects[record.object as usize];
         let client = |index: u32| history.clients()[index as usize].0;
@@ -98,14 +112,13 @@ fn run(evidence: &Evidence<'_>) -> Finding {
 }
 
 /// The deletion of each element of `queues`, keyed by queue index and creation zxid. `seen` maps
-/// (client, queue, element) to the zxid at which the client chose the element. Without a completed
-/// replay of the log, returns the reason to skip the check.
-fn collect_deletions(
-    evidence: &Evidence<'_>,
+/// (client, queue, element) to the zxid at which the client chose the element.
+fn collect_deletions<'a>(
+    evidence: &'a Evidence<'a>,
+    replay: &'a Replay<'a>,
     queues: &LookupSet<u32>,
     seen: &Lookup<(u32, u32, Zxid), Zxid>,
-) -> Result<Lookup<(u32, Zxid), Deletion>, String> {
-    let replay = evidence.completed_replay()?;
+) -> Lookup<(u32, Zxid), Deletion> {
     let mut deletions = Lookup::new();
     // Each queue's elements, in the order in which they must be taken.
     let mut waiting: Lookup<u32, BTreeSet<(u32, Zxid)>> = Lookup::new();
@@ -131,7 +144,7 @@ fn collect_deletions(
             },
         );
     });
-    Ok(deletions)
+    deletions
 }
 
 /// The number after `-rank-` in an element's path, or 0 if there is none.

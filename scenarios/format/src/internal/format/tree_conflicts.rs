@@ -20,7 +20,7 @@ impl Scenario {
     }
 
     fn tree_conflict(&self, kind: WorkloadKind, tree: &InitialTree) -> Option<String> {
-        use WorkloadKind::{Airflow, Beam, Commitment, Members};
+        use WorkloadKind::{Airflow, Barrier, Beam, Commitment, Members};
         let name = kind.name();
         let root = match kind.root() {
             Some(root) => root.to_string(),
@@ -29,7 +29,7 @@ impl Scenario {
         };
         // These workloads and their checks assume that every node below the root is from this run.
         let (is_exclusive, prefix) = (
-            matches!(kind, Airflow | Beam | Commitment),
+            matches!(kind, Airflow | Barrier | Beam | Commitment),
             format!("{root}/"),
         );
         if is_exclusive && tree.nodes().iter().any(|it| it.path.starts_with(&prefix)) {
