@@ -74,12 +74,16 @@ fn parse_header(line: &str) -> Option<Header<'_>> {
             r"(?: on | at | \(|[^A-Za-z /-]|$)",
         ))
     });
-    static UNDEFINED: LazyLock<Regex> =
-        LazyLock::new(|| compile(r"(\S+:\d+:\d+|^<unknown>): runtime error: ([^:]+)"));
+    static UNDEFINED: LazyLock<Regex> = LazyLock::new(|| {
+        compile(concat!(
+            r"(\S+\.(?i:c|cc|cpp|cxx|c\+\+|h|hh|hpp|hxx|inc|inl|ipp|tcc|m|mm|rs):\d+:\d+|",
+            r"/include/\S+:\d+:\d+|^<unknown>): runtime error: ([^:]+)",
+        ))
+    });
     if !may_be_mentioned(line) || failed_tool(line).is_some() {
         return None;
     }
-    let (tool, kind, place) = if line.contains("WARNING: DATA RACE") {
+    let (tool, kind, place) = if line.trim_end().ends_with("WARNING: DATA RACE") {
         ("Go's race detector", "data race", None)
     } else if let Some(found) = SANITIZER.captures(line) {
         let (_, [tool, kind]) = found.extract();
@@ -184,6 +188,9 @@ mod tests {
             "panic: runtime error: index out of range [3] with length 3",
             "server.go:12: runtime error: invalid memory address",
             "built with AddressSanitizer, which finds no DATA RACE",
+            "WARN 2026-01-01 12:34:56: runtime error: connection refused, retrying",
+            "config.yaml:3:7: runtime error: unknown key",
+            "searching the logs for WARNING: DATA RACE found nothing",
             "WARNING: HtmlSanitizer: removed a tag",
             "==1==WARNING: AddressSanitizer failed to allocate 0x7fffffff bytes",
         ] {
