@@ -71,6 +71,8 @@ pub(crate) struct OutputFilter {
     rules: Vec<(Regex, Needed)>,
     /// The patterns on which the simulator itself acts, such as those of claims.
     triggers: Vec<Regex>,
+    /// Whether pytest or JUnit runs the program, and reads its lines with `FRONT_END_PREFIX`.
+    has_front_end: bool,
     recorded: Amount,
     /// The number of lines that remain of a sanitizer's first report. `None` before that report.
     report_lines_left: Option<usize>,
@@ -96,6 +98,7 @@ impl OutputFilter {
         OutputFilter {
             rules,
             triggers: triggers.collect(),
+            has_front_end: (0..program.claims.len()).any(|rule| program.host.claim(rule).framework),
             ..OutputFilter::default()
         }
     }
@@ -121,7 +124,7 @@ impl OutputFilter {
     ) -> bool {
         let plain = without_escapes(line);
         let plain = plain.trim_end_matches('\r');
-        let is_for_front_end = plain.contains(FRONT_END_PREFIX);
+        let is_for_front_end = self.has_front_end && plain.contains(FRONT_END_PREFIX);
         if is_for_front_end && !has_effect {
             // The front end takes the lines that follow for a traceback.
             self.last_lines[usize::from(is_error)].clear();
@@ -165,7 +168,8 @@ impl OutputFilter {
         let text = (self.is_selective() && !is_in_report).then(|| str::from_utf8(lines).ok())??;
         let is_plain = matches!(without_escapes(text), Cow::Borrowed(_))
             && (text.is_ascii() || !text.contains('\u{feff}'));
-        let is_special = sanitizers::may_be_mentioned(text) || text.contains(FRONT_END_PREFIX);
+        let is_special = sanitizers::may_be_mentioned(text)
+            || self.has_front_end && text.contains(FRONT_END_PREFIX);
         (is_plain && !is_special).then_some(text)
     }
 
