@@ -7,7 +7,13 @@ use zabsim_tests::browser::Browser;
 use zabsim_tests::{Ran, zabsim};
 
 const STRICT: &str = "strict = true\n";
-const CONNECT: &str = "exec 3<>/dev/tcp/s1/2181";
+/// Opens a connection without speaking ZooKeeper's protocol.
+const PROBE: &str = "exec 3<>/dev/tcp/s1/2181";
+/// Requests a new session with a timeout of 10 s.
+const CONNECT: &str = concat!(
+    r"exec 3<>/dev/tcp/s1/2181; printf '\0\0\0,\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x27\x10",
+    r"\0\0\0\0\0\0\0\0\0\0\0\x10\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0' >&3",
+);
 const PAUSE: &str = "[[fault]]\nat = \"2s\"\ndo = { client_pause = \"app\" }\nfor = \"1s\"\n";
 const CALM: &str = "[random]\nprofile = \"calm\"\n";
 
@@ -30,6 +36,11 @@ fn each_weakness_is_a_warning_and_with_strict_an_error() {
     let job = "kind = \"job\"";
     for (scenario, problem, fails_one_seed) in [
         (app("sleep 5", job) + PAUSE, "no program connected", true),
+        (
+            app(&format!("{PROBE}; sleep 5"), job) + PAUSE,
+            "no program connected",
+            true,
+        ),
         (
             app(&format!("{CONNECT}; sleep 5"), "") + PAUSE,
             "no property",

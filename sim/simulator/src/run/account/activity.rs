@@ -37,8 +37,10 @@ impl Activity {
         let events = RunEvents::of(programs, plan, report, inputs);
         // The first start and the final exit of each tested copy, by its index.
         let mut lifetimes: BTreeMap<usize, (Time, Time)> = BTreeMap::new();
+        let zookeeper_clients = events.zookeeper_clients();
         for copy in events.of_copies() {
             match copy.event {
+                None if !zookeeper_clients.contains(&copy.index) => {}
                 _ if copy.is_connection() => _ = activity.connected.insert(copy.name.into()),
                 Some(ProgramEvent::Starts(_)) if is_tested(copy.program) => {
                     lifetimes.entry(copy.index).or_insert((copy.at, inputs.end));

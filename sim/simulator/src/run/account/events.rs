@@ -5,10 +5,10 @@ use crate::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
 use crate::environment::host_event::HostEvent;
 use crate::spec::programs::ProgramSpec;
 use crate::spec::{Fault, Plan};
-use std::collections::BTreeMap;
-use zabsim_types::Time;
+use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::internal::run::{RunReport, Topic};
 use zabsim_types::timeline::TimelineEvent;
+use zabsim_types::{ClientFrame, Time};
 
 /// The copies of a run's programs, their recorded inputs, and the run's faults.
 pub(super) struct RunEvents<'a> {
@@ -67,6 +67,25 @@ impl<'a> RunEvents<'a> {
                 event,
             })
         })
+    }
+
+    /// The indexes of the copies that sent a ZooKeeper request to a server. A script that only waits
+    /// for the port to open sends none.
+    pub(super) fn zookeeper_clients(&self) -> BTreeSet<usize> {
+        // The copy that opened each connection, in the order of the connections' IDs.
+        let (mut openers, mut clients) = (Vec::new(), BTreeSet::new());
+        for (_, input) in &self.inputs.inputs {
+            match input {
+                ExternalInput::Open(_) => openers.push(None),
+                ExternalInput::Connect(id, _) => openers.push(Some(id.0 as usize - 1)),
+                ExternalInput::Frame(connection, ClientFrame::Connect(_)) => {
+                    let opener = openers.get((connection.0 as usize).wrapping_sub(1));
+                    clients.extend(opener.copied().flatten());
+                }
+                _ => {}
+            }
+        }
+        clients
     }
 }
 
