@@ -80,6 +80,15 @@ fn the_session_timeout_bounds_apply() {
 }
 
 #[test]
+fn limits_that_no_run_can_reach_are_accepted() {
+    let ran = run(
+        "jute.maxbuffer=2147483647\nautopurge.snapRetainCount=5000",
+        "",
+    );
+    assert_eq!(ran.code, 0, "{ran:?}");
+}
+
+#[test]
 fn a_key_that_does_not_apply_is_named() {
     let ran = run(
         "forceSync=no\nskipACL=YES\nINITLIMIT=5\nclientPort=2181",

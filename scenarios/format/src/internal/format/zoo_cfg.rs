@@ -254,6 +254,10 @@ fn apply_settings(settings: &Properties, ensemble: &mut Ensemble) -> Result<(), 
             format!("line {line}: invalid {key} {value:?}\nhint: use a number from {min} to {max}")
         })
         };
+    // No run is large or long enough to tell a value above `max` from `max`.
+    let capped = |key: &str, default: u32, min: u32, max: u32| {
+        number(key, default, min, i32::MAX as u32).map(|found| found.min(max))
+    };
     let flag = |key: &str| (settings.get(key)).is_some_and(|it| it.1.eq_ignore_ascii_case("true"));
     let strict_flag = |key: &str| match settings.get(key) {
         Some((line, value)) if !flag(key) && !value.eq_ignore_ascii_case("false") => Err(format!(
@@ -265,9 +269,9 @@ fn apply_settings(settings: &Properties, ensemble: &mut Ensemble) -> Result<(), 
     ensemble.init_limit = number("initLimit", ensemble.init_limit, 1, LIMIT_TICKS_MAX)?;
     ensemble.sync_limit = number("syncLimit", ensemble.sync_limit, 1, LIMIT_TICKS_MAX)?;
     ensemble.snap_count = number("snapCount", ensemble.snap_count, 0, u32::MAX)?.max(2);
-    ensemble.snap_retain = number("autopurge.snapRetainCount", 3, 0, 1_000)?.max(3);
-    ensemble.commit_log_count = number("commitLogCount", 500, 0, 1_000_000)?.max(500);
-    ensemble.sweep_interval_ms = number("znode.container.checkIntervalMs", 60_000, 1, 86_400_000)?;
+    ensemble.snap_retain = capped("autopurge.snapRetainCount", 3, 0, 1_000)?.max(3);
+    ensemble.commit_log_count = capped("commitLogCount", 500, 0, 1_000_000)?.max(500);
+    ensemble.sweep_interval_ms = capped("znode.container.checkIntervalMs", 60_000, 1, 86_400_000)?;
     // The value -1 selects the default.
     let bound_us = |key: &str| match settings.get(key) {
         Some((_, value)) if value == "-1" => Ok(0),
@@ -297,9 +301,9 @@ fn apply_settings(settings: &Properties, ensemble: &mut Ensemble) -> Result<(), 
         ensemble.set_providers(access);
     }
     let rules = &mut ensemble.rules;
-    rules.frame_bytes_max = number("jute.maxbuffer", 0xf_ffff, 1_000, 1 << 30)? as usize;
+    rules.frame_bytes_max = capped("jute.maxbuffer", 0xf_ffff, 1_000, 1 << 30)? as usize;
     rules.outstanding_max = number("globalOutstandingLimit", 1_000, 1, u32::MAX)?;
-    rules.unused_container_ms = number("znode.container.maxNeverUsedIntervalMs", 0, 0, 1 << 30)?;
+    rules.unused_container_ms = capped("znode.container.maxNeverUsedIntervalMs", 0, 0, 1 << 30)?;
     rules.extended_types = flag("extendedTypesEnabled");
     rules.enforce_quota = flag("enforceQuota");
     let digest = settings.get("DigestAuthenticationProvider.superDigest");
