@@ -59,7 +59,7 @@ const SAMPLE_BUGS: &[(&str, &str)] = &[
     ("applies-proposals", "integrity"),
     ("sequence-from-children", "linearizable-writes"),
     ("watches-forgotten", "watches"),
-    ("ZOOKEEPER-2931", "mutual-exclusion"),
+    ("token-reused", "mutual-exclusion"),
 ];
 
 #[test]

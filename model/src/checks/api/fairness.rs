@@ -61,7 +61,7 @@ fn run(evidence: &Evidence<'_>) -> Finding {
     finding.with_detail("acquisitions and wakeups".into())
 }
 
-/// Checks a granted or refused acquisition against the listing on which it was based.
+/// Checks a granted or refused acquisition against the newest state that the call has seen.
 fn check_result(
     evidence: &Evidence<'_>,
     (contenders, access_by_token): (&ContenderIndex<'_>, &Lookup<Zxid, Access>),
@@ -78,7 +78,8 @@ fn check_result(
         Access::Read => 1,
         Access::Limited(holders) => holders as usize,
     };
-    let (process, object, state) = (call.process(), call.object, listing.zxid);
+    let (process, object) = (call.process(), call.object);
+    let state = listing.zxid.max(call.last_woken);
     match (call.result, listing.observed()) {
         (CallResult::Granted(_), _) => {
             finding.examined += 1;

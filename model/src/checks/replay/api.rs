@@ -26,6 +26,8 @@ pub(crate) struct RecipeCall<'a> {
     /// The record of the call's end, or `None` if the call is pending or its client has crashed.
     pub ended: Option<&'a ApiRecord>,
     pub result: CallResult,
+    /// The zxid of the last watch event that resumed the call, or zero if there was none.
+    pub last_woken: Zxid,
     /// The indexes in [`History::calls`] of the call's requests, in order.
     requests: Vec<u32>,
 }
@@ -41,6 +43,7 @@ impl<'a> Api<'a> {
                     began: record,
                     ended: None,
                     result: CallResult::Unspecified,
+                    last_woken: Zxid::ZERO,
                     requests: Vec::new(),
                 }),
                 // The history lacks a request if the run or the client ended before it was sent.
@@ -48,6 +51,7 @@ impl<'a> Api<'a> {
                     let index = history.index(*request).map(|index| index as u32);
                     calls[*call as usize].requests.extend(index);
                 }
+                ApiEvent::Woken { call, zxid, .. } => calls[*call as usize].last_woken = *zxid,
                 ApiEvent::Ended { call, result } => {
                     let call = &mut calls[*call as usize];
                     (call.ended, call.result) = (Some(record), *result);
