@@ -260,6 +260,113 @@ def test_handled_by_the_test(host):
     assert re.search(r"Warning: a callback raised AttributeError at test_it.py:\d+", output)
 
 
+def test_a_stored_exception_fails_the_test_unless_it_is_retrieved() -> None:
+    output = run_source("""
+from concurrent.futures import FIRST_EXCEPTION, Future, ThreadPoolExecutor, wait
+quick = functools.partial(quick, servers=0)
+kept = []
+
+def wrong(*_):
+    assert False, "wrong result"
+
+async def wrong_task():
+    assert False, "wrong task"
+
+@quick()
+def test_broken_kept_until_exit():
+    kept.append(ThreadPoolExecutor().submit(lambda: typo))
+    time.sleep(1)
+    wait(kept, return_when=FIRST_EXCEPTION)
+
+@quick(endless=True)
+def test_broken_dropped(host):
+    ThreadPoolExecutor().submit(wrong)
+    with host.claim("role"):
+        time.sleep(999)
+
+@quick()
+def test_broken_own_loop():
+    import asyncio
+    async def main():
+        asyncio.create_task(wrong_task())
+        await asyncio.sleep(1)
+    asyncio.run(main())
+
+@quick()
+async def test_broken_kept_task():
+    import asyncio
+    kept.append(asyncio.create_task(wrong_task()))
+    await asyncio.sleep(1)
+
+@quick(endless=True)
+async def test_endless(host):
+    import asyncio
+    async def expected():
+        raise KeyError
+    never = [asyncio.create_task(wrong_task()), ThreadPoolExecutor().submit(wrong)]
+    late = [asyncio.create_task(expected()), ThreadPoolExecutor().submit(lambda: 1 / 0)]
+    await asyncio.sleep(1)
+    assert late[0].exception() and late[1].exception()
+    with host.claim("role"):
+        await asyncio.sleep(999)
+
+@quick()
+def test_retrieved():
+    import asyncio, multiprocessing.pool
+    pool = ThreadPoolExecutor()
+    async def wrapped():
+        await asyncio.wrap_future(pool.submit(wrong))
+    for retrieve in [
+        lambda: pool.submit(wrong).result(),
+        lambda: list(pool.map(wrong, range(3))),
+        lambda: asyncio.run(wrapped()),
+        lambda: multiprocessing.pool.ThreadPool(1).map(wrong, range(3)),
+    ]:
+        with pytest.raises(AssertionError):
+            retrieve()
+    # tenacity stores each failed attempt like this.
+    attempt = Future()
+    attempt.set_exception(AssertionError())
+    assert attempt.exception()
+
+@quick(scenario='[[fault]]\\nat = "1s"\\ndo = { restart = "host" }')
+def test_restart_before_retrieval():
+    import signal, sys
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+    future = ThreadPoolExecutor().submit(lambda: [][0])
+    time.sleep(2)
+    assert future.exception()
+""", "-rA", code=1)
+    assert_only_broken_tests_fail(output, 7)
+    assert "NameError: name 'typo'" in output and "no code retrieved this exception" in output
+    assert sorted(re.findall(r"Warning: a task raised (.*), and no run", output)) == [
+        "AssertionError at test_it.py:11", "AssertionError at test_it.py:14",
+    ]
+
+
+def test_an_assertion_in_a_child_process_fails_the_test() -> None:
+    output = run_source("""
+import multiprocessing
+
+def wrong():
+    assert False, "wrong child"
+
+@pytest.mark.parametrize("method", ["fork", "spawn"])
+@quick(servers=0)
+def test_broken_child(method):
+    multiprocessing.get_context(method).Process(target=wrong).start()
+
+@quick(servers=0)
+def test_other_exception():
+    child = multiprocessing.get_context("fork").Process(target=lambda: 1 / 0)
+    child.start()
+    child.join()
+""", "-rA", code=1)
+    assert_only_broken_tests_fail(output, 3)
+    assert output.count("\nAssertionError: wrong child") >= 2
+    assert "Warning: a child process raised ZeroDivisionError at test_it.py:" in output
+
+
 def test_setup_in_the_wrong_process_is_rejected_or_named() -> None:
     Path("conftest.py").write_text(
         "import pytest\n@pytest.fixture(autouse=True)\ndef of_the_project(): pass\n"

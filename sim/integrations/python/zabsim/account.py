@@ -18,6 +18,10 @@ SEED_VARIABLES = ("ZABSIM_SEED", "ZABSIM_SEEDS", "ZABSIM_FOR")
 # Finds the lines of `output` in `inputs.jsonl`, which is too large to parse for every run.
 HOST_LINE = re.compile(rb'"prints_error": ?("zabsim: (?:[^"\\]|\\.)*")')
 REMARK = re.compile(r"^(?=(?:error|warning|note): )", re.M)
+NOT_RETRIEVED = (
+    "a task raised {error}, and no run retrieved the exception\n"
+    "hint: await the task, or call result() or get()"
+)
 
 
 class Account:
@@ -51,6 +55,9 @@ class Account:
         remarks += [text.strip() for text in REMARK.split(done.stderr) if text.strip()]
         if failure:
             return "\n\n".join([failure, *remarks])
+        retrieved = self._after(output.RETRIEVED)
+        kept = [text for text in self._after(output.STORED) if text not in retrieved]
+        remarks += [visible(f"warning: {NOT_RETRIEVED.format(error=text)}") for text in kept]
         entered = {*self._after(output.CLAIM), *self._after(output.SESSION_CLAIM)}
         unentered = [what for what in self._after(output.CREATED) if what not in entered]
         remarks += [visible(f"error: {NOT_ENTERED.format(what=what)}") for what in unentered]

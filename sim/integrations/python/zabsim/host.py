@@ -15,11 +15,11 @@ import sys
 import threading
 import traceback
 from collections import Counter
-from collections.abc import Awaitable, Iterator
+from collections.abc import Iterator
 from types import ModuleType
 from typing import Any
 
-from . import lost_failures
+from . import lost_failures, stored_failures
 from .output import CLAIM, CREATED, RELEASE, SESSION_CLAIM, SESSION_RELEASE, fail, fail_with, report
 
 NOT_ENTERED = (
@@ -106,7 +106,6 @@ def _run(program: str, host: Host) -> None:
     test = pickle.loads(base64.b64decode(os.environ["ZABSIM_TEST"]))
     lost_failures.watch(test["file"])
     owner: Any = _import(test["module"], test["file"])
-    lost_failures.watch_pools()
     for name in test["classes"]:
         owner = getattr(owner, name)
     functions = getattr(owner, test["function"]).zabsim_functions
@@ -117,26 +116,12 @@ def _run(program: str, host: Host) -> None:
     wanted = inspect.signature(function).parameters
     result = function(**{name: value for name, value in values.items() if name in wanted})
     if inspect.iscoroutine(result):
-        _run_async(result)
+        # Importing asyncio is slow, and every host of every run would pay for it.
+        import asyncio
 
-
-def _run_async(test: Awaitable[object]) -> None:
-    """Run a coroutine. Also fail if a task raises an exception that no code retrieves."""
-    # Importing asyncio is slow, and every host of every run would pay for it.
-    import asyncio
-
-    def on_error(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-        if "exception" in context:
-            fail(context["exception"])
-        loop.default_exception_handler(context)
-
-    async def run() -> None:
-        asyncio.get_running_loop().set_exception_handler(on_error)
-        await test
-
-    asyncio.run(run())
-    # A task reports an unretrieved exception only when it is destroyed.
-    gc.collect()
+        asyncio.run(result)
+        # A plain asyncio future reports an unretrieved exception only when it is destroyed.
+        gc.collect()
 
 
 def _was_terminated(error: SystemExit) -> bool:
@@ -153,6 +138,7 @@ def main() -> None:
         _run(program, Host(name, connect))
     except SystemExit as error:
         if os.getpid() != process or _was_terminated(error):
+            stored_failures.excuse_all()
             raise
         fail(error, lost_failures.EXITED)
     except BaseException as error:

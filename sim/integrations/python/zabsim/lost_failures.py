@@ -1,13 +1,12 @@
 """Fails a host for exceptions and exits that would not reach the test function's caller.
 
-Client libraries catch and log the exceptions of callbacks, and thread pools store those of tasks.
-An exception that a library caught fails the test only if it is a failed assertion, because a test
-may raise other exceptions on purpose.
+Client libraries catch and log the exceptions of callbacks, and `multiprocessing` prints those of
+child processes. Such an exception fails the test only if it is a failed assertion, because a test
+may raise other exceptions on purpose. `stored_failures` covers futures, tasks and pools.
 """
 
 from __future__ import annotations
 
-import concurrent.futures
 import functools
 import logging
 import os
@@ -17,7 +16,9 @@ import traceback
 from collections.abc import Callable
 from typing import Any, NoReturn
 
-from .output import WARNING, exit_process, fail, fail_with, report
+from . import output, stored_failures
+from .hooks import before, describe, is_assertion, on_import
+from .output import WARNING, exit_process, fail, fail_with, report_once
 
 EXITED = (
     "error: the host exited before its function returned\n"
@@ -25,42 +26,20 @@ EXITED = (
 )
 
 
-def _before(owner: object, name: str, hook: Callable[..., None]) -> None:
-    """Call `hook` before each call of the method `name` of `owner`, with the same arguments."""
-    original = getattr(owner, name)
-
-    @functools.wraps(original)
-    def hooked(*arguments: Any, **options: Any) -> Any:
-        hook(*arguments, **options)
-        return original(*arguments, **options)
-
-    setattr(owner, name, hooked)
-
-
-def _is_assertion(error: object) -> bool:
-    # `pytest.fail` and `pytest.raises` raise an exception that is not an AssertionError.
-    pytest = sys.modules.get("pytest")
-    return isinstance(error, (AssertionError, pytest.fail.Exception) if pytest else AssertionError)
-
-
 def _watch_logging(test_file: str) -> None:
     """Examine the exceptions that code outside `test_file` catches and logs."""
-    warned: set[str] = set()
     main_thread = threading.get_ident()
 
     def examine(error: BaseException | None) -> None:
-        frames = list(traceback.walk_tb(error.__traceback__)) if error else []
-        in_test = [line for frame, line in frames if frame.f_code.co_filename == test_file]
-        if error is None or not frames or frames[0][0].f_code.co_filename == test_file:
+        frames = traceback.walk_tb(error.__traceback__ if error else None)
+        files = [frame.f_code.co_filename for frame, _ in frames]
+        if error is None or not files or files[0] == test_file:
             return
-        if _is_assertion(error):
+        if is_assertion(error):
             fail(error)
-        if in_test:
-            place = f"{os.path.basename(test_file)}:{in_test[-1]}"
-            text = f"a callback raised {type(error).__name__} at {place}, which was only logged"
-            if text not in warned:
-                warned.add(text)
-                report(f"{WARNING} {text}")
+        if test_file in files:
+            text = describe(error, test_file)
+            report_once(f"{WARNING} a callback raised {text}, which was only logged")
 
     # A logger asks this first, so the hook also sees the calls that its level discards. In the
     # main thread, a warning is more likely a failed attempt of a retry helper than a callback's.
@@ -69,20 +48,45 @@ def _watch_logging(test_file: str) -> None:
         if level >= (logging.ERROR if is_main else logging.WARNING):
             examine(sys.exc_info()[1])
 
-    _before(logging.Logger, "isEnabledFor", on_level_test)
+    # An event loop logs outside the `except` block, and passes the exception as an argument.
+    def on_error(logger: logging.Logger, /, *_: object, **options: Any) -> None:
+        error = options.get("exc_info")
+        if logger.name == "asyncio" and isinstance(error, tuple) and error[1] is not None:
+            stored_failures.check_logged(error[1])
+
+    before(logging.Logger, "isEnabledFor", on_level_test)
+    before(logging.Logger, "error", on_error)
 
 
-def watch_pools() -> None:
-    """Watch the pools of `multiprocessing`, if the test has imported that slow module."""
-    def on_result(_: object, __: int, result: tuple[bool, Any]) -> None:
-        if not result[0] and _is_assertion(result[1]):
-            fail(result[1])
+def _run_child(run: Callable[[], None], test_file: str, host_process: int) -> None:
+    """Call the `run` method of a `multiprocessing.Process`, in the child."""
+    # Only the start method `fork` inherits the hooks.
+    if output.host_process != host_process:
+        output.host_process = host_process
+        watch(test_file)
+    try:
+        run()
+    except BaseException as error:
+        if is_assertion(error):
+            fail(error)
+        if isinstance(error, Exception):
+            report_once(f"{WARNING} a child process raised {describe(error, test_file)}")
+        raise
 
-    if "multiprocessing" in sys.modules:
-        from multiprocessing import pool
 
-        for results in (pool.ApplyResult, pool.MapResult):
-            _before(results, "_set", on_result)
+def _watch_children(test_file: str, module: Any) -> None:
+    original = module.BaseProcess.start
+
+    @functools.wraps(original)
+    def start(process: Any) -> None:
+        # An attribute reaches the child with every start method, and also wraps a subclass's `run`.
+        process.run = functools.partial(_run_child, process.run, test_file, output.host_process)
+        try:
+            original(process)
+        finally:
+            del process.run
+
+    module.BaseProcess.start = start
 
 
 def watch(test_file: str) -> None:
@@ -91,24 +95,19 @@ def watch(test_file: str) -> None:
         if arguments.exc_value and not isinstance(arguments.exc_value, SystemExit):
             fail(arguments.exc_value)
 
-    def on_future_error(_: object, exception: BaseException) -> None:
-        if _is_assertion(exception):
-            fail(exception)
-
     def on_unraisable(arguments: Any) -> None:
-        if _is_assertion(arguments.exc_value):
+        if is_assertion(arguments.exc_value):
             fail(arguments.exc_value)
-
-    host_process = os.getpid()
 
     def on_exit(status: int) -> NoReturn:
         # Forked children end this way too, and any other status fails the host anyway.
-        if status % 256 == 0 and os.getpid() == host_process:
+        if status % 256 == 0 and os.getpid() == output.host_process:
             fail_with("".join(traceback.format_stack(sys._getframe(1), 3)) + EXITED)
         exit_process(status)
 
     threading.excepthook = on_thread_error
     os._exit = on_exit
-    _before(sys, "unraisablehook", on_unraisable)
-    _before(concurrent.futures.Future, "set_exception", on_future_error)
+    before(sys, "unraisablehook", on_unraisable)
+    on_import("multiprocessing.process", functools.partial(_watch_children, test_file))
+    stored_failures.watch(test_file)
     _watch_logging(test_file)

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
+import signal
 import traceback
 from typing import NoReturn
 
@@ -11,11 +13,16 @@ RELEASE = "zabsim: release"
 SESSION_CLAIM = "zabsim: session claim"
 SESSION_RELEASE = "zabsim: session release"
 CREATED = "zabsim: created claim"
+STORED = "zabsim: stored"
+RETRIEVED = "zabsim: retrieved"
 FAILURE = "zabsim: uncaught exception"
 WARNING = "zabsim: warning:"
 
 # A host replaces `os._exit`.
 exit_process = os._exit
+# The ID of the process that runs the host's function. Its child processes have the same value.
+host_process = os.getpid()
+_reported: set[str] = set()
 
 
 def report(text: str) -> None:
@@ -25,9 +32,25 @@ def report(text: str) -> None:
         data = data[os.write(2, data):]
 
 
+def report_once(text: str) -> None:
+    if text not in _reported:
+        _reported.add(text)
+        report(text)
+
+
+def was_reported(text: str) -> bool:
+    """Whether this process has passed `text` to `report_once`."""
+    return text in _reported
+
+
 def fail_with(text: str) -> NoReturn:
-    """Print `text` and exit immediately, without waiting for other threads."""
+    """Print `text` and end the host immediately, without waiting for other threads."""
     report(f"{FAILURE}\n{text.rstrip()}")
+    if os.getpid() != host_process:
+        report("note: this failure is in a child process, which now kills its host")
+        # The host may ignore its child's exit status, or never wait for it.
+        with contextlib.suppress(OSError):
+            os.kill(host_process, signal.SIGKILL)
     exit_process(1)
 
 
