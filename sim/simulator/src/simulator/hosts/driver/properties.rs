@@ -53,14 +53,15 @@ impl Simulator {
         let now = self.now;
         self.record_unfinished_lines(host, |written_at| now.since(written_at) < LINE_IDLE_US);
         let options = self.unit(host).options.clone();
+        let name = self.hosts().names[host].clone();
         let unit = self.unit(host);
         let forbids_line = |expectation| matches!(expectation, &Expectation::NeverPrints(_));
         if unit.has_process()
             && unit.line_buffers.is_unused()
             && options.expectations.iter().any(forbids_line)
         {
-            let warning = "printed nothing; `never_prints` cannot see output that is not flushed";
-            self.warn(host, warning.into());
+            let reason = "`never_prints` cannot see output that is not flushed";
+            self.warn(host, format!("{name} printed nothing; {reason}"));
         }
         for (stream, path) in log_streams(&options) {
             if !self.unit(host).line_buffers.was_written(stream) {
