@@ -153,15 +153,25 @@ fn the_expectations_of_a_program_see_the_starting_tree() {
 #[test]
 fn a_queue_may_start_with_several_items() {
     let temp = tempfile::tempdir().expect("a temporary directory");
-    let items =
-        "\"/queues/q0/a-item-0000000000\" = \"a\"\n\"/queues/q0/b-item-0000000001\" = \"b\"\n";
-    std::fs::write(temp.path().join("tree.toml"), items).expect("the file is writable");
-    let scenario = "name = \"queue\"\nduration = \"2s\"\ntree = \"tree.toml\"\n\
-                    [[workload]]\nkind = \"queue\"\nkeys = 1\n\
-                    [expect]\nexamine = [\"queue-order\"]\n\
-                    tree = { \"/queues/q0/b-item-0000000001\" = false }\n";
-    let file = temp.path().join("queue.toml");
-    std::fs::write(&file, scenario).expect("the file is writable");
+    let (tree, file) = (temp.path().join("tree.toml"), temp.path().join("q.toml"));
+    let items = "'/queues/q0/a-item-0000000000' = 'a'\n'/queues/q0/b-item-0000000001' = 'b'\n";
+    fs::write(&tree, items).expect("the file is writable");
+    let scenario = format!(
+        r#"
+        name = "queue"
+        duration = "2s"
+        tree = {tree:?}
+
+        [[workload]]
+        kind = "queue"
+        keys = 1
+
+        [expect]
+        examine = ["queue-order"]
+        tree = {{ "/queues/q0/b-item-0000000001" = false }}
+        "#
+    );
+    fs::write(&file, scenario).expect("the file is writable");
     let ran = zabsim(["run", &file.to_string_lossy(), "--seeds", "1..2"]);
     assert_eq!(ran.code, 0, "{ran:?}");
 }

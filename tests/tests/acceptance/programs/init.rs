@@ -122,7 +122,8 @@ fn a_job_that_fails_under_faults_is_not_retried() {
 fn a_correct_program_passes_its_strict_scenario_with_few_seeds() {
     let temp = tempfile::tempdir().expect("a temporary directory");
     let file = temp.path().join("starter.toml");
-    let connect = "until exec 3<>/dev/tcp/s1/2181; do sleep 1; done; : {servers}";
+    let wait = "until : <>/dev/tcp/s1/2181; do sleep 1; done; : {servers}";
+    let connect = format!("{wait}; {}", super::untested::CONNECT);
     for script in [
         "sleep 0.1".to_string(),
         "sleep 2".to_string(),

@@ -24,7 +24,9 @@ const NEVER: &str = "expect = { never_prints = '^secret$' }";
 #[test]
 fn the_last_lines_and_those_for_pytest_are_kept() {
     let script = "{ seq 999; echo 'zabsim: created claim it'; seq 300000; echo bye; } | cat";
-    let outcome = Outcome::passing(&format!("servers = 0\n{}", verbose("app", NEVER, script)));
+    let claim = "claims = [{ what = 'it', from = '^held$', framework = true }]";
+    let program = verbose("app", &format!("{NEVER}\n{claim}"), script);
+    let outcome = Outcome::passing(&format!("servers = 0\n{program}"));
     let mut timeline = outcome.report.timeline.iter();
     assert!(timeline.any(|entry| entry.what.contains("app printed 300800 more lines")));
     let printed = outcome.printed("app");

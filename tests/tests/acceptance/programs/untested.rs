@@ -10,7 +10,7 @@ const STRICT: &str = "strict = true\n";
 /// Opens a connection without speaking ZooKeeper's protocol.
 const PROBE: &str = "exec 3<>/dev/tcp/s1/2181";
 /// Requests a new session with a timeout of 10 s.
-const CONNECT: &str = concat!(
+pub(super) const CONNECT: &str = concat!(
     r"exec 3<>/dev/tcp/s1/2181; printf '\0\0\0,\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x27\x10",
     r"\0\0\0\0\0\0\0\0\0\0\0\x10\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0' >&3",
 );
