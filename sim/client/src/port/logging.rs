@@ -18,10 +18,10 @@ impl Inner {
     }
 
     /// Starts a poll of `call`. Returns the enclosing call, for [`Inner::leave_call`].
-    pub(crate) fn enter_call(&mut self, call: RecipeCallId) -> Option<RecipeCallId> {
+    pub(crate) fn enter_call(&mut self, call: Option<RecipeCallId>) -> Option<RecipeCallId> {
         let log = self.log.as_mut()?;
         log.awaits_watch = false;
-        log.current.replace(call)
+        std::mem::replace(&mut log.current, call)
     }
 
     /// Ends a poll of the current call, and returns to the call `outer`.
