@@ -6,8 +6,10 @@
 
 mod claims;
 mod client;
+mod cloud;
 mod cluster;
 mod commands;
+mod crash_states;
 mod data_loss;
 mod debug;
 mod divergence;
@@ -23,6 +25,7 @@ mod protocol;
 mod sanitizers;
 mod server_hosts;
 mod supervisor;
+mod tcp;
 mod untested;
 
 use std::fs;

@@ -1,0 +1,1 @@
+//! Names, addresses and their faults in a cloud deployment, and the identity of each host.

@@ -1,0 +1,1 @@
+//! The disk model can produce the crash states that real file systems leave.

@@ -1,0 +1,1 @@
+//! TCP between hosts behaves as it does on Linux.
