@@ -68,6 +68,9 @@ pub struct Instance {
     pub interrupted_starts: BTreeSet<u32>,
     /// Whether the copy writes a history and a fault changed its clock.
     pub has_clock_fault: bool,
+    /// If the copy writes a history, how far its wall clock is ahead of virtual time, in
+    /// microseconds.
+    pub clock_offset_us: u64,
 }
 
 impl Instance {

@@ -3,7 +3,9 @@
 //! A *visible path* is a path as the program sees it. A *real path* is the location of the same
 //! file on the machine that runs zabsim.
 
+use std::net::Ipv4Addr;
 use std::path::PathBuf;
+use zabsim_shim::protocol::IpFamily;
 
 /// The output stream number of the first file in [`Options::tapped_files`]. Streams 1 and 2 are
 /// stdout and stderr.
@@ -57,4 +59,12 @@ pub struct Options {
     /// [`Event::Paused`](crate::Event::Paused) just before the program first uses that path or one
     /// below it. A checkpoint at that moment does not depend on the files there.
     pub pause_before: Option<PathBuf>,
+    /// The IP versions that the program can use to reach other hosts.
+    pub ip_family: IpFamily,
+    /// The DNS server in the program's `/etc/resolv.conf`. Queries reach the caller as
+    /// [`Event::Datagram`](crate::Event::Datagram). With `None`, the shim responds to them from
+    /// [`Launch::names`](crate::Launch::names).
+    pub name_server: Option<Ipv4Addr>,
+    /// The random bits of the program's `/etc/machine-id`.
+    pub machine_id: (u64, u64),
 }

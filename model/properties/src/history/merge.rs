@@ -8,7 +8,7 @@
 //! complete an operation that the crash interrupted, and that operation stays pending.
 
 use super::parse::Record;
-use crate::observed::Observed;
+use crate::observed::{Line, Observed};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_model::intake::bind::Object;
 use zabsim_model::intake::calls::{CallOutcome, Calls, RawCall};
@@ -43,12 +43,13 @@ pub(super) struct Merged {
     single_entry_times: BTreeMap<u64, (Time, Time)>,
 }
 
-/// Converts an operation's Unix times to virtual time. The unit may be seconds, milliseconds,
-/// microseconds or nanoseconds. Returns `None` if no unit puts the times between the start of the
-/// run and `written_at`.
-fn virtual_interval(run: &Observed<'_>, operation: &Whole, written_at: Time) -> Option<IntervalNs> {
+/// Converts an operation's Unix times to nanoseconds since the start of the run, by the writer's
+/// clock. The unit may be seconds, milliseconds, microseconds or nanoseconds. Returns `None` if no
+/// unit puts the times between the start of the run and `write`.
+fn local_interval(run: &Observed<'_>, operation: &Whole, write: &Line) -> Option<IntervalNs> {
+    let written_us = i128::from(write.at.0) + i128::from(run.author(write).clock_offset_us);
     // Allow one extra second, because a client may round a time up.
-    let plausible_ns = 0..=i128::from(written_at.0) * 1_000 + SECOND_NS;
+    let plausible_ns = 0..=written_us * 1_000 + SECOND_NS;
     let convert = |time: i128| {
         [1, 1_000, 1_000_000, SECOND_NS]
             .into_iter()
@@ -81,30 +82,26 @@ fn virtual_intervals(
         let Some(operation) = &entry.whole else {
             continue;
         };
-        let Some((start, end)) = virtual_interval(run, operation, write.at) else {
+        let Some((start, end)) = local_interval(run, operation, write) else {
             let problem = "start and end times must be Unix times if several processes write them";
             return match writers.len() {
                 1 => Ok(BTreeMap::new()),
                 _ => Err(InputError::new(line, problem)),
             };
         };
-        let program = &run.author(write).program;
-        let resolution_ns = resolutions_ns.entry(program).or_insert(SECOND_NS);
+        let author = run.author(write);
+        let resolution_ns = resolutions_ns.entry(&author.program).or_insert(SECOND_NS);
         while start % *resolution_ns != 0 || end.unwrap_or(0) % *resolution_ns != 0 {
             *resolution_ns /= 10;
         }
-        intervals.push((line, program, start, end));
+        intervals.push((line, author, start, end));
     }
     // A clock rounds down to its resolution, so an operation may have ended later than recorded.
     // Move each end time to just before the clock's next tick.
-    let widened = intervals.into_iter().map(|(line, program, start, end)| {
-        (
-            line,
-            (
-                start,
-                end.map(|end| end.max(start) + resolutions_ns[program] - 1),
-            ),
-        )
+    let widened = intervals.into_iter().map(|(line, author, start, end)| {
+        let end = end.map(|end| end.max(start) + resolutions_ns[&author.program] - 1);
+        let to_virtual = |ns: i128| (ns - i128::from(author.clock_offset_us) * 1_000).max(0);
+        (line, (to_virtual(start), end.map(to_virtual)))
     });
     Ok(widened.collect())
 }

@@ -92,6 +92,9 @@ pub enum HostEvent {
     /// tree at the time of this event. It is recorded only for the first host, and only after the
     /// faults have ended.
     Committed(Zxid),
+    /// The wall clock of a host that writes a history is this many microseconds ahead of virtual
+    /// time, apart from faults.
+    ClockOffset(u64),
 }
 
 /// The details of a claim that are not in the run's history of client operations.

@@ -38,6 +38,10 @@ pub(crate) const PROGRAM_START: &str = "program start";
 pub(crate) const PROGRAM_DISK: &str = "program disk";
 /// Latency and loss on a path between hosts. The index identifies both ends.
 pub(crate) const HOST_PATH: &str = "host path";
+/// The machine ID, boots and clock offset of a host. The index is the hash of the host's name.
+pub(crate) const HOST_IDENTITY: &str = "host identity";
+/// How closely the wall clocks of the programs' hosts agree.
+pub(crate) const HOST_SYNCHRONIZATION: &str = "host synchronization";
 /// Thread scheduling and random numbers of a real server. The index identifies the server.
 pub(crate) const REAL_SERVER: &str = "foreign server";
 /// The unsynced changes that survive a real server's crash. The index identifies the server.

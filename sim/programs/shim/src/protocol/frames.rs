@@ -2,6 +2,7 @@
 //! program's own clock, which may drift from the simulator's.
 
 use super::codec::{Field, encode_enum, encode_struct};
+use super::host::{Epoch, IpFamily};
 use super::inspection;
 use super::messages::{Control, Event, Input, Output};
 use std::net::Ipv4Addr;
@@ -31,6 +32,12 @@ pub struct Setup {
     pub busy: u64,
     /// The program's IP address.
     pub address: Ipv4Addr,
+    /// The IP versions that the host uses to reach other hosts.
+    pub ip_family: IpFamily,
+    /// The DNS server in `/etc/resolv.conf`. With `None`, the shim responds to queries itself.
+    pub name_server: Option<Ipv4Addr>,
+    /// The random bits of `/etc/machine-id`.
+    pub machine_id: (u64, u64),
     /// The program's host name.
     pub host: String,
     /// Other host names that the program can resolve.
@@ -53,8 +60,21 @@ pub struct Setup {
 }
 encode_struct!(Setup {
     command environment seed switches processors processes threads memory_bytes file_bytes busy
-    address host names disk user mounts report_reads tapped_files pause_before
+    address ip_family name_server machine_id host names disk user mounts report_reads tapped_files
+    pause_before
 });
+
+impl Setup {
+    /// Returns the names in `/etc/hosts`, starting with the host's own.
+    pub fn local_names(&self) -> Vec<(String, Ipv4Addr)> {
+        let own = (self.host.clone(), self.address);
+        // A repeated entry would make `getaddrinfo` return the address twice.
+        let mut names = self.names.clone();
+        names.retain(|entry| *entry != own);
+        names.insert(0, own);
+        names
+    }
+}
 
 /// Maps a directory of the machine into the program's file system. Paths have no trailing slash.
 #[derive(Clone, Debug)]
@@ -116,8 +136,8 @@ pub struct Resume {
     /// Lower bound on the network's round-trip time. After the program sends data, it can run for
     /// this long before a response could arrive.
     pub round_trip: u64,
-    /// The wall clock at time 0, in nanoseconds since 1970.
-    pub epoch: u64,
+    /// The origins of the program's clocks.
+    pub epoch: Epoch,
     /// The simulator's commands to the shim, which take effect before the inputs.
     pub controls: Vec<Control>,
     /// The inputs that have arrived since the last step.

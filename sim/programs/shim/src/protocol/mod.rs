@@ -7,13 +7,16 @@
 
 mod checkpoint;
 mod codec;
+pub mod dns;
 mod frames;
+mod host;
 pub mod inspection;
 mod messages;
 
 pub use checkpoint::{Freezing, FrozenProcess, InodeKey, LockCall, Restore};
 pub use codec::{Field, frame};
 pub use frames::{DiskSetup, Mount, Report, Request, Resume, Setup};
+pub use host::{Boot, Epoch, IpFamily, ipv6_address};
 pub use messages::{Control, Event, Input, Output};
 
 /// Maximum number of bytes on a connection that are sent but not yet read.

@@ -66,6 +66,9 @@ pub(super) fn observe<'a>(
             ProgramEvent::Host(HostEvent::ClockFault) => {
                 run.instances[index].has_clock_fault = true
             }
+            ProgramEvent::Host(HostEvent::ClockOffset(us)) => {
+                run.instances[index].clock_offset_us = *us
+            }
             ProgramEvent::Host(HostEvent::Terminating) => _ = terminating.insert(index),
             ProgramEvent::Host(HostEvent::Committed(zxid)) => run.commits.push((at, *zxid)),
             ProgramEvent::Host(HostEvent::Claim(change)) => {

@@ -254,7 +254,9 @@ impl Simulator {
             // The following events are needed only after the run, so they are not added to the
             // trace either.
             HostEvent::HintLevels(_) | HostEvent::Listening(_) | HostEvent::Committed(_) => return,
-            HostEvent::CutAssertion(_) | HostEvent::ClockFault => return,
+            HostEvent::CutAssertion(_) | HostEvent::ClockFault | HostEvent::ClockOffset(_) => {
+                return;
+            }
             HostEvent::PeerConnections(period) => {
                 return period.store_in(&mut program.peer_periods);
             }

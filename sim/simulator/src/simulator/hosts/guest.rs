@@ -11,19 +11,19 @@ use super::text_volume::TextVolume;
 use std::io;
 use std::mem::take;
 use zabsim_programs::{
-    Checkpoint, Control, Copies, Error, Input, Launch, Options, Program, Snapshot,
+    Boot, Checkpoint, Control, Copies, Error, Input, Launch, Options, Program, Snapshot,
 };
 
 /// The maximum size of the text on a tape, in bytes. A host that prints more gets no checkpoint.
 const TAPE_TEXT_BYTES_MAX: u64 = 64 << 20;
 
-/// The times of a step on the host's monotonic clock, and that clock's offset from the wall clock.
-/// All are in nanoseconds.
+/// The times of a step in nanoseconds, and the origins of the clocks that the processes see.
 #[derive(Clone, Copy, Hash)]
 pub(super) struct StepTimes {
     pub(super) from_ns: u64,
     pub(super) until_ns: u64,
     pub(super) wall_offset_ns: u64,
+    pub(super) boot: Boot,
 }
 
 /// The processes that a host's command has started. A restart replaces them.
@@ -131,6 +131,7 @@ impl Guest {
             };
             controls.iter().for_each(|it| program.control(it.clone()));
             program.set_wall_clock(times.wall_offset_ns);
+            program.set_boot(times.boot);
             // Ignore the error, because `wait` detects that the program has ended.
             let _ = program.resume(times.from_ns, times.until_ns, inputs);
         });

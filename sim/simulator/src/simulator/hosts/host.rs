@@ -15,6 +15,7 @@ use super::activity::record_step;
 use super::disk::{Disk, Loss, renumber};
 use super::exit::{Limitations, program_end};
 use super::guest::{Guest, StepTimes};
+use super::identity::Identity;
 use super::shared_files::SharedFiles;
 use super::step_report::StepReport;
 use super::text_volume::{TextRate, TextVolume};
@@ -69,9 +70,10 @@ pub(crate) struct Host {
     pub(crate) has_chosen_memory: bool,
     /// The paths outside the host's directories that its processes have read or written.
     pub(crate) outside_files: SharedFiles,
-    /// The monotonic clock.
+    pub(super) identity: Identity,
+    /// The clock that times the steps. It drifts with the host's clocks, but never jumps.
     clock: Clock,
-    /// The wall clock minus the monotonic clock, in microseconds.
+    /// The wall clock minus `clock`, in microseconds.
     wall_offset_us: u64,
     /// The active slow-disk faults, as (injection ID, range of the extra fsync delay in
     /// microseconds). An injection ID identifies one firing of a fault.
@@ -96,7 +98,7 @@ struct ProcessTree {
     capture: Capture,
     /// The start time of the current step, or `None` if every step has been collected.
     step_started_at: Option<Time>,
-    /// The monotonic clock reading at which the next thread wakes up, in microseconds. `None` if
+    /// The reading of `Host::clock` at which the next thread wakes up, in microseconds. `None` if
     /// all threads wait for input without a timeout.
     wake_us: Option<u64>,
     /// The inputs for the next step.
@@ -116,7 +118,7 @@ struct ProcessTree {
 }
 
 impl Host {
-    pub(crate) fn new(launch: Launch, options: Options, disk: Disk) -> Host {
+    pub(crate) fn new(launch: Launch, options: Options, disk: Disk, identity: Identity) -> Host {
         Host {
             launch,
             options,
@@ -126,7 +128,8 @@ impl Host {
             has_chosen_memory: false,
             outside_files: SharedFiles::default(),
             clock: Clock::new(0, 0),
-            wall_offset_us: WALL_CLOCK_START_US,
+            wall_offset_us: WALL_CLOCK_START_US + identity.clock_offset_us,
+            identity,
             slow_disk_faults: Vec::new(),
             disk_full_faults: Vec::new(),
             fails_next_sync: false,
@@ -144,6 +147,7 @@ impl Host {
         self.start_count += 1;
         self.options.report_reads = true;
         self.options.report_actions = capture.keeps_host_activity;
+        self.identity.power_on(self.clock.read(at) * 1_000);
         self.guest.start(launch, &self.options)?;
         self.processes = Some(ProcessTree {
             capture,
@@ -172,6 +176,9 @@ impl Host {
         self.collect_step();
         self.processes = None;
         self.guest.kill();
+        if unsynced != Unsynced::Kept {
+            self.identity.power_off();
+        }
         let buffered_outputs = self
             .effects
             .drain(..)
@@ -378,6 +385,7 @@ impl Host {
             from_ns: from_us * 1_000,
             until_ns: until_us * 1_000,
             wall_offset_ns: self.wall_offset_us.saturating_mul(1_000),
+            boot: self.identity.boot,
         };
         self.guest.resume(times, &processes.inputs);
         processes.inputs.clear();

@@ -13,6 +13,7 @@ mod driver;
 mod exit;
 mod guest;
 mod host;
+mod identity;
 pub(crate) mod launch;
 pub(crate) mod network;
 pub(crate) mod programs;

@@ -10,10 +10,13 @@
 //! *restart image* is a checkpoint of that process. It is valid while the settings and files stay
 //! the same.
 
+use super::identity::REBOOT_UPTIME_NS;
 use super::step_report::StepReport;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
-use zabsim_programs::{Checkpoint, Error, Event, Launch, Options, Output, Program, Snapshot, Step};
+use zabsim_programs::{
+    Boot, Checkpoint, Error, Event, Launch, Options, Output, Program, Snapshot, Step,
+};
 
 /// The maximum time for which a process runs alone, in nanoseconds of virtual time.
 const RUN_WITHOUT_INPUT_NS_MAX: u64 = 1_000_000_000;
@@ -99,6 +102,11 @@ fn files_except_data(launch: &Launch, options: &Options) -> std::io::Result<Snap
 /// Runs a new process without input until it pauses, ends or runs out of time.
 fn run_without_input(launch: &Launch, options: &Options) -> Result<(Program, StepReport), Error> {
     let mut program = Program::start_with(launch, options)?;
+    // Stay below every host's uptime, so that the monotonic clock later jumps forward.
+    program.set_boot(Boot {
+        uptime_ns: REBOOT_UPTIME_NS.0 - 2 * RUN_WITHOUT_INPUT_NS_MAX,
+        ..Boot::default()
+    });
     let mut report = StepReport {
         step: Step {
             outputs: Vec::new(),

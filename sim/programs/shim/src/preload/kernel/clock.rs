@@ -8,8 +8,6 @@ pub const MILLISECOND: u64 = 1_000_000;
 pub const SECOND: u64 = 1_000_000_000;
 /// The unit of `clock_t`.
 pub const TICK: u64 = 10 * MILLISECOND;
-/// The monotonic clock at virtual time 0.
-const INITIAL_UPTIME: u64 = 1000 * SECOND;
 
 /// A clock that the program can read or wait on.
 #[derive(Clone, Copy, PartialEq)]
@@ -41,8 +39,11 @@ impl Kernel {
             }
         };
         match clock {
-            Clock::Monotonic => self.now.saturating_add(INITIAL_UPTIME),
-            Clock::Wall => self.now.saturating_add(self.epoch),
+            Clock::Monotonic => {
+                let boot = &self.epoch.boot;
+                (self.now.saturating_sub(boot.at_ns)).saturating_add(boot.uptime_ns)
+            }
+            Clock::Wall => self.now.saturating_add(self.epoch.wall_ns),
             Clock::ProcessCpu(id) => {
                 self.processes.get(&id).map_or(0, |process| process.cpu) + running(id == self.pid)
             }
@@ -88,11 +89,14 @@ impl Kernel {
             Some(Deadline {
                 clock: Clock::Monotonic,
                 at,
-            }) => at.saturating_sub(INITIAL_UPTIME),
+            }) => {
+                let boot = &self.epoch.boot;
+                at.saturating_sub(boot.uptime_ns).saturating_add(boot.at_ns)
+            }
             Some(Deadline {
                 clock: Clock::Wall,
                 at,
-            }) => at.saturating_sub(self.epoch),
+            }) => at.saturating_sub(self.epoch.wall_ns),
             _ => u64::MAX,
         }
     }

@@ -16,7 +16,7 @@ use super::calls::time::timers::SignalTimer;
 use super::checkpoint::Freezer;
 use super::entry::stall::{CountingLoop, Probe};
 use super::sys::heap;
-use crate::protocol::Setup;
+use crate::protocol::{Epoch, Setup};
 use file::{File, FileId};
 use process::{INIT, Pid, Process, Thread};
 use random::Random;
@@ -33,8 +33,8 @@ pub struct Kernel {
     pub setup: Setup,
     /// Virtual time in nanoseconds.
     pub now: u64,
-    /// The wall clock at virtual time 0, in nanoseconds since 1970.
-    pub epoch: u64,
+    /// The origins of the wall clock and the monotonic clock.
+    pub epoch: Epoch,
     /// The running thread.
     pub tid: Pid,
     /// The process of the running thread.
@@ -113,7 +113,7 @@ impl Task {
     pub fn boot(setup: Setup) -> Self {
         let kernel = Kernel {
             now: 0,
-            epoch: 0,
+            epoch: Epoch::default(),
             tid: INIT,
             pid: INIT,
             last_pid: INIT,

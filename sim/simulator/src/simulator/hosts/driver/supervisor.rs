@@ -109,6 +109,10 @@ impl Simulator {
         self.unit(host).started_at = self.now;
         let name = self.hosts().names[host].clone();
         self.report(host, ProgramEvent::Starts(name));
+        if self.unit(host).options.history.is_some() {
+            let offset_us = self.host(host).identity.clock_offset_us;
+            self.report(host, HostEvent::ClockOffset(offset_us));
+        }
         self.run_next_command(host);
     }
 

@@ -10,6 +10,7 @@ pub(crate) use resolve::resolve;
 
 use super::disk::Disk;
 use super::host::Host;
+use super::identity::Identity;
 use crate::environment::setup_error::SetupError;
 use crate::spec::Plan;
 use crate::spec::random::Stream;
@@ -37,6 +38,7 @@ pub(crate) fn min_latency_us(plan: &Plan) -> u64 {
 /// directory is durable only after that directory is synced.
 pub(super) fn new_host(
     plan: &Plan,
+    seed: u64,
     root: &Path,
     name: &str,
     crash_stream: Stream,
@@ -58,7 +60,9 @@ pub(super) fn new_host(
         }),
         ..Launch::new(Vec::<String>::new(), &directory)
     };
+    let identity = Identity::new(seed, name, plan.environment.clock_offset_us_max);
     let mut options = Options::default();
+    options.machine_id = identity.machine_id;
     options.visible_directory = Some(HOST_DIRECTORY.into());
     options.scratch_directory = Some(scratch.clone());
     options.shared_directories.extend(env::current_dir());
@@ -66,6 +70,7 @@ pub(super) fn new_host(
         launch,
         options,
         Disk::new(directory, kept, scratch, crash_stream, directory_sync),
+        identity,
     ))
 }
 

@@ -39,7 +39,7 @@ pub(crate) fn program_host(
     options: &HostOptions,
 ) -> io::Result<Host> {
     let crash_stream = Stream::new(seed, streams::PROGRAM_DISK, number);
-    let mut host = new_host(plan, root, name, crash_stream, options.directory_sync)?;
+    let mut host = new_host(plan, seed, root, name, crash_stream, options.directory_sync)?;
     let (launch, mut stream) = (
         &mut host.launch,
         Stream::new(seed, streams::PROGRAM, number),

@@ -31,6 +31,7 @@ pub(crate) fn server_hosts(
         let crash_stream = Stream::new(seed, streams::REAL_SERVER_DISK, server as u64);
         let mut host = new_host(
             plan,
+            seed,
             root,
             &format!("s{}", server + 1),
             crash_stream,

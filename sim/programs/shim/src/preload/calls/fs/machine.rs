@@ -7,17 +7,14 @@ use crate::preload::calls::system::{KERNEL_RELEASE, KERNEL_VERSION};
 use crate::preload::kernel::clock::TICK;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs;
+use crate::protocol::ipv6_address;
 
 /// The paths and contents of the generated files that are the same on every host.
 const CONSTANT_FILES: &[(&str, &str)] = &[
-    ("/etc/machine-id", "00000000000040008000000000000001"),
+    ("/etc/host.conf", "multi on"),
     (
         "/etc/nsswitch.conf",
         "passwd: files\ngroup: files\nshadow: files\nhosts: files dns",
-    ),
-    (
-        "/etc/resolv.conf",
-        "nameserver 127.0.0.53\noptions timeout:1 attempts:1",
     ),
     ("/etc/timezone", "Etc/UTC"),
     ("/proc/filesystems", "\text4\nnodev\tproc\nnodev\ttmpfs"),
@@ -26,20 +23,12 @@ const CONSTANT_FILES: &[(&str, &str)] = &[
         "/proc/mounts",
         "/dev/sda1 / ext4 rw 0 0\nproc /proc proc rw 0 0",
     ),
-    (
-        "/proc/net/if_inet6",
-        "00000000000000000000000000000001 01 80 10 80       lo",
-    ),
     ("/proc/sys/fs/file-max", "1048576"),
     ("/proc/sys/fs/pipe-max-size", "1048576"),
     ("/proc/sys/kernel/cap_last_cap", "40"),
     ("/proc/sys/kernel/ngroups_max", "65536"),
     ("/proc/sys/kernel/osrelease", KERNEL_RELEASE),
     ("/proc/sys/kernel/pid_max", "4194304"),
-    (
-        "/proc/sys/kernel/random/boot_id",
-        "00000000-0000-4000-8000-000000000001",
-    ),
     ("/proc/sys/net/core/somaxconn", "4096"),
     ("/proc/sys/net/ipv4/ip_local_port_range", "32768\t60999"),
     ("/proc/sys/vm/max_map_count", "65530"),
@@ -55,11 +44,13 @@ const CONSTANT_FILES: &[(&str, &str)] = &[
 
 /// The files in `/proc` and `/sys` that [`Task::machine_file`] computes. Directory listings need
 /// their names.
-const COMPUTED_FILES: [&str; 10] = [
+const COMPUTED_FILES: [&str; 12] = [
     "/proc/cpuinfo",
     "/proc/meminfo",
+    "/proc/net/if_inet6",
     "/proc/stat",
     "/proc/sys/kernel/hostname",
+    "/proc/sys/kernel/random/boot_id",
     "/proc/sys/kernel/random/uuid",
     "/proc/uptime",
     "/proc/version",
@@ -81,6 +72,19 @@ fn with_account(path: &str, id: u32, entry: String) -> String {
         .lines()
         .filter(|line| line.split(':').nth(2) != Some(&id));
     others.fold(entry, |all, line| all + "\n" + line)
+}
+
+/// Formats 128 random bits as a version 4 UUID.
+fn uuid((high, low): (u64, u64)) -> String {
+    let hex = format!("{high:016x}{low:016x}");
+    format!(
+        "{}-{}-4{}-8{}-{}",
+        &hex[..8],
+        &hex[8..12],
+        &hex[13..16],
+        &hex[17..20],
+        &hex[20..]
+    )
 }
 
 impl Task {
@@ -186,13 +190,30 @@ impl Task {
         let cpus = setup.processors;
         Some(match name {
             "/etc/hosts" => {
-                let own = format!("127.0.0.1 localhost\n{} {}", setup.address, setup.host);
-                // A repeated entry would make `getaddrinfo` return the address twice.
-                let others = (setup.names.iter())
-                    .filter(|(name, address)| (name, address) != (&setup.host, &setup.address));
-                others.fold(own, |all, (name, address)| {
-                    all + &format!("\n{address} {name}")
-                })
+                let mut text = String::from("127.0.0.1 localhost");
+                if setup.ip_family.has_ipv6() {
+                    text += "\n::1 localhost";
+                }
+                for (name, host) in setup.local_names() {
+                    for address in setup.ip_family.addresses(host) {
+                        text += &format!("\n{address} {name}");
+                    }
+                }
+                text
+            }
+            "/etc/resolv.conf" => match setup.name_server {
+                Some(server) => format!("nameserver {}", setup.ip_family.first_address(server)),
+                None => "nameserver 127.0.0.53\noptions timeout:1 attempts:1".into(),
+            },
+            "/etc/machine-id" => uuid(setup.machine_id).replace('-', ""),
+            "/proc/net/if_inet6" => {
+                // The columns are the address, interface index, prefix length, scope and flags.
+                let mut text = format!("{:032x} 01 80 10 80       lo", 1);
+                if setup.ip_family.has_ipv6() {
+                    let address = ipv6_address(setup.address).to_bits();
+                    text += &format!("\n{address:032x} 02 40 00 80     eth0");
+                }
+                text
             }
             "/etc/hostname" | "/proc/sys/kernel/hostname" => setup.host.clone(),
             "/etc/passwd" | "/etc/group" => {
@@ -254,17 +275,8 @@ impl Task {
                     self.last_pid
                 )
             }
-            "/proc/sys/kernel/random/uuid" => {
-                let hex = format!("{:016x}{:016x}", self.entropy.next(), self.entropy.next());
-                format!(
-                    "{}-{}-4{}-8{}-{}",
-                    &hex[..8],
-                    &hex[8..12],
-                    &hex[13..16],
-                    &hex[17..20],
-                    &hex[20..]
-                )
-            }
+            "/proc/sys/kernel/random/boot_id" => uuid(self.epoch.boot.id),
+            "/proc/sys/kernel/random/uuid" => uuid((self.entropy.next(), self.entropy.next())),
             "/sys/devices/system/cpu/online"
             | "/sys/devices/system/cpu/possible"
             | "/sys/devices/system/cpu/present" => format!("0-{}", cpus - 1),

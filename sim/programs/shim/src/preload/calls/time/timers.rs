@@ -356,7 +356,8 @@ impl Task {
         }
         let timer = self.timerfd(id)?;
         let schedule = self.read_schedule(Timespec, new, timer.clock, flags)?;
-        let epoch = (flags == CANCELABLE && timer.clock == Clock::Wall).then_some(self.epoch);
+        let epoch =
+            (flags == CANCELABLE && timer.clock == Clock::Wall).then_some(self.epoch.wall_ns);
         self.store_timerfd(
             id,
             TimerFd {
@@ -373,7 +374,8 @@ impl Task {
     }
 
     pub fn timerfd_is_ready(self, timer: &TimerFd) -> bool {
-        self.has_passed(timer.schedule.next) || timer.epoch.is_some_and(|epoch| epoch != self.epoch)
+        self.has_passed(timer.schedule.next)
+            || timer.epoch.is_some_and(|epoch| epoch != self.epoch.wall_ns)
     }
 
     /// Consumes the expirations of a `timerfd`, and returns their number as 8 bytes. Fails with
@@ -381,7 +383,7 @@ impl Task {
     pub fn read_timerfd(self, id: FileId) -> SysResult<Vec<u8>> {
         let mut timer = self.timerfd(id)?;
         let count = self.expire(&mut timer.schedule);
-        let epoch = timer.epoch.and(Some(self.epoch));
+        let epoch = timer.epoch.and(Some(self.epoch.wall_ns));
         self.store_timerfd(id, TimerFd { epoch, ..timer })?;
         match count {
             _ if epoch != timer.epoch => Err(ECANCELED),
