@@ -79,7 +79,9 @@ fn describe_output(output: &Output) -> Option<String> {
 /// Describes an event, or returns `None` if the event does not count as an action.
 fn describe_event(event: &Event) -> Option<String> {
     Some(match event {
-        Event::Datagram { to, bytes, .. } => format!("sends {} to {to}", payload(bytes)),
+        Event::Datagram { to, bytes, .. } | Event::Ipv6Datagram { to, bytes, .. } => {
+            format!("sends {} to {to}", payload(bytes))
+        }
         Event::Unsupported { call } => format!("uses {call}, which is not simulated"),
         Event::WroteOutside { path } => format!("changes {}", text(path)),
         Event::Warning { message } => format!("warns: {message}"),

@@ -83,7 +83,7 @@ pub(super) fn check_options(simulator: &Simulator, ending: &Ending) -> Options {
         quiet_end: !ensemble.is_opaque() && *ending == Ending::Finished { all_returned: true },
         staleness: Some(Staleness {
             bound_ms: staleness_bound_us(&simulator.plan).div_ceil(1_000),
-            unrest: simulator.faults.periods(simulator.now),
+            unrest: simulator.disrupted_periods(),
         }),
         settings: model_settings(&simulator.plan),
         identities: vec![Id::new("ip", zabsim_server::CLIENT_ADDRESS)],

@@ -16,7 +16,7 @@ use zabsim_types::internal::run::Topic;
 use zabsim_types::phrases::CLAUSE_SEPARATOR;
 use zabsim_types::presentation::WaitingClient;
 use zabsim_types::timeline::TimelineEvent;
-use zabsim_types::{ProcessId, ServerId};
+use zabsim_types::{ProcessId, ServerId, Time};
 
 pub use zabsim_types::timeline::LAST_READS;
 
@@ -65,6 +65,32 @@ impl Simulator {
         self.end_scripted_ops();
         self.assert_healed();
         self.record_server_states();
+    }
+
+    /// Returns the periods that do not count as fault-free. With programs, a period includes the time
+    /// for which their TCP connections may still back off: as long as the faults lasted, but at most
+    /// two minutes. The heal ends every backoff.
+    pub(crate) fn disrupted_periods(&self) -> Vec<(Time, Time)> {
+        const BACKOFF_US_MAX: u64 = 120_000_000;
+        let mut periods = self.faults.periods(self.now);
+        if self.programs().is_empty() {
+            return periods;
+        }
+        let limit = match self.faults.are_healed() {
+            true => self.faults.healed_at(),
+            false => self.now,
+        };
+        // A backoff continues through a fault that begins before the next retransmission.
+        let (mut start, mut end) = (Time::ZERO, Time::ZERO);
+        for (from, until) in &mut periods {
+            if *from > end {
+                start = *from;
+            }
+            let resumed = until.plus(until.since(start).min(BACKOFF_US_MAX));
+            *until = resumed.min(limit).max(*until);
+            end = end.max(*until);
+        }
+        periods
     }
 
     /// Selects the crashed or paused servers that stay unavailable after the heal. The remaining

@@ -2,7 +2,7 @@
 //! little-endian, and lists have a 32-bit length prefix. The encoding is written by hand because
 //! the shim cannot have dependencies.
 
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, SocketAddrV6};
 
 /// A value that can be part of a message.
 pub trait Field: Sized {
@@ -82,6 +82,33 @@ impl Field for SocketAddrV4 {
     }
     fn take(from: &mut &[u8]) -> Option<Self> {
         Some(Self::new(Ipv4Addr::take(from)?, u16::take(from)?))
+    }
+}
+
+impl Field for SocketAddrV6 {
+    fn put(&self, to: &mut Vec<u8>) {
+        to.extend_from_slice(&self.ip().octets());
+        self.port().put(to);
+    }
+    fn take(from: &mut &[u8]) -> Option<Self> {
+        let octets: [u8; 16] = from.split_off(..16)?.try_into().ok()?;
+        Some(Self::new(octets.into(), u16::take(from)?, 0, 0))
+    }
+}
+
+impl Field for SocketAddr {
+    fn put(&self, to: &mut Vec<u8>) {
+        self.is_ipv6().put(to);
+        match self {
+            Self::V4(address) => address.put(to),
+            Self::V6(address) => address.put(to),
+        }
+    }
+    fn take(from: &mut &[u8]) -> Option<Self> {
+        match bool::take(from)? {
+            false => Field::take(from).map(Self::V4),
+            true => Field::take(from).map(Self::V6),
+        }
     }
 }
 

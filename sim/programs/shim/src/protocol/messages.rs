@@ -1,7 +1,14 @@
 //! The inputs and outputs of a program.
 
 use super::codec::{Field, encode_enum};
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, SocketAddrV6};
+
+/// The part of [`WINDOW`](super::WINDOW) that is the receiver's buffer, in bytes. The rest waits in
+/// the sender's buffer.
+pub const RECEIVE_WINDOW: usize = 160 << 10;
+
+/// The duration of TCP's `TIME_WAIT` state on Linux, in nanoseconds.
+pub const TIME_WAIT_NS: u64 = 60_000_000_000;
 
 /// An input from the simulator to a program.
 ///
@@ -258,6 +265,45 @@ pub enum Control {
         /// The connection ID.
         connection: u32,
     },
+    /// A connection attempt fails with `EHOSTUNREACH`.
+    HostUnreachable {
+        /// The connection ID.
+        connection: u32,
+    },
+    /// Like [`Input::Incoming`], for a peer that connects by IPv6.
+    Ipv6Incoming {
+        /// The ID of the new connection, at least 2^31.
+        connection: u32,
+        /// The local port.
+        port: u16,
+        /// The peer's address.
+        from: SocketAddrV6,
+    },
+    /// Like [`Control::Datagram`], between the IPv6 addresses of dual-stack hosts.
+    Ipv6Datagram {
+        /// The sender's IPv4 address and port.
+        from: SocketAddrV4,
+        /// The destination's IPv4 address and port.
+        to: SocketAddrV4,
+        /// The data.
+        bytes: Vec<u8>,
+    },
+    /// Like [`Control::PortUnreachable`], for an [`Event::Ipv6Datagram`].
+    Ipv6PortUnreachable {
+        /// The sender's IPv4 address and port.
+        from: SocketAddrV4,
+        /// The destination's IPv4 address and port.
+        to: SocketAddrV4,
+    },
+    /// A socket of an earlier process is in `TIME_WAIT`, so binding its address can fail.
+    TimeWait {
+        /// The socket's local address.
+        address: SocketAddr,
+        /// Whether the socket had `SO_REUSEADDR` or `SO_REUSEPORT`.
+        is_reusable: bool,
+        /// The time until the address is free.
+        remaining_ns: u64,
+    },
     /// Sends a signal to the first process. Invalid numbers are ignored.
     Signal {
         /// The signal number.
@@ -287,6 +333,11 @@ encode_enum!(Control {
     0 Datagram { from to bytes }
     1 PortUnreachable { from to }
     2 TimedOut { connection }
+    30 HostUnreachable { connection }
+    31 Ipv6Incoming { connection port from }
+    32 TimeWait { address is_reusable remaining_ns }
+    33 Ipv6Datagram { from to bytes }
+    34 Ipv6PortUnreachable { from to }
     3 Signal { signal }
     4 WriteDelay { min_ns max_ns }
     5 Address { address }
@@ -327,6 +378,53 @@ pub enum Event {
         keepalive_interval_ns: u64,
         /// The number of unanswered probes after which the connection fails.
         keepalive_probes: u32,
+    },
+    /// The listeners that other hosts can reach on a port have changed. The shim queues every
+    /// incoming connection, so the simulator enforces the backlog.
+    Backlog {
+        /// The port.
+        port: u16,
+        /// Whether this concerns connections by IPv6 instead of IPv4.
+        is_ipv6: bool,
+        /// The number of connections that can wait for `accept`, or 0 if no socket listens.
+        capacity: u32,
+        /// Whether the listeners have `SO_REUSEADDR` or `SO_REUSEPORT`.
+        is_reusable: bool,
+    },
+    /// A connection from another host no longer waits for `accept`.
+    Dequeued {
+        /// The local port.
+        port: u16,
+        /// Whether the connection uses IPv6.
+        is_ipv6: bool,
+    },
+    /// A connection within the host has left a socket in `TIME_WAIT`.
+    TimeWait {
+        /// The socket's local address.
+        address: SocketAddr,
+        /// Whether the socket had `SO_REUSEADDR` or `SO_REUSEPORT`.
+        is_reusable: bool,
+    },
+    /// The [`Output::Connect`] with the same time connects the IPv6 addresses of the two hosts.
+    UsesIpv6 {
+        /// The connection ID.
+        connection: u32,
+    },
+    /// Like [`Event::Datagram`], between the IPv6 addresses of dual-stack hosts.
+    Ipv6Datagram {
+        /// The sender's IPv4 address and port.
+        from: SocketAddrV4,
+        /// The destination's IPv4 address and port.
+        to: SocketAddrV4,
+        /// The data.
+        bytes: Vec<u8>,
+    },
+    /// A [`Control::Ipv6Datagram`] reached a closed port.
+    Ipv6PortUnreachable {
+        /// The sender's IPv4 address and port.
+        from: SocketAddrV4,
+        /// The destination's IPv4 address and port.
+        to: SocketAddrV4,
     },
     /// A system call failed because the shim does not implement it. Reported once per name.
     Unsupported {
@@ -399,6 +497,12 @@ encode_enum!(Event {
     2 TcpTimeouts {
         connection connect_ns user_ns keepalive_idle_ns keepalive_interval_ns keepalive_probes
     }
+    30 Backlog { port is_ipv6 capacity is_reusable }
+    31 Dequeued { port is_ipv6 }
+    32 TimeWait { address is_reusable }
+    33 UsesIpv6 { connection }
+    34 Ipv6Datagram { from to bytes }
+    35 Ipv6PortUnreachable { from to }
     3 Unsupported { call }
     4 WroteOutside { path }
     20 WroteShared { path }

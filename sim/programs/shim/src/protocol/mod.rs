@@ -17,7 +17,7 @@ pub use checkpoint::{Freezing, FrozenProcess, InodeKey, LockCall, Restore};
 pub use codec::{Field, frame};
 pub use frames::{DiskSetup, Mount, Report, Request, Resume, Setup};
 pub use host::{Boot, Epoch, IpFamily, ipv6_address};
-pub use messages::{Control, Event, Input, Output};
+pub use messages::{Control, Event, Input, Output, RECEIVE_WINDOW, TIME_WAIT_NS};
 
 /// Maximum number of bytes on a connection that are sent but not yet read.
 pub const WINDOW: usize = 256 << 10;

@@ -187,6 +187,11 @@ impl Net {
         link
     }
 
+    /// Returns the time after which a connection attempt fails, in microseconds.
+    pub(crate) fn connect_timeout_us(&self) -> u64 {
+        self.connections.timeout_us
+    }
+
     /// Handles a connect timeout. Returns the `Refused` item to deliver to the initiator, or `None`
     /// if the attempt has already finished.
     pub(crate) fn connect_timeout(&mut self, link: u32) -> Option<Arrival> {

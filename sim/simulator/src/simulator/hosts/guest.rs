@@ -45,6 +45,8 @@ pub(crate) struct Guest {
     before_pause: Option<StepReport>,
     /// The control messages for the next step.
     controls: Vec<Control>,
+    /// The control messages that the next start of the command receives first.
+    pub(super) startup_controls: Vec<Control>,
     /// Whether a step has begun, and its report has not been received.
     is_stepping: bool,
     /// A step's report that arrived before the call to [`Guest::wait`], for example because a
@@ -67,6 +69,7 @@ impl Guest {
     /// about to access that path, as `restart_image.rs` describes.
     pub(super) fn start(&mut self, mut launch: Launch, options: &Options) -> Result<(), Error> {
         self.kill();
+        self.controls = take(&mut self.startup_controls);
         if options.pause_before.is_some() {
             // The part before the pause must be the same for every seed. Apply the seed and the
             // preemption rate (`switches`) only with the first step.
@@ -100,6 +103,7 @@ impl Guest {
             tape: take(&mut self.tape),
             taped_bytes: self.taped_bytes,
             image_slot: self.image_slot.take(),
+            startup_controls: take(&mut self.startup_controls),
             ..Guest::default()
         };
     }

@@ -76,6 +76,7 @@ impl Simulator {
     pub(crate) fn finish_programs(&mut self) {}
     pub(super) fn arrive_at_session_closer(&mut self, _: Arrival) {}
     pub(super) fn schedule_hosts(&mut self) {}
+    pub(super) fn set_server_power(&mut self, _: usize, _: bool) {}
     pub(super) fn program_delivery_due(&mut self) {}
     pub(super) fn order_host(&mut self, _: usize, _: HostOrder) {}
     pub(super) fn move_host(&mut self, _: usize) {}

@@ -15,10 +15,12 @@ pub(super) struct BuiltInBackend;
 
 impl ServerBackend for BuiltInBackend {
     fn boot(&self, simulator: &mut Simulator, server: usize) {
+        simulator.set_server_power(server, true);
         simulator.server_input(server, Input::Zab(zab::Input::Boot));
     }
 
     fn crash(&self, simulator: &mut Simulator, server: usize, unsynced: Unsynced) -> Crash {
+        simulator.set_server_power(server, unsynced == Unsynced::Kept);
         Crash {
             disk: simulator.servers.processes[server]
                 .disk
@@ -31,9 +33,11 @@ impl ServerBackend for BuiltInBackend {
         }
     }
 
-    /// Does nothing, because the crash that stopped the server has already resolved its unsynced
-    /// writes.
-    fn power_off(&self, _: &mut Simulator, _: usize, _: Unsynced) {}
+    /// Leaves the disk alone, because the crash that stopped the server has already resolved its
+    /// unsynced writes.
+    fn power_off(&self, simulator: &mut Simulator, server: usize, _: Unsynced) {
+        simulator.set_server_power(server, false);
+    }
 
     /// Kills the server, which has no shutdown procedure.
     fn restart(&self, simulator: &mut Simulator, server: usize, downtime_us: u64) {

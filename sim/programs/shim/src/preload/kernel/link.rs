@@ -5,6 +5,7 @@
 //! sends it when the step ends or the report is full. A step ends when virtual time cannot advance
 //! without reaching the *horizon*, the earliest time at which an input can arrive.
 
+use crate::preload::calls::net::as_ipv6;
 use crate::preload::calls::signal::SignalInfo;
 use crate::preload::prelude::*;
 use crate::preload::sys::kill_program;
@@ -112,12 +113,15 @@ impl Task {
 
     /// Adds an event to the report. A network event also moves the horizon closer.
     pub fn queue_event(mut self, event: Event) {
-        if let Event::Datagram { .. } | Event::PortUnreachable { .. } | Event::TcpTimeouts { .. } =
-            event
+        if let Event::Datagram { .. }
+        | Event::PortUnreachable { .. }
+        | Event::TcpTimeouts { .. }
+        | Event::Ipv6Datagram { .. }
+        | Event::Ipv6PortUnreachable { .. } = event
         {
             self.expect_response();
         }
-        if let Event::Datagram { bytes, .. } = &event {
+        if let Event::Datagram { bytes, .. } | Event::Ipv6Datagram { bytes, .. } = &event {
             self.reserve_report(bytes.len());
         }
         let (now, call) = (self.now, self.link.call);
@@ -257,12 +261,35 @@ impl Task {
     fn apply_control(mut self, control: Control) {
         match control {
             Control::Datagram { from, to, bytes } => {
-                if !self.deliver_udp(from.into(), to.into(), bytes) {
+                if !self.deliver_udp(self.visible(from), self.visible(to), bytes) {
                     self.queue_event(Event::PortUnreachable { from, to });
                 }
             }
-            Control::PortUnreachable { from, to } => self.port_unreachable(from.into(), to.into()),
+            Control::PortUnreachable { from, to } => {
+                self.port_unreachable(self.visible(from), self.visible(to))
+            }
+            Control::Ipv6Datagram { from, to, bytes } => {
+                if !self.deliver_udp(as_ipv6(from), as_ipv6(to), bytes) {
+                    self.queue_event(Event::Ipv6PortUnreachable { from, to });
+                }
+            }
+            Control::Ipv6PortUnreachable { from, to } => {
+                self.port_unreachable(as_ipv6(from), as_ipv6(to))
+            }
             Control::TimedOut { connection } => self.fail_connection(connection, ETIMEDOUT),
+            Control::HostUnreachable { connection } => {
+                self.fail_connection(connection, EHOSTUNREACH)
+            }
+            Control::Ipv6Incoming {
+                connection,
+                port,
+                from,
+            } => self.on_incoming(connection, port, from.into()),
+            Control::TimeWait {
+                address,
+                is_reusable,
+                remaining_ns,
+            } => self.hold_port(address, is_reusable, remaining_ns),
             Control::Signal { signal } => {
                 self.send_signal(INIT, None, SignalInfo::new(signal, SI_USER))
             }
@@ -284,7 +311,7 @@ impl Task {
                 connection,
                 port,
                 from,
-            } => self.on_incoming(connection, port, from),
+            } => self.on_incoming(connection, port, self.visible(from)),
             Input::Names { names } => self.setup.names = names,
             Input::Disk {
                 extra_least,

@@ -1,52 +1,60 @@
 //! Routes the connections from unmodified programs to ZooKeeper's client port. The servers, whether
 //! built-in or real, treat a program as an external client. `host` identifies the program's
-//! simulated machine, and `number` is the program's own ID for a socket.
+//! simulated machine, and `number` is the program's own ID for a socket. The server's end of each
+//! TCP connection is a *gateway* (`network/gateway.rs`).
 
 use crate::environment::external::{ExternalInput, ExternalOutput};
 use crate::simulator::Simulator;
-use crate::simulator::hosts::launch::CLIENT_PORT;
-use crate::simulator::hosts::network::HostId;
+use crate::simulator::hosts::network::{GatewayInput, GatewayOutput, HostId};
 use crate::simulator::hosts::zookeeper::EnsembleConnection;
-use zabsim_programs::{Input, Output};
 use zabsim_types::text::duration;
 use zabsim_types::{ServerId, Time};
 use zabsim_wire::Limits;
 use zabsim_wire::sasl::Sasl;
 
 impl Simulator {
-    /// Handles a program's socket operation `output` if it concerns a connection to the client
-    /// port. Returns whether it did.
-    pub(super) fn intercept_client_port(&mut self, host: HostId, output: &Output) -> bool {
-        let number = match *output {
-            Output::Connect { connection, to, .. } if to.port() == CLIENT_PORT => {
-                let peer = self.hosts().network.host_at(*to.ip());
-                let Some(server) = peer.and_then(|peer| self.servers.get(peer)) else {
-                    return false;
-                };
-                self.connect_to_ensemble(host, connection, server.id);
-                return true;
+    /// Handles what the program on `host` has sent to the client port, and delivers the packets
+    /// that result immediately.
+    pub(super) fn serve_gateways(&mut self, host: HostId) {
+        loop {
+            self.receive_packets(host);
+            if !self.handle_gateway_inputs(host) {
+                return;
             }
-            Output::Send { connection, .. }
-            | Output::Taken { connection, .. }
-            | Output::End { connection }
-            | Output::Close { connection } => connection,
-            _ => return false,
-        };
-        let Some(connection) = self.unit(host).connections.get_mut(&number) else {
-            return false;
-        };
-        match output {
-            Output::Send { bytes, .. } => connection.send(bytes),
-            Output::Taken { bytes, .. } => connection.consume(*bytes),
-            Output::End { .. } => {
-                // ZooKeeper closes a connection when it reads EOF.
-                self.close_ensemble_connection(host, number);
-                self.host(host).deliver(Input::Ended { connection: number });
-            }
-            _ => self.close_ensemble_connection(host, number),
         }
-        self.pump(host, number);
-        true
+    }
+
+    /// Handles the pending inputs of the host's gateways. Returns whether there were any.
+    fn handle_gateway_inputs(&mut self, host: HostId) -> bool {
+        let mut has_handled = false;
+        while let Some((number, input)) = self.hosts().network.take_gateway_input(host) {
+            has_handled = true;
+            match (input, self.unit(host).connections.get_mut(&number)) {
+                (GatewayInput::Syn(server), _) => {
+                    self.connect_to_ensemble(host, number, self.servers[server].id)
+                }
+                (GatewayInput::Closed, _) => self.close_ensemble_connection(host, number),
+                (GatewayInput::Data(bytes), Some(connection)) => connection.send(&bytes),
+                (GatewayInput::Read(bytes), Some(connection)) => connection.consume(bytes),
+                (GatewayInput::Fin, Some(connection)) => connection.has_received_fin = true,
+                (_, None) => {}
+            }
+            self.pump(host, number);
+        }
+        has_handled
+    }
+
+    /// Performs an action of the server's end of the program's connection `number`.
+    fn send_to_program(&mut self, host: HostId, number: u32, output: GatewayOutput) {
+        let now = self.now;
+        let network = &mut self.hosts().network;
+        network.gateway_output(now, (host, number), output);
+    }
+
+    /// Records whether the machine of a built-in server has power. Without it, the server does not
+    /// respond to programs.
+    pub(in crate::simulator) fn set_server_power(&mut self, server: usize, has_power: bool) {
+        self.change_network(|network, now| network.set_power(now, server, has_power));
     }
 
     /// Opens an external connection to `server` for the program's socket `number`.
@@ -57,6 +65,7 @@ impl Simulator {
             self.plan.ensemble.rules.frame_bytes_max,
         );
         self.hosts().programs.sockets.insert(id, (host, number));
+        let now = self.now;
         let is_real = self.plan.ensemble.real_servers.is_some();
         let security = &self.unit(host).security;
         let sasl = match is_real {
@@ -68,7 +77,7 @@ impl Simulator {
             ..Limits::default()
         };
         let connection =
-            EnsembleConnection::new(number, id, server, security.accept_with(limits, sasl));
+            EnsembleConnection::new(now, id, server, security.accept_with(limits, sasl));
         self.unit(host).connections.insert(number, connection);
     }
 
@@ -80,10 +89,9 @@ impl Simulator {
         }
     }
 
+    /// Closes the connections to the ensemble of a host whose sockets the network has closed.
     pub(super) fn close_ensemble_connections(&mut self, host: HostId) {
-        while let Some((&number, _)) = self.unit(host).connections.first_key_value() {
-            self.close_ensemble_connection(host, number);
-        }
+        self.handle_gateway_inputs(host);
     }
 
     /// Returns the time at which the next frame in flight reaches the program, if there is one.
@@ -105,9 +113,7 @@ impl Simulator {
                 && let Some(connection) = self.unit(host).connections.get_mut(&number)
             {
                 connection.is_accepted = true;
-                self.host(host)
-                    .deliver(Input::Accepted { connection: number });
-                self.schedule_host(host);
+                self.send_to_program(host, number, GatewayOutput::Accept);
             }
         }
         let mut outputs = Vec::new();
@@ -120,12 +126,10 @@ impl Simulator {
             };
             if let Some((host, number)) = socket {
                 self.deliver_frame(host, number, output);
-                self.schedule_host(host);
             }
         }
         for (host, number) in std::mem::take(&mut self.hosts().programs.delayed_admin_commands) {
             self.pump(host, number);
-            self.schedule_host(host);
         }
     }
 
@@ -136,9 +140,12 @@ impl Simulator {
             return;
         };
         if !connection.is_accepted {
-            return self
-                .host(host)
-                .deliver(Input::Refused { connection: number });
+            // The servers' network reports its own connect timeout like a refusal.
+            let response = match self.now.since(connection.opened_at) {
+                us if us < self.net.connect_timeout_us() => GatewayOutput::Refuse,
+                _ => GatewayOutput::Ignore,
+            };
+            return self.send_to_program(host, number, response);
         }
         let clamped = connection.clamped_timeout(&output);
         connection.receive(
@@ -164,7 +171,7 @@ impl Simulator {
         let Some(connection) = self.unit(host).connections.get_mut(&number) else {
             return;
         };
-        let (inputs, requests) = connection.pump();
+        let (outputs, requests) = connection.pump();
         let (id, server, has_word) = (
             connection.id,
             connection.server,
@@ -173,9 +180,9 @@ impl Simulator {
         if let Some(problem) = connection.wire.take_problem() {
             self.warn(host, problem.to_string());
         }
-        inputs
-            .into_iter()
-            .for_each(|input| self.host(host).deliver(input));
+        for output in outputs {
+            self.send_to_program(host, number, output);
+        }
         for request in requests {
             if let ExternalInput::Close(id) = &request {
                 self.hosts().programs.sockets.remove(id);

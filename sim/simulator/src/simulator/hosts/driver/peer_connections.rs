@@ -10,6 +10,13 @@ use zabsim_programs::{Control, Input};
 use zabsim_types::timeline::ConnectionEnd;
 
 impl Simulator {
+    /// Passes the host's sockets in `TIME_WAIT` to its next process. Call it before one may start.
+    pub(super) fn inherit_time_wait(&mut self, host: HostId) {
+        let now = self.now;
+        let controls = self.hosts().network.time_wait_controls(now, host);
+        self.host(host).guest.startup_controls = controls;
+    }
+
     /// Tracks a delivery to the program on `host`, if it opens, refuses or ends a connection.
     pub(super) fn observe_peer_connection(&mut self, host: HostId, delivery: &Delivery) {
         let now = self.now;

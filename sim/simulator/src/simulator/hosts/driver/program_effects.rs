@@ -9,6 +9,7 @@ use crate::environment::event_queue::Event;
 use crate::environment::external::{ExternalInput, ProgramEvent};
 use crate::environment::host_event::HostEvent;
 use crate::simulator::Simulator;
+use crate::simulator::hosts::launch::CLIENT_PORT;
 use crate::simulator::hosts::network::{Delivery, Flow, HostId};
 use crate::simulator::hosts::programs::{Phase, Programs, Unit, program_host};
 use crate::simulator::hosts::shared_files;
@@ -51,6 +52,7 @@ impl Simulator {
             hosts.add(name, program_address(ProgramId(number + 1)), Some(machine));
         }
         hosts.assign_tapes(self.servers.len(), &self.branches.checkpoint_use);
+        hosts.network.use_gateways(self.servers.len(), CLIENT_PORT);
         hosts.programs = programs;
         Ok(())
     }
@@ -90,13 +92,9 @@ impl Simulator {
             {
                 self.report(host, event);
             }
-            let refused = self.unit(host).traffic.always_refused();
-            let warnings: Vec<String> = refused
-                .map(|(to, count)| format!("every connection to {to} was refused ({count} in all); check the address and port"))
-                .collect();
-            warnings
-                .into_iter()
-                .for_each(|warning| self.warn(host, warning));
+            for warning in self.unit(host).traffic.warnings() {
+                self.warn(host, warning);
+            }
         }
         self.hosts().programs.peer_connections.finish();
         self.record_peer_connections();
@@ -191,7 +189,9 @@ impl Simulator {
         while !self.program_hosts().is_empty() {
             self.deliver_frames();
             for (program, order) in self.clients.take_host_orders() {
-                self.execute_order(self.servers.len() + program.0 as usize - 1, order);
+                let host = self.servers.len() + program.0 as usize - 1;
+                self.inherit_time_wait(host);
+                self.execute_order(host, order);
             }
             if !self.clients.have_pending_output() {
                 return;
@@ -202,6 +202,7 @@ impl Simulator {
     /// Performs the program's effects that are due, and then handles its supervisor's timers.
     pub(super) fn perform_program_effects(&mut self, host: HostId) {
         let now = self.now;
+        self.serve_gateways(host);
         while self.control.limitation().is_none()
             && let Some(effect) = self.host(host).next_effect(now)
         {
@@ -210,12 +211,18 @@ impl Simulator {
                 Effect::Output(Output::Text { stream, bytes }) => {
                     self.program_writes(host, stream, &bytes)
                 }
-                Effect::Output(output) if self.intercept_client_port(host, &output) => {}
                 effect => {
                     self.observe_program_effect(host, &effect);
+                    if let Effect::Event(event) = &effect {
+                        self.hosts().network.apply_socket_event(now, host, event);
+                    }
                     self.perform(host, effect);
+                    self.serve_gateways(host);
                 }
             }
+        }
+        if matches!(self.unit(host).phase, Phase::Backoff(at) if at <= now) {
+            self.inherit_time_wait(host);
         }
         self.supervise(host);
     }
@@ -224,8 +231,13 @@ impl Simulator {
     fn observe_program_effect(&mut self, host: HostId, effect: &Effect) {
         let now = self.now;
         match effect {
+            // The requests to the ensemble are recorded in full.
+            Effect::Output(Output::Send { connection, .. })
+                if self.unit(host).connections.contains_key(connection) => {}
             Effect::Output(Output::Send { bytes, .. })
-            | Effect::Event(GuestEvent::Datagram { bytes, .. }) => {
+            | Effect::Event(
+                GuestEvent::Datagram { bytes, .. } | GuestEvent::Ipv6Datagram { bytes, .. },
+            ) => {
                 self.unit(host).traffic.record_send(now, bytes);
             }
             Effect::Output(Output::Listen { port })
@@ -251,7 +263,7 @@ impl Simulator {
             Effect::Output(Output::Connect { to, .. })
                 if self.hosts().network.host_at(*to.ip()).is_none() =>
             {
-                self.unit(host).traffic.record_refusal(to.to_string());
+                self.unit(host).traffic.record_miss(to.to_string());
                 self.report(host, ProgramEvent::Misses(to.to_string()));
             }
             Effect::Output(Output::Synced { name, .. }) => {
@@ -300,7 +312,11 @@ impl Simulator {
                 self.unit(host).traffic.record_refusal(destination);
             }
             Delivery::Input(Input::Incoming { .. }, _)
-            | Delivery::Control(Control::Datagram { .. }) => {
+            | Delivery::Control(
+                Control::Ipv6Incoming { .. }
+                | Control::Datagram { .. }
+                | Control::Ipv6Datagram { .. },
+            ) => {
                 let was_contacted =
                     std::mem::replace(&mut self.unit(host).traffic.is_contacted, true);
                 if !was_contacted {

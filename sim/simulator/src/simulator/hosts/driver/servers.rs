@@ -99,6 +99,7 @@ impl Simulator {
             self.read_standalone_log(LogFiles::read_remaining);
         }
         self.observed_server(server).output.restart();
+        self.inherit_time_wait(server);
         self.update_wall_clock(server);
         let launch = &self.host(server).launch;
         let prepared =
@@ -159,6 +160,9 @@ impl Simulator {
                 Some(Effect::Output(output)) => self.perform_server_output(server, output),
                 Some(Effect::Exit(end)) => self.server_exited(server, end),
                 Some(event) => {
+                    if let Effect::Event(event) = &event {
+                        self.hosts().network.apply_socket_event(now, server, event);
+                    }
                     self.perform(server, event);
                     continue;
                 }

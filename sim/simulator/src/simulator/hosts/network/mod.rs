@@ -1,4 +1,4 @@
-//! The IP network between hosts: addresses, TCP (`tcp.rs`, `timeouts.rs`) and UDP (`udp.rs`).
+//! The IP network between hosts: addresses, TCP (start with `tcp.rs`) and UDP (`udp.rs`).
 //!
 //! This is a state machine without I/O. The caller reports what processes do with their sockets,
 //! and calls [`Network::receive`] for a host when [`Network::next_at`] is due. The network also
@@ -7,19 +7,27 @@
 //! Each path (one direction between two hosts) has its own random stream, and each host numbers its
 //! own connections. Traffic between two hosts therefore never changes what a third host observes.
 
+mod connection;
+mod gateway;
+mod ipv6;
+mod middlebox;
 mod paths;
+mod ports;
 mod tcp;
 #[cfg(test)]
 mod tests;
 mod timeouts;
+mod transmission;
 mod udp;
 
-pub(crate) use tcp::{Flow, is_incoming};
+pub(crate) use connection::Flow;
+pub(crate) use gateway::{GatewayInput, GatewayOutput};
+pub(crate) use tcp::is_incoming;
 pub(crate) use timeouts::Timeouts;
 
 use crate::environment::host_event::Impairment;
 use paths::Paths;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::Ipv4Addr;
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_programs::{Control, Input};
@@ -31,7 +39,7 @@ pub(crate) type HostId = usize;
 /// Something that the network passes to a host's processes.
 #[derive(Debug, PartialEq)]
 pub(crate) enum Delivery {
-    /// An event on a TCP connection. The flow is `None` if no host has the destination address.
+    /// An event on a TCP connection. The flow is `None` for a connection to a server's client port.
     Input(Input, Option<Flow>),
     /// A datagram, an ICMP error or a timeout.
     Control(Control),
@@ -62,10 +70,10 @@ enum QueuedEvent {
     Segment(Socket),
     /// This socket's timer expires.
     Timer(Socket),
-    /// The socket with this number fails to connect, because no host has the address.
-    NoRoute(u32),
     /// A datagram or an ICMP error from this host arrives.
     Packet(HostId, Control),
+    /// Like `Packet`, but by IPv6 between dual-stack hosts.
+    Ipv6Packet(HostId, Control),
 }
 
 /// The time of a queued event, and a sequence number that breaks ties.
@@ -75,8 +83,17 @@ type QueueKey = (Time, u64);
 struct Interface {
     address: Ipv4Addr,
     state: State,
-    /// The TCP ports on which the host listens.
-    listeners: LookupSet<u16>,
+    /// The time of the latest power loss.
+    powered_off_at: Time,
+    /// The number of times that the address has changed.
+    moves: u32,
+    /// Whether the host learns from ARP that no machine has an address. `None` until it matters.
+    uses_arp: Option<bool>,
+    ports: ports::Ports,
+    /// The numbers of the sockets that are about to connect by IPv6.
+    connecting_by_ipv6: LookupSet<u32>,
+    /// What the gateways of the host's connections have received, by socket number.
+    gateway_inputs: VecDeque<(u32, GatewayInput)>,
     /// The open sockets, by the number that the host's processes use.
     sockets: BTreeMap<u32, Socket>,
     /// The number of connections that this host has initiated.
@@ -104,11 +121,18 @@ pub(crate) struct Network {
     by_address: Lookup<Ipv4Addr, HostId>,
     paths: Paths,
     /// The TCP connections that have an open end, by ID.
-    connections: Lookup<u64, tcp::Connection>,
-    /// The sockets whose segments cannot be delivered until a fault ends.
-    stalled: BTreeSet<Socket>,
+    connections: Lookup<u64, connection::Connection>,
+    /// The sockets that lack an acknowledgment.
+    retransmitting: BTreeSet<Socket>,
+    /// The sockets whose last window update was lost.
+    lost_windows: BTreeSet<Socket>,
+    middleboxes: Vec<middlebox::Middlebox>,
+    /// The number of servers that programs reach through gateways, and their client port.
+    gateways: (usize, u16),
     /// The active datagram faults, as (injection ID, lost per 1,000, duplicated per 1,000).
     datagram_faults: Vec<(u32, u32, u32)>,
+    /// Whether the datagrams and ICMP errors that are queued now use IPv6.
+    is_sending_ipv6: bool,
     /// The sequence number in the latest [`QueueKey`].
     last_sequence: u64,
     /// The hosts whose event queues gained an entry since the last `take_changed`.
@@ -123,8 +147,12 @@ impl Network {
             by_address: Lookup::new(),
             paths: Paths::new(seed, latency_us),
             connections: Lookup::new(),
-            stalled: BTreeSet::new(),
+            retransmitting: BTreeSet::new(),
+            lost_windows: BTreeSet::new(),
+            middleboxes: Vec::new(),
+            gateways: (0, 0),
             datagram_faults: Vec::new(),
+            is_sending_ipv6: false,
             last_sequence: 0,
             changed: Vec::new(),
         }
@@ -136,7 +164,12 @@ impl Network {
         self.interfaces.push(Interface {
             address,
             state: State::Idle,
-            listeners: LookupSet::new(),
+            powered_off_at: Time::ZERO,
+            moves: 0,
+            uses_arp: None,
+            ports: ports::Ports::default(),
+            connecting_by_ipv6: LookupSet::new(),
+            gateway_inputs: VecDeque::new(),
             sockets: BTreeMap::new(),
             opened: 0,
             accepted: 0,
@@ -154,19 +187,22 @@ impl Network {
 
     /// Moves a host to its next address. For example, 10.1.0.3 follows 10.0.0.3.
     pub(crate) fn move_host(&mut self, host: HostId) {
-        let address = &mut self.interfaces[host].address;
+        let interface = &mut self.interfaces[host];
+        interface.moves += 1;
+        interface.ports.clear_time_wait();
+        let address = &mut interface.address;
         self.by_address.remove(address);
         let [net, moves, group, id] = address.octets();
         *address = Ipv4Addr::new(net, moves % u8::MAX + 1, group, id);
         self.by_address.insert(*address, host);
     }
 
-    /// Records that a process starts on `host`. If the host had lost power, its peers retransmit
-    /// and receive resets.
+    /// Records that a process starts on `host`. If the host had lost power, the next
+    /// retransmissions of its peers cause resets.
     pub(crate) fn start(&mut self, now: Time, host: HostId) {
         if std::mem::replace(&mut self.interfaces[host].state, State::Running) == State::PoweredOff
         {
-            self.retransmit(now);
+            self.resend_windows(now);
         }
     }
 
@@ -179,11 +215,20 @@ impl Network {
                 false => self.close(now, host, number),
             }
         }
+        if loses_power {
+            // The kernel was still retransmitting for these sockets, which are already closed.
+            for socket in self.retransmitting.clone() {
+                if self.end(socket).host == host {
+                    self.close_silently(now, socket);
+                }
+            }
+            self.discard_gateways(host);
+            self.interfaces[host].ports.clear_time_wait();
+            self.interfaces[host].powered_off_at = now;
+        }
         let interface = &mut self.interfaces[host];
-        interface.listeners.clear();
-        interface
-            .event_queue
-            .retain(|_, due| !matches!(due, QueuedEvent::NoRoute(_)));
+        interface.ports.close_listeners();
+        interface.connecting_by_ipv6.clear();
         interface.state = if loses_power {
             State::PoweredOff
         } else {
@@ -206,7 +251,8 @@ impl Network {
     pub(crate) fn restore(&mut self, now: Time, injection: u32) {
         self.paths.restore(injection);
         self.datagram_faults.retain(|(by, ..)| *by != injection);
-        self.retransmit(now);
+        self.remove_middleboxes(now, injection);
+        self.resend_windows(now);
     }
 
     /// Returns the time of the host's next arrival or timer, if there is one.
@@ -229,11 +275,11 @@ impl Network {
             let delivery = match first.filter(|entry| entry.key().0 <= now)?.remove() {
                 QueuedEvent::Segment(sender) => self.segment_arrives(now, sender),
                 QueuedEvent::Timer(socket) => self.timer_expires(now, socket),
-                QueuedEvent::NoRoute(connection) => {
-                    Some(Delivery::Input(Input::Refused { connection }, None))
-                }
                 QueuedEvent::Packet(sender, packet) => {
                     self.packet_arrives(now, (sender, host), packet)
+                }
+                QueuedEvent::Ipv6Packet(sender, packet) => {
+                    self.ipv6_packet_arrives(now, (sender, host), packet)
                 }
             };
             if delivery.is_some() {
@@ -244,6 +290,12 @@ impl Network {
 
     /// Adds an event to the queue of `host`, and returns the key with which to cancel it.
     fn schedule(&mut self, at: Time, host: HostId, due: QueuedEvent) -> QueueKey {
+        let due = match due {
+            QueuedEvent::Packet(sender, packet) if self.is_sending_ipv6 => {
+                QueuedEvent::Ipv6Packet(sender, packet)
+            }
+            due => due,
+        };
         self.last_sequence += 1;
         self.interfaces[host]
             .event_queue

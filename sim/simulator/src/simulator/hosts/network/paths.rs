@@ -66,6 +66,30 @@ impl Paths {
         faults.all(|(_, impairment)| *impairment != Impairment::Block)
     }
 
+    /// Returns the lowest bandwidth limit of the path in bytes per second, or `None` if it has none.
+    pub(super) fn bandwidth(&self, ends: Ends) -> Option<u64> {
+        let faults = self.faults.get(&ends).into_iter().flatten();
+        let limits = faults.filter_map(|(_, impairment)| match impairment {
+            Impairment::Bandwidth(bytes_per_s) => Some(*bytes_per_s),
+            _ => None,
+        });
+        limits.min()
+    }
+
+    /// Returns the longest round-trip time between `ends`, in microseconds.
+    pub(super) fn round_trip_us(&self, (from, to): Ends) -> u64 {
+        let faults = [(from, to), (to, from)].map(|ends| self.faults.get(&ends));
+        let delays_us = faults
+            .into_iter()
+            .flatten()
+            .flatten()
+            .map(|(_, impairment)| match impairment {
+                Impairment::Delay((_, max_us)) => *max_us,
+                _ => 0,
+            });
+        2 * self.latency_us.1 + delays_us.sum::<u64>()
+    }
+
     /// Returns the path between `ends`, creating it on first use.
     fn path(&mut self, ends: Ends) -> &mut Path {
         let index = (ends.0 as u64) << 32 | ends.1 as u64;

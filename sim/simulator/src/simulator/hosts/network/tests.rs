@@ -3,7 +3,7 @@
 use super::*;
 use proptest::prelude::*;
 use std::net::SocketAddrV4;
-use zabsim_programs::WINDOW;
+use zabsim_programs::{Event, WINDOW};
 
 /// One second, in microseconds.
 const SECOND: u64 = 1_000_000;
@@ -33,7 +33,13 @@ impl HostPair {
             network.add_host(*address(host, 0).ip());
             network.start(now, host.into());
         }
-        network.listen(1, PORT);
+        let backlog = Event::Backlog {
+            port: PORT,
+            is_ipv6: false,
+            capacity: 2,
+            is_reusable: false,
+        };
+        network.apply_socket_event(now, 1, &backlog);
         network.connect(now, 0, CLIENT, 40_000, address(1, PORT));
         let mut pair = HostPair {
             network,
@@ -99,13 +105,115 @@ fn a_half_closed_connection_still_carries_the_response() {
 }
 
 #[test]
-fn closed_ports_and_unassigned_addresses_refuse_connections() {
+fn only_a_running_machine_refuses_a_connection() {
+    let outcomes = |prepare: fn(&mut HostPair)| {
+        let outcomes = (0..20).map(|seed| {
+            let mut pair = HostPair::connected(seed);
+            prepare(&mut pair);
+            pair.network.connect(pair.now, 0, 2, 40_001, address(1, 81));
+            [1, 3, 122, 2]
+                .map(|seconds| pair.run(seconds * SECOND))
+                .join("|")
+        });
+        Vec::from_iter(BTreeSet::from_iter(outcomes))
+    };
+    assert_eq!(outcomes(|_| {}), ["0:Refused|||"]);
+    let moved = outcomes(|pair| pair.network.move_host(1));
+    assert_eq!(moved, ["|0:HostUnreachable||", "|||0:TimedOut"]);
+    let off = outcomes(|pair| pair.network.stop(pair.now, 1, true));
+    assert_eq!(off, ["||0:HostUnreachable|", "|||0:TimedOut"]);
+}
+
+#[test]
+fn a_full_backlog_drops_syns_which_are_retried_with_backoff() {
     let mut pair = HostPair::connected(1);
-    pair.network.connect(pair.now, 0, 2, 40_001, address(1, 81));
-    pair.network.move_host(1);
+    for number in [2, 3] {
+        pair.network
+            .connect(pair.now, 0, number, 40_001, address(1, PORT));
+    }
+    assert_eq!(pair.run(4 * SECOND), "1:Incoming 0:Accepted");
+    let (port, is_ipv6) = (PORT, false);
     pair.network
-        .connect(pair.now, 0, 3, 40_002, address(1, PORT));
-    assert_eq!(pair.run(SECOND), "0:Refused 0:Refused");
+        .apply_socket_event(pair.now, 1, &Event::Dequeued { port, is_ipv6 });
+    assert_eq!(pair.run(3 * SECOND), "");
+    assert_eq!(pair.run(SECOND / 10), "1:Incoming 0:Accepted");
+}
+
+#[test]
+fn retransmissions_back_off_until_all_faults_end() {
+    for (is_last_fault, silence_us) in [(false, 21 * SECOND), (true, 0)] {
+        let mut pair = HostPair::connected(1);
+        pair.network.impair(1, (0, 1), Impairment::Block);
+        pair.send(b"x");
+        pair.run(30 * SECOND);
+        pair.network.restore(pair.now, 1);
+        if is_last_fault {
+            pair.network.clear_blackholes(pair.now);
+        }
+        assert_eq!(pair.run(silence_us), "");
+        assert_eq!(pair.run(SECOND), "1:Received");
+    }
+}
+
+#[test]
+fn a_sender_without_acknowledgments_stops_after_its_first_timeout() {
+    let mut pair = HostPair::connected(1);
+    pair.network.impair(1, (1, 0), Impairment::Block);
+    for expected in ["1:Received", ""] {
+        pair.send(b"x");
+        assert_eq!(pair.run(SECOND), expected);
+    }
+    pair.network.restore(pair.now, 1);
+    assert_eq!(pair.run(2 * SECOND), "1:Received");
+}
+
+#[test]
+fn a_lost_reset_is_sent_again_only_in_response_to_data() {
+    let mut pair = HostPair::connected(1);
+    pair.network.impair(1, (1, 0), Impairment::Block);
+    pair.network.abort(pair.now, 1, SERVER);
+    pair.run(SECOND);
+    pair.network.restore(pair.now, 1);
+    assert_eq!(pair.run(200 * SECOND), "");
+    pair.send(b"x");
+    assert_eq!(pair.run(SECOND), "0:Reset");
+}
+
+#[test]
+fn time_wait_outlasts_a_process_but_not_a_power_loss() {
+    for (loses_power, after_s, expected) in [(false, 59, 1), (false, 60, 0), (true, 1, 0)] {
+        let mut pair = HostPair::connected(1);
+        pair.network.stop(pair.now, 1, false);
+        pair.network.stop(pair.now, 1, loses_power);
+        pair.run(after_s * SECOND);
+        assert_eq!(pair.network.time_wait_controls(pair.now, 1).len(), expected);
+    }
+    let mut pair = HostPair::connected(1);
+    pair.network.shut_down(pair.now, 0, CLIENT);
+    pair.run(SECOND);
+    pair.network.stop(pair.now, 1, false);
+    assert_eq!(pair.network.time_wait_controls(pair.now, 1), []);
+}
+
+#[test]
+fn a_middlebox_drops_idle_connections_for_good() {
+    for (has_keepalive, resets, expected) in [
+        (true, false, "1:Received"),
+        (false, false, "0:TimedOut"),
+        (false, true, "0:Reset"),
+    ] {
+        let mut pair = HostPair::connected(1);
+        if has_keepalive {
+            pair.enable_keepalive();
+        }
+        pair.network
+            .drop_idle_connections(1, 1, 15 * SECOND, resets);
+        assert_eq!(pair.run(60 * SECOND), "");
+        pair.network.restore(pair.now, 1);
+        pair.network.clear_blackholes(pair.now);
+        pair.send(b"x");
+        assert_eq!(pair.run(1_000 * SECOND), expected);
+    }
 }
 
 #[test]
@@ -121,14 +229,14 @@ fn a_process_crash_notifies_the_peer_and_a_power_loss_does_not() {
     pair.send(b"x");
     assert_eq!(pair.run(60 * SECOND), "");
     pair.network.start(pair.now, 1);
-    assert_eq!(pair.run(SECOND), "0:Reset");
+    assert_eq!(pair.run(60 * SECOND), "0:Reset");
 }
 
 #[test]
 fn only_reading_reopens_the_window_and_closing_unblocks_the_sender() {
     let mut pair = HostPair::connected(1);
     pair.send(&vec![0; WINDOW]);
-    assert_eq!(pair.run(SECOND), "1:Received");
+    assert_eq!(pair.run(SECOND), "1:Received 1:Received");
     pair.network.consume(pair.now, 1, SERVER, WINDOW as u32 / 4);
     assert_eq!(pair.run(SECOND), "0:Taken");
     pair.network.stop(pair.now, 1, false);
@@ -180,9 +288,10 @@ fn a_half_open_connection_is_silent_until_faults_end() {
 fn bandwidth_limits_throughput() {
     let mut pair = HostPair::connected(1);
     pair.network.impair(1, (0, 1), Impairment::Bandwidth(1_000));
-    (0..10).for_each(|_| pair.send(&[0; 960]));
-    pair.run(5 * SECOND + SECOND / 2);
-    assert_eq!(pair.received.len(), 5 * 960);
+    pair.send(&[0; 100_000]);
+    // With its headers, a packet of 1,448 bytes takes 1.488 s.
+    assert_eq!(pair.run(5 * SECOND), "1:Received 1:Received 1:Received");
+    assert_eq!(pair.received.len(), 3 * 1_448);
 }
 
 #[test]
@@ -214,7 +323,10 @@ proptest! {
     #[test]
     fn tcp_delivers_a_prefix_in_order(seed: u64, steps in prop::collection::vec((0..40u8, 0..1_500u64), 0..60)) {
         let (mut pair, mut sent, mut is_broken) = (HostPair::connected(seed), Vec::new(), false);
-        pair.enable_keepalive();
+        // Keepalive would break a connection that is idle during a long partition.
+        if steps.iter().any(|(step, _)| *step < 3) {
+            pair.enable_keepalive();
+        }
         // `step` selects the action, and steps 0 to 2 break the connection. `us` is the time to run
         // afterward. Its low bits also select the host, and whether a reset is half open or a stop
         // loses power.
@@ -229,6 +341,12 @@ proptest! {
                 4..8 => pair.network.impair(1, (host, 1 - host), Impairment::Block),
                 8..10 => pair.network.impair(1, (0, 1), Impairment::Delay((0, 5_000))),
                 10..16 => pair.network.restore(now, 1),
+                16..20 => _ = pair.run(us * 1_000),
+                20 => {
+                    let bytes = vec![sent.len() as u8; 5_000];
+                    sent.extend(&bytes);
+                    pair.send(&bytes);
+                }
                 _ => {
                     sent.push(sent.len() as u8);
                     pair.send(&sent[sent.len() - 1..]);
@@ -242,7 +360,7 @@ proptest! {
         prop_assert!(is_broken || pair.received == sent);
         (0..2).for_each(|host| pair.network.stop(pair.now, host, false));
         pair.run(SECOND);
-        prop_assert!(pair.network.connections.is_empty() && pair.network.stalled.is_empty());
+        prop_assert!(pair.network.connections.is_empty() && pair.network.retransmitting.is_empty());
         prop_assert!((0..2).all(|host| pair.network.next_at(host).is_none()));
     }
 }

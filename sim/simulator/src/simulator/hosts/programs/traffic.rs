@@ -16,6 +16,8 @@ pub(crate) struct Traffic {
     /// For each destination (`host:port`), the number of refused connections. The value becomes
     /// `None` once the destination accepts a connection.
     refusals: BTreeMap<String, Option<u32>>,
+    /// For each destination whose address no host had, the number of connection attempts.
+    misses: BTreeMap<String, u32>,
     /// The TCP ports on which the host has listened.
     pub(crate) ports: BTreeSet<u16>,
     /// Whether another host has reached this one.
@@ -48,10 +50,25 @@ impl Traffic {
         }
     }
 
-    /// Iterates over the destinations that refused every connection, with the number of attempts.
-    pub(crate) fn always_refused(&self) -> impl Iterator<Item = (&str, u32)> {
-        self.refusals
-            .iter()
-            .filter_map(|(destination, count)| Some((destination.as_str(), (*count)?)))
+    /// Records an attempt to connect to `destination`, whose address no host has.
+    pub(crate) fn record_miss(&mut self, destination: String) {
+        *self.misses.entry(destination).or_default() += 1;
+    }
+
+    /// Describes the destinations that refused every connection or that do not exist.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let refused = self.refusals.iter().filter_map(|(to, count)| {
+            Some(format!(
+                "every connection to {to} was refused ({} in all); check the address and port",
+                (*count)?
+            ))
+        });
+        let missed = self.misses.iter().map(|(to, count)| {
+            format!(
+                "connections to {to} failed because no host had that address ({count} in all); \
+                 check the address"
+            )
+        });
+        refused.chain(missed).collect()
     }
 }

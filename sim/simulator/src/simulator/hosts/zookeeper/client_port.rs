@@ -4,9 +4,10 @@
 
 use crate::environment::external::{ConnectionId, ExternalInput, ExternalOutput};
 use crate::environment::server_status::ServerStatus;
-use zabsim_programs::{Input, WINDOW};
+use crate::simulator::hosts::network::GatewayOutput;
+use zabsim_programs::WINDOW;
 use zabsim_security::Connection;
-use zabsim_types::{ClientFrame, ServerFrame, ServerId};
+use zabsim_types::{ClientFrame, ServerFrame, ServerId, Time};
 use zabsim_wire::{Ending, Event, Word};
 
 /// Maximum number of bytes passed to the codec at a time.
@@ -14,8 +15,8 @@ const CHUNK_BYTES: usize = 64 << 10;
 
 /// A program's connection to one server.
 pub(crate) struct EnsembleConnection {
-    /// The program's number for the socket.
-    number: u32,
+    /// The time at which the simulator began to connect to the server.
+    pub(crate) opened_at: Time,
     /// The simulator's ID for the connection, or `None` once it is closed.
     pub(crate) id: Option<ConnectionId>,
     pub(crate) server: ServerId,
@@ -34,6 +35,8 @@ pub(crate) struct EnsembleConnection {
     backlog: Vec<u8>,
     /// Number of bytes delivered to the program that it has not read.
     unread: usize,
+    /// Whether the program has closed its sending direction.
+    pub(crate) has_received_fin: bool,
     /// Whether the program has been notified of the close or reset.
     has_reported_end: bool,
     /// The session timeout that the program requested in its handshake.
@@ -42,13 +45,13 @@ pub(crate) struct EnsembleConnection {
 
 impl EnsembleConnection {
     pub(crate) fn new(
-        number: u32,
+        opened_at: Time,
         id: ConnectionId,
         server: ServerId,
         wire: Connection,
     ) -> EnsembleConnection {
         EnsembleConnection {
-            number,
+            opened_at,
             id: Some(id),
             server,
             is_accepted: false,
@@ -57,6 +60,7 @@ impl EnsembleConnection {
             wire,
             backlog: Vec::new(),
             unread: 0,
+            has_received_fin: false,
             has_reported_end: false,
             requested_timeout_ms: 0,
         }
@@ -96,10 +100,10 @@ impl EnsembleConnection {
         self.id = None;
     }
 
-    /// Forwards as much data as possible in both directions. Returns the resulting inputs for the
-    /// program and for the simulator, in that order.
-    pub(crate) fn pump(&mut self) -> (Vec<Input>, Vec<ExternalInput>) {
-        let (connection, mut inputs, mut requests) = (self.number, Vec::new(), Vec::new());
+    /// Forwards as much data as possible in both directions. Returns what to send to the program and
+    /// to the simulator, in that order.
+    pub(crate) fn pump(&mut self) -> (Vec<GatewayOutput>, Vec<ExternalInput>) {
+        let (mut outputs, mut requests) = (Vec::new(), Vec::new());
         let mut has_progressed = true;
         while std::mem::take(&mut has_progressed) {
             // After the connection ends, bytes are still consumed but are discarded.
@@ -108,23 +112,23 @@ impl EnsembleConnection {
             {
                 let length = self.backlog.len().min(CHUNK_BYTES);
                 self.wire.receive(self.backlog.drain(..length).as_slice());
-                inputs.push(Input::Taken {
-                    connection,
-                    bytes: length as u32,
-                });
+                outputs.push(GatewayOutput::Read(length as u32));
                 has_progressed = true;
             }
             while let Some(event) = self.wire.poll_event() {
                 requests.extend(self.handle_codec_event(event));
                 has_progressed = true;
             }
+            // ZooKeeper closes a connection when it reads EOF, without waiting for the responses to
+            // earlier requests. It responds to a four-letter word first.
+            if self.has_received_fin && !has_progressed && self.word.is_none() {
+                self.wire.codec.close();
+                requests.extend(self.id.take().map(ExternalInput::Close));
+            }
             let output = self.wire.output();
             let length = output.len().min(WINDOW.saturating_sub(self.unread));
             if length > 0 {
-                inputs.push(Input::Received {
-                    connection,
-                    bytes: output[..length].to_vec(),
-                });
+                outputs.push(GatewayOutput::Data(output[..length].to_vec()));
                 self.wire.wrote(length);
                 self.unread += length;
                 has_progressed = true;
@@ -134,12 +138,12 @@ impl EnsembleConnection {
             && self.wire.output().is_empty()
             && !std::mem::replace(&mut self.has_reported_end, true)
         {
-            inputs.push(match ending {
-                Ending::Orderly => Input::Ended { connection },
-                Ending::Reset => Input::Reset { connection },
+            outputs.push(match ending {
+                Ending::Orderly => GatewayOutput::Close,
+                Ending::Reset => GatewayOutput::Reset,
             });
         }
-        (inputs, requests)
+        (outputs, requests)
     }
 
     /// Whether the program is waiting for the response to a four-letter word.

@@ -1,7 +1,8 @@
 //! Socket addresses and their `sockaddr` encoding.
 
 use crate::preload::prelude::*;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use crate::protocol::ipv6_address;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4};
 
 /// The address of a socket.
 #[derive(Clone, Default, PartialEq)]
@@ -32,6 +33,35 @@ pub fn wildcard(domain: usize) -> IpAddr {
         Ipv6Addr::UNSPECIFIED.into()
     } else {
         Ipv4Addr::UNSPECIFIED.into()
+    }
+}
+
+/// Converts the simulator's address of a socket, which is always IPv4, to the host's IPv6 address.
+pub fn as_ipv6(address: SocketAddrV4) -> SocketAddr {
+    (ipv6_address(*address.ip()), address.port()).into()
+}
+
+/// Returns the simulator's address of a socket. Fails for an IPv6 address outside the hosts'
+/// network, because there is no route to it.
+pub fn as_ipv4(address: SocketAddr) -> SysResult<SocketAddrV4> {
+    match address {
+        SocketAddr::V4(address) => Ok(address),
+        SocketAddr::V6(ipv6) => {
+            let ip = Ipv4Addr::from_bits(ipv6.ip().to_bits() as u32);
+            let ipv4 = SocketAddrV4::new(ip, ipv6.port());
+            (as_ipv6(ipv4) == address)
+                .then_some(ipv4)
+                .ok_or(ENETUNREACH)
+        }
+    }
+}
+
+impl Task {
+    /// Converts the simulator's address of a socket to the one that the program sees, if the
+    /// message does not specify IPv6.
+    pub fn visible(self, address: SocketAddrV4) -> SocketAddr {
+        let ip = self.setup.ip_family.first_address(*address.ip());
+        (ip, address.port()).into()
     }
 }
 

@@ -1,9 +1,10 @@
 //! Binds sockets to addresses, chooses source addresses, and finds the socket of this host that
 //! receives traffic for a destination.
 
-use super::address::{Address, wildcard, write_address};
+use super::address::{Address, as_ipv4, wildcard, write_address};
 use super::socket::{Socket, State};
 use crate::preload::prelude::*;
+use crate::protocol::ipv6_address;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 const FIRST_EPHEMERAL_PORT: u64 = 32768;
@@ -11,10 +12,13 @@ const FIRST_EPHEMERAL_PORT: u64 = 32768;
 const EPHEMERAL_PORTS: u64 = 61000 - FIRST_EPHEMERAL_PORT;
 
 impl Socket {
+    fn is_ipv6_only(&self) -> bool {
+        self.integer_option(IPPROTO_IPV6, IPV6_V6ONLY) != 0
+    }
+
     /// Returns whether this socket, if bound to `bound`, receives traffic for `ip`.
     fn covers(&self, bound: IpAddr, ip: IpAddr) -> bool {
-        let is_dual_stack =
-            || bound.is_ipv6() && self.integer_option(IPPROTO_IPV6, IPV6_V6ONLY) == 0;
+        let is_dual_stack = || bound.is_ipv6() && !self.is_ipv6_only();
         bound == ip
             || (bound.is_unspecified() && (bound.is_ipv4() == ip.is_ipv4() || is_dual_stack()))
     }
@@ -50,7 +54,12 @@ impl Socket {
 impl Task {
     /// Whether `ip` is an address of this host.
     pub(super) fn is_local(self, ip: IpAddr) -> bool {
-        ip.is_loopback() || ip == self.setup.address
+        ip.is_loopback() || self.public_ips().any(|own| own == ip)
+    }
+
+    /// Iterates over the addresses at which other hosts reach this one.
+    pub(super) fn public_ips(self) -> impl Iterator<Item = IpAddr> {
+        self.setup.ip_family.addresses(self.setup.address)
     }
 
     /// Fails with `EADDRINUSE` if another socket prevents socket `id` from using `address`.
@@ -59,7 +68,34 @@ impl Task {
         let is_taken = self
             .sockets()
             .any(|(other_id, other)| other_id != id && socket.conflicts(address, other));
-        if is_taken { Err(EADDRINUSE) } else { Ok(()) }
+        let is_held = self.held_ports().any(|(held, is_reusable)| {
+            socket.is_tcp()
+                && held.port() == address.port()
+                && socket.covers(address.ip(), held.ip())
+                && !(is_reusable && socket.is_reusable())
+        });
+        match is_taken || is_held {
+            true => Err(EADDRINUSE),
+            false => Ok(()),
+        }
+    }
+
+    /// Records a socket that stays in `TIME_WAIT` for `duration_ns`.
+    pub fn hold_port(mut self, address: SocketAddr, is_reusable: bool, duration_ns: u64) {
+        let now = self.now;
+        let all = &mut self.network.time_wait;
+        if all
+            .insert((address, is_reusable), now + duration_ns)
+            .is_none()
+        {
+            all.retain(|_, end| *end > now);
+        }
+    }
+
+    /// Iterates over the addresses in `TIME_WAIT`, each with whether its socket was reusable.
+    fn held_ports(&self) -> impl Iterator<Item = (SocketAddr, bool)> {
+        let all = self.network.time_wait.iter();
+        all.filter(|(_, end)| **end > self.now).map(|(key, _)| *key)
     }
 
     /// Allocates the next unused ephemeral port, in round-robin order.
@@ -68,12 +104,9 @@ impl Task {
             let port =
                 (FIRST_EPHEMERAL_PORT + self.network.ports_allocated % EPHEMERAL_PORTS) as u16;
             self.network.ports_allocated += 1;
-            if !self.sockets().any(|(_, socket)| {
-                socket
-                    .local
-                    .inet()
-                    .is_some_and(|local| local.port() == port)
-            }) {
+            let bound = self.sockets().filter_map(|(_, socket)| socket.local.inet());
+            let mut used = bound.chain(self.held_ports().map(|(held, _)| held));
+            if !used.any(|address| address.port() == port) {
                 return Ok(port);
             }
         }
@@ -111,14 +144,18 @@ impl Task {
             from.set_ip(if to.ip().is_loopback() {
                 loopback
             } else {
-                self.setup.address.into()
+                let own = self.public_ips().find(|own| own.is_ipv4() == to.is_ipv4());
+                own.ok_or(ENETUNREACH)?
             });
         }
         if from.is_ipv4() != to.is_ipv4() || !self.socket_ref(id)?.is_bound_to(from) {
             return Err(ENETUNREACH);
         }
         if from.ip().is_loopback() && !self.is_local(to.ip()) {
-            return Err(EINVAL);
+            return Err(if to.is_ipv4() { EINVAL } else { ENETUNREACH });
+        }
+        if !self.is_local(to.ip()) {
+            as_ipv4(to)?;
         }
         Ok((from, to))
     }
@@ -177,6 +214,9 @@ impl Task {
         match &mut address {
             Address::Netlink(_) => return Ok(0),
             _ if self.socket(id)?.local != Address::Unnamed => return Err(EINVAL),
+            Address::Inet(inet) if inet.is_ipv4() && self.socket(id)?.is_ipv6_only() => {
+                return Err(EINVAL);
+            }
             Address::Inet(inet)
                 if !(self.is_local(inet.ip())
                     || inet.ip().is_unspecified()
@@ -185,7 +225,10 @@ impl Task {
                 return Err(EADDRNOTAVAIL);
             }
             Address::Inet(inet) if inet.port() == 0 => inet.set_port(self.ephemeral_port()?),
-            Address::Inet(inet) => self.check_port(id, *inet)?,
+            Address::Inet(inet) => {
+                self.check_port(id, *inet)?;
+                self.socket(id)?.has_fixed_port = true;
+            }
             Address::Unix(path) if path[0] != 0 => {
                 let path = self.resolve(AT_FDCWD, path)?;
                 self.mknod(&path, S_IFSOCK | 0o777)
@@ -239,9 +282,12 @@ impl Task {
         for file in self.files.values_mut() {
             if let Kind::Socket(socket) = &mut file.kind
                 && let Address::Inet(local) = &mut socket.local
-                && local.ip() == old
             {
-                local.set_ip(address.into());
+                if local.ip() == old {
+                    local.set_ip(address.into());
+                } else if local.ip() == ipv6_address(old) {
+                    local.set_ip(ipv6_address(address).into());
+                }
             }
         }
     }

@@ -5,6 +5,7 @@
 use super::address::{Address, write_address};
 use super::socket::{Peer, Socket, State};
 use crate::preload::prelude::*;
+use crate::protocol::TIME_WAIT_NS;
 use std::mem::take;
 use std::net::SocketAddr;
 
@@ -14,9 +15,11 @@ const MAX_BACKLOG: u32 = 4096;
 impl Task {
     /// Returns the port of `socket` if other hosts can reach it and no other socket listens on it.
     fn exclusive_public_port(self, socket: &Socket) -> Option<u16> {
-        let public = SocketAddr::from((self.setup.address, socket.local.inet()?.port()));
-        (socket.is_bound_to(public) && self.find_receiver(SOCK_STREAM, public, public).is_none())
-            .then_some(public.port())
+        let port = socket.local.inet()?.port();
+        let public = || self.public_ips().map(|ip| SocketAddr::new(ip, port));
+        (public().any(|address| socket.is_bound_to(address))
+            && public().all(|address| self.find_receiver(SOCK_STREAM, address, address).is_none()))
+        .then_some(port)
     }
 
     pub fn listen(mut self, id: FileId, backlog: u32) -> SysResult {
@@ -35,7 +38,8 @@ impl Task {
             self.queue_event(Event::LocalListen { port: local.port() });
         }
         let socket = self.socket(id)?;
-        (socket.state, socket.backlog) = (State::Listening, backlog.min(MAX_BACKLOG) as usize);
+        (socket.state, socket.backlog) = (State::Listening, backlog.min(MAX_BACKLOG));
+        self.report_backlogs(self.socket_ref(id)?);
         Ok(0)
     }
 
@@ -63,6 +67,7 @@ impl Task {
             receive_buffer,
             options,
             local,
+            has_fixed_port: true,
             ..Socket::default()
         };
         let id = self.create_file(Kind::Socket(Box::new(socket)), O_RDWR);
@@ -87,6 +92,7 @@ impl Task {
         // The connection stays queued if no descriptor is available.
         let fd = self.install_emulated(self.retain(id), flags)?;
         self.socket(listener)?.unaccepted.pop_front();
+        self.report_dequeued(id);
         self.release(id);
         self.file(id)?.flags |= flags & O_NONBLOCK;
         Ok(fd)
@@ -135,10 +141,8 @@ impl Task {
         let socket = self.socket(id)?;
         (socket.local, socket.remote) = (Address::Inet(from), Address::Inet(to));
         (socket.state, socket.connect_pending) = (State::Connecting, true);
-        if let (SocketAddr::V4(source), SocketAddr::V4(target)) = (from, to)
-            && !self.is_local(to.ip())
-        {
-            return self.connect_remote(id, source, target);
+        if !self.is_local(to.ip()) {
+            return self.connect_remote(id, from, to);
         }
         match self.find_receiver(SOCK_STREAM, from, to) {
             Some(listener) => {
@@ -155,7 +159,7 @@ impl Task {
         socket.connect_pending = socket.state == State::Connecting;
         match socket.state {
             State::Connecting => Err(EAGAIN),
-            State::Failed if socket.error != Some(ECONNRESET) => {
+            State::Failed if !matches!(socket.error, Some(ECONNRESET | EPIPE)) => {
                 (socket.state, socket.read_closed, socket.write_closed) =
                     (State::Idle, false, false);
                 socket.take_error().and(Err(ECONNABORTED))
@@ -173,7 +177,7 @@ impl Task {
             State::Listening if read => {
                 socket.state = State::Idle;
                 let unaccepted = take(&mut socket.unaccepted);
-                self.stop_listening(self.exclusive_public_port(self.socket_ref(id)?), unaccepted);
+                self.stop_listening(self.socket_ref(id)?, unaccepted);
                 return Ok(0);
             }
             State::Listening => return Ok(0),
@@ -181,6 +185,7 @@ impl Task {
             _ if socket.is_tcp() => return Err(ENOTCONN),
             _ => {}
         }
+        socket.has_closed_first |= write && !socket.read_closed;
         socket.read_closed |= read;
         socket.write_closed |= write;
         match socket.peer {
@@ -200,10 +205,13 @@ impl Task {
         Ok(0)
     }
 
-    /// Resets the connections that a closing listener has not accepted. If `port` is `Some`, also
-    /// reports to the simulator that the port is closed.
-    fn stop_listening(mut self, port: Option<u16>, unaccepted: impl IntoIterator<Item = FileId>) {
+    /// Resets the connections that a closing listener has not accepted, and reports the change to
+    /// the simulator.
+    fn stop_listening(mut self, listener: &Socket, unaccepted: impl IntoIterator<Item = FileId>) {
+        let port = self.exclusive_public_port(listener);
+        self.report_backlogs(listener);
         for id in unaccepted {
+            self.report_dequeued(id);
             if let Ok(socket) = self.socket(id) {
                 socket.abort_on_close();
             }
@@ -214,16 +222,37 @@ impl Task {
         }
     }
 
+    /// Keeps the address of a closing TCP socket in use if it sends the first FIN. Ephemeral ports
+    /// are not tracked, because the allocator would skip them anyway.
+    fn begin_time_wait(self, socket: &Socket) {
+        if let Some(address) = socket.local.inet()
+            && socket.is_tcp()
+            && socket.has_fixed_port
+            && socket.state == State::Connected
+            && (socket.has_closed_first || !socket.read_closed)
+        {
+            let is_reusable = socket.is_reusable();
+            self.hold_port(address, is_reusable, TIME_WAIT_NS);
+            if let Peer::Local(_) = socket.peer {
+                self.queue_event(Event::TimeWait {
+                    address,
+                    is_reusable,
+                });
+            }
+        }
+    }
+
     /// Closes a socket after its last reference is dropped, and notifies its peer. Unread data or a
     /// zero `SO_LINGER` resets the connection.
     pub fn close_socket(mut self, mut socket: Socket) {
         if socket.state == State::Listening {
-            self.stop_listening(
-                self.exclusive_public_port(&socket),
-                take(&mut socket.unaccepted),
-            );
+            let unaccepted = take(&mut socket.unaccepted);
+            self.stop_listening(&socket, unaccepted);
         }
         let aborts = !socket.queue.is_empty() || socket.aborts_on_close();
+        if !aborts {
+            self.begin_time_wait(&socket);
+        }
         match socket.peer {
             Peer::Remote(connection) => {
                 self.network.connections.remove(&connection);

@@ -1,7 +1,7 @@
 //! Sends and delivers UDP and Unix datagrams. The simulator carries UDP datagrams to other hosts,
 //! and all other datagrams go directly into the receiver's queue.
 
-use super::address::Address;
+use super::address::{Address, as_ipv4};
 use super::socket::{Packet, Peer, State};
 use crate::preload::prelude::*;
 use crate::preload::sys::user::Buffers;
@@ -93,8 +93,13 @@ impl Task {
             return self.unsupported("sendto for multicast", ENETUNREACH);
         }
         match self.route(id, to)? {
-            (SocketAddr::V4(from), SocketAddr::V4(to)) if !self.is_local((*to.ip()).into()) => {
-                self.queue_event(Event::Datagram { from, to, bytes })
+            (from, to) if !self.is_local(to.ip()) => {
+                let is_second_version = to.is_ipv6() && self.setup.ip_family.has_ipv4();
+                let (from, to) = (as_ipv4(from)?, as_ipv4(to)?);
+                self.queue_event(match is_second_version {
+                    true => Event::Ipv6Datagram { from, to, bytes },
+                    false => Event::Datagram { from, to, bytes },
+                })
             }
             (from, to) if to == super::dns::SERVER => {
                 if let Some(response) = self.dns_response(&bytes) {

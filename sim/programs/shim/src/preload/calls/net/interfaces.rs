@@ -5,6 +5,7 @@ use super::address::Address;
 use super::socket::Packet;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs::nul_terminated;
+use crate::protocol::ipv6_address;
 use std::net::{Ipv4Addr, Ipv6Addr};
 
 /// The size of `struct nlmsghdr`.
@@ -19,7 +20,11 @@ struct Interface {
     index: u32,
     name: &'static [u8],
     address: Ipv4Addr,
-    /// The length of the network prefix, in bits.
+    /// Whether the program sees `address`. An IPv6-only host does not.
+    has_ipv4: bool,
+    /// The IPv6 address and the length of its network prefix in bits, if there is one.
+    ipv6: Option<(Ipv6Addr, u8)>,
+    /// The length of the IPv4 network prefix, in bits.
     prefix: u8,
     flags: usize,
     mtu: u32,
@@ -77,7 +82,7 @@ impl Interface {
                 ),
             ));
         }
-        if request == RTM_GETADDR && family != AF_INET6 {
+        if request == RTM_GETADDR && family != AF_INET6 && self.has_ipv4 {
             let fixed = [AF_INET as u8, self.prefix, IFA_F_PERMANENT as u8, scope];
             responses.push((
                 RTM_NEWADDR,
@@ -87,17 +92,15 @@ impl Interface {
                 ),
             ));
         }
-        if request == RTM_GETADDR && family != AF_INET && is_loopback {
-            let fixed = [AF_INET6 as u8, 128, IFA_F_PERMANENT as u8, scope];
+        let ipv6 = self.ipv6.filter(|_| family != AF_INET);
+        if let Some((ip, prefix)) = ipv6.filter(|_| request == RTM_GETADDR) {
+            let fixed = [AF_INET6 as u8, prefix, IFA_F_PERMANENT as u8, scope];
             responses.push((
                 RTM_NEWADDR,
-                body(
-                    &[&fixed, &index],
-                    &[(IFA_ADDRESS, &Ipv6Addr::LOCALHOST.octets())],
-                ),
+                body(&[&fixed, &index], &[(IFA_ADDRESS, &ip.octets())]),
             ));
         }
-        if request == RTM_GETROUTE && family != AF_INET6 && !is_loopback {
+        if request == RTM_GETROUTE && family != AF_INET6 && self.has_ipv4 && !is_loopback {
             let default_route = [AF_INET, 0, 0, 0, RT_TABLE_MAIN, RTPROT_BOOT, 0, RTN_UNICAST]
                 .map(|field| field as u8);
             responses.push((
@@ -108,6 +111,21 @@ impl Interface {
                 ),
             ));
         }
+        if let Some((ip, _)) = ipv6.filter(|_| request == RTM_GETROUTE && !is_loopback) {
+            let default_route = [
+                AF_INET6,
+                0,
+                0,
+                0,
+                RT_TABLE_MAIN,
+                RTPROT_BOOT,
+                0,
+                RTN_UNICAST,
+            ]
+            .map(|field| field as u8);
+            let attributes: [(_, &[u8]); 2] = [(RTA_OIF, &index), (RTA_PREFSRC, &ip.octets())];
+            responses.push((RTM_NEWROUTE, body(&[&default_route, &[0; 4]], &attributes)));
+        }
         responses
     }
 }
@@ -115,13 +133,15 @@ impl Interface {
 impl Task {
     fn interfaces(self) -> [Interface; 2] {
         const UP: usize = IFF_UP | IFF_RUNNING | IFF_LOWER_UP;
-        let address = self.setup.address;
+        let (address, family) = (self.setup.address, self.setup.ip_family);
         let [a, b, c, d] = address.octets();
         [
             Interface {
                 index: 1,
                 name: b"lo",
                 address: Ipv4Addr::LOCALHOST,
+                has_ipv4: true,
+                ipv6: Some((Ipv6Addr::LOCALHOST, 128)),
                 prefix: 8,
                 flags: UP | IFF_LOOPBACK,
                 mtu: 65536,
@@ -132,6 +152,8 @@ impl Task {
                 index: 2,
                 name: b"eth0",
                 address,
+                has_ipv4: family.has_ipv4(),
+                ipv6: family.has_ipv6().then(|| (ipv6_address(address), 64)),
                 prefix: 16,
                 flags: UP | IFF_BROADCAST | IFF_MULTICAST,
                 mtu: 1500,
@@ -211,14 +233,15 @@ impl Task {
             user::read::<u32>(at)? as usize,
             user::read::<usize>(at + 8)?,
         );
-        let entries = self.interfaces().map(|interface| {
+        let interfaces = self.interfaces().into_iter().filter(|it| it.has_ipv4);
+        let entries = interfaces.flat_map(|interface| {
             let mut entry = interface.name.to_vec();
             entry.resize(NAME_SIZE, 0);
             entry.extend(sockaddr(interface.address));
             entry.resize(REQUEST_SIZE, 0);
             entry
         });
-        let bytes = entries.concat();
+        let bytes: Vec<u8> = entries.collect();
         let length = if to == 0 {
             bytes.len()
         } else {
@@ -241,6 +264,11 @@ impl Task {
             SIOCGIFFLAGS => (interface.flags as u16).to_ne_bytes().to_vec(),
             SIOCGIFMTU => interface.mtu.to_ne_bytes().to_vec(),
             SIOCGIFMETRIC | SIOCGIFTXQLEN => vec![0; 4],
+            SIOCGIFADDR | SIOCGIFDSTADDR | SIOCGIFNETMASK | SIOCGIFBRDADDR
+                if !interface.has_ipv4 =>
+            {
+                return Err(EADDRNOTAVAIL);
+            }
             SIOCGIFADDR | SIOCGIFDSTADDR => sockaddr(interface.address),
             SIOCGIFNETMASK => sockaddr(interface.netmask()),
             SIOCGIFBRDADDR => sockaddr(interface.address | !interface.netmask()),

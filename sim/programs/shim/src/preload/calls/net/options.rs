@@ -49,6 +49,12 @@ impl Socket {
             .filter(|timeout| *timeout > 0)
     }
 
+    /// Whether the socket has an option that allows binding an address in `TIME_WAIT`.
+    pub fn is_reusable(&self) -> bool {
+        let is_set = |name| self.integer_option(SOL_SOCKET, name) != 0;
+        is_set(SO_REUSEADDR) || is_set(SO_REUSEPORT)
+    }
+
     /// Makes closing this socket reset the connection, by setting `SO_LINGER` to zero.
     pub fn abort_on_close(&mut self) {
         self.options
@@ -194,6 +200,7 @@ impl Task {
             | (IPPROTO_TCP, TCP_NODELAY) => {
                 bytes[..4].copy_from_slice(&u32::from(value != 0).to_ne_bytes())
             }
+            (IPPROTO_IPV6, IPV6_V6ONLY) if socket.local.inet().is_some() => return Err(EINVAL),
             (IPPROTO_TCP, TCP_KEEPIDLE | TCP_KEEPINTVL) if !(1..=32767).contains(&value) => {
                 return Err(EINVAL);
             }

@@ -1,11 +1,11 @@
 //! Handles TCP connections to other hosts, which the simulator carries. Each `on_*` method applies
 //! one input from the simulator. Inputs for a connection that is already closed are ignored.
 
-use super::address::Address;
+use super::address::{Address, as_ipv4};
 use super::socket::{Packet, Peer, Socket, State};
 use crate::preload::kernel::Kernel;
 use crate::preload::prelude::*;
-use std::net::{SocketAddr, SocketAddrV4};
+use std::net::SocketAddr;
 
 impl Kernel {
     /// Returns the socket of a connection ID, or `None` if the connection is closed.
@@ -20,15 +20,18 @@ impl Task {
     pub(super) fn connect_remote(
         mut self,
         id: FileId,
-        from: SocketAddrV4,
-        to: SocketAddrV4,
+        from: SocketAddr,
+        to: SocketAddr,
     ) -> SysResult<()> {
         self.network.last_connection += 1;
         let connection = self.network.last_connection;
+        if to.is_ipv6() {
+            self.queue_event(Event::UsesIpv6 { connection });
+        }
         self.queue_output(Output::Connect {
             connection,
-            from,
-            to,
+            from: as_ipv4(from)?,
+            to: as_ipv4(to)?,
         });
         self.attach_connection(id, connection)
     }
@@ -45,18 +48,56 @@ impl Task {
         Ok(())
     }
 
-    /// Queues a connection from another host for `accept`, or closes it if no listener has room.
-    pub fn on_incoming(self, connection: u32, port: u16, from: SocketAddrV4) {
-        if self
-            .queue_incoming(connection, from.into(), (self.setup.address, port).into())
-            .is_err()
+    /// Reports the total backlog on the public addresses of `changed`, which has just started or
+    /// stopped listening.
+    pub(super) fn report_backlogs(self, changed: &Socket) {
+        let Some(port) = changed.local.inet().map(|local| local.port()) else {
+            return;
+        };
+        for address in self.public_ips().map(|ip| SocketAddr::new(ip, port)) {
+            if !changed.is_bound_to(address) {
+                continue;
+            }
+            let listeners = self
+                .sockets()
+                .filter(|(_, it)| it.state == State::Listening && it.is_bound_to(address));
+            // Linux queues one connection more than `listen` requests.
+            let capacity = listeners.map(|(_, it)| it.backlog + 1).sum();
+            self.queue_event(Event::Backlog {
+                port,
+                is_ipv6: address.is_ipv6(),
+                capacity,
+                is_reusable: changed.is_reusable(),
+            });
+        }
+    }
+
+    /// Reports that socket `id` has left its listener's queue, if it came from another host.
+    pub(super) fn report_dequeued(self, id: FileId) {
+        if let Ok(socket) = self.socket_ref(id)
+            && let (Some(local), Some(remote)) = (socket.local.inet(), socket.remote.inet())
+            && !self.is_local(remote.ip())
         {
+            let (port, is_ipv6) = (local.port(), local.is_ipv6());
+            self.queue_event(Event::Dequeued { port, is_ipv6 });
+        }
+    }
+
+    /// Queues a connection from another host for `accept`, or resets it if no socket listens.
+    pub fn on_incoming(self, connection: u32, port: u16, from: SocketAddr) {
+        let own = self
+            .public_ips()
+            .find(|own| own.is_ipv4() == from.is_ipv4());
+        if own.is_none_or(|own| {
+            self.queue_incoming(connection, from, (own, port).into())
+                .is_err()
+        }) {
+            self.queue_event(Event::Aborted { connection });
             self.queue_output(Output::Close { connection });
         }
     }
 
-    /// Creates the socket for an incoming connection. Fails if no socket listens on `to`, or if the
-    /// listener's backlog is full.
+    /// Creates the socket for an incoming connection. Fails if no socket listens on `to`.
     fn queue_incoming(
         mut self,
         connection: u32,
@@ -66,10 +107,6 @@ impl Task {
         let listener = self
             .find_receiver(SOCK_STREAM, from, to)
             .ok_or(ECONNREFUSED)?;
-        let socket = self.socket(listener)?;
-        if socket.unaccepted.len() > socket.backlog {
-            return Err(ECONNREFUSED);
-        }
         let id = self.queue_connection(listener, Address::Inet(to))?;
         let socket = self.socket(id)?;
         (socket.state, socket.remote) = (State::Connected, Address::Inet(from));
@@ -114,7 +151,9 @@ impl Task {
     /// Ends a connection or connection attempt. The socket's next call fails with `error`.
     pub fn fail_connection(mut self, connection: u32, error: Errno) {
         if let Some(socket) = self.connection(connection) {
-            socket.fail(error);
+            // Linux reports a reset that follows the peer's FIN as a broken pipe.
+            let is_broken_pipe = error == ECONNRESET && socket.read_closed && !socket.write_closed;
+            socket.fail(if is_broken_pipe { EPIPE } else { error });
         }
         self.network.connections.remove(&connection);
     }

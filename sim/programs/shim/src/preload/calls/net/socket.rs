@@ -5,7 +5,7 @@ use crate::preload::kernel::Kernel;
 use crate::preload::kernel::file::{Edges, events_if};
 use crate::preload::prelude::*;
 use crate::preload::sys::fs::InodeKey;
-use crate::protocol::WINDOW;
+use crate::protocol::{RECEIVE_WINDOW, WINDOW};
 use std::collections::{BTreeMap, VecDeque};
 
 /// Separates the socket type from flags such as `SOCK_NONBLOCK` in the argument of `socket`.
@@ -83,8 +83,12 @@ pub struct Socket {
     pub peer_identity: Identity,
     /// The connections that wait for `accept`.
     pub unaccepted: VecDeque<FileId>,
-    /// The limit on `unaccepted`. It applies only to connections from other hosts.
-    pub backlog: usize,
+    /// The argument of `listen`. It limits only connections from other hosts.
+    pub backlog: u32,
+    /// Whether the local port was chosen by `bind` or inherited from a listener.
+    pub has_fixed_port: bool,
+    /// Whether this socket closed its sending direction before its peer did.
+    pub has_closed_first: bool,
     /// The received data that the program has not read.
     pub queue: VecDeque<Packet>,
     pub queued_bytes: usize,
@@ -180,9 +184,7 @@ impl Kernel {
     pub fn send_window(&self, socket: &Socket) -> (usize, usize) {
         let own = socket.send_buffer.unwrap_or(WINDOW);
         match socket.peer {
-            // The peer reports its reads only in batches. With a window smaller than one batch, the
-            // sender would block and never receive a report.
-            Peer::Remote(_) => (socket.in_flight, own.clamp(WINDOW / 4, WINDOW)),
+            Peer::Remote(_) => (socket.in_flight, WINDOW.min(own + RECEIVE_WINDOW)),
             Peer::Local(id) => match self.socket_ref(id) {
                 Ok(peer) if socket.is_tcp() => (
                     peer.used_space(),
