@@ -3,7 +3,7 @@
 
 use std::path::Path;
 use xxhash_rust::xxh3::xxh3_64;
-use zabsim_shim::protocol::{Event, Output, Report};
+use zabsim_shim::protocol::{Event, FileEvent, Output, Report};
 
 /// The maximum number of printed bytes in a description. Longer text is shown as a prefix and a
 /// digest.
@@ -65,14 +65,13 @@ fn describe_output(output: &Output) -> Option<String> {
         Output::Unknown { call } => format!("cannot continue: {call}"),
         Output::Hung { thread } => format!("exceeds the CPU time limit in thread {thread:?}"),
         Output::Busy { thread } => format!("never blocks in thread {thread:?}"),
-        Output::Wrote { at, length, .. } => format!("writes {length} bytes at file offset {at}"),
-        Output::Made { path } => format!("creates {}", file_name(path)),
-        Output::Moved { from, to, .. } => {
-            format!("renames {} to {}", file_name(from), file_name(to))
-        }
-        Output::Removed { path, .. } => format!("removes {}", file_name(path)),
-        Output::Synced { name, .. } => format!("syncs {name:?}"),
         Output::Taken { .. } | Output::Stack { .. } => return None,
+        // The shim reports these as `Event::File`.
+        Output::Wrote { .. }
+        | Output::Made { .. }
+        | Output::Moved { .. }
+        | Output::Removed { .. }
+        | Output::Synced { .. } => return None,
     })
 }
 
@@ -85,6 +84,26 @@ fn describe_event(event: &Event) -> Option<String> {
         Event::Unsupported { call } => format!("uses {call}, which is not simulated"),
         Event::WroteOutside { path } => format!("changes {}", text(path)),
         Event::Warning { message } => format!("warns: {message}"),
+        Event::File { event } => return describe_file_event(event),
+        _ => return None,
+    })
+}
+
+/// Describes a file operation, or returns `None` if it does not count as an action.
+fn describe_file_event(event: &FileEvent) -> Option<String> {
+    Some(match event {
+        FileEvent::Wrote { at, length, .. } => format!("writes {length} bytes at file offset {at}"),
+        FileEvent::Resized { name, to, .. } => format!("resizes {} to {to} bytes", file_name(name)),
+        FileEvent::Linked { path, .. } => format!("creates {}", file_name(path)),
+        FileEvent::Renamed { from, to, .. } => {
+            format!("renames {} to {}", file_name(from), file_name(to))
+        }
+        FileEvent::Unlinked { path, .. } => format!("removes {}", file_name(path)),
+        FileEvent::SyncEnded {
+            name,
+            has_failed: false,
+            ..
+        } => format!("syncs {}", file_name(name)),
         _ => return None,
     })
 }

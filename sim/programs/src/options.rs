@@ -67,4 +67,7 @@ pub struct Options {
     pub name_server: Option<Ipv4Addr>,
     /// The random bits of the program's `/etc/machine-id`.
     pub machine_id: (u64, u64),
+    /// Whether to report file operations as `Event::File`, for zabsim's own disk model.
+    #[doc(hidden)]
+    pub report_file_events: bool,
 }

@@ -49,7 +49,7 @@ pub use crate::simulator::hosts::{
 pub use crate::simulator::{Checkpoints, LAST_READS, put_in_order};
 pub use crate::spec::programs::{
     COPIES_MAX, ClaimSpec, InvalidProgram, InvalidTarget, Lapse, ProgramSpec, RequiredHolder, WHAT,
-    validate_host_targets, validate_programs,
+    validate_fault_hosts, validate_host_targets, validate_programs,
 };
 pub use crate::spec::random::Stream;
 pub use crate::spec::seed::{parse_seed, parse_seeds, seed_text, short_seed};

@@ -11,6 +11,7 @@ mod actions;
 mod branching;
 mod client_options;
 pub mod fields;
+mod file_system;
 mod hints;
 mod host_options;
 mod host_target;
@@ -25,6 +26,7 @@ pub(crate) mod streams;
 pub use actions::{Action, ProgramFault, STAGES};
 pub use branching::{BranchPoint, Branching, SEEDS_PER_COLD_RUN, SEEDS_PER_WARM_UP, WarmUp};
 pub use client_options::ClientOptions;
+pub use file_system::FileSystem;
 pub use hints::{Hint, HintLevel, hint_warnings};
 pub use host_options::{FileSource, HostOptions, ProgramKind, Readiness, RestartPolicy};
 pub use host_target::HostTarget;
@@ -93,12 +95,17 @@ pub struct RealServerSettings {
     /// Whether the servers use ZAB. Otherwise zabsim cannot observe the leader or the committed
     /// log.
     pub speaks_zab: bool,
-    /// Whether creating, renaming or removing a file is durable only after its directory is synced,
-    /// which is all that POSIX guarantees. Otherwise any fsync makes the change durable.
+    /// Whether the default file system is [`FileSystem::Posix`].
     pub directory_sync: bool,
+    /// The file system of the servers' disks. `None` means ext4, unless `directory_sync` is set.
+    pub file_system: Option<FileSystem>,
 }
 
 impl RealServerSettings {
+    pub(crate) fn selected_file_system(&self) -> FileSystem {
+        FileSystem::selected(self.file_system, self.directory_sync)
+    }
+
     /// Returns the value of ZooKeeper's system property `zookeeper.NAME`. A line of `configuration`
     /// overrides a `-D` option of the command, which overrides one in the environment.
     pub(crate) fn property(&self, name: &str) -> Option<&str> {
@@ -121,6 +128,7 @@ impl RealServerSettings {
             configuration: BTreeMap::new(),
             speaks_zab: true,
             directory_sync: false,
+            file_system: None,
         }
     }
 }

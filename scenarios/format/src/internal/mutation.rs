@@ -13,7 +13,7 @@ use super::random;
 use std::collections::{BTreeMap, BTreeSet};
 use xxhash_rust::xxh3::xxh3_64;
 use zabsim_simulator::internal::spec::{Action, Fault, Trigger};
-use zabsim_simulator::internal::{ProgramSpec, Stream, validate_host_targets};
+use zabsim_simulator::internal::{ProgramSpec, Stream, validate_fault_hosts};
 use zabsim_types::Time;
 
 /// The maximum number of faults copied from another scenario in one mutation, excluding their
@@ -188,7 +188,7 @@ fn retarget_programs(out: &mut Scenario) {
         }
     };
     for fault in out.plan.faults.iter_mut().filter(|_| !all.is_empty()) {
-        rename_hosts(&mut fault.action, &rename);
+        rename_hosts(fault, &rename);
         if let Action::Program { programs, .. } = &mut fault.action {
             let mut seen = BTreeSet::new();
             programs.retain(|name| seen.insert(name.clone()));
@@ -197,7 +197,7 @@ fn retarget_programs(out: &mut Scenario) {
     let programs = out.programs.clone();
     let is_invalid = |fault: &Fault| {
         all.is_empty() && matches!(fault.action, Action::Program { .. })
-            || validate_host_targets(&fault.action, &programs).is_err()
+            || validate_fault_hosts(fault, &programs).is_err()
     };
     while let Some(at) = out.plan.faults.iter().position(is_invalid) {
         *out = without_faults(out, at..at + 1);

@@ -92,6 +92,10 @@ pub enum HostEvent {
     /// tree at the time of this event. It is recorded only for the first host, and only after the
     /// faults have ended.
     Committed(Zxid),
+    /// A file operation of the program triggered the fault with this label.
+    Triggered(String),
+    /// A `bit_rot` or `bad_read` fault took effect, as the text describes.
+    Damaged(String),
     /// The wall clock of a host that writes a history is this many microseconds ahead of virtual
     /// time, apart from faults.
     ClockOffset(u64),
@@ -189,6 +193,12 @@ pub(crate) enum HostOrder {
     },
     /// Makes the next fsync fail.
     FailNextSync,
+    /// Flips a bit at the next start, for the fault with this index in the plan.
+    BitRot {
+        fault: usize,
+    },
+    /// Makes one read after the next start return wrong data.
+    BadRead,
     /// Ends a drift, a slow disk or a full disk.
     Restore {
         injection: u32,

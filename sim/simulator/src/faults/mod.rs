@@ -19,6 +19,7 @@ pub(crate) mod damage_budget;
 mod generate;
 mod kinds;
 mod pattern;
+mod program_triggers;
 mod target;
 #[cfg(test)]
 mod tests;
@@ -62,6 +63,9 @@ pub(crate) struct Nemesis {
     /// Event-triggered faults that are counting events, as (event class, fault). A class is a cheap
     /// hash of an event's type and name.
     armed: Vec<(usize, FaultIndex)>,
+    /// The faults that are counting the file operations of programs.
+    armed_for_programs: Vec<FaultIndex>,
+    has_servers: bool,
     /// For each event class, the faults that have not started counting, each with the time at which
     /// it starts.
     dormant: [BinaryHeap<Reverse<(Time, FaultIndex)>>; CLASSES],
@@ -120,6 +124,8 @@ impl Nemesis {
         let mut nemesis = Nemesis {
             faults,
             armed: Vec::new(),
+            armed_for_programs: Vec::new(),
+            has_servers: plan.ensemble.servers() > 0,
             dormant: std::array::from_fn(|_| BinaryHeap::new()),
             dormant_count: 0,
             dependents: Lookup::new(),
@@ -162,6 +168,7 @@ impl Nemesis {
     pub(crate) fn suspend_triggers(&mut self) {
         self.origin = None;
         self.armed.clear();
+        self.armed_for_programs.clear();
         self.dormant.iter_mut().for_each(BinaryHeap::clear);
         self.dormant_count = 0;
     }
@@ -205,9 +212,12 @@ impl Nemesis {
     /// Makes an event-triggered fault count events from its `not_before` time. Does nothing for
     /// other faults.
     fn arm(&mut self, index: FaultIndex) {
-        if let Trigger::On {
+        let trigger = &self.faults[index].fault.trigger;
+        if trigger.waits_for_programs(self.has_servers) {
+            self.armed_for_programs.push(index);
+        } else if let Trigger::On {
             event, not_before, ..
-        } = &self.faults[index].fault.trigger
+        } = trigger
         {
             let class = class_of(event);
             self.dormant[class].push(Reverse((*not_before, index)));

@@ -70,10 +70,12 @@ impl ProtocolEvent<'_> {
             EventKind::Receive(_) => Ends {
                 sender: self.peer,
                 receiver: Some(self.server),
+                program: None,
             },
             _ => Ends {
                 sender: Some(self.server),
                 receiver: self.peer,
+                program: None,
             },
         }
     }
@@ -86,6 +88,8 @@ pub(crate) struct Ends {
     pub(crate) sender: Option<ServerId>,
     /// The receiver, or the learner that a note refers to.
     pub(crate) receiver: Option<ServerId>,
+    /// The index of the program where the event occurred, which is then the sender.
+    pub(crate) program: Option<usize>,
 }
 
 /// The number of event classes. See `EventKind::class`.
@@ -197,6 +201,10 @@ pub const MESSAGES: &[&str] = &[
 pub const DISK_OPS: &[&str] = &[
     "append", "sync", "replace", "rename", "truncate", "delete", "list", "read",
 ];
+
+/// The entries of [`DISK_OPS`] that a program can trigger.
+pub(super) const PROGRAM_DISK_OPS: &[&str] =
+    &["append", "sync", "replace", "rename", "truncate", "delete"];
 
 /// The notes that `Note` patterns accept, in addition to coverage marks.
 pub const NOTES: &[&str] = &[

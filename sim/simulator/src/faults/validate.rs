@@ -4,7 +4,7 @@
 
 mod configuration;
 
-use super::pattern::{DISK_OPS, FILE_PREFIXES, MESSAGES, NOTES};
+use super::pattern::{DISK_OPS, FILE_PREFIXES, MESSAGES, NOTES, PROGRAM_DISK_OPS};
 use crate::spec::fields::Field;
 use crate::spec::limits::FLAP_CYCLES_MAX;
 use crate::spec::{Action, EventPattern, Fault, Plan, Target, Trigger};
@@ -122,7 +122,11 @@ pub fn validate_entries(plan: &Plan) -> Result<(), Invalid> {
         scope
             .check_client(op.client)
             .map_err(in_part(Part::Client))
-            .and_then(|()| scope.check_trigger(&op.at).map_err(in_part(Part::Trigger)))
+            .and_then(|()| {
+                scope
+                    .check_operation_trigger(&op.at)
+                    .map_err(in_part(Part::Trigger))
+            })
             .map_err(|(part, problem)| Invalid {
                 entry: Some(PlanEntry::Op(index, part)),
                 message: format!("operation {}: {problem}", index + 1),
@@ -259,6 +263,8 @@ struct AllowedTargets {
     rest: bool,
     /// Whether a target may name the hosts of programs.
     programs: bool,
+    /// Whether a program's file operation triggers the fault, so that the sender is that program.
+    is_sender_a_program: bool,
 }
 
 impl Scope<'_> {
@@ -285,6 +291,7 @@ impl Scope<'_> {
             receiver,
             rest: false,
             programs: true,
+            is_sender_a_program: self.waits_for_programs(&fault.trigger),
         };
         self.check_action(&fault.action, context)
             .map_err(in_part(Part::Action))?;
@@ -321,9 +328,36 @@ impl Scope<'_> {
                 after
                     .as_deref()
                     .map_or(Ok(()), |label| self.check_label(label))?;
-                self.check_pattern(event)
+                match event {
+                    EventPattern::Disk { op, at, .. } if self.waits_for_programs(trigger) => {
+                        self.check_program_operation(op, at.as_ref())
+                    }
+                    _ => self.check_pattern(event),
+                }
             }
         }
+    }
+
+    fn check_operation_trigger(&self, trigger: &Trigger) -> CheckResult {
+        require(!self.waits_for_programs(trigger), || {
+            "an operation cannot wait for a program\nhint: wait for a `mark` that does".into()
+        })?;
+        self.check_trigger(trigger)
+    }
+
+    fn waits_for_programs(&self, trigger: &Trigger) -> bool {
+        trigger.waits_for_programs(self.plan.ensemble.servers() > 0)
+    }
+
+    /// Checks a trigger that waits for the disk operation `op` of the programs in `filter`.
+    fn check_program_operation(&self, op: &str, filter: Option<&Target>) -> CheckResult {
+        check_one_of("disk operation of a program", op, PROGRAM_DISK_OPS)?;
+        let is_valid = |it: &Target| it.is_programs() || *it == Target::All;
+        require(filter.is_none_or(is_valid), || {
+            "`server` selects servers, but the trigger waits for programs\n\
+             hint: name only programs, or only servers"
+                .into()
+        })
     }
 
     fn check_label(&self, label: &str) -> CheckResult {
@@ -342,6 +376,7 @@ impl Scope<'_> {
             receiver: false,
             rest: false,
             programs: false,
+            is_sender_a_program: false,
         };
         let check_filter = |target: &Option<Target>| {
             target
@@ -394,8 +429,9 @@ impl Scope<'_> {
         let servers = ensemble.servers() as u8;
         match target {
             Target::Hosts(_) => require(context.programs, || {
-                "events can be filtered only by servers".into()
+                "only `disk` events can be filtered by programs".into()
             }),
+            Target::Sender if context.is_sender_a_program => Ok(()),
             _ if servers == 0
                 && !matches!(target, Target::All | Target::Rest | Target::Several(_)) =>
             {
@@ -458,9 +494,14 @@ impl Scope<'_> {
             after_effects: 1.., ..
         } = action
         {
-            require(action.host_targets().is_empty(), || {
-                "`after_effects` does not apply to programs".into()
-            })?;
+            require(
+                action.host_targets().is_empty() || context.is_sender_a_program,
+                || {
+                    "`after_effects` applies to programs only after one of their disk operations\n\
+                 hint: add a trigger, as in when = { disk = \"sync\", server = \"db\" }"
+                        .into()
+                },
+            )?;
         }
         for keyed in action.clone().fields() {
             let key = keyed.key;
@@ -485,6 +526,11 @@ impl Scope<'_> {
                     format!("`{key}` is {found}; expected {min} to {max}")
                 })?,
                 Field::Word(word, allowed) => check_one_of(key, word, allowed)?,
+                // A program's files can have any name.
+                Field::File(_)
+                    if self.plan.ensemble.servers() == 0
+                        || context.is_sender_a_program
+                        || !action.host_targets().is_empty() => {}
                 Field::File(Some(prefix)) => check_file_prefix(prefix)?,
                 Field::MaybeServers(None)
                 | Field::Programs(_)

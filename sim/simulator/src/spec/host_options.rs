@@ -1,6 +1,7 @@
 //! The settings of a program's host (its simulated machine): files, start order, supervision and
 //! volumes.
 
+use super::FileSystem;
 use super::hints::{Hint, HintLevel};
 use serde::{Deserialize, Serialize};
 use std::path::{Component, Path};
@@ -32,8 +33,12 @@ pub struct HostOptions {
     pub volumes: Vec<String>,
     /// Whether the host is exempt from all faults except those of the network.
     pub protected: bool,
-    /// Whether a directory change is durable only after that directory is synced.
+    /// Whether the default file system is [`FileSystem::Posix`], on which a directory change is
+    /// durable only after that directory is synced.
     pub directory_sync: bool,
+    /// The file system of the host's disk. `None` means ext4, unless `directory_sync` is set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub file_system: Option<FileSystem>,
     /// The severity of each hint (a report of ZooKeeper misuse). The last entry for a hint applies,
     /// and a hint without an entry produces a warning.
     pub hints: Vec<(Hint, HintLevel)>,
@@ -117,6 +122,10 @@ impl HostOptions {
     pub fn claim(&self, index: usize) -> &ClaimOptions {
         static EXCLUSIVE: LazyLock<ClaimOptions> = LazyLock::new(ClaimOptions::default);
         self.claims.get(index).unwrap_or(&EXCLUSIVE)
+    }
+
+    pub(crate) fn selected_file_system(&self) -> FileSystem {
+        FileSystem::selected(self.file_system, self.directory_sync)
     }
 
     /// Returns the command of each polled claim.

@@ -2,7 +2,7 @@
 //! programs run.
 
 use super::fields::Field;
-use super::{Action, Target};
+use super::{Action, EventPattern, Target, Trigger};
 use std::fmt;
 
 /// A set of hosts, resolved when a fault fires. Convert it into a [`Target`] to use it in a fault.
@@ -62,12 +62,45 @@ impl Target {
         }
     }
 
+    /// Whether the target selects programs and no server.
+    pub(crate) fn is_programs(&self) -> bool {
+        let is_programs = |it: &Target| it.as_hosts().is_some_and(|it| *it != HostTarget::Servers);
+        self.members().into_iter().all(is_programs)
+    }
+
     /// Returns the members of a list, with nested lists flattened, or else the target itself.
     pub fn members(&self) -> Vec<&Target> {
         match self {
             Target::Several(members) => members.iter().flat_map(Target::members).collect(),
             single => vec![single],
         }
+    }
+}
+
+impl Trigger {
+    /// Returns the `server` filter of a trigger that waits for a disk operation.
+    pub fn disk_filter_mut(&mut self) -> Option<&mut Target> {
+        match self {
+            Trigger::On {
+                event: EventPattern::Disk { at, .. },
+                ..
+            } => at.as_mut(),
+            _ => None,
+        }
+    }
+
+    /// Whether the trigger waits for a disk operation of a program. It does if its filter selects
+    /// programs, or if there are no servers.
+    pub(crate) fn waits_for_programs(&self, has_servers: bool) -> bool {
+        let Trigger::On {
+            event: EventPattern::Disk { at, .. },
+            ..
+        } = self
+        else {
+            return false;
+        };
+        let mut members = at.iter().flat_map(Target::members);
+        !has_servers || members.any(Target::is_programs)
     }
 }
 
@@ -101,8 +134,6 @@ impl Action {
         match self {
             Action::Program { fault, .. } => !fault.affects_machine(),
             Action::RollingRestart { .. }
-            | Action::BitRot { .. }
-            | Action::BadRead { .. }
             | Action::SlowStage { .. }
             | Action::ClientMove { .. } => true,
             _ => false,
@@ -122,6 +153,8 @@ impl Action {
             | Action::DiskErrorOnce { target }
             | Action::DiskFull { target }
             | Action::Wipe { target }
+            | Action::BitRot { target, .. }
+            | Action::BadRead { target }
             | Action::ClockJump { target, .. }
             | Action::ClockDrift { target, .. } => Some(target),
             _ => None,

@@ -7,6 +7,7 @@ use super::host_options::{HostOptions, ProgramKind, RestartPolicy};
 use super::host_target::HostTarget;
 use super::limits::PatternBudget;
 use super::properties::{validate_claim, validate_host};
+use crate::spec::{Fault, Target};
 use regex::Regex;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
@@ -309,6 +310,19 @@ fn unknown_program_message(name: &str, programs: &[ProgramSpec]) -> String {
 #[error("{0}")]
 #[non_exhaustive]
 pub struct InvalidTarget(String);
+
+/// Checks the hosts that a fault's action and trigger name, like [`validate_host_targets`].
+///
+/// # Errors
+/// The first problem that was found.
+pub fn validate_fault_hosts(fault: &Fault, programs: &[ProgramSpec]) -> Result<(), InvalidTarget> {
+    if let Some(filter) = fault.trigger.clone().disk_filter_mut() {
+        // A trigger may name any host that a network fault may name.
+        let (between, and) = (filter.clone(), Target::All);
+        validate_host_targets(&Action::Stall { between, and }, programs)?;
+    }
+    validate_host_targets(&fault.action, programs)
+}
 
 /// Checks that the hosts which `action` names exist and are not protected from it.
 ///

@@ -12,6 +12,7 @@ mod commands;
 mod crash_states;
 mod data_loss;
 mod debug;
+mod disks;
 mod divergence;
 mod explanations;
 mod hints;

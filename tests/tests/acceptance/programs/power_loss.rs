@@ -86,7 +86,7 @@ fn an_fsync_covers_only_its_own_directory_or_file_system() {
         (volume, ": >a/f; : >shared/g; sync shared/g", ""),
     ] {
         let script =
-            format!("if mkdir ran; then mkdir a; {steps}; else find . -name f; fi; sleep 99");
+            format!("if mkdir ran; then mkdir a; sync; {steps}; else find . -name f; fi; sleep 99");
         let scenario = shell("store", keys, &script) + &fault("1s", POWER_LOSS, None);
         assert_eq!(
             Outcome::passing(&scenario).printed("store"),
@@ -140,12 +140,12 @@ fn a_file_renamed_or_linked_from_tmp_is_as_durable_as_its_fsyncs() {
     for (steps, after_restart) in [
         ("replace(T, 'f')", "./f:old"),
         ("fsync(t); replace(T, 'f')", "./f:old"),
-        ("replace(T, 'f'); fsync(home)", ""),
+        ("replace(T, 'f'); fsync(home)", "./f:new"),
         ("replace(T, 'f'); fsync(t)", "./f:new"),
         ("sync(); replace(T, 'f'); fsync(home)", "./f:new"),
         (
-            "fsync(t); write(t, b'er'); replace(T, 'f'); fsync(home)",
-            "./f:new",
+            "fsync(t); write(t, b'er'); rename(T, 'g'); fsync(home)",
+            "./f:old|./g:new",
         ),
         ("fsync(t); rename(D, 'g')", "./f:old"),
         ("fsync(t); rename(D, 'g'); fsync(home)", "./f:old|./g/t:new"),

@@ -2,31 +2,38 @@
 //! removed or renumbered.
 
 use zabsim_simulator::internal::spec::fields::Field;
-use zabsim_simulator::internal::spec::{Action, HostTarget, Target};
+use zabsim_simulator::internal::spec::{Action, Fault, HostTarget, Target};
 
 /// Maps a name to its replacement, or to `None` if that host no longer exists.
 type Rename<'a> = &'a dyn Fn(&str) -> Option<String>;
 
-/// Renames or removes each program that `action` names. Returns false if a target or a group
+/// Renames or removes each program that `fault` names. Returns false if a target or a group
 /// becomes empty, in which case the fault must be removed.
-pub(crate) fn rename_hosts(action: &mut Action, rename: Rename<'_>) -> bool {
-    action.fields().into_iter().all(|keyed| match keyed.field {
-        Field::Servers(target) | Field::OtherEnd(target) => rename_target(target, rename),
-        Field::Groups(groups) => groups.iter_mut().all(|group| rename_list(group, rename)),
-        Field::Programs(names) if !names.is_empty() => {
-            *names = names.iter().filter_map(|name| rename(name)).collect();
-            !names.is_empty()
-        }
-        _ => true,
-    })
+pub(crate) fn rename_hosts(fault: &mut Fault, rename: Rename<'_>) -> bool {
+    let filter = fault.trigger.disk_filter_mut();
+    filter.is_none_or(|filter| rename_target(filter, rename))
+        && fault
+            .action
+            .fields()
+            .into_iter()
+            .all(|keyed| match keyed.field {
+                Field::Servers(target) | Field::OtherEnd(target) => rename_target(target, rename),
+                Field::Groups(groups) => groups.iter_mut().all(|group| rename_list(group, rename)),
+                Field::Programs(names) if !names.is_empty() => {
+                    *names = names.iter().filter_map(|name| rename(name)).collect();
+                    !names.is_empty()
+                }
+                _ => true,
+            })
 }
 
-/// Whether `action` refers to a program or a copy by this name.
-pub(crate) fn names_host(action: &Action, name: &String) -> bool {
-    matches!(action, Action::Program { programs, .. } if programs.contains(name))
-        || action
-            .host_targets()
-            .contains(&HostTarget::Program(name.clone()))
+/// Whether `fault` refers to a program or a copy by this name.
+pub(crate) fn names_host(fault: &Fault, name: &String) -> bool {
+    let named = HostTarget::Program(name.clone());
+    let is_in = |filter: &mut Target| filter.members().contains(&&named.clone().into());
+    matches!(&fault.action, Action::Program { programs, .. } if programs.contains(name))
+        || fault.action.host_targets().contains(&named)
+        || fault.trigger.clone().disk_filter_mut().is_some_and(is_in)
 }
 
 /// Renames each target, and removes those whose host no longer exists. Returns false if none

@@ -225,7 +225,7 @@ pub fn with_fewer_copies(scenario: &Scenario, at: usize) -> Option<Option<Scenar
             .plan
             .faults
             .iter()
-            .any(|fault| names_host(&fault.action, name))
+            .any(|fault| names_host(fault, name))
     };
     let (named, others): (Vec<_>, Vec<_>) = program.names().into_iter().partition(is_named);
     let kept: Vec<String> = named
@@ -244,7 +244,7 @@ pub fn with_fewer_copies(scenario: &Scenario, at: usize) -> Option<Option<Scenar
             Some((_, after)) => Some(after.clone()),
             None => (name == program.name || !program.matches_name(name)).then(|| name.to_string()),
         };
-        if !rename_hosts(&mut fault.action, &rename) {
+        if !rename_hosts(fault, &rename) {
             orphans.push(fault.label.clone());
         }
     }

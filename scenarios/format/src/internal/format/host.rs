@@ -6,7 +6,7 @@ use super::reader::{FormatError, Table, Value};
 use super::{duration_text, hints, properties, quoted};
 use zabsim_simulator::internal::spec::limits::PatternBudget;
 use zabsim_simulator::internal::spec::{
-    FileSource, HostOptions, ProgramKind, Readiness, Requirement, RestartPolicy,
+    FileSource, FileSystem, HostOptions, ProgramKind, Readiness, Requirement, RestartPolicy,
 };
 
 /// The keywords of `restart_on`. The first is the default.
@@ -66,7 +66,7 @@ pub(super) fn read(
         .transpose()?;
     host.volumes = strings("volumes")?;
     host.protected = flag("protected")?;
-    host.directory_sync = flag("directory_sync")?;
+    (host.directory_sync, host.file_system) = read_file_system(table)?;
     if let Some(levels) = table.get("hints") {
         host.hints = hints::read(&levels)?;
     }
@@ -87,6 +87,22 @@ pub(super) fn read(
     }
     properties::read(table, &mut host)?;
     Ok(host)
+}
+
+/// Reads `file_system`, and the older `directory_sync`, which selects `"posix"`.
+pub(super) fn read_file_system(
+    table: &Table<'_>,
+) -> Result<(bool, Option<FileSystem>), FormatError> {
+    let directory_sync = (table.get("directory_sync")).map_or(Ok(false), |it| it.bool())?;
+    let Some(value) = table.get("file_system") else {
+        return Ok((directory_sync, None));
+    };
+    match value.word(&FileSystem::NAMES)? {
+        named if directory_sync && named != FileSystem::Posix => Err(value.error(
+            "`directory_sync = true` selects the file system \"posix\"\nhint: remove `directory_sync`",
+        )),
+        named => Ok((directory_sync, Some(named))),
+    }
 }
 
 fn string(value: &Value<'_>) -> Result<String, FormatError> {
@@ -160,6 +176,7 @@ pub(super) fn write(host: &HostOptions) -> String {
         ("volumes", list(&host.volumes)),
         ("protected", flag(host.protected)),
         ("directory_sync", flag(host.directory_sync)),
+        ("file_system", host.file_system.map(|it| quoted(it.name()))),
         ("hints", hints::write(&host.hints)),
         ("user", host.user.map(|id| id.to_string())),
         ("memory_mib", host.memory_mib.map(|mib| mib.to_string())),

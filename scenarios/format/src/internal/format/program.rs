@@ -9,7 +9,7 @@ use zabsim_simulator::internal::spec::limits::{
 };
 use zabsim_simulator::internal::spec::{Action, ClaimOptions};
 use zabsim_simulator::internal::{
-    COPIES_MAX, ClaimSpec, Lapse, Part, PlanEntry, ProgramSpec, WHAT, validate_host_targets,
+    COPIES_MAX, ClaimSpec, Lapse, Part, PlanEntry, ProgramSpec, WHAT, validate_fault_hosts,
     validate_programs,
 };
 
@@ -126,7 +126,7 @@ pub(super) fn expand_program_names(
     }
     for (index, fault) in scenario.plan.faults.iter().enumerate() {
         let entry = PlanEntry::Fault(index, Part::Action);
-        validate_host_targets(&fault.action, programs)
+        validate_fault_hosts(fault, programs)
             .map_err(|reason| locations.error(Some(entry), reason.to_string()))?;
     }
     Ok(())

@@ -38,6 +38,7 @@ pub(super) fn read(top: &Table<'_>) -> Result<Option<RealServerSettings>, Format
             ));
         }
     };
+    let (directory_sync, file_system) = super::host::read_file_system(&table)?;
     let server = RealServerSettings {
         program,
         environment: read_environment(&table)?,
@@ -50,7 +51,8 @@ pub(super) fn read(top: &Table<'_>) -> Result<Option<RealServerSettings>, Format
                 .collect::<Result<_, FormatError>>()?,
         },
         speaks_zab: table.get("zab").map_or(Ok(true), |zab| zab.bool())?,
-        directory_sync: (table.get("directory_sync")).map_or(Ok(false), |needed| needed.bool())?,
+        directory_sync,
+        file_system,
     };
     table.finish()?;
     Ok(Some(server))
@@ -92,6 +94,9 @@ pub(super) fn write(server: &RealServerSettings) -> String {
     }
     if server.directory_sync {
         out.push_str("directory_sync = true\n");
+    }
+    if let Some(file_system) = server.file_system {
+        out.push_str(&format!("file_system = {}\n", quoted(file_system.name())));
     }
     out.push_str(&write_environment(&server.environment));
     if !server.configuration.is_empty() {

@@ -24,7 +24,7 @@ pub const TRIGGERS: &[(&str, &str)] = &[
     ),
     (
         r#"when = { disk = "sync" }"#,
-        "a server starts this disk operation; filter with `file` (a name prefix) and `server`",
+        "a server or program does this disk operation; filter with `file` (a name prefix) and `server`",
     ),
     (
         r#"when = { note = "established" }"#,

@@ -1,6 +1,7 @@
 //! The inputs and outputs of a program.
 
 use super::codec::{Field, encode_enum};
+use super::files::FileEvent;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, SocketAddrV6};
 
 /// The part of [`WINDOW`](super::WINDOW) that is the receiver's buffer, in bytes. The rest waits in
@@ -309,6 +310,11 @@ pub enum Control {
         /// The signal number.
         signal: i32,
     },
+    /// Makes one read of a file that the host has written return too little or the wrong data.
+    BadRead {
+        /// The number of such reads that succeed first.
+        skipped: u32,
+    },
     /// Delays every write to a file. Requires a [`DiskSetup`](super::DiskSetup).
     WriteDelay {
         /// The minimum delay.
@@ -339,6 +345,7 @@ encode_enum!(Control {
     33 Ipv6Datagram { from to bytes }
     34 Ipv6PortUnreachable { from to }
     3 Signal { signal }
+    7 BadRead { skipped }
     4 WriteDelay { min_ns max_ns }
     5 Address { address }
     6 Reseed { seed switches }
@@ -465,6 +472,12 @@ pub enum Event {
         /// A noun phrase that names the limit.
         limit: String,
     },
+    /// A file operation, for zabsim's own disk model. Other callers receive an [`Output`] instead.
+    #[doc(hidden)]
+    File {
+        /// The operation.
+        event: FileEvent,
+    },
     /// An fsync returned the error that [`Input::Disk`] requested.
     SyncFailed {
         /// The file's native inode number, or 0 for `sync` and `syncfs`.
@@ -508,6 +521,7 @@ encode_enum!(Event {
     20 WroteShared { path }
     5 Read { path }
     8 Listed { path digest }
+    14 File { event }
     9 SyncFailed { file }
     10 DirectorySynced { path }
     6 Warning { message }

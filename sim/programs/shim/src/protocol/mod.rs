@@ -8,16 +8,20 @@
 mod checkpoint;
 mod codec;
 pub mod dns;
+mod files;
 mod frames;
 mod host;
 pub mod inspection;
 mod messages;
+mod ranges;
 
 pub use checkpoint::{Freezing, FrozenProcess, InodeKey, LockCall, Restore};
 pub use codec::{Field, frame};
+pub use files::{ALL_FILES, FileEvent, PAGE_BYTES, SECTOR_BYTES, WHOLE_FILE};
 pub use frames::{DiskSetup, Mount, Report, Request, Resume, Setup};
 pub use host::{Boot, Epoch, IpFamily, ipv6_address};
 pub use messages::{Control, Event, Input, Output, RECEIVE_WINDOW, TIME_WAIT_NS};
+pub use ranges::Ranges;
 
 /// Maximum number of bytes on a connection that are sent but not yet read.
 pub const WINDOW: usize = 256 << 10;

@@ -169,7 +169,7 @@ fn may_target(action: &Action, name: &str, program: &ProgramSpec) -> bool {
             named == name || *named == program.name
         }
         Some(hosts) => *hosts != HostTarget::Servers,
-        None => matches!(member, Target::All | Target::Rest),
+        None => matches!(member, Target::All | Target::Rest | Target::Sender),
     })
 }
 

@@ -240,7 +240,7 @@ impl Simulator {
         program.has_peers |= matches!(event, HostEvent::Connected(_) | HostEvent::Contacted);
         let name = program.name.clone();
         match event {
-            // The next three events contain prose, which must not affect the trace hash. Return
+            // The next four events contain prose, which must not affect the trace hash. Return
             // without adding them to the trace.
             HostEvent::Limitation(reason) => {
                 return self.control.halt_at_limitation(&name, &reason);
@@ -248,7 +248,12 @@ impl Simulator {
             HostEvent::Warning(summary) => {
                 return self.log_event(Topic::Process, name, &TimelineEvent::Warning { summary });
             }
-            HostEvent::PowerLost(_) => return self.log_text(Topic::Process, name, summary),
+            HostEvent::PowerLost(_) | HostEvent::Damaged(_) => {
+                return self.log_text(Topic::Process, name, summary);
+            }
+            HostEvent::Triggered(label) => {
+                return self.fire_program_trigger(id.0 as usize - 1, &label);
+            }
             HostEvent::Declared { .. } | HostEvent::Contacted | HostEvent::Traffic { .. } => {}
             HostEvent::Assertion(_) | HostEvent::Operation(_) | HostEvent::Claim(_) => {}
             // The following events are needed only after the run, so they are not added to the

@@ -33,7 +33,9 @@ impl Simulator {
             return selected;
         }
         let action = &self.plan.faults[context.fault].action;
-        let includes_programs = self.servers.is_empty() || !action.host_targets().is_empty();
+        let includes_programs = self.servers.is_empty()
+            || context.ends.program.is_some()
+            || !action.host_targets().is_empty();
         for member in target.members() {
             let hosts = member.as_hosts();
             let matches =
@@ -48,6 +50,7 @@ impl Simulator {
                         Some(HostTarget::Holder(what)) => self.holds_claim(program.name(), what),
                         Some(HostTarget::Programs) => true,
                         Some(HostTarget::Servers) => false,
+                        None if *member == Target::Sender => context.ends.program == Some(*index),
                         None => {
                             includes_programs
                                 && matches!(member, Target::All | Target::Rest)
@@ -110,6 +113,8 @@ impl Simulator {
             Action::Pause { .. } => format!("pauses {names}"),
             Action::NewAddress { .. } => format!("changes the address of {names}"),
             Action::Wipe { .. } => format!("wipes the disk of {names}"),
+            Action::BitRot { .. } => format!("corrupts the disk of {names} before its next start"),
+            Action::BadRead { .. } => format!("corrupts one disk read of {names}"),
             Action::SlowDisk { .. } => format!("slows the disk of {names}"),
             Action::DiskFull { .. } => format!("fills the disk of {names}"),
             Action::ClockJump { by_us, .. } => format!(
@@ -146,6 +151,10 @@ impl Simulator {
                 injection,
                 extra_us,
             },
+            Action::BitRot { .. } => HostOrder::BitRot {
+                fault: context.fault,
+            },
+            Action::BadRead { .. } => HostOrder::BadRead,
             Action::DiskFull { .. } => HostOrder::FillDisk { injection },
             Action::ClockDrift { ppm, .. } => HostOrder::Drift { injection, ppm },
             Action::ClockJump { by_us, .. } => HostOrder::MoveClock(by_us as i64),

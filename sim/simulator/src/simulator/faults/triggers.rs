@@ -3,9 +3,10 @@
 
 use crate::environment::network::Node;
 use crate::faults::{
-    EventKind, ProtocolEvent, disk_event, note_name, note_peer, service_note_name, sync_marks,
+    Ends, EventKind, ProtocolEvent, disk_event, note_name, note_peer, service_note_name, sync_marks,
 };
 use crate::simulator::Simulator;
+use crate::spec::{HostTarget, Target};
 use zabsim_server::Effect;
 use zabsim_types::ServerId;
 
@@ -80,6 +81,42 @@ impl Simulator {
         {
             let kind = kind(client as u32 + 1);
             self.fire_triggers(usize::from(server.0) - 1, None, kind);
+        }
+    }
+
+    /// Counts a file operation of the program at this index, and returns the faults that it
+    /// triggers. The operation matches the entries `names` of `DISK_OPS`.
+    pub(in crate::simulator) fn count_program_operation(
+        &mut self,
+        program: usize,
+        names: &[&str],
+        file: &str,
+    ) -> Vec<usize> {
+        let program = &self.programs()[program];
+        let selects = |member: &Target| match member.as_hosts() {
+            Some(HostTarget::Program(name) | HostTarget::AnyCopy(name)) => {
+                program.matches_name(name)
+            }
+            Some(HostTarget::Holder(what)) => self.holds_claim(program.name(), what),
+            Some(HostTarget::Servers) => false,
+            Some(HostTarget::Programs) | None => true,
+        };
+        let mut waiting = self.faults.nemesis.program_triggers(self.now, names, file);
+        waiting.retain(|(_, filter)| {
+            (filter.as_ref()).is_none_or(|it| it.members().into_iter().any(selects))
+        });
+        let faults = waiting.into_iter().map(|(fault, _)| fault);
+        (faults.filter(|fault| self.faults.nemesis.count_trigger(*fault))).collect()
+    }
+
+    /// Fires the fault with this label, which the program at this index has triggered.
+    pub(in crate::simulator) fn fire_program_trigger(&mut self, program: usize, label: &str) {
+        if let Some(fault) = self.plan.faults.iter().position(|it| it.label == label) {
+            let ends = Ends {
+                program: Some(program),
+                ..Ends::default()
+            };
+            self.fire_fault(fault, ends);
         }
     }
 

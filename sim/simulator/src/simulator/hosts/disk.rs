@@ -1,391 +1,362 @@
-//! The disk of a host. A *host* is the simulated machine of a program or real server. Its disk
-//! consists of real files and an undo log.
+//! The disk of a *host*, the simulated machine of a program or real server.
 //!
-//! The *shim* intercepts the system calls of the host's processes. It reports each file change as
-//! an `Output`, with enough data to undo the change.
+//! The host's real files are its page cache, so they always show the latest data. This module keeps
+//! what is needed to take them back to a state that the disk could hold: the earlier versions of
+//! dirty pages (`cache.rs`) and the uncommitted changes to metadata (`journal.rs`). Syncs and the
+//! passing of time discard those records, and a power loss undoes some of the rest (`crash.rs`).
 //!
-//! A host's processes can run ahead of the simulator's virtual time. If they are killed, the
-//! changes that they made after the simulator's current time are rolled back. If the machine
-//! crashes, unsynced changes may be lost too.
+//! A host's processes can run ahead of the simulator's virtual time. If they are killed, their
+//! changes after the simulator's current time are rolled back. Files outside the host's directory
+//! are never changed.
 //!
-//! An fsync makes its file durable along with all directory changes, as the ext4 and XFS journals
-//! do. With `directory_sync`, a directory change is durable only once that directory is synced.
-//! Renames and file creations become durable in order. Files outside the host's directory are
-//! never rolled back.
+//! Each change has a *sequence number*, which orders it among all changes to the disk.
 
-use crate::spec::Unsynced;
+mod cache;
+mod crash;
+mod files;
+mod journal;
+mod mappings;
+
+pub(crate) use crash::Loss;
+pub(crate) use files::Files;
+
+use crate::spec::FileSystem;
 use crate::spec::random::Stream;
-use std::fmt;
-use std::fs::{self, File, OpenOptions};
+use cache::CachedFile;
+use journal::{Entry, Journal};
+use mappings::{Mappings, Store};
 use std::io;
-use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
-use std::path::{Path, PathBuf};
-use zabsim_collections::{CompactSort, Lookup};
-use zabsim_programs::Output;
+use zabsim_collections::Lookup;
+use zabsim_programs::files::{ALL_FILES, FileEvent, WHOLE_FILE};
+use zabsim_types::Time;
 
-/// The unit of atomic disk writes, in bytes.
-const SECTOR: u64 = 512;
-
-/// The inode number that the shim reports for `sync` and `syncfs`.
-const ALL_FILES: u64 = 0;
+/// The time after which background writeback has written a dirty page, in microseconds. It is the
+/// sum of Linux's defaults for `vm.dirty_expire_centisecs` and `vm.dirty_writeback_centisecs`.
+const WRITEBACK_US: u64 = 35_000_000;
+/// The interval between two commits of ext4's journal (`commit=5`), in microseconds.
+const EXT4_COMMIT_US: u64 = 5_000_000;
+/// The interval between two writes of XFS's log (`fs.xfs.xfssyncd_centisecs`), in microseconds.
+const XFS_COMMIT_US: u64 = 30_000_000;
+/// The time that a periodic commit can be late, in microseconds.
+const COMMIT_SLACK_US: u64 = 1_000_000;
+/// The interval at which old records are discarded to save memory, in microseconds.
+const SWEEP_US: u64 = 5_000_000;
 
 /// A host's files and their unsynced changes.
+#[derive(Clone)]
 pub(crate) struct Disk {
-    /// The real directory that holds the disk's files.
-    directory: PathBuf,
-    /// The directory that preserves removed and replaced files, so that they can be restored.
-    preserved_directory: PathBuf,
-    /// The parent of the host's temporary directories, from which files can be renamed or linked
-    /// onto the disk.
-    scratch: PathBuf,
-    /// The unsynced writes with their sequence numbers, by inode.
-    writes: Lookup<u64, Vec<(u64, Output)>>,
-    /// The unsynced creations, renames and removals, with their sequence numbers.
-    directory_changes: Vec<(u64, Output)>,
-    /// The sequence number of the latest change.
-    last_sequence: u64,
-    /// Decides which unsynced changes survive a crash.
-    crash_stream: Stream,
-    /// Whether a directory change is durable only after that directory is synced.
-    directory_sync: bool,
+    files: Files,
+    file_system: FileSystem,
+    /// The files that have dirty pages or holes, by inode.
+    cache: Lookup<u64, CachedFile>,
+    journal: Journal,
+    mappings: Mappings,
+    /// The syncs in progress, by thread.
+    syncs: Lookup<i32, Sync>,
+    /// The sequence number of the next change.
+    sequence: u64,
+    next_sweep: Time,
+    /// Decides which unsynced changes survive a crash, and which bit a fault flips.
+    stream: DiskStream,
 }
 
-impl Clone for Disk {
-    fn clone(&self) -> Disk {
-        Disk {
-            directory: self.directory.clone(),
-            preserved_directory: self.preserved_directory.clone(),
-            scratch: self.scratch.clone(),
-            writes: self.writes.clone(),
-            directory_changes: self.directory_changes.clone(),
-            crash_stream: self.crash_stream.duplicate(),
-            ..*self
-        }
+/// A random stream whose clone, in a checkpoint, has the same future numbers.
+struct DiskStream(Stream);
+
+impl Clone for DiskStream {
+    fn clone(&self) -> DiskStream {
+        DiskStream(self.0.duplicate())
     }
 }
 
-/// The effect of a machine crash on one unsynced write.
-enum WriteOutcome {
-    Lost,
-    /// Only a prefix survives. A write that has no `torn_suffix` is kept whole.
-    Torn,
-    Kept,
-}
-
-/// The numbers of unsynced changes that a crash lost, tore and kept.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Loss {
-    pub(crate) lost: usize,
-    pub(crate) torn: usize,
-    pub(crate) kept: usize,
-}
-
-impl fmt::Display for Loss {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let all = self.lost + self.torn + self.kept;
-        match all {
-            0 => write!(f, "nothing was unsynced"),
-            _ => write!(
-                f,
-                "of {all} unsynced changes {} are lost, {} torn",
-                self.lost, self.torn
-            ),
-        }
-    }
+/// A sync in progress. See [`FileEvent::SyncStarted`] for the fields without a comment.
+#[derive(Clone)]
+struct Sync {
+    file: u64,
+    range: (u64, u64),
+    is_data_only: bool,
+    directory: Option<Vec<u8>>,
+    /// The sync covers the changes whose sequence numbers are below this one.
+    before: u64,
 }
 
 impl Disk {
-    /// Creates a disk for the files in `directory`. Removed files are preserved in
-    /// `preserved_directory`.
-    pub(crate) fn new(
-        directory: PathBuf,
-        preserved_directory: PathBuf,
-        scratch: PathBuf,
-        crash_stream: Stream,
-        directory_sync: bool,
-    ) -> Disk {
+    pub(crate) fn new(files: Files, file_system: FileSystem, stream: Stream) -> Disk {
         Disk {
-            directory,
-            preserved_directory,
-            scratch,
-            writes: Lookup::new(),
-            directory_changes: Vec::new(),
-            last_sequence: 0,
-            crash_stream,
-            directory_sync,
+            files,
+            file_system,
+            cache: Lookup::new(),
+            journal: Journal::default(),
+            mappings: Mappings::default(),
+            syncs: Lookup::new(),
+            sequence: 0,
+            next_sweep: Time::ZERO,
+            stream: DiskStream(stream),
         }
     }
 
-    /// Records a file change or sync at the current virtual time. Other outputs are ignored.
-    pub(crate) fn record(&mut self, output: Output) {
-        self.last_sequence += 1;
-        match output {
-            Output::Synced {
-                file: ALL_FILES, ..
-            } => self.flush(),
-            Output::Synced { file, .. } => {
-                self.writes.remove(&file);
-                if !self.directory_sync {
-                    self.directory_changes.clear();
-                }
+    /// Records a file operation that occurs at `now`.
+    pub(crate) fn record(&mut self, now: Time, event: FileEvent) {
+        if now >= self.next_sweep {
+            self.write_back(now);
+        }
+        match event {
+            FileEvent::Created { file } => {
+                self.cache.remove(&file);
+                self.journal.forget(file);
+                self.mappings.remove(file);
             }
-            Output::Wrote { file, .. } => self
-                .writes
-                .entry(file)
-                .or_default()
-                .push((self.last_sequence, output)),
-            Output::Made { .. } | Output::Moved { .. } | Output::Removed { .. } => {
-                self.directory_changes.push((self.last_sequence, output))
-            }
-            _ => {}
-        }
-    }
-
-    /// Makes the changes to a directory's entries durable. This compares only the reported paths
-    /// and does not inspect the real files, because those may be ahead of virtual time.
-    pub(crate) fn sync_directory(&mut self, path: &[u8]) {
-        let mut directory = self.path(path);
-        let mut earlier = std::mem::take(&mut self.directory_changes);
-        while let Some((number, mut change)) = earlier.pop() {
-            // A rename is atomic, so syncing either of its directories is enough.
-            let paths: Vec<_> = paths_of(&mut change).map(|path| self.path(path)).collect();
-            let is_synced = paths.iter().any(|path| path.parent() == Some(&*directory));
-            if let [from, to] = &paths[..] {
-                if is_synced {
-                    Self::move_changes(&mut earlier, from, to);
-                } else if let Ok(rest) = directory.strip_prefix(to) {
-                    // This rename is still unsynced, so earlier changes refer to the directory by
-                    // its old path.
-                    directory = from.join(rest);
-                }
-            }
-            if !is_synced {
-                self.directory_changes.push((number, change));
-            }
-        }
-        self.directory_changes.reverse();
-    }
-
-    /// Rewrites the paths in `changes` that are inside the directory `from`, whose rename to `to`
-    /// has become durable.
-    fn move_changes(changes: &mut [(u64, Output)], from: &Path, to: &Path) {
-        let [from, to] = [from, to].map(|path| [path.as_os_str().as_bytes(), b"/"].concat());
-        for path in changes.iter_mut().flat_map(|(_, change)| paths_of(change)) {
-            if let Some(rest) = path.strip_prefix(&from[..]) {
-                *path = [&to[..], rest].concat();
-            }
-        }
-    }
-
-    /// Returns the end offset of a file's last unsynced write, or `None` if it has none.
-    pub(crate) fn end_of_unsynced(&self, inode: u64) -> Option<u64> {
-        match self.writes.get(&inode)?.last()? {
-            (_, Output::Wrote { at, length, .. }) => Some(at + length),
-            _ => None,
-        }
-    }
-
-    /// Makes the unsynced writes refer to the file copies that restoring a checkpoint has created.
-    /// `copies` maps each original inode number to that of its copy.
-    pub(super) fn renumber_inodes(&mut self, copies: &Lookup<u64, u64>) {
-        for (inode, mut writes) in std::mem::take(&mut self.writes).into_any_order() {
-            (writes.iter_mut()).for_each(|(_, write)| renumber(write, copies));
-            self.writes.insert(copy_of(inode, copies), writes);
-        }
-    }
-
-    /// Treats all changes so far as durable.
-    pub(crate) fn flush(&mut self) {
-        self.writes.clear();
-        self.directory_changes.clear();
-    }
-
-    /// Rolls back the changes that the processes made after the simulator's current time. `ahead`
-    /// lists them oldest first.
-    pub(crate) fn roll_back(&mut self, ahead: Vec<Output>) -> io::Result<()> {
-        let mut inodes = InodeIndex::default();
-        for change in ahead.iter().rev() {
-            self.undo(change, &mut inodes)?;
-        }
-        Ok(())
-    }
-
-    /// Applies a crash by rolling back the unsynced changes that do not survive. A machine crash
-    /// also removes all temporary files.
-    pub(crate) fn crash(&mut self, unsynced: Unsynced) -> io::Result<Loss> {
-        let mut loss = Loss::default();
-        if unsynced == Unsynced::Kept {
-            // Only the process crashed. The changes stay unsynced, so a later machine crash can
-            // lose them.
-            let writes = self.writes.in_any_order().map(|(_, writes)| writes.len());
-            loss.kept = self.directory_changes.len() + writes.sum::<usize>();
-            return Ok(loss);
-        }
-        let changes = self.take_changes()?;
-        let is_directory_change = |change: &Output| !matches!(change, Output::Wrote { .. });
-        let directory_changes = changes
-            .iter()
-            .filter(|change| is_directory_change(change))
-            .count();
-        // A prefix of the directory changes survives, and any subset of the writes.
-        let surviving_prefix = match unsynced {
-            Unsynced::Lost => 0,
-            Unsynced::Torn | Unsynced::Kept => directory_changes,
-            Unsynced::Drawn => self.crash_stream.below(directory_changes as u64 + 1) as usize,
-        };
-        let last_write = changes
-            .iter()
-            .rposition(|change| !is_directory_change(change));
-        let (mut inodes, mut position) = (InodeIndex::default(), directory_changes);
-        for (at, change) in changes.iter().enumerate().rev() {
-            if is_directory_change(change) {
-                position -= 1;
-                match position >= surviving_prefix {
-                    true => self.undo(change, &mut inodes)?,
-                    false => {
-                        loss.kept += 1;
-                        continue;
-                    }
-                }
-                loss.lost += 1;
-                continue;
-            }
-            let outcome = match unsynced {
-                Unsynced::Lost => WriteOutcome::Lost,
-                Unsynced::Torn if Some(at) == last_write => WriteOutcome::Torn,
-                Unsynced::Torn | Unsynced::Kept => WriteOutcome::Kept,
-                Unsynced::Drawn => match self.crash_stream.below(3) {
-                    0 => WriteOutcome::Lost,
-                    1 => WriteOutcome::Torn,
-                    _ => WriteOutcome::Kept,
-                },
-            };
-            match (outcome, torn_suffix(change)) {
-                (WriteOutcome::Lost, _) => {
-                    self.undo(change, &mut inodes)?;
-                    loss.lost += 1;
-                }
-                (WriteOutcome::Torn, Some(rest)) => {
-                    self.undo(&rest, &mut inodes)?;
-                    loss.torn += 1;
-                }
-                _ => loss.kept += 1,
-            }
-        }
-        // The temporary directories themselves remain, because symbolic links may point to them.
-        for entry in fs::read_dir(&self.scratch)? {
-            let temporary = entry?;
-            if temporary.file_type()?.is_dir() {
-                fs::set_permissions(temporary.path(), fs::Permissions::from_mode(0o1777))?;
-                zabsim_programs::empty_directory(&temporary.path())?;
-            }
-        }
-        Ok(loss)
-    }
-
-    /// Removes and returns the unsynced changes to this disk's own files, oldest first.
-    fn take_changes(&mut self) -> io::Result<Vec<Output>> {
-        let (mut changes, mut inodes) = (
-            std::mem::take(&mut self.directory_changes),
-            InodeIndex::default(),
-        );
-        changes.retain(|(_, change)| self.has_paths_of(change));
-        for (inode, writes) in std::mem::take(&mut self.writes).into_any_order() {
-            if inodes.path_of(inode, self)?.is_some() {
-                changes.extend(writes);
-            }
-        }
-        changes.compact_sort_by_key(|(number, _)| *number);
-        Ok(changes.into_iter().map(|(_, change)| change).collect())
-    }
-
-    /// Whether all paths in `change` are on this disk, after following links. The source of a
-    /// rename may also be a temporary file.
-    fn has_paths_of(&self, change: &Output) -> bool {
-        let is_on_disk = |path: &[u8]| {
-            let path = self.path(path);
-            let parent = path
-                .ancestors()
-                .skip(1)
-                .find_map(|part| part.canonicalize().ok());
-            parent.is_some_and(|parent| parent.starts_with(&self.directory))
-        };
-        match change {
-            Output::Made { path } | Output::Removed { path, .. } => is_on_disk(path),
-            Output::Moved { from, to, .. } => {
-                (is_on_disk(from) || self.path(from).starts_with(&self.scratch)) && is_on_disk(to)
-            }
-            _ => true,
-        }
-    }
-
-    /// Reverts one change in the real files. Changes outside this disk are left alone.
-    fn undo(&self, change: &Output, inodes: &mut InodeIndex) -> io::Result<()> {
-        match change {
-            _ if !self.has_paths_of(change) => Ok(()),
-            Output::Wrote {
+            FileEvent::Wrote {
                 file,
                 at,
                 length,
                 size,
                 old,
+                ..
             } => {
-                let Some(path) = inodes.path_of(*file, self)? else {
-                    return Ok(());
+                let range = (at, at + length);
+                let mapped = self.mappings.write(&self.files, file, range, size);
+                let (range, old) = mapped.unwrap_or((range, old));
+                self.write(now, file, range, size, &old);
+            }
+            FileEvent::Resized {
+                file,
+                from,
+                to,
+                ref old,
+                is_last,
+                ..
+            } => {
+                if to < from {
+                    let stores = self.mappings.truncate(&self.files, file, (to, from), old);
+                    self.write_stores(stores);
+                }
+                let cached = self.cache.entry(file).or_default();
+                cached.add_hole(from, to);
+                cached.is_in_writeback = false;
+                self.add_to_journal(now, event);
+                self.sequence += u64::from(is_last);
+            }
+            FileEvent::Linked { .. }
+            | FileEvent::Unlinked { .. }
+            | FileEvent::Renamed { .. }
+            | FileEvent::ModeChanged { .. } => {
+                self.add_to_journal(now, event);
+                self.sequence += 1;
+            }
+            FileEvent::WritebackStarted { file, range } => {
+                self.collect_stores(file, range);
+                let due = self.committed_by(now);
+                let file = self.cache.entry(file).or_default();
+                file.start_writeback(range, due);
+            }
+            FileEvent::SyncStarted {
+                thread,
+                file,
+                range,
+                is_data_only,
+                directory,
+            } => {
+                self.collect_stores(file, range);
+                let sync = Sync {
+                    file,
+                    range,
+                    is_data_only,
+                    directory,
+                    before: self.sequence,
                 };
-                // The program may have made the file read-only after the write.
-                let permissions = fs::metadata(&path)?.permissions();
-                fs::set_permissions(&path, fs::Permissions::from_mode(0o600))?;
-                let open = OpenOptions::new().write(true).open(path)?;
-                open.set_permissions(permissions)?;
-                undo_write(&open, *at, *length, *size, old)
+                self.syncs.insert(thread, sync);
             }
-            Output::Made { path } => {
-                inodes.invalidate();
-                ignore_expected_rollback_error(fs::remove_file(self.path(path)))
-            }
-            Output::Moved { from, to, kept } => {
-                inodes.invalidate();
-                self.recreate_parents(from)?;
-                ignore_expected_rollback_error(fs::rename(self.path(to), self.path(from)))?;
-                self.restore(*kept, to)
-            }
-            Output::Removed { path, kept } => {
-                inodes.invalidate();
-                self.restore(*kept, path)
-            }
-            _ => Ok(()),
+            FileEvent::SyncEnded {
+                thread, has_failed, ..
+            } => match self.syncs.remove(&thread) {
+                Some(sync) if has_failed => self.fail_sync(&sync),
+                Some(sync) => self.finish_sync(&sync),
+                None => {}
+            },
+            FileEvent::Mapped { file, path } => self.mappings.add(&self.files, now, file, &path),
+            FileEvent::Misread { .. } => {}
         }
     }
 
-    /// Recreates the missing parent directories of `path`, because the shim does not report the
-    /// removal of a directory.
-    fn recreate_parents(&self, path: &[u8]) -> io::Result<()> {
-        ignore_expected_rollback_error(
-            self.path(path)
-                .parent()
-                .map_or(Ok(()), super::directory::create_for_host),
-        )
-    }
-
-    /// Links the preserved file with the number `kept` back to `path`. Zero means that no file was
-    /// preserved.
-    fn restore(&self, kept: u32, path: &[u8]) -> io::Result<()> {
-        self.recreate_parents(path)?;
-        match kept {
-            0 => Ok(()),
-            kept => ignore_expected_rollback_error(fs::hard_link(
-                self.preserved_directory.join(kept.to_string()),
-                self.path(path),
-            )),
+    /// Returns the time by which the journal has committed a change that is made at `at`.
+    fn committed_by(&self, at: Time) -> Time {
+        match self.file_system {
+            FileSystem::Ext4 => at.plus(EXT4_COMMIT_US + COMMIT_SLACK_US),
+            FileSystem::Xfs => at.plus(XFS_COMMIT_US + COMMIT_SLACK_US),
+            FileSystem::Posix => Time(u64::MAX),
         }
     }
 
-    /// Resolves a path that the shim reported against the host's directory.
-    fn path(&self, path: &[u8]) -> PathBuf {
-        self.directory
-            .join(Path::new(std::ffi::OsStr::from_bytes(path)))
+    fn add_to_journal(&mut self, now: Time, change: FileEvent) {
+        self.journal.push(Entry {
+            sequence: self.sequence,
+            due: self.committed_by(now),
+            change,
+        });
+    }
+
+    /// Records a write to a file that had `size` bytes, of which `old` were in `range`.
+    fn write(&mut self, at: Time, file: u64, range: (u64, u64), size: u64, old: &[u8]) {
+        let write = cache::Write {
+            sequence: self.sequence,
+            at,
+            due: self.committed_by(at.plus(WRITEBACK_US)),
+        };
+        self.sequence += 1;
+        let file = self.cache.entry(file).or_default();
+        file.write(write, range, size, old);
+    }
+
+    /// Records the stores through mappings to a range of `file`, or to [`ALL_FILES`], as writes.
+    fn collect_stores(&mut self, file: u64, range: (u64, u64)) {
+        let stores = self.mappings.collect(&self.files, file, range);
+        self.write_stores(stores);
+    }
+
+    fn write_stores(&mut self, stores: Vec<Store>) {
+        let at = self.mappings.collected_at();
+        for store in stores {
+            self.write(at, store.file, store.range, store.range.1, &store.old);
+        }
+    }
+
+    /// Prepares for a step of the host's processes, which starts at `now`. Stores through mappings
+    /// are collected periodically, because their age decides whether a crash can lose them.
+    pub(crate) fn begin_step(&mut self, now: Time) {
+        if now >= self.mappings.collected_at().plus(SWEEP_US) {
+            self.collect_stores(ALL_FILES, WHOLE_FILE);
+            self.mappings.set_collected_at(now);
+        }
+    }
+
+    /// Makes durable what the kernel must have written in the background by `now`.
+    fn write_back(&mut self, now: Time) {
+        self.next_sweep = now.plus(SWEEP_US);
+        if self.file_system != FileSystem::Posix {
+            self.commit(self.journal.due_before(now));
+            for file in self.cache.values_in_any_order() {
+                file.make_durable(WHOLE_FILE, |write| write.due <= now);
+            }
+        }
+        self.cache.retain(|_, file| !file.is_empty());
+    }
+
+    fn finish_sync(&mut self, sync: &Sync) {
+        let is_posix = self.file_system == FileSystem::Posix;
+        let committed = match (&sync.directory, self.file_system) {
+            _ if sync.file == ALL_FILES => sync.before,
+            (Some(_), FileSystem::Ext4) => sync.before,
+            (Some(path), FileSystem::Xfs) => (self.journal.after_entries_of(path, sync.before))
+                .max(self.journal.after_changes_to(sync.file, false)),
+            _ if is_posix => {
+                let directory = sync.directory.as_deref();
+                for entry in self.journal.take_own(sync.file, directory, sync.before) {
+                    self.apply_committed(entry);
+                }
+                0
+            }
+            // The journal commits only if the file's own metadata has changed.
+            _ => {
+                let data = self.cache.get(&sync.file);
+                let data = data.map(|it| it.needs_commit(sync.range, sync.is_data_only));
+                // XFS's `fdatasync` skips only timestamps.
+                let skips_names = sync.is_data_only && self.file_system == FileSystem::Ext4;
+                let metadata = self.journal.after_changes_to(sync.file, skips_names);
+                data.unwrap_or(0).max(metadata)
+            }
+        };
+        self.commit(committed.min(sync.before));
+        self.for_files_of(sync, |file| {
+            file.make_durable(sync.range, |write| write.sequence < sync.before);
+        });
+    }
+
+    /// Drops the dirty data of a failed sync, as Linux does. It stays readable until a crash.
+    fn fail_sync(&mut self, sync: &Sync) {
+        self.for_files_of(sync, |file| file.fail(sync.range, sync.before));
+    }
+
+    fn for_files_of(&mut self, sync: &Sync, change: impl FnMut(&mut CachedFile)) {
+        match sync.file {
+            ALL_FILES => self.cache.values_in_any_order().for_each(change),
+            file => self.cache.get_mut(&file).into_iter().for_each(change),
+        }
+    }
+
+    /// Commits the journal's entries whose sequence numbers are below `before`.
+    fn commit(&mut self, before: u64) {
+        while let Some(entry) = self.journal.pop_before(before) {
+            self.apply_committed(entry);
+        }
+    }
+
+    /// Updates the cache for a change to metadata that has become durable.
+    fn apply_committed(&mut self, mut entry: Entry) {
+        let file = entry.change.file_mut().copied();
+        let Some(file) = file.and_then(|file| self.cache.get_mut(&file)) else {
+            return;
+        };
+        let is_earlier = |write: &cache::Write| write.sequence < entry.sequence;
+        match (&entry.change, self.file_system) {
+            // With `auto_da_alloc`, ext4 writes a file's data before the file replaces another.
+            (FileEvent::Renamed { replaces: true, .. }, FileSystem::Ext4) => {
+                file.make_durable(WHOLE_FILE, is_earlier);
+            }
+            (&FileEvent::Resized { to, .. }, file_system) => {
+                // XFS writes appended data before it logs a size that includes it.
+                if file_system == FileSystem::Xfs
+                    && let Some(size) = file.durable_size(entry.sequence).filter(|it| *it < to)
+                {
+                    file.make_durable((size, to), is_earlier);
+                }
+                file.commit_size(entry.sequence, to);
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns the end offset of the last write that the thread's sync makes durable, or `None` if
+    /// there is no such write.
+    pub(crate) fn end_of_sync(&self, thread: i32) -> Option<u64> {
+        let sync = self.syncs.get(&thread)?;
+        self.cache.get(&sync.file)?.end_of_last_write(sync.before)
+    }
+
+    /// Treats all changes so far as durable.
+    pub(crate) fn flush(&mut self) {
+        self.cache.clear();
+        self.journal = Journal::default();
+    }
+
+    /// Rolls back the changes that the processes made after the simulator's current time. `ahead`
+    /// lists them oldest first.
+    pub(crate) fn roll_back(&mut self, ahead: &[FileEvent]) -> io::Result<()> {
+        self.files.undo_all(ahead.iter().rev())
+    }
+
+    /// Flips one bit in a file whose name starts with `prefix`. Returns the file's relative path
+    /// and the offset, or `None` if no such file has data.
+    pub(crate) fn flip_bit(&mut self, prefix: &str) -> io::Result<Option<(String, u64)>> {
+        self.files.flip_bit(prefix, &mut self.stream.0)
+    }
+
+    /// Samples how many reads succeed before a bad one. Most runs choose one of the first.
+    pub(crate) fn reads_before_bad(&mut self) -> u32 {
+        self.stream.0.next_u64().trailing_zeros()
+    }
+
+    /// Makes all records refer to the file copies that restoring a checkpoint has created. `copies`
+    /// maps each original inode number to that of its copy.
+    pub(super) fn renumber_inodes(&mut self, copies: &Lookup<u64, u64>) {
+        renumber_keys(&mut self.cache, copies);
+        self.journal.renumber_inodes(copies);
+        self.mappings.renumber_inodes(copies);
+        for sync in self.syncs.values_in_any_order() {
+            if sync.file != ALL_FILES {
+                sync.file = copy_of(sync.file, copies);
+            }
+        }
     }
 }
 
@@ -395,139 +366,19 @@ fn copy_of(inode: u64, copies: &Lookup<u64, u64>) -> u64 {
     copies.get(&inode).copied().unwrap_or(inode | 1 << 63)
 }
 
-/// Makes a write or an fsync refer to the copy of its file. `copies` maps each original inode
-/// number to that of its copy.
-pub(super) fn renumber(change: &mut Output, copies: &Lookup<u64, u64>) {
-    if let Output::Wrote { file, .. } | Output::Synced { file, .. } = change
-        && *file != ALL_FILES
-    {
+/// Makes a map by inode refer to the copies of its files.
+fn renumber_keys<T>(map: &mut Lookup<u64, T>, copies: &Lookup<u64, u64>) {
+    for (inode, value) in std::mem::take(map).into_any_order() {
+        map.insert(copy_of(inode, copies), value);
+    }
+}
+
+/// Makes an event refer to the copy of its file. `copies` maps each original inode number to that
+/// of its copy.
+pub(super) fn renumber(event: &mut FileEvent, copies: &Lookup<u64, u64>) {
+    if let Some(file) = event.file_mut() {
         *file = copy_of(*file, copies);
     }
-}
-
-/// Iterates over the path of a directory change, or the old and new paths of a rename.
-fn paths_of(change: &mut Output) -> impl Iterator<Item = &mut Vec<u8>> {
-    let paths = match change {
-        Output::Made { path } | Output::Removed { path, .. } => [Some(path), None],
-        Output::Moved { from, to, .. } => [Some(from), Some(to)],
-        _ => [None, None],
-    };
-    paths.into_iter().flatten()
-}
-
-/// Undoes a write of `length` bytes at the offset `at` by restoring the `old` bytes and the
-/// previous `size`.
-fn undo_write(file: &File, at: u64, length: u64, size: u64, old: &[u8]) -> io::Result<()> {
-    let current_size = file.metadata()?.len();
-    // Keep the length if a later write beyond this one survives.
-    if current_size <= at.saturating_add(length) || current_size < size {
-        file.set_len(size)?;
-    }
-    file.write_all_at(old, at)?;
-    // `old` omits trailing zeros, so restore them up to the previous size.
-    let end = size.min(at.saturating_add(length)).min(current_size);
-    let mut at = at + old.len() as u64;
-    while at < end {
-        let zeros = vec![0; (end - at).min(1 << 20) as usize];
-        file.write_all_at(&zeros, at)?;
-        at += zeros.len() as u64;
-    }
-    Ok(())
-}
-
-/// Returns the part of a write that is lost if the write tears: everything from the first sector
-/// boundary in its second half. Returns `None` if there is no such boundary.
-fn torn_suffix(change: &Output) -> Option<Output> {
-    let Output::Wrote {
-        file,
-        at,
-        length,
-        size,
-        old,
-    } = change
-    else {
-        return None;
-    };
-    let from = (at + length / 2).next_multiple_of(SECTOR);
-    let surviving_len = from - at;
-    (surviving_len < *length).then(|| Output::Wrote {
-        file: *file,
-        at: from,
-        length: length - surviving_len,
-        size: (*size).max(from),
-        old: old
-            .get(surviving_len as usize..)
-            .unwrap_or_default()
-            .to_vec(),
-    })
-}
-
-/// Ignores two kinds of rollback error: the change is already undone, or an untracked `mkdir` or
-/// `rmdir` has made it permanent.
-fn ignore_expected_rollback_error(result: io::Result<()>) -> io::Result<()> {
-    use io::ErrorKind::{AlreadyExists, DirectoryNotEmpty, IsADirectory, NotADirectory, NotFound};
-    match result.as_ref().map_err(io::Error::kind) {
-        Err(NotFound | AlreadyExists | DirectoryNotEmpty | IsADirectory | NotADirectory) => Ok(()),
-        _ => result,
-    }
-}
-
-/// A lazily built map from each inode to one of its paths and to its number of hard links outside
-/// the disk. A file that has such links belongs to the user, and is never rolled back.
-#[derive(Default)]
-struct InodeIndex(Option<Lookup<u64, (PathBuf, u64)>>);
-
-impl InodeIndex {
-    /// Returns a path to `inode`, or `None` if it is not on the disk or has a hard link outside it.
-    fn path_of(&mut self, inode: u64, disk: &Disk) -> io::Result<Option<PathBuf>> {
-        if self.0.is_none() {
-            let mut found: Lookup<u64, (PathBuf, u64)> = Lookup::new();
-            for directory in [&disk.preserved_directory, &disk.directory] {
-                visit_files(directory, &mut |path, metadata| {
-                    let (_, outside_links) = found
-                        .entry(metadata.ino())
-                        .or_insert((path, metadata.nlink()));
-                    *outside_links = outside_links.saturating_sub(1);
-                })?;
-            }
-            if found
-                .in_any_order()
-                .any(|(_, (_, outside_links))| *outside_links > 0)
-            {
-                // Links in the temporary directories do not belong to the user.
-                visit_files(&disk.scratch, &mut |_, metadata| {
-                    if let Some((_, outside_links)) = found.get_mut(&metadata.ino()) {
-                        *outside_links = outside_links.saturating_sub(1);
-                    }
-                })?;
-            }
-            self.0 = Some(found);
-        }
-        Ok(self
-            .0
-            .as_ref()
-            .and_then(|found| found.get(&inode))
-            .filter(|(_, outside_links)| *outside_links == 0)
-            .map(|(path, _)| path.clone()))
-    }
-
-    /// Discards the map after a directory change, so that the next lookup rebuilds it.
-    fn invalidate(&mut self) {
-        self.0 = None;
-    }
-}
-
-/// Calls `visit` for each file in a tree, except symbolic links.
-fn visit_files(directory: &Path, visit: &mut dyn FnMut(PathBuf, fs::Metadata)) -> io::Result<()> {
-    for entry in fs::read_dir(directory)? {
-        let entry = entry?;
-        match entry.file_type()?.is_dir() {
-            true => visit_files(&entry.path(), visit)?,
-            false if entry.file_type()?.is_symlink() => {}
-            false => visit(entry.path(), entry.metadata()?),
-        }
-    }
-    Ok(())
 }
 
 #[cfg(test)]

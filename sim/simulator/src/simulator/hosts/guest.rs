@@ -11,7 +11,7 @@ use super::text_volume::TextVolume;
 use std::io;
 use std::mem::take;
 use zabsim_programs::{
-    Boot, Checkpoint, Control, Copies, Error, Input, Launch, Options, Program, Snapshot,
+    Boot, Checkpoint, Control, Copies, Error, Event, Input, Launch, Options, Program, Snapshot,
 };
 
 /// The maximum size of the text on a tape, in bytes. A host that prints more gets no checkpoint.
@@ -208,6 +208,14 @@ impl Guest {
             FrozenGuest::Running(checkpoint) => Some(checkpoint.branch(copies)?),
         };
         Ok(())
+    }
+
+    /// Iterates over the events that the processes have reported, but that [`Guest::wait`] has not
+    /// returned yet.
+    pub(super) fn reported_events(&mut self) -> impl Iterator<Item = &mut Event> {
+        let early = self.early_report.as_mut().and_then(|it| it.as_mut().ok());
+        let reports = early.into_iter().chain(&mut self.before_pause);
+        reports.flat_map(|report| report.events.iter_mut().map(|(_, event)| event))
     }
 
     /// Returns the report of a finished step that [`Guest::wait`] has not returned yet.

@@ -10,9 +10,10 @@
 //! so that several hosts can run their steps in parallel.
 
 mod debugging;
+mod disk;
 
 use super::activity::record_step;
-use super::disk::{Disk, Loss, renumber};
+use super::disk::{Disk, Loss};
 use super::exit::{Limitations, program_end};
 use super::guest::{Guest, StepTimes};
 use super::identity::Identity;
@@ -27,7 +28,8 @@ use crate::spec::limits::Capture;
 use std::collections::VecDeque;
 use std::io;
 use std::path::Path;
-use zabsim_collections::{CompactSort, Lookup};
+use zabsim_collections::CompactSort;
+use zabsim_programs::files::FileEvent;
 use zabsim_programs::{Control, End, Error, Event, Input, Launch, Options, Output, WINDOW};
 use zabsim_types::Time;
 
@@ -45,9 +47,9 @@ const WRITE_DELAY_DIVISOR: u64 = 10;
 
 /// An action of a host's processes that the simulator must handle.
 pub(crate) enum Effect {
-    /// A TCP operation, printed text or a file change.
+    /// A TCP operation or printed text.
     Output(Output),
-    /// An action that [`Output`] does not cover, such as a UDP datagram, or a diagnostic.
+    /// An action that [`Output`] does not cover, such as a file change, or a diagnostic.
     Event(Event),
     /// The program exited, was killed or hung.
     Exit(ProgramEnd),
@@ -81,7 +83,9 @@ pub(crate) struct Host {
     /// The injection IDs of the active disk-full faults.
     disk_full_faults: Vec<u32>,
     /// Whether the next fsync must fail. The flag stays set across restarts until an fsync fails.
-    pub(crate) fails_next_sync: bool,
+    fails_next_sync: bool,
+    /// Whether a read after the next start must return wrong data. The flag stays set until one has.
+    has_bad_read: bool,
     /// The number of active pause faults.
     pause_count: u32,
     /// The number of times that a command was started.
@@ -110,6 +114,9 @@ struct ProcessTree {
     freed_window_bytes: usize,
     /// Whether the processes have used the network or received a control message.
     has_communicated: bool,
+    /// Whether the processes have mapped a file for writing. Their stores cannot be rolled back, so
+    /// they must not run ahead.
+    maps_files: bool,
     /// The limitations of zabsim that have made the processes' system calls fail.
     limitations: Limitations,
     text_rate: TextRate,
@@ -133,6 +140,7 @@ impl Host {
             slow_disk_faults: Vec::new(),
             disk_full_faults: Vec::new(),
             fails_next_sync: false,
+            has_bad_read: false,
             pause_count: 0,
             start_count: 0,
             processes: None,
@@ -145,7 +153,7 @@ impl Host {
         let mut launch = self.launch.clone();
         launch.seed = launch.seed.wrapping_add(self.start_count);
         self.start_count += 1;
-        self.options.report_reads = true;
+        (self.options.report_reads, self.options.report_file_events) = (true, true);
         self.options.report_actions = capture.keeps_host_activity;
         self.identity.power_on(self.clock.read(at) * 1_000);
         self.guest.start(launch, &self.options)?;
@@ -157,11 +165,17 @@ impl Host {
             needs_step: false,
             freed_window_bytes: 0,
             has_communicated: false,
+            maps_files: false,
             limitations: Limitations::new(self.has_chosen_memory),
             text_rate: TextRate::default(),
             has_backlog: false,
         });
         self.send_disk_faults(self.fails_next_sync);
+        if self.has_bad_read {
+            let sample = || self.disk.reads_before_bad();
+            let skipped = self.guest.tape.exchange("bad read", sample).unwrap_or(0);
+            self.guest.control(Control::BadRead { skipped });
+        }
         if self.is_independent() {
             self.begin_step(at, at);
         }
@@ -170,7 +184,7 @@ impl Host {
 
     /// Kills the processes and rolls back their buffered effects. Unless `unsynced` is `Kept`, the
     /// machine crashes too. Returns how many unsynced changes were lost, torn and kept.
-    pub(crate) fn stop(&mut self, unsynced: Unsynced) -> io::Result<Loss> {
+    pub(crate) fn stop(&mut self, now: Time, unsynced: Unsynced) -> io::Result<Loss> {
         // Collect the current step first, because the disk can roll back only the file changes that
         // the processes have reported.
         self.collect_step();
@@ -179,16 +193,14 @@ impl Host {
         if unsynced != Unsynced::Kept {
             self.identity.power_off();
         }
-        let buffered_outputs = self
-            .effects
-            .drain(..)
-            .filter_map(|(_, effect)| match effect {
-                Effect::Output(output) => Some(output),
-                Effect::Event(_) | Effect::Exit(_) | Effect::Limitation(_) => None,
-            });
-        let ahead: Vec<Output> = buffered_outputs.collect();
+        let buffered = self.effects.drain(..).filter_map(|(_, it)| match it {
+            Effect::Event(Event::File { event }) => Some(event),
+            _ => None,
+        });
+        let ahead: Vec<FileEvent> = buffered.collect();
         let loss = self.guest.tape.exchange((unsynced as u8, ahead.len()), || {
-            let crashed = (self.disk.roll_back(ahead)).and_then(|()| self.disk.crash(unsynced));
+            let rolled_back = self.disk.roll_back(&ahead);
+            let crashed = rolled_back.and_then(|()| self.disk.crash(now, unsynced));
             crashed.map_err(|error| error.to_string())
         });
         loss.unwrap_or(Ok(Loss::default()))
@@ -216,21 +228,6 @@ impl Host {
         }
     }
 
-    /// Makes all unsynced and buffered changes refer to the file copies that restoring a checkpoint
-    /// has created. `copies` maps each original inode number to that of its copy.
-    pub(super) fn renumber_inodes(&mut self, copies: &Lookup<u64, u64>) {
-        self.disk.renumber_inodes(copies);
-        let buffered = self.effects.iter_mut().filter_map(|(_, it)| match it {
-            Effect::Output(output) => Some(output),
-            _ => None,
-        });
-        let reported = self.guest.early_report().into_iter();
-        let reported = reported.flat_map(|report| &mut report.step.outputs);
-        for output in buffered.chain(reported.map(|(_, output)| output)) {
-            renumber(output, copies);
-        }
-    }
-
     /// Starts or ends a pause, a clock fault or a disk fault. These faults stay active when the
     /// processes restart. Panics on an order that stops or starts the processes, because the caller
     /// must handle those.
@@ -255,6 +252,7 @@ impl Host {
                 self.slow_disk_faults.retain(|(id, _)| *id != injection);
                 self.disk_full_faults.retain(|id| *id != injection);
             }
+            HostOrder::BadRead => self.has_bad_read = true,
             HostOrder::FailNextSync => self.fails_next_sync = true,
             _ => unreachable!("expected a pause, clock or disk order, got {order:?}"),
         }
@@ -360,12 +358,12 @@ impl Host {
     }
 
     /// Whether the host can ignore the horizon and take long steps. This is the case while its
-    /// processes have not communicated, it shares no files and it is not paused.
+    /// processes have not communicated, it shares and maps no files, and it is not paused.
     fn is_independent(&self) -> bool {
         let has_not_communicated = self
             .processes
             .as_ref()
-            .is_some_and(|processes| !processes.has_communicated);
+            .is_some_and(|processes| !processes.has_communicated && !processes.maps_files);
         has_not_communicated && !self.shares_files && self.pause_count == 0
     }
 
@@ -379,6 +377,10 @@ impl Host {
         let Some(processes) = &mut self.processes else {
             return;
         };
+        let horizon = if processes.maps_files { at } else { horizon };
+        if processes.maps_files && !self.guest.tape.is_playing() {
+            self.disk.begin_step(at);
+        }
         let from_us = self.clock.read(at);
         let until_us = self.clock.read(horizon).max(from_us + 1);
         let times = StepTimes {
@@ -454,10 +456,16 @@ impl Host {
                         .into_iter()
                         .map(|(ns, output)| (ns, Effect::Output(output))),
                 );
-                effects.compact_sort_by_key(|(ns, _)| *ns);
+                effects.compact_sort_by_key(|(ns, effect)| (*ns, effect.rank()));
                 for (ns, effect) in &effects {
                     if let Effect::Event(event) = effect {
                         processes.limitations.observe(*ns, event);
+                        processes.maps_files |= matches!(
+                            event,
+                            Event::File {
+                                event: FileEvent::Mapped { .. }
+                            }
+                        );
                     }
                 }
                 processes.has_communicated |=

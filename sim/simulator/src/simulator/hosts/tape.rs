@@ -83,6 +83,11 @@ impl Tape {
         }
     }
 
+    /// Whether requests are not executed, so the host has no real processes or files.
+    pub(super) fn is_playing(&self) -> bool {
+        matches!(self, Tape::Playing(..) | Tape::Diverged)
+    }
+
     /// Whether the whole recording has been played without a difference.
     pub(super) fn is_played_to_the_end(&self) -> bool {
         matches!(self, Tape::Playing(recording, next) if *next == recording.len())

@@ -11,6 +11,7 @@ use crate::preload::prelude::*;
 use crate::preload::sys::arch;
 use crate::preload::sys::context::Context;
 use crate::preload::sys::user::Buffers;
+use crate::protocol::WHOLE_FILE;
 
 /// The number of ordinary system calls that one `fork` or `execve` counts as.
 const PROCESS_CALLS: u32 = 250;
@@ -69,6 +70,9 @@ impl Task {
         }
         let result = self.io_call(call, a, context);
         self.release_held_files();
+        if let duration @ 1.. = std::mem::take(&mut self.fs.disk.unpaid_ns) {
+            self.pass_time(duration);
+        }
         if is_unsuccessful_poll(call, result) {
             self.advance(CALL_COST);
         } else if let Err(EFBIG) = result
@@ -249,11 +253,12 @@ impl Task {
             truncate => self.truncate(path(0)?, a[1]),
             ftruncate => self.ftruncate(fd, a[1]),
             fallocate => self.fallocate(fd, a[1], a[2], a[3]),
-            fsync | fdatasync => self.fsync(fd),
+            fsync | fdatasync => self.fsync(fd, WHOLE_FILE, call == fdatasync),
             sync => self.sync_all(),
             syncfs => self.file_id(fd).and_then(|_| self.sync_all()),
-            // These are hints. They guarantee nothing about durability.
-            sync_file_range | fadvise64 | readahead => self.native_file(fd, ESPIPE).and(Ok(0)),
+            sync_file_range => self.sync_file_range(fd, a[1] as u64, a[2] as u64, a[3]),
+            // These are only hints.
+            fadvise64 | readahead => self.native_file(fd, ESPIPE).and(Ok(0)),
             fgetxattr | fsetxattr | flistxattr | fremovexattr => self
                 .native_file(fd, EOPNOTSUPP)
                 .and_then(|_| arch::syscall(call, a)),
@@ -395,7 +400,8 @@ impl Task {
             munmap => self.munmap(a[0], a[1]),
             mremap => self.mremap(a),
             mincore => self.mincore(a[0], a[1], a[2]),
-            msync => native!(msync, a[0], a[1], a[2] & !MS_SYNC),
+            mprotect => self.mprotect(a[0], a[1], a[2]),
+            msync => self.msync(a[0], a[1], a[2]),
 
             shmget => self.shmget(id, a[1], a[2]),
             shmat => self.shmat(id, a[1], a[2]),
@@ -416,8 +422,7 @@ impl Task {
             getcpu => user::write_optional(a[0], 0u32).and(user::write_optional(a[1], 0u32)),
 
             // These never block and do not depend on the machine.
-            mprotect
-            | brk
+            brk
             | madvise
             | arch_prctl
             | umask

@@ -128,7 +128,21 @@ impl Task {
             length,
             (flags & MAP_SHARED != 0).then_some((backing, offset)),
         );
+        if flags & (MAP_SHARED | MAP_ANONYMOUS) == MAP_SHARED {
+            self.note_mapping(fd as i32)?;
+            if protection & PROT_WRITE != 0 {
+                self.report_writable_mappings(start, length);
+            }
+        }
         Ok(start)
+    }
+
+    pub fn mprotect(self, at: usize, length: usize, protection: usize) -> SysResult {
+        native!(mprotect, at, length, protection)?;
+        if protection & PROT_WRITE != 0 {
+            self.report_writable_mappings(at, length);
+        }
+        Ok(0)
     }
 
     /// Reports that an allocation has failed. Each failure has its own event, because a program may

@@ -131,7 +131,7 @@ impl Task {
             Kind::Native(native) if file.flags & O_ACCMODE == O_RDONLY => {
                 self.notify(&native.identity, IN_CLOSE_NOWRITE)
             }
-            Kind::Native(native) => self.notify(&native.identity, IN_CLOSE_WRITE),
+            Kind::Native(native) => self.close_written(&native.identity),
             _ => {}
         }
     }

@@ -9,7 +9,7 @@ use crate::preload::calls::net::as_ipv6;
 use crate::preload::calls::signal::SignalInfo;
 use crate::preload::prelude::*;
 use crate::preload::sys::kill_program;
-use crate::protocol::{Control, Field, Input, Report, Request, frame};
+use crate::protocol::{Control, Field, FileEvent, Input, Report, Request, frame};
 use std::collections::BTreeSet;
 use std::mem::take;
 
@@ -103,7 +103,7 @@ impl Task {
             self.link.text_bytes += WRITE_OVERHEAD_BYTES + bytes.len();
         }
         self.reserve_report(match &output {
-            Send { bytes, .. } | Text { bytes, .. } | Wrote { old: bytes, .. } => bytes.len(),
+            Send { bytes, .. } | Text { bytes, .. } => bytes.len(),
             _ => 0,
         });
         let (now, call) = (self.now, self.link.call);
@@ -127,6 +127,15 @@ impl Task {
         let (now, call) = (self.now, self.link.call);
         self.link.report.event_calls.push(call);
         self.link.report.events.push((now, event));
+    }
+
+    /// Adds a file operation to the report.
+    pub fn report(self, event: FileEvent) {
+        self.reserve_report(match &event {
+            FileEvent::Wrote { old, .. } | FileEvent::Resized { old, .. } => old.len(),
+            _ => 0,
+        });
+        self.queue_event(Event::File { event });
     }
 
     /// Notes in the report that the program has created a process, which the simulator must reap.
@@ -293,6 +302,7 @@ impl Task {
             Control::Signal { signal } => {
                 self.send_signal(INIT, None, SignalInfo::new(signal, SI_USER))
             }
+            Control::BadRead { skipped } => self.fs.disk.reads_before_bad = Some(skipped),
             Control::WriteDelay { min_ns, max_ns } => self.fs.disk.write_delay = (min_ns, max_ns),
             Control::Address { address } => self.change_address(address),
             Control::Reseed { seed, switches } => self.reseed(seed, switches),

@@ -316,11 +316,18 @@ impl Task {
 
     /// Advances virtual time while the thread runs. Other threads and the simulator may run too.
     pub fn advance(mut self, duration: u64) {
+        if !self.scheduler.frozen {
+            self.scheduler.busy_time_ns += duration;
+        }
+        self.pass_time(duration);
+    }
+
+    /// Advances virtual time like [`Task::advance`], but for I/O, so the thread is not busy.
+    pub fn pass_time(mut self, duration: u64) {
         if self.scheduler.frozen {
             return;
         }
         self.now += duration;
-        self.scheduler.busy_time_ns += duration;
         if self.now >= self.link.horizon_ns {
             self.end_step(self.now);
         }

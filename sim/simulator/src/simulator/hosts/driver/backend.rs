@@ -11,7 +11,7 @@ use crate::simulator::hosts::Loss;
 use crate::simulator::hosts::zookeeper::{Shutdown, final_reads, wipe_data};
 use crate::simulator::servers::backend::{Crash, ServerBackend};
 use crate::simulator::{Finding, Simulator};
-use crate::spec::{Action, FIRST_REAL_VERSION, Unsynced};
+use crate::spec::{Action, FIRST_REAL_VERSION, Target, Unsynced};
 use zab::PeerState;
 use zabsim_programs::Control;
 use zabsim_properties::internal::sanitizers;
@@ -108,7 +108,8 @@ impl ServerBackend for HostBackend {
     fn refuse_action(&self, simulator: &Simulator, action: &Action) -> Option<&'static str> {
         let affects_udp =
             matches!(action, Action::ElectionLoss { .. }) && !simulator.programs().is_empty();
-        (action.row().properties.is_simulated_only && !affects_udp)
+        let affects_only_programs = action.machine_target().is_some_and(Target::is_programs);
+        (action.row().properties.is_simulated_only && !affects_udp && !affects_only_programs)
             .then_some("this fault does not apply to real servers")
     }
 

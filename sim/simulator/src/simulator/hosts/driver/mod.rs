@@ -5,7 +5,7 @@
 //! Each host has one event in the simulator's queue. When that event is due, the simulator delivers
 //! the host's packets, performs its buffered effects, and starts its next step.
 //!
-//! This file applies effects to the network and the disk. Other files see each effect first:
+//! This file applies effects to the network, and `disks.rs` to the disk. Others see them first:
 //! `servers.rs` and `quorum_port.rs` for real servers, and `program_effects.rs`, `supervisor.rs`
 //! and `client_port.rs` for programs.
 //!
@@ -17,6 +17,7 @@ mod backend;
 mod branches;
 mod client_port;
 mod debugging;
+mod disks;
 mod output;
 mod peer_connections;
 mod program_effects;
@@ -204,7 +205,7 @@ impl Simulator {
         in_flight.fold(unsent, Time::min).max(self.now.plus(1))
     }
 
-    /// Performs an effect on the network or the disk.
+    /// Performs an effect on the network.
     fn perform(&mut self, host: HostId, effect: Effect) {
         match effect {
             Effect::Output(output) => self.perform_output(host, output),
@@ -214,7 +215,7 @@ impl Simulator {
         }
     }
 
-    /// Applies a TCP operation to the network, or a file change to the host's disk.
+    /// Applies a TCP operation to the network.
     fn perform_output(&mut self, host: HostId, output: Output) {
         let now = self.now;
         let Hosts {
@@ -243,11 +244,11 @@ impl Simulator {
                 true => network.abort(now, host, connection),
                 false => network.close(now, host, connection),
             },
-            change => self.host(host).disk.record(change),
+            _ => {}
         }
     }
 
-    /// Applies a datagram, a socket option or a disk event. Other events are only diagnostics and
+    /// Applies a datagram or a socket option. Other events are only diagnostics and
     /// are ignored.
     fn perform_event(&mut self, host: HostId, event: GuestEvent) {
         let now = self.now;
@@ -264,8 +265,6 @@ impl Simulator {
             GuestEvent::PortUnreachable { from, to } => {
                 network.reject_datagram(now, host, from, to)
             }
-            GuestEvent::SyncFailed { .. } => self.host(host).fails_next_sync = false,
-            GuestEvent::DirectorySynced { path } => self.host(host).disk.sync_directory(&path),
             GuestEvent::Aborted { connection } if network.flow(host, connection).is_some() => {
                 aborting.insert((host, connection));
             }
@@ -320,7 +319,7 @@ impl Simulator {
         hosts.network.stop(now, host, unsynced != Unsynced::Kept);
         hosts.early_timeouts.retain(|(owner, _), _| *owner != host);
         hosts.aborting.retain(|(owner, _)| *owner != host);
-        let loss = self.host(host).stop(unsynced);
+        let loss = self.host(host).stop(now, unsynced);
         self.check_disk_io(host, loss)
     }
 

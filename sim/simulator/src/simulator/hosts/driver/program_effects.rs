@@ -206,7 +206,11 @@ impl Simulator {
         while self.control.limitation().is_none()
             && let Some(effect) = self.host(host).next_effect(now)
         {
+            let is_send = matches!(effect, Effect::Output(Output::Send { .. }));
             match effect {
+                Effect::Event(GuestEvent::File { event }) => {
+                    self.perform_program_file_event(host, event)
+                }
                 Effect::Exit(end) => self.flush_output_and_exit(host, end),
                 Effect::Output(Output::Text { stream, bytes }) => {
                     self.program_writes(host, stream, &bytes)
@@ -219,6 +223,10 @@ impl Simulator {
                     self.perform(host, effect);
                     self.serve_gateways(host);
                 }
+            }
+            if is_send {
+                self.count_program_effect(host);
+                self.fire_program_triggers(host);
             }
         }
         if matches!(self.unit(host).phase, Phase::Backoff(at) if at <= now) {
@@ -265,12 +273,6 @@ impl Simulator {
             {
                 self.unit(host).traffic.record_miss(to.to_string());
                 self.report(host, ProgramEvent::Misses(to.to_string()));
-            }
-            Effect::Output(Output::Synced { name, .. }) => {
-                self.observe_program_disk_landmark(host, "sync", name.as_bytes());
-            }
-            Effect::Output(Output::Moved { to, .. }) => {
-                self.observe_program_disk_landmark(host, "rename", to);
             }
             Effect::Event(GuestEvent::Unsupported { call }) => {
                 self.warn(

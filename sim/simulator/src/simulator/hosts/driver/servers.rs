@@ -4,6 +4,7 @@
 //! ID.
 
 use super::backend::HostBackend;
+use super::disks::DiskOperation;
 use crate::environment::external::{ProgramEnd, ProgramEvent, WALL_CLOCK_START_US};
 use crate::environment::network::{Arrival, Item, Node};
 use crate::environment::server_process::NO_ROLE;
@@ -22,7 +23,8 @@ use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use zab::FileName;
 use zabsim_collections::CompactCollect;
-use zabsim_programs::{Input, Output};
+use zabsim_programs::files::FileEvent;
+use zabsim_programs::{Event as GuestEvent, Input, Output};
 use zabsim_properties::internal::sanitizers;
 use zabsim_server::{ConnId, Effect as ServerEffect, Input as ServerInput};
 use zabsim_types::internal::run::Topic;
@@ -159,6 +161,11 @@ impl Simulator {
                 None => break,
                 Some(Effect::Output(output)) => self.perform_server_output(server, output),
                 Some(Effect::Exit(end)) => self.server_exited(server, end),
+                Some(Effect::Event(GuestEvent::File { event })) => {
+                    if !self.perform_server_file_event(server, event) {
+                        continue;
+                    }
+                }
                 Some(event) => {
                     if let Effect::Event(event) = &event {
                         self.hosts().network.apply_socket_event(now, server, event);
@@ -206,9 +213,6 @@ impl Simulator {
                 if observed.clients.contains_key(&connection) =>
             {
                 self.perform_client_output(server, connection, &output);
-            }
-            Output::Synced { .. } | Output::Moved { .. } => {
-                self.observe_file_operation(server, output)
             }
             output => {
                 self.observe_quorum_output(server, &output);
@@ -366,29 +370,33 @@ impl Simulator {
         encoded.map(|bytes| Input::Received { connection, bytes })
     }
 
-    /// Handles a file change or sync, and fires the faults that wait for it.
-    fn observe_file_operation(&mut self, server: usize, change: Output) {
-        if let Output::Synced { file, name } = &change {
-            let end = self.host(server).disk.end_of_unsynced(*file);
-            self.read_standalone_log(|log| log.read_up_to(name, end.unwrap_or(0)));
+    /// Applies a file operation, and fires the faults that wait for it. Returns whether it counts
+    /// toward `after_effects`.
+    fn perform_server_file_event(&mut self, server: usize, event: FileEvent) -> bool {
+        let (now, operation) = (self.now, DiskOperation::of(&event));
+        if let (FileEvent::SyncEnded { thread, .. }, Some(sync)) = (&event, &operation) {
+            let end = self.host(server).disk.end_of_sync(*thread);
+            self.read_standalone_log(|log| log.read_up_to(&sync.file, end.unwrap_or(0)));
         }
-        let done = match &change {
-            Output::Synced { name, .. } => Some(("sync", name.clone())),
-            Output::Moved { to, .. } => {
-                let name = to.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
-                Some(("replace", String::from_utf8_lossy(name).into_owned()))
-            }
-            _ => None,
+        self.host(server).record_file_event(now, event);
+        let Some(DiskOperation { names, file }) = operation else {
+            return false;
         };
-        self.host(server).disk.record(change);
-        let Some((op, name)) = done.filter(|_| self.observes_events()) else {
-            return;
-        };
-        if let Some(file) = file_name(&name) {
+        if let [.., op @ ("sync" | "replace")] = names
+            && self.observes_events()
+        {
+            self.fire_file_triggers(server, op, &file);
+        }
+        true
+    }
+
+    /// Fires the faults that wait for the operation `op` on the file with this name.
+    fn fire_file_triggers(&mut self, server: usize, op: &'static str, name: &str) {
+        if let Some(file) = file_name(name) {
             let file = Some(&file);
             self.fire_triggers(server, None, EventKind::Disk { op, file });
         }
-        let note = match (op, name.as_str()) {
+        let note = match (op, name) {
             ("sync", name) if name.starts_with("log.") => "logged",
             ("replace", "currentEpoch") => "current-epoch",
             ("replace", "acceptedEpoch") => "accepted-epoch",

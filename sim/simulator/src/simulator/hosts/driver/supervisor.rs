@@ -119,6 +119,7 @@ impl Simulator {
     /// Starts the setup command if it has not succeeded yet, and otherwise the program.
     fn run_next_command(&mut self, host: HostId) {
         let delay_us = self.unit(host).stagger_us;
+        self.apply_bit_rot(host);
         let prepared = self
             .prepare_command(host)
             .map_err(|error| format!("cannot place its files: {error}"));
@@ -282,6 +283,7 @@ impl Simulator {
             }
             HostOrder::Start if unit.phase == Phase::Crashed => self.start_unit(host),
             HostOrder::Crash(_) | HostOrder::Start | HostOrder::ServerMoved(_) => {}
+            HostOrder::BitRot { fault } => unit.bit_rot.push(fault),
             HostOrder::Wipe => unit.is_set_up = false,
             HostOrder::NewAddress => self.move_host(host),
             HostOrder::Restart { injection } => self.queue_restart(injection, host),

@@ -8,12 +8,12 @@ mod resolve;
 pub(crate) use placeholders::{escape_unknown, expand};
 pub(crate) use resolve::resolve;
 
-use super::disk::Disk;
+use super::disk::{Disk, Files};
 use super::host::Host;
 use super::identity::Identity;
 use crate::environment::setup_error::SetupError;
-use crate::spec::Plan;
 use crate::spec::random::Stream;
+use crate::spec::{FileSystem, Plan};
 use std::path::Path;
 use std::{env, fs, io};
 use zabsim_programs::{DiskSetup, Launch, Options};
@@ -34,15 +34,14 @@ pub(crate) fn min_latency_us(plan: &Plan) -> u64 {
 }
 
 /// Creates the host `name`, with an empty directory below `root` and no command yet. `crash_stream`
-/// decides which unsynced changes survive a crash. If `directory_sync` is set, a change to a
-/// directory is durable only after that directory is synced.
+/// decides which unsynced changes survive a crash.
 pub(super) fn new_host(
     plan: &Plan,
     seed: u64,
     root: &Path,
     name: &str,
     crash_stream: Stream,
-    directory_sync: bool,
+    file_system: FileSystem,
 ) -> io::Result<Host> {
     // `kept` preserves removed and replaced files, so that a crash can restore them. `scratch`
     // holds the temporary files of the host.
@@ -66,10 +65,15 @@ pub(super) fn new_host(
     options.visible_directory = Some(HOST_DIRECTORY.into());
     options.scratch_directory = Some(scratch.clone());
     options.shared_directories.extend(env::current_dir());
+    let files = Files {
+        directory,
+        preserved: kept,
+        scratch,
+    };
     Ok(Host::new(
         launch,
         options,
-        Disk::new(directory, kept, scratch, crash_stream, directory_sync),
+        Disk::new(files, file_system, crash_stream),
         identity,
     ))
 }

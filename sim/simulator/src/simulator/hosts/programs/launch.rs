@@ -39,7 +39,14 @@ pub(crate) fn program_host(
     options: &HostOptions,
 ) -> io::Result<Host> {
     let crash_stream = Stream::new(seed, streams::PROGRAM_DISK, number);
-    let mut host = new_host(plan, seed, root, name, crash_stream, options.directory_sync)?;
+    let mut host = new_host(
+        plan,
+        seed,
+        root,
+        name,
+        crash_stream,
+        options.selected_file_system(),
+    )?;
     let (launch, mut stream) = (
         &mut host.launch,
         Stream::new(seed, streams::PROGRAM, number),

@@ -133,6 +133,11 @@ pub(crate) struct Unit {
     /// The accounts and certificates for those connections.
     pub(crate) security: zabsim_security::Security,
     pub(crate) traffic: traffic::Traffic,
+    /// The faults that the copy's file operations have triggered, by index in the plan, each with
+    /// the number of effects that precede it.
+    pub(crate) triggered: Vec<(usize, u32)>,
+    /// The `bit_rot` faults that take effect at the next start, by index in the plan.
+    pub(crate) bit_rot: Vec<usize>,
     /// The warnings that were already reported.
     pub(crate) warnings: BTreeSet<String>,
     /// The pattern of the output line that signals readiness, or `None` if no line does.
@@ -184,6 +189,8 @@ impl Programs {
                 ready_by: None,
                 stagger_us: slot * STAGGER_US + stream.below(STAGGER_US / 2),
                 late_failures: 0,
+                triggered: Vec::new(),
+                bit_rot: Vec::new(),
                 started_at: Time::ZERO,
                 probation_until: Time::ZERO,
                 is_overdue: false,

@@ -35,7 +35,7 @@ pub(crate) fn server_hosts(
             root,
             &format!("s{}", server + 1),
             crash_stream,
-            settings.directory_sync,
+            settings.selected_file_system(),
         )?;
         let directory = &host.launch.folder;
         fs::create_dir(directory.join("data"))?;

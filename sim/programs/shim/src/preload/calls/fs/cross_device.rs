@@ -10,6 +10,7 @@ use super::inodes::Identity;
 use super::path::{Area, Path, Storage, file_name};
 use crate::preload::prelude::*;
 use crate::preload::sys::fs;
+use crate::protocol::FileEvent;
 
 impl Task {
     /// Returns where the source and the destination of a rename or link are stored. Fails with
@@ -50,18 +51,23 @@ impl Task {
         Ok([source, target])
     }
 
-    /// Starts tracking the file or tree at the `native` path, and reports its unsynced data.
+    /// Starts tracking the file or tree at the `native` path, and reports its unsynced data. `is_new`
+    /// is set if the files come from a temporary directory.
     ///
     /// Call this before reporting the new name. The simulator undoes changes in reverse order after
     /// a crash, so it then removes the name first and leaves the temporary file's contents intact.
-    pub(super) fn track_on_disk(mut self, native: &[u8]) {
+    pub(super) fn track_on_disk(mut self, native: &[u8], is_new: bool) {
         for (path, stat) in files_below(native) {
             let visible = self.visible_path(&path);
             let inode = self.inode(stat.key(), &visible);
-            inode.is_tracked = true;
-            if let Some(at) = inode.unsynced_from.take().filter(|at| *at < stat.size) {
-                self.queue_output(Output::Wrote {
+            let unsynced_from = inode.unsynced_from.take();
+            if !std::mem::replace(&mut inode.is_tracked, true) && is_new {
+                self.report_created(stat.key());
+            }
+            if let Some(at) = unsynced_from.filter(|at| *at < stat.size) {
+                self.report(FileEvent::Wrote {
                     file: stat.inode,
+                    name: file_name(&path).to_vec(),
                     at,
                     length: stat.size - at,
                     size: at,
@@ -75,11 +81,13 @@ impl Task {
     /// The simulator can then restore the files after a crash, even if their temporary names are
     /// gone. Both paths are native.
     pub(super) fn report_moved_off_disk(self, from: &[u8], to: &[u8]) {
-        self.track_on_disk(to);
-        for (path, _) in files_below(to) {
-            self.queue_output(Output::Removed {
+        self.track_on_disk(to, false);
+        for (path, stat) in files_below(to) {
+            self.report_metadata(FileEvent::Unlinked {
+                file: stat.inode,
+                directory_mode: None,
                 kept: self
-                    .preserve(AT_FDCWD, &path)
+                    .preserve(AT_FDCWD, &path, stat.key())
                     .map_or(0, |(number, _)| number),
                 path: [from, &path[to.len()..]].concat(),
             });

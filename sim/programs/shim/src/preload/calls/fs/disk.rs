@@ -1,16 +1,26 @@
-//! Writes to files, with the simulated disk's latency and faults.
+//! Reads and writes of files, with the simulated disk's latency and faults.
 //!
 //! Every change is reported to the simulator with the data that it replaces, so the simulator can
-//! undo unsynced changes after a crash. The shim cannot observe writes through a shared mapping.
+//! undo unsynced changes after a crash. Each change also takes virtual time, so a crash can fall
+//! between any two of them.
 
+use super::directory::files_below;
 use super::inodes::Identity;
-use super::path::{Area, Path, Storage, file_name};
+use super::path::{Area, Path, file_name};
+use super::sync::MappedFile;
 use crate::preload::prelude::*;
-use crate::preload::sys::fs;
+use crate::preload::sys::fs::{self, InodeKey};
 use crate::preload::sys::user::Buffers;
+use crate::protocol::{FileEvent, PAGE_BYTES, Ranges, SECTOR_BYTES, WHOLE_FILE};
+use std::collections::BTreeMap;
 
 /// The maximum number of removed bytes in one report of a truncation.
 const TRUNCATION_CHUNK_BYTES: usize = 4 << 20;
+
+/// The range of the duration of a write to the page cache, in nanoseconds.
+const WRITE_NS: (u64, u64) = (2_000, 10_000);
+/// The range of the duration of a change that the journal records, in nanoseconds.
+const METADATA_NS: (u64, u64) = (20_000, 200_000);
 
 /// The state of the simulated disk, including the faults that the simulator has injected.
 #[derive(Default)]
@@ -21,9 +31,33 @@ pub struct Disk {
     pub write_delay: (u64, u64),
     pub next_sync_fails: bool,
     pub is_full: bool,
+    /// The number of reads that succeed before one returns wrong data, or `None` if all succeed.
+    pub reads_before_bad: Option<u32>,
+    /// The duration of the current call's changes, in nanoseconds. It passes when the call returns.
+    pub unpaid_ns: u64,
+    pub(super) mapped: BTreeMap<InodeKey, MappedFile>,
+    /// The ranges that have blocks, for each file that the program has changed.
+    allocated: BTreeMap<InodeKey, Ranges>,
     /// The serial number of the most recently preserved file. A removed or replaced file is
     /// preserved under its serial number, so that the simulator can restore it after a crash.
     last_preserved: u32,
+    /// The number of links of each file among the preserved files, or `None` until it is needed.
+    preserved_links: Option<BTreeMap<InodeKey, u64>>,
+}
+
+/// Returns the range of the blocks that hold `length` bytes at the offset `at`.
+fn blocks(at: usize, length: usize) -> (u64, u64) {
+    let (start, end) = (at as u64, (at + length) as u64);
+    (start - start % PAGE_BYTES, end.next_multiple_of(PAGE_BYTES))
+}
+
+/// Fails unless a transfer at the offset `at` is aligned to sectors, as `O_DIRECT` requires.
+fn check_alignment(buffers: &Buffers, at: usize) -> SysResult<()> {
+    let mut numbers = buffers.parts.as_flattened().iter().chain([&at]);
+    match numbers.all(|number| number.is_multiple_of(SECTOR_BYTES as usize)) {
+        true => Ok(()),
+        false => Err(EINVAL),
+    }
 }
 
 /// Reads the range of a file that a change is about to replace. Omits trailing zeros.
@@ -52,7 +86,7 @@ impl Task {
     }
 
     /// Whether writes to `file` are reported, and are subject to the disk's latency and faults.
-    fn tracks_writes(self, file: &Identity) -> bool {
+    pub(super) fn tracks_writes(self, file: &Identity) -> bool {
         self.is_on_disk(file)
             || self
                 .fs
@@ -61,22 +95,37 @@ impl Task {
                 .is_some_and(|inode| inode.is_tracked)
     }
 
-    /// Returns the inode number by which reports refer to `file`, or 0 for `None`.
-    fn native_inode(self, file: Option<&Identity>) -> u64 {
-        file.map_or(0, |file| self.fs.aliases.native(file.key).1)
+    /// Returns the inode number by which reports refer to the file with this key.
+    pub(super) fn native_inode(self, key: InodeKey) -> u64 {
+        self.fs.aliases.native(key).1
     }
 
-    /// Reports a change of `length` bytes at offset `at`. `size` is the previous size of the file,
-    /// and `old` is the previous contents of the range.
-    fn report_write(self, file: &Identity, at: usize, length: usize, size: usize, old: Vec<u8>) {
-        let [at, length, size] = [at as u64, length as u64, size as u64];
-        self.queue_output(Output::Wrote {
-            file: self.native_inode(Some(file)),
-            at,
-            length,
-            size,
-            old,
-        });
+    /// Reports that an inode number belongs to a new file, and forgets its previous owner.
+    pub(super) fn report_created(mut self, key: InodeKey) {
+        self.fs.disk.allocated.remove(&key);
+        self.fs.disk.mapped.remove(&key);
+        let file = self.native_inode(key);
+        self.report(FileEvent::Created { file });
+    }
+
+    /// Makes the current call take the time of a change to metadata.
+    pub(super) fn take_metadata_time(mut self) {
+        self.fs.disk.unpaid_ns += self.disk_latency.between(METADATA_NS);
+    }
+
+    /// Applies `access` to the ranges of `file` that have blocks. When the program first changes a
+    /// file, all of its `size` bytes are assumed to have blocks.
+    fn with_blocks<T>(
+        mut self,
+        file: &Identity,
+        size: usize,
+        access: impl FnOnce(&mut Ranges) -> T,
+    ) -> T {
+        access(self.fs.disk.allocated.entry(file.key).or_insert_with(|| {
+            let mut ranges = Ranges::default();
+            ranges.insert(blocks(0, size));
+            ranges
+        }))
     }
 
     /// Returns the output stream number of `file`, or `None` if the file is not tapped. Writes to a
@@ -119,7 +168,7 @@ impl Task {
         if offset.is_some_and(|offset| (offset as isize) < 0) {
             return Err(EINVAL);
         }
-        let write = || {
+        let write = |buffers: &Buffers| {
             native!(
                 pwritev2,
                 fd,
@@ -130,15 +179,16 @@ impl Task {
                 flags & RWF_APPEND
             )
         };
-        if file.file_type != S_IFREG || buffers.length == 0 {
-            return write();
+        if file.file_type != S_IFREG || buffers.length == 0 || mode & O_ACCMODE == O_RDONLY {
+            return write(buffers);
         }
         let is_synchronous = mode & O_DSYNC != 0 || flags & (RWF_SYNC | RWF_DSYNC) != 0;
+        let is_data_only = mode & O_SYNC != O_SYNC && flags & RWF_SYNC == 0;
         if !self.tracks_writes(&file) {
             self.mark_unsynced(fd, &file, u64::MAX)?;
-            let length = write()?;
+            let length = write(buffers)?;
             if is_synchronous {
-                self.fsync(fd)?;
+                self.fsync(fd, WHOLE_FILE, is_data_only)?;
             }
             self.contents_changed(fd, &file);
             return self.report_text(&file, buffers, length);
@@ -150,26 +200,121 @@ impl Task {
                 return Err(EBADF);
             }
         }
-        // Tapped files are exempt from a full disk. The simulator's checks read them, so a failed
-        // write could hide a violation.
-        if self.fs.disk.is_full && self.tapped_stream(&file).is_none() {
-            return Err(ENOSPC);
-        }
         let size = fs::fstat(fd)?.size as usize;
         let at = match offset {
             _ if mode & O_APPEND != 0 || flags & RWF_APPEND != 0 => size,
             Some(offset) => offset,
             None => native!(lseek, fd, 0, SEEK_CUR)?,
         };
-        let old = old_contents(fd, at, buffers.length.min(size.saturating_sub(at)));
-        let length = write()?;
-        self.report_write(&file, at, length, size, old);
+        if mode & O_DIRECT != 0 {
+            check_alignment(buffers, at)?;
+        }
+        let old_within = |length: usize| old_contents(fd, at, length.min(size.saturating_sub(at)));
+        let room = self.with_blocks(&file, size, |it| it.length_from(at as u64)) as usize;
+        // Tapped files are exempt from a full disk. The simulator's checks read them, so a failed
+        // write could hide a violation. They also take no time, like other output.
+        let is_tapped = self.tapped_stream(&file).is_some();
+        let (old, length) = match room {
+            _ if !self.fs.disk.is_full || is_tapped || room >= buffers.length => {
+                (old_within(buffers.length), write(buffers)?)
+            }
+            0 => return Err(ENOSPC),
+            _ => {
+                let fitting = buffers.gather(0, room)?;
+                let fitting_buffer = Buffers::single(fitting.as_ptr() as usize, room);
+                (old_within(room), write(&fitting_buffer)?)
+            }
+        };
+        self.with_blocks(&file, size, |it| it.insert(blocks(at, length)));
+        let range = (at as u64, (at + length) as u64);
+        self.report(FileEvent::Wrote {
+            file: self.native_inode(file.key),
+            name: file_name(&file.path).to_vec(),
+            at: range.0,
+            length: length as u64,
+            size: size as u64,
+            old,
+        });
         self.report_text(&file, buffers, length)?;
         self.contents_changed(fd, &file);
+        if !is_tapped {
+            self.fs.disk.unpaid_ns += self.disk_latency.between(WRITE_NS);
+        }
+        if mode & O_DIRECT != 0 {
+            self.start_writeback(&file, range);
+        }
         if is_synchronous {
-            self.fsync(fd)?;
+            self.fsync(fd, range, is_data_only)?;
         }
         Ok(length)
+    }
+
+    /// Reads from a native file at `offset`, or at the file position if `offset` is `None`.
+    pub fn read_native(mut self, fd: i32, buffers: &Buffers, offset: Option<usize>) -> SysResult {
+        let position = || offset.map_or_else(|| native!(lseek, fd, 0, SEEK_CUR), Ok);
+        if self.descriptor(fd)?.flags & O_DIRECT != 0
+            && let file = self.native_file(fd, EBADF)?
+            && file.file_type == S_IFREG
+            && self.is_on_disk(&file)
+            && position()? < fs::fstat(fd)?.size as usize
+        {
+            check_alignment(buffers, position()?)?;
+        }
+        let (parts, count) = (buffers.parts.as_ptr(), buffers.parts.len());
+        let mut length = match offset {
+            Some(offset) => native!(preadv, fd, parts, count, offset)?,
+            None => native!(readv, fd, parts, count)?,
+        };
+        if length > 0 && self.is_bad_read(fd)? {
+            let at = position()? - if offset.is_some() { 0 } else { length };
+            if length > 1 && self.disk_latency.next().is_multiple_of(2) {
+                length /= 2;
+                if offset.is_none() {
+                    native!(lseek, fd, at + length, SEEK_SET)?;
+                }
+            } else {
+                let mut misdirected = fs::read_at(fd, at + PAGE_BYTES as usize, length)?;
+                misdirected.resize(length, 0);
+                buffers.scatter(0, &misdirected)?;
+            }
+        }
+        if length > 0 && !self.fs.inotify.is_empty() {
+            self.notify(&self.native_file(fd, EBADF)?, IN_ACCESS);
+        }
+        Ok(length)
+    }
+
+    /// Counts a read of `fd`, and returns whether it must return wrong data. Only the files that
+    /// the host has written count, because the others hold its code and configuration.
+    fn is_bad_read(mut self, fd: i32) -> SysResult<bool> {
+        let Some(remaining) = self.fs.disk.reads_before_bad else {
+            return Ok(false);
+        };
+        let file = self.native_file(fd, EBADF)?;
+        if file.file_type != S_IFREG || file.area != Area::Private {
+            return Ok(false);
+        }
+        // This loads the modification time from before the restart.
+        self.virtualize(fs::fstat(fd)?, &file.path, file.area);
+        if !self.was_modified(file.key) {
+            return Ok(false);
+        }
+        self.fs.disk.reads_before_bad = remaining.checked_sub(1);
+        if remaining == 0 {
+            let name = file_name(&file.path).to_vec();
+            self.report(FileEvent::Misread { name });
+        }
+        Ok(remaining == 0)
+    }
+
+    /// Handles the last close of a file that was open for writing. If the file was truncated to
+    /// zero, ext4 and XFS start its writeback.
+    pub fn close_written(mut self, file: &Identity) {
+        self.notify(file, IN_CLOSE_WRITE);
+        let inode = self.fs.inodes.get_mut(&file.key);
+        if inode.is_some_and(|inode| std::mem::take(&mut inode.was_emptied)) {
+            self.start_writeback(file, WHOLE_FILE);
+        }
     }
 
     /// Updates the modification time of `file`, and notifies its `inotify` watchers.
@@ -179,19 +324,36 @@ impl Task {
     }
 
     /// Sets the size of a file, and reports the data that this removes.
-    pub(super) fn resize(self, fd: i32, file: &Identity, new_size: usize) -> SysResult {
+    pub(super) fn resize(mut self, fd: i32, file: &Identity, new_size: usize) -> SysResult {
         let mut size = if self.tracks_writes(file) {
             fs::fstat(fd)?.size as usize
         } else {
             self.mark_unsynced(fd, file, new_size as u64)?;
             new_size
         };
+        if size != new_size {
+            self.take_metadata_time();
+        }
         loop {
             let next = new_size.max(size.saturating_sub(TRUNCATION_CHUNK_BYTES));
             let old = old_contents(fd, next, size.saturating_sub(next));
             native!(ftruncate, fd, next)?;
             if next != size {
-                self.report_write(file, next.min(size), next.abs_diff(size), size, old);
+                let freed_from = if next < size {
+                    blocks(0, next).1
+                } else {
+                    u64::MAX
+                };
+                self.with_blocks(file, size, |it| it.remove((freed_from, u64::MAX)));
+                self.inode(file.key, &file.path).was_emptied |= next == 0;
+                self.report(FileEvent::Resized {
+                    file: self.native_inode(file.key),
+                    name: file_name(&file.path).to_vec(),
+                    from: size as u64,
+                    to: next as u64,
+                    old,
+                    is_last: next == new_size,
+                });
             }
             if next == new_size {
                 self.contents_changed(fd, file);
@@ -210,86 +372,32 @@ impl Task {
         self.resize(fd.0, &Identity::new(&path, &fs::fstat(fd.0)?), size)
     }
 
-    /// Extends the file without reserving space on the real disk.
+    /// Reserves space on the simulated disk, but not on the real one.
     pub fn fallocate(mut self, fd: i32, mode: usize, offset: usize, length: usize) -> SysResult {
         let file = self.native_file(fd, ESPIPE)?;
-        match mode {
-            _ if (offset as isize) < 0 || length as isize <= 0 => Err(EINVAL),
-            _ if self.descriptor(fd)?.flags & O_ACCMODE == O_RDONLY => Err(EBADF),
-            0 | FALLOC_FL_KEEP_SIZE if self.fs.disk.is_full && self.is_on_disk(&file) => {
-                Err(ENOSPC)
-            }
-            0 if offset + length > fs::fstat(fd)?.size as usize => {
-                self.resize(fd, &file, offset + length)
-            }
-            0 | FALLOC_FL_KEEP_SIZE => Ok(0),
-            _ => self.unsupported(&format!("fallocate mode {mode}"), EOPNOTSUPP),
+        if (offset as isize) < 0 || length as isize <= 0 {
+            return Err(EINVAL);
         }
-    }
-
-    pub fn fsync(mut self, fd: i32) -> SysResult {
-        let file = self.native_file(fd, EINVAL)?;
-        if let Some(inode) = self.fs.inodes.get_mut(&file.key) {
-            inode.unsynced_from = None;
+        if self.descriptor(fd)?.flags & O_ACCMODE == O_RDONLY {
+            return Err(EBADF);
         }
-        match file.file_type {
-            S_IFREG | S_IFDIR if self.tracks_writes(&file) => {
-                let path = fs::read_link(AT_FDCWD, &fs::descriptor_path(fd))?;
-                self.wait_for_sync(Some(&file))?;
-                // Report the fsync only for the host's own storage. Syncing a file on another file
-                // system does not commit the journal of the host's disk.
-                if matches!(self.storage_of(&path), Storage::Disk | Storage::Temporary) {
-                    self.report_sync(Some(&file));
-                    if file.file_type == S_IFDIR {
-                        self.queue_event(Event::DirectorySynced { path });
-                    }
-                }
-                Ok(0)
-            }
-            S_IFREG | S_IFDIR => Ok(0),
-            _ => Err(EINVAL),
+        if mode & !FALLOC_FL_KEEP_SIZE != 0 {
+            return self.unsupported(&format!("fallocate mode {mode}"), EOPNOTSUPP);
         }
-    }
-
-    /// Implements `sync` and `syncfs`.
-    pub fn sync_all(mut self) -> SysResult {
-        if self.setup.disk.is_some() {
-            self.wait_for_sync(None)?;
-            self.report_sync(None);
-            for inode in self.fs.inodes.values_mut() {
-                inode.unsynced_from = None;
-            }
+        let (size, is_tracked) = (fs::fstat(fd)?.size as usize, self.tracks_writes(&file));
+        if is_tracked
+            && self.fs.disk.is_full
+            && self.with_blocks(&file, size, |it| it.length_from(offset as u64)) < length as u64
+        {
+            return Err(ENOSPC);
+        }
+        if mode == 0 && offset + length > size {
+            self.resize(fd, &file, offset + length)?;
+        }
+        if is_tracked {
+            self.with_blocks(&file, size, |it| it.insert(blocks(offset, length)));
         }
         Ok(0)
-    }
-
-    /// Blocks for the duration of an fsync, then fails if an error was injected. `file` is `None`
-    /// for all files.
-    fn wait_for_sync(mut self, file: Option<&Identity>) -> SysResult {
-        let Some(setup) = &self.setup.disk else {
-            return Ok(0);
-        };
-        let (base, extra) = (setup.sync, self.fs.disk.sync_delay);
-        let delay = self
-            .disk_latency
-            .between(base)
-            .saturating_add(self.disk_latency.between(extra));
-        self.block(Wait::Disk, Some(self.after(delay)));
-        if std::mem::take(&mut self.fs.disk.next_sync_fails) {
-            let file = self.native_inode(file);
-            self.queue_event(Event::SyncFailed { file });
-            return Err(EIO);
-        }
-        Ok(0)
-    }
-
-    /// Reports that a file is durable. `file` is `None` for all files.
-    fn report_sync(self, file: Option<&Identity>) {
-        let name = file.map_or(&[][..], |file| file_name(&file.path));
-        self.queue_output(Output::Synced {
-            file: self.native_inode(file),
-            name: String::from_utf8_lossy(name).into_owned(),
-        });
     }
 
     /// Preserves the file under a second name, so that the simulator can restore it after a crash,
@@ -302,24 +410,56 @@ impl Task {
         remove: impl FnOnce() -> SysResult,
     ) -> SysResult<u32> {
         if self.is_on_disk(file)
-            && let Some((number, name)) = self.preserve(path.directory, path.native())
+            && let Some((number, name)) = self.preserve(path.directory, path.native(), file.key)
         {
-            remove().inspect_err(|_| _ = native!(unlink, name.as_ptr()))?;
+            remove().inspect_err(|_| {
+                _ = native!(unlink, name.as_ptr());
+                self.count_preserved(file.key, -1);
+            })?;
             return Ok(number);
         }
         remove().and(Ok(0))
     }
 
+    /// Returns how many of a file's links only preserve it. The program must not see those.
+    pub(super) fn preserved_links(mut self, key: InodeKey) -> u64 {
+        if let (None, Some(disk)) = (&self.fs.disk.preserved_links, &self.setup.disk) {
+            let mut links = BTreeMap::new();
+            for (_, stat) in files_below(disk.kept.as_bytes()) {
+                *links.entry(stat.key()).or_default() += 1;
+            }
+            self.fs.disk.preserved_links = Some(links);
+        }
+        let links = self.fs.disk.preserved_links.as_ref();
+        links.and_then(|links| links.get(&key)).map_or(0, |it| *it)
+    }
+
+    /// Adds `change` to the number of links that preserve the file with this key.
+    fn count_preserved(mut self, key: InodeKey, change: i64) {
+        if let Some(links) = &mut self.fs.disk.preserved_links {
+            let count = links.entry(key).or_default();
+            *count = count.saturating_add_signed(change);
+        }
+    }
+
     /// Links a file into the directory of preserved files. Returns its number and its path there as
     /// a C string, or `None` if it cannot be linked.
-    pub(super) fn preserve(mut self, directory: i32, native: &[u8]) -> Option<(u32, String)> {
+    pub(super) fn preserve(
+        mut self,
+        directory: i32,
+        native: &[u8],
+        key: InodeKey,
+    ) -> Option<(u32, String)> {
         let source = fs::nul_terminated(native);
         loop {
             self.fs.disk.last_preserved += 1;
             let number = self.fs.disk.last_preserved;
             let name = format!("{}/{number}\0", self.setup.disk.as_ref()?.kept);
             match native!(linkat, directory, source.as_ptr(), AT_FDCWD, name.as_ptr()) {
-                Ok(_) => return Some((number, name)),
+                Ok(_) => {
+                    self.count_preserved(key, 1);
+                    return Some((number, name));
+                }
                 // This number was used before the host restarted, so try the next one.
                 Err(EEXIST) => {}
                 Err(_) => return None,

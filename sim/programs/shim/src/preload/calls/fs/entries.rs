@@ -3,19 +3,20 @@
 //! simulated disk to the simulator.
 
 use super::inodes::Identity;
-use super::path::{Path, Storage, file_name, join, parent, strip_directory};
+use super::path::{Area, Path, Storage, file_name, join, parent, strip_directory};
 use crate::preload::prelude::*;
-use crate::preload::sys::fs;
+use crate::preload::sys::fs::{self, Stat};
+use crate::protocol::FileEvent;
 
 impl Task {
-    /// Returns the identity and link count of an entry, without following a symbolic link. Also
+    /// Returns the identity and metadata of an entry, without following a symbolic link. Also
     /// assigns the file's virtual inode number now, because the number is derived from the path and
     /// must survive a rename.
-    fn entry(self, path: &Path) -> SysResult<(Identity, u64)> {
+    fn entry(self, path: &Path) -> SysResult<(Identity, Stat)> {
         let stat = path.stat(AT_SYMLINK_NOFOLLOW)?;
         Ok((
             Identity::new(path, &stat),
-            self.virtualize(stat, &path.visible, path.area).links,
+            self.virtualize(stat, &path.visible, path.area),
         ))
     }
 
@@ -40,11 +41,19 @@ impl Task {
     /// Announces a new entry to `inotify` watchers and, for a file on the disk, to the simulator.
     pub(super) fn entry_added(self, entry: &Identity) {
         self.directory_changed(entry, IN_CREATE, 0);
-        if entry.file_type != S_IFDIR && self.is_on_disk(entry) {
-            self.queue_output(Output::Made {
+        if self.is_on_disk(entry) {
+            self.report_metadata(FileEvent::Linked {
+                file: self.native_inode(entry.key),
                 path: self.resolved_path(&entry.path),
+                is_directory: entry.file_type == S_IFDIR,
             });
         }
+    }
+
+    /// Reports a change that the journal records, which takes time.
+    pub(super) fn report_metadata(self, change: FileEvent) {
+        self.report(change);
+        self.take_metadata_time();
     }
 
     /// Creates an entry with the native `operation`, gives it a virtual inode, and reports it.
@@ -60,8 +69,12 @@ impl Task {
     }
 
     pub fn mkdir(self, path: &Path, mode: usize) -> SysResult {
+        // A directory needs a block, unlike an empty file.
         self.create(path, || {
-            native!(mkdirat, path.directory, path.pointer(), mode)
+            match self.fs.disk.is_full && path.area == Area::Private {
+                true => Err(ENOSPC),
+                false => native!(mkdirat, path.directory, path.pointer(), mode),
+            }
         })
     }
 
@@ -99,25 +112,28 @@ impl Task {
             )
         })?;
         if crossing.contains(&Storage::Temporary) && crossing.contains(&Storage::Disk) {
-            self.track_on_disk(&self.resolved_path(&to.visible));
+            let is_new = crossing[0] == Storage::Temporary;
+            self.track_on_disk(&self.resolved_path(&to.visible), is_new);
         }
         self.entry_added(&self.entry(to)?.0);
         Ok(0)
     }
 
     pub fn unlink(self, path: &Path, flags: usize) -> SysResult {
-        let (entry, links) = self.entry(path)?;
+        let (entry, stat) = self.entry(path)?;
         let kept = self.remove_preserving(path, &entry, || {
             self.modify(path, || {
                 native!(unlinkat, path.directory, path.pointer(), flags)
             })
         })?;
-        self.notify_unlinked(&entry, links);
+        self.notify_unlinked(&entry, stat.links);
         self.directory_changed(&entry, IN_DELETE, 0);
-        if entry.file_type != S_IFDIR && self.is_on_disk(&entry) {
-            self.queue_output(Output::Removed {
+        if self.is_on_disk(&entry) {
+            self.report_metadata(FileEvent::Unlinked {
+                file: self.native_inode(entry.key),
                 path: self.resolved_path(&entry.path),
                 kept,
+                directory_mode: stat.is(S_IFDIR).then_some(stat.mode & !S_IFMT),
             });
         }
         Ok(0)
@@ -145,11 +161,13 @@ impl Task {
             )
         };
         let rename = move || self.modify(from, || self.modify(to, native));
-        let kept = match self.entry(to) {
+        let replaced = self.entry(to);
+        let replaces = replaced.is_ok();
+        let kept = match replaced {
             Ok((replaced, _)) if replaced.key == old.key => return rename(),
-            Ok((replaced, links)) => self
+            Ok((replaced, stat)) => self
                 .remove_preserving(to, &replaced, rename)
-                .inspect(|_| self.notify_unlinked(&replaced, links))?,
+                .inspect(|_| self.notify_unlinked(&replaced, stat.links))?,
             Err(_) => rename().and(Ok(0))?,
         };
         self.update_open_paths(from, to);
@@ -160,11 +178,17 @@ impl Task {
         if self.is_on_disk(&old) || self.is_on_disk(&new) || crossing.contains(&Storage::Disk) {
             let (from, to) = (self.resolved_path(&old.path), self.resolved_path(&new.path));
             if crossing == [Storage::Temporary, Storage::Disk] {
-                self.track_on_disk(&to);
+                self.track_on_disk(&to, true);
             }
             match crossing {
                 [Storage::Disk, Storage::Temporary] => self.report_moved_off_disk(&from, &to),
-                _ => self.queue_output(Output::Moved { from, to, kept }),
+                _ => self.report_metadata(FileEvent::Renamed {
+                    file: self.native_inode(old.key),
+                    from,
+                    to,
+                    replaces,
+                    kept,
+                }),
             }
         }
         Ok(0)

@@ -64,6 +64,8 @@ pub struct Inode {
     /// Whether the file has ever been on the simulated disk. Writes to such a file are reported to
     /// the simulator even if a rename or hard link has put it in a temporary directory.
     pub is_tracked: bool,
+    /// Whether the file has been truncated to zero bytes since it was last closed.
+    pub was_emptied: bool,
 }
 
 /// Derives an inode number from a path, so that the number does not depend on the order of lookups.
@@ -145,6 +147,9 @@ impl Task {
         };
         let (size, links) = if native.is(S_IFDIR) {
             (BLOCK_SIZE, native.links.min(1))
+        } else if area == Area::Private {
+            let preserved = self.preserved_links(native.key());
+            (native.size, native.links.saturating_sub(preserved))
         } else {
             (native.size, native.links)
         };
@@ -221,6 +226,9 @@ impl Task {
             ..Inode::default()
         };
         self.update_inode(file, fd, |inode| *inode = new);
+        if self.is_on_disk(file) {
+            self.report_created(file.key);
+        }
     }
 
     /// Identifies the directory that contains the visible `path`.

@@ -10,6 +10,7 @@ use crate::preload::calls::process::credentials::UNCHANGED;
 use crate::preload::prelude::*;
 use crate::preload::sys::arch;
 use crate::preload::sys::fs::{self, Stat};
+use crate::protocol::FileEvent;
 
 /// The size that every file system appears to have.
 const DISK_BYTES: u64 = 100 << 30;
@@ -283,9 +284,18 @@ impl Task {
             return Err(EOPNOTSUPP);
         }
         if !matches!(path.node, Some(Node::Emulated(_) | Node::Terminal(_))) {
+            let before = path.stat(0)?;
             self.modify(path, || {
                 native!(fchmodat, path.directory, path.pointer(), mode)
             })?;
+            let old = before.mode & !S_IFMT;
+            if old != mode as u32 & !S_IFMT && self.is_on_disk(&Identity::new(path, &before)) {
+                self.report_metadata(FileEvent::ModeChanged {
+                    file: before.inode,
+                    path: self.resolved_path(&path.visible),
+                    old,
+                });
+            }
         }
         self.change_metadata(path, 0, |_| {})
     }

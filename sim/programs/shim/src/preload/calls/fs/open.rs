@@ -8,7 +8,6 @@ use super::path::{Area, Node, Path, join, parent};
 use crate::preload::calls::io::pipe::PipeEnd;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs::{self, OwnedFd, Stat};
-use crate::preload::sys::user::Buffers;
 
 /// The flags that never reach Linux, because the shim emulates or ignores them.
 const EMULATED_FLAGS: usize = O_SYNC | O_DIRECT | O_NOATIME | O_TRUNC | FASYNC;
@@ -177,7 +176,7 @@ impl Task {
 
     /// Whether the file has a virtual modification time, which means that the program has changed
     /// it.
-    fn was_modified(self, key: fs::InodeKey) -> bool {
+    pub(super) fn was_modified(self, key: fs::InodeKey) -> bool {
         self.fs
             .inodes
             .get(&key)
@@ -195,17 +194,5 @@ impl Task {
         };
         self.mark_created(&identity, Some(fd.0));
         self.install_native(fd, identity, None, O_RDWR)
-    }
-
-    pub fn read_native(self, fd: i32, buffers: &Buffers, offset: Option<usize>) -> SysResult {
-        let (parts, count) = (buffers.parts.as_ptr(), buffers.parts.len());
-        let length = match offset {
-            Some(offset) => native!(preadv, fd, parts, count, offset)?,
-            None => native!(readv, fd, parts, count)?,
-        };
-        if length > 0 && !self.fs.inotify.is_empty() {
-            self.notify(&self.native_file(fd, EBADF)?, IN_ACCESS);
-        }
-        Ok(length)
     }
 }

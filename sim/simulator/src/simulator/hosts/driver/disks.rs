@@ -1,0 +1,120 @@
+//! Applies the file operations of hosts to their disks, and fires the faults that wait for a
+//! program's file operations.
+//!
+//! A saved run replays without its programs, so only this file counts their operations. The replay
+//! gets the result as a recorded [`HostEvent::Triggered`].
+
+use crate::environment::host_event::HostEvent;
+use crate::simulator::Simulator;
+use crate::simulator::hosts::network::HostId;
+use crate::spec::Action;
+use zabsim_programs::files::FileEvent;
+
+/// A file operation, as fault triggers see it.
+pub(super) struct DiskOperation {
+    /// The entries of `DISK_OPS` that match the operation.
+    pub(super) names: &'static [&'static str],
+    /// The last component of the file's path.
+    pub(super) file: String,
+}
+
+impl DiskOperation {
+    /// Returns `None` if the event does not complete an operation that changes the disk.
+    pub(super) fn of(event: &FileEvent) -> Option<DiskOperation> {
+        let (names, path): (&[&str], _) = match event {
+            FileEvent::Wrote { name, .. } => (&["append"], name),
+            FileEvent::Resized {
+                name,
+                is_last: true,
+                ..
+            } => (&["truncate"], name),
+            FileEvent::SyncEnded {
+                name,
+                has_failed: false,
+                ..
+            } => (&["sync"], name),
+            FileEvent::Renamed { to, .. } => (&["rename", "replace"], to),
+            FileEvent::Unlinked { path, .. } => (&["delete"], path),
+            FileEvent::Linked { path, .. } | FileEvent::ModeChanged { path, .. } => (&[], path),
+            _ => return None,
+        };
+        let name = path.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
+        let file = String::from_utf8_lossy(name).into_owned();
+        Some(DiskOperation { names, file })
+    }
+}
+
+impl Simulator {
+    /// Applies a program's file operation, and fires the faults that wait for it.
+    pub(super) fn perform_program_file_event(&mut self, host: HostId, event: FileEvent) {
+        let (now, operation) = (self.now, DiskOperation::of(&event));
+        match &event {
+            FileEvent::SyncEnded {
+                name,
+                has_failed: false,
+                ..
+            } => self.observe_program_disk_landmark(host, "sync", name),
+            FileEvent::Renamed { to, .. } => self.observe_program_disk_landmark(host, "rename", to),
+            FileEvent::Misread { name } => {
+                let name = String::from_utf8_lossy(name);
+                let damage = format!("a read of {name} is short or returns the wrong data");
+                self.report(host, HostEvent::Damaged(damage));
+            }
+            _ => {}
+        }
+        self.host(host).record_file_event(now, event);
+        let Some(DiskOperation { names, file }) = operation else {
+            return;
+        };
+        self.count_program_effect(host);
+        for fault in self.count_program_operation(host - self.servers.len(), names, &file) {
+            let after_effects = match self.plan.faults[fault].action {
+                Action::Crash { after_effects, .. } => after_effects,
+                _ => 0,
+            };
+            self.unit(host).triggered.push((fault, after_effects));
+        }
+        self.fire_program_triggers(host);
+    }
+
+    /// Counts a file operation or a send toward the `after_effects` of the host's triggered faults.
+    pub(super) fn count_program_effect(&mut self, host: HostId) {
+        for (_, remaining) in &mut self.unit(host).triggered {
+            *remaining = remaining.saturating_sub(1);
+        }
+    }
+
+    /// Fires the host's triggered faults that wait for no more effects. They take effect before the
+    /// host's next effect.
+    pub(super) fn fire_program_triggers(&mut self, host: HostId) {
+        let triggered = &mut self.unit(host).triggered;
+        let due: Vec<_> = triggered.extract_if(.., |(_, left)| *left == 0).collect();
+        for (fault, _) in due {
+            let label = self.plan.faults[fault].label.clone();
+            self.report(host, HostEvent::Triggered(label));
+            self.deliver_to_programs();
+        }
+    }
+
+    /// Flips the bits that `bit_rot` faults have requested since the program last started.
+    pub(super) fn apply_bit_rot(&mut self, host: HostId) {
+        for fault in std::mem::take(&mut self.unit(host).bit_rot) {
+            let Action::BitRot { file, .. } = &self.plan.faults[fault].action else {
+                continue;
+            };
+            let prefix = file.clone().unwrap_or_default();
+            let flipped = self.host(host).flip_bit(&prefix);
+            match self.check_disk_io(host, flipped) {
+                Some(Some((path, offset))) => {
+                    let damage = format!("a bit of {path} flips at offset {offset}");
+                    self.report(host, HostEvent::Damaged(damage));
+                }
+                Some(None) => self.warn(
+                    host,
+                    format!("`bit_rot` found no file with data whose name starts with {prefix:?}"),
+                ),
+                None => {}
+            }
+        }
+    }
+}

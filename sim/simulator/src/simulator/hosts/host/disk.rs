@@ -1,0 +1,61 @@
+//! Connects a host's processes to its disk: file operations, damage and checkpoints.
+
+use super::{Effect, Host};
+use crate::simulator::hosts::disk::renumber;
+use std::io;
+use zabsim_collections::Lookup;
+use zabsim_programs::Event;
+use zabsim_programs::files::FileEvent;
+use zabsim_types::Time;
+
+impl Effect {
+    /// Orders the effects that have the same time. A change to a file takes time, so it is the last
+    /// thing that the processes did at its time. Other events precede the outputs.
+    pub(super) fn rank(&self) -> u8 {
+        match self {
+            Effect::Event(Event::File { event }) => match event {
+                FileEvent::SyncEnded { .. } | FileEvent::Misread { .. } => 0,
+                _ => 2,
+            },
+            Effect::Event(_) => 0,
+            _ => 1,
+        }
+    }
+}
+
+impl Host {
+    /// Applies a file operation that occurs at `now` to the disk.
+    pub(crate) fn record_file_event(&mut self, now: Time, event: FileEvent) {
+        match event {
+            FileEvent::SyncEnded { has_failed, .. } => self.fails_next_sync &= !has_failed,
+            FileEvent::Misread { .. } => self.has_bad_read = false,
+            _ => {}
+        }
+        // The files do not exist during playback. The checkpoint has the resulting disk.
+        if !self.guest.tape.is_playing() {
+            self.disk.record(now, event);
+        }
+    }
+
+    /// Implements [`Disk::flip_bit`](super::Disk::flip_bit), also during playback.
+    pub(crate) fn flip_bit(&mut self, prefix: &str) -> io::Result<Option<(String, u64)>> {
+        let flip = || self.disk.flip_bit(prefix).map_err(|it| it.to_string());
+        let flipped = self.guest.tape.exchange(prefix, flip);
+        flipped.unwrap_or(Ok(None)).map_err(io::Error::other)
+    }
+
+    /// Makes all unsynced and buffered changes refer to the file copies that restoring a checkpoint
+    /// has created. `copies` maps each original inode number to that of its copy.
+    pub(in crate::simulator::hosts) fn renumber_inodes(&mut self, copies: &Lookup<u64, u64>) {
+        self.disk.renumber_inodes(copies);
+        let buffered = self.effects.iter_mut().filter_map(|(_, it)| match it {
+            Effect::Event(event) => Some(event),
+            _ => None,
+        });
+        for event in buffered.chain(self.guest.reported_events()) {
+            if let Event::File { event } = event {
+                renumber(event, copies);
+            }
+        }
+    }
+}
