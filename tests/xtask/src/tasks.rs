@@ -148,6 +148,16 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
                 "Run CPython's and Go's test suites on the shim",
             ),
             task(
+                "crash-states",
+                "tests/crash-states/run",
+                "Compare the disk model with real ext4 and XFS",
+            ),
+            task(
+                "databases",
+                "tests/databases/run",
+                "Run databases through power losses: unsafe modes must fail",
+            ),
+            task(
                 "recipes",
                 "tests/clients/recipes/run",
                 "Run a campaign on kazoo's and Curator's recipes",
