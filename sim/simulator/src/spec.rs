@@ -10,6 +10,7 @@ pub mod action_table;
 mod actions;
 mod branching;
 mod client_options;
+mod deployment;
 pub mod fields;
 mod file_system;
 mod hints;
@@ -23,10 +24,12 @@ pub(crate) mod seed;
 pub mod settings;
 pub(crate) mod streams;
 
+pub(crate) use actions::DNS_MODES;
 pub use actions::{Action, ProgramFault, STAGES};
 pub use branching::{BranchPoint, Branching, SEEDS_PER_COLD_RUN, SEEDS_PER_WARM_UP, WarmUp};
 pub use client_options::ClientOptions;
 pub use file_system::FileSystem;
+pub use deployment::Deployment;
 pub use hints::{Hint, HintLevel, hint_warnings};
 pub use host_options::{FileSource, HostOptions, ProgramKind, Readiness, RestartPolicy};
 pub use host_target::HostTarget;
@@ -80,6 +83,8 @@ pub struct Plan {
     pub branching: Branching,
     /// The options of the built-in clients.
     pub client_options: ClientOptions,
+    /// How programs and real servers find and reach each other.
+    pub deployment: Deployment,
 }
 
 /// The settings for real servers: unmodified ZooKeeper or compatible servers that replace the
@@ -371,6 +376,7 @@ impl Plan {
             bugs: zab::InjectedBugs::NONE,
             branching: Branching::default(),
             client_options: ClientOptions::default(),
+            deployment: Deployment::default(),
         }
     }
 

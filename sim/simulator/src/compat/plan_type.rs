@@ -69,6 +69,7 @@ impl Released for Plan {
             ops: self.ops.to_engine(),
             branching: self.branching(),
             client_options: self.client_options(),
+            deployment: Default::default(),
         }
     }
 

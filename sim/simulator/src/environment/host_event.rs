@@ -99,6 +99,8 @@ pub enum HostEvent {
     /// The wall clock of a host that writes a history is this many microseconds ahead of virtual
     /// time, apart from faults.
     ClockOffset(u64),
+    /// The host restarts like a new pod, at a new address.
+    NewAddress,
 }
 
 /// The details of a claim that are not in the run's history of client operations.
@@ -203,6 +205,22 @@ pub(crate) enum HostOrder {
     Restore {
         injection: u32,
     },
+}
+
+/// A fault's effect on a host in a cloud network.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum CloudFault {
+    /// The host's DNS queries get no response.
+    DnsUnreachable,
+    /// Each DNS response to the host is delayed by a duration in this range, in microseconds.
+    DnsSlow((u64, u64)),
+    /// The host's DNS queries return the records as of the start of the fault.
+    DnsStale,
+    /// DNS has no records for the host.
+    DnsMissing,
+    /// A middlebox forgets the host's connections after `idle_us` without a packet. It responds to
+    /// later packets with a reset if `resets` is set, and otherwise drops them.
+    DropIdle { idle_us: u64, resets: bool },
 }
 
 /// A fault's effect on the network path from one host to another.

@@ -15,6 +15,7 @@
 //! the *tick*, which is ZooKeeper's `tickTime`. A *millitick* is a thousandth of a tick.
 
 mod clients;
+mod cloud;
 mod events;
 mod hosts;
 mod multi_step;
@@ -131,7 +132,8 @@ pub fn generate_faults(seed: u64, profile: &str, plan: &Plan) -> Vec<Fault> {
 }
 
 /// Generates all faults for `programs` and for the simulated machines on which they run. The result
-/// has the faults of [`generate_program_faults`], plus machine, disk and network faults.
+/// has the faults of [`generate_program_faults`], plus machine, disk and network faults, and
+/// those of the plan's platform.
 ///
 /// # Panics
 /// Panics under the same conditions as [`generate_faults`].
@@ -168,6 +170,14 @@ pub fn generate_host_faults(
             &restarting,
             hosts::DISK_ERRORS,
         ));
+    }
+    let has_processes = !all.is_empty() || plan.ensemble.real_servers.is_some();
+    if has_processes && plan.deployment.has_dns() {
+        faults.extend(generate(seed, profile, plan, &all, cloud::NETWORK));
+    }
+    let can_move = !unprotected.is_empty() || plan.ensemble.servers() > 0;
+    if has_processes && can_move && plan.deployment.has_pods() {
+        faults.extend(generate(seed, profile, plan, &unprotected, cloud::PODS));
     }
     faults
 }

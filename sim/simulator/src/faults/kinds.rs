@@ -1,7 +1,7 @@
 //! Fault kinds, which are the categories in reports and in `zabsim list`. A kind is more specific
 //! than an [`Action`]. For example, a crash that tears the log is a kind of its own.
 
-use crate::spec::{Action, EventPattern, Fault, Target, Trigger, Unsynced};
+use crate::spec::{Action, DNS_MODES, EventPattern, Fault, Target, Trigger, Unsynced};
 
 /// The names of all fault kinds, each with a one-sentence description.
 pub const FAULT_KINDS: &[(&str, &str)] = Action::KINDS;
@@ -34,6 +34,10 @@ impl Action {
             Action::Reset {
                 half_open: true, ..
             } => "half-open",
+            Action::Dns { mode, .. } => {
+                let position = DNS_MODES.iter().position(|known| known == mode);
+                self.row().kinds[position.unwrap_or(0)].0
+            }
             Action::ClientMove { clients, .. } if clients.len() != 1 => "reconnect-storm",
             // The kind of a program fault is its scenario key in kebab case.
             Action::Program { .. } => {

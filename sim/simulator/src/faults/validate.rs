@@ -503,6 +503,21 @@ impl Scope<'_> {
                 },
             )?;
         }
+        if let Action::Dns { .. } | Action::DnsMissing { .. } = action {
+            require(self.plan.deployment.has_dns(), || {
+                format!(
+                    "`{name}` has no effect, because all names are in /etc/hosts\n\
+                     hint: set platform = \"cloud\" or \"kubernetes\""
+                )
+            })?;
+        }
+        if let Action::Dns { mode, extra_us, .. } = action {
+            require((mode == "slow") == (extra_us.1 > 0), || {
+                "the mode `slow` needs `extra`, and the other modes do not accept it\n\
+                 hint: for example, mode = \"slow\", extra = \"2s\""
+                    .into()
+            })?;
+        }
         for keyed in action.clone().fields() {
             let key = keyed.key;
             match keyed.field {

@@ -26,6 +26,9 @@ use super::{Target, Unsynced};
 /// The stages of a server's request pipeline that [`Action::SlowStage`] can delay.
 pub const STAGES: [&str; 3] = ["prepare", "apply", "snapshot"];
 
+/// The ways in which [`Action::Dns`] can disturb lookups.
+pub(crate) const DNS_MODES: [&str; 3] = ["unreachable", "slow", "stale"];
+
 table! {
     /// The effect of a fault. A lasting fault is reverted after `Fault::lasts_us`. Durations are in
     /// microseconds.
@@ -80,9 +83,8 @@ table! {
         "pause": "A server process is suspended, as in a long garbage collection pause."
             r#"do = { pause = "leader" }"#;
     ]
-    /// Restarts servers with the same disks at a new address, like rescheduled pods. The old
-    /// address refuses connections. Only unmodified programs and real servers use addresses;
-    /// otherwise this is a crash.
+    /// Restarts servers with the same disks at a new address, like rescheduled pods. Only
+    /// unmodified programs and real servers use addresses; otherwise this is a crash.
     32 NewAddress "new_address" (HAS_DURATION) {
         /// The target servers.
         target: Target = Required "new_address" Servers,
@@ -182,6 +184,43 @@ table! {
     } [
         "election-loss": "Election messages are dropped or duplicated."
             r#"do = { election_loss = { lost_per_mille = 200, repeated_per_mille = 100 } }"#;
+    ]
+    /// Disturbs the DNS lookups of programs and real servers. Needs a `platform` with DNS.
+    34 Dns "dns" (HAS_DURATION) {
+        /// The hosts whose lookups are affected.
+        target: Target = Required "dns" Servers,
+        /// One of unreachable, slow and stale (the records as of the start of the fault).
+        mode: String = Required "mode" Word(&DNS_MODES),
+        /// For slow only: the range from which each added delay is sampled.
+        extra_us: (u64, u64) = Rare "extra" Range,
+    } [
+        "dns-unreachable": "A host's DNS queries get no response."
+            r#"do = { dns = "all", mode = "unreachable" }"#;
+        "dns-slow": "A host's DNS queries take longer."
+            r#"do = { dns = "all", mode = "slow", extra = ["1s", "4s"] }"#;
+        "dns-stale": "A host's DNS queries return outdated addresses."
+            r#"do = { dns = "all", mode = "stale" }"#;
+    ]
+    /// Removes hosts from DNS, under all their names. Needs a `platform` with DNS.
+    35 DnsMissing "dns_missing" (HAS_DURATION) {
+        /// The hosts whose records disappear.
+        target: Target = Required "dns_missing" Servers,
+    } [
+        "dns-missing": "A host's name does not resolve."
+            r#"do = { dns_missing = "s1" }"#;
+    ]
+    /// Puts programs or real servers behind a middlebox, such as a NAT gateway, that forgets idle
+    /// TCP connections without notifying either end.
+    36 DropIdle "drop_idle" (HAS_DURATION) {
+        /// The hosts whose connections pass through the middlebox.
+        target: Target = Required "drop_idle" Servers,
+        /// The time without a packet after which a connection is forgotten.
+        idle_us: u64 = Required "idle" Micros,
+        /// Whether a later packet gets a reset, instead of being dropped.
+        resets: bool = Optional "resets" Flag,
+    } [
+        "drop-idle": "A middlebox drops connections that have been idle."
+            r#"do = { drop_idle = "all", idle = "5s" }"#;
     ]
     /// Makes fsyncs take longer.
     12 SlowDisk "slow_disk" (HAS_DURATION) {

@@ -140,6 +140,14 @@ impl Action {
         }
     }
 
+    /// Whether the action affects only programs and real servers.
+    pub(crate) fn needs_processes(&self) -> bool {
+        matches!(
+            self,
+            Action::Dns { .. } | Action::DnsMissing { .. } | Action::DropIdle { .. }
+        )
+    }
+
     /// Returns the target of a process, disk or clock fault that applies to programs as well as
     /// servers. Returns `None` for any other action.
     pub(crate) fn machine_target(&self) -> Option<&Target> {

@@ -4,6 +4,7 @@
 //! `format.toml`. Do not reorder the rows. Scenarios are written in row order, and the names of the
 //! scenario files in a campaign's corpus depend on that text.
 
+use super::deployment::{IP_FAMILIES, PLATFORMS};
 use super::fields::Field;
 use super::{Plan, RealServerSettings};
 use std::collections::BTreeMap;
@@ -111,6 +112,10 @@ pub const SETTINGS: &[Setting] = settings! {
         "whether every permission check passes (skipACL); ACLs are still validated";
     "auth_providers" |plan| Word(&mut plan.ensemble.auth_providers, &AUTH_PROVIDERS),
         "optional ACL schemes: none, sasl, x509 or sasl,x509; auto gives built-in servers both";
+    "platform" |plan| Word(&mut plan.deployment.platform, &PLATFORMS),
+        "bare-metal (names in /etc/hosts), cloud (DNS) or kubernetes (DNS, and hosts are pods)";
+    "ip_family" |plan| Word(&mut plan.deployment.ip_family, &IP_FAMILIES),
+        "IP versions between programs and real servers: ipv4, ipv6 or dual";
 };
 
 /// The settings in a scenario's `[environment]`.
@@ -128,7 +133,7 @@ pub const ENVIRONMENT: &[Setting] = settings! {
     "restart" |plan| Range(&mut plan.environment.restart_us),
         "downtime after a crash that has no `for`";
     "clock_offset" |plan| Micros(&mut plan.environment.clock_offset_us_max),
-        "maximum initial clock offset";
+        "maximum initial clock offset; programs get 1% of it in three seeds of four";
     "clock_drift_ppm" |plan| Number(&mut plan.environment.clock_drift_ppm_max, 0..=500_000),
         "maximum clock drift, in parts per million";
 };
@@ -348,7 +353,7 @@ pub struct Environment {
     /// Delay before a crashed server restarts automatically, in microseconds. It applies unless the
     /// fault sets a duration.
     pub restart_us: (u64, u64),
-    /// Maximum initial offset of a server's clock, in microseconds.
+    /// Maximum initial offset of a server's or host's clock, in microseconds.
     pub clock_offset_us_max: u64,
     /// Maximum drift of a server's clock in either direction, in parts per million.
     pub clock_drift_ppm_max: u32,

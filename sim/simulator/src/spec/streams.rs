@@ -42,6 +42,9 @@ pub(crate) const HOST_PATH: &str = "host path";
 pub(crate) const HOST_IDENTITY: &str = "host identity";
 /// How closely the wall clocks of the programs' hosts agree.
 pub(crate) const HOST_SYNCHRONIZATION: &str = "host synchronization";
+/// The order of addresses in the DNS responses to a host, and their delays. The index identifies
+/// the host.
+pub(crate) const DNS: &str = "dns";
 /// Thread scheduling and random numbers of a real server. The index identifies the server.
 pub(crate) const REAL_SERVER: &str = "foreign server";
 /// The unsynced changes that survive a real server's crash. The index identifies the server.

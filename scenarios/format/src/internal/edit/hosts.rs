@@ -44,7 +44,7 @@ fn rename_list(targets: &mut Vec<Target>, rename: Rename<'_>) -> bool {
 }
 
 /// Renames the programs in `target`. Returns false if the target no longer refers to any host.
-fn rename_target(target: &mut Target, rename: Rename<'_>) -> bool {
+pub(crate) fn rename_target(target: &mut Target, rename: Rename<'_>) -> bool {
     let renamed = match target {
         Target::Hosts(HostTarget::Program(name)) => rename(name).map(HostTarget::Program),
         Target::Hosts(HostTarget::AnyCopy(name)) => rename(name).map(HostTarget::AnyCopy),

@@ -4,7 +4,7 @@
 //! fault inherits the removed fault's trigger. Clients are renumbered, and a removed server is
 //! replaced by one that remains.
 
-use super::hosts::{names_host, rename_hosts};
+use super::hosts::{names_host, rename_hosts, rename_target};
 use super::visit::{each_client_list, each_target};
 use crate::internal::format::Scenario;
 use std::ops::Range;
@@ -239,11 +239,16 @@ pub fn with_fewer_copies(scenario: &Scenario, at: usize) -> Option<Option<Scenar
         .filter(|name| kept.contains(name));
     let names: Vec<(String, String)> = before.zip(out.programs[at / 3].names()).collect();
     let mut orphans = Vec::new();
+    let rename = |name: &str| match names.iter().find(|(before, _)| before == name) {
+        Some((_, after)) => Some(after.clone()),
+        None => (name == program.name || !program.matches_name(name)).then(|| name.to_string()),
+    };
+    let aliases = &mut out.plan.deployment.names;
+    // A single copy takes the name of its program, which then cannot be an alias too.
+    aliases.retain(|alias, hosts| {
+        rename_target(hosts, &rename) && (copies > 1 || *alias != program.name)
+    });
     for fault in &mut out.plan.faults {
-        let rename = |name: &str| match names.iter().find(|(before, _)| before == name) {
-            Some((_, after)) => Some(after.clone()),
-            None => (name == program.name || !program.matches_name(name)).then(|| name.to_string()),
-        };
         if !rename_hosts(fault, &rename) {
             orphans.push(fault.label.clone());
         }
@@ -298,10 +303,20 @@ pub fn with_servers(scenario: &Scenario, (voters, observers): (u8, u8)) -> Scena
     out
 }
 
-/// Redirects each fault target that refers to a removed server to a server that still exists.
+/// Redirects each fault target that refers to a removed server to a server that still exists, and
+/// removes that server from `[names]`.
 fn retarget_to_remaining_servers(out: &mut Scenario) {
     let servers = out.plan.ensemble.servers() as u8;
     let observers = out.plan.ensemble.observers;
+    out.plan.deployment.names.retain(|_, hosts| {
+        let exists = |host: &&Target| !matches!(host, Target::Server(id) if id.0 > servers);
+        let remaining = Vec::from_iter(hosts.members().into_iter().filter(exists).cloned());
+        let is_kept = !remaining.is_empty();
+        if remaining.len() < hosts.members().len() {
+            *hosts = Target::Several(remaining);
+        }
+        is_kept
+    });
     for fault in &mut out.plan.faults {
         each_target(fault, &mut |target| match target {
             Target::Server(ServerId(n)) if *n > servers => *n = (*n - 1) % servers + 1,

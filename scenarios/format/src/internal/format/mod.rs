@@ -25,6 +25,7 @@ pub(crate) mod key_names;
 mod limits;
 #[cfg(test)]
 mod listing;
+mod names;
 mod op;
 mod outcome;
 mod program;
@@ -182,6 +183,7 @@ impl Scenario {
                 .reset_newer_settings(|key| top.has(key));
         }
         tree::read(&top, &mut scenario)?;
+        names::read(&top, &mut scenario)?;
         branching::read(&top, &mut scenario)?;
         top.finish()?;
         program::expand_program_names(&mut scenario, &locations)?;
@@ -281,6 +283,7 @@ const GENERATED_KEYS: &[&str] = &[
     "varied_clients",
     "groups",
     "weights",
+    "names",
     "tree",
     "zoo_cfg",
     "workload",

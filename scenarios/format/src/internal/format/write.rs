@@ -120,6 +120,7 @@ impl Scenario {
         if !environment.is_empty() {
             line(format!("\n[environment]\n{}", environment.join("\n")));
         }
+        out.push_str(&super::names::write(&plan.deployment));
         for workload in &self.workloads {
             out.push_str(&workload_toml(workload));
         }

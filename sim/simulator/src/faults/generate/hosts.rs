@@ -52,7 +52,7 @@ fn program_target(name: &str) -> Target {
     HostTarget::Program(name.to_string()).into()
 }
 
-fn random_program(g: &mut Generator<'_>) -> Target {
+pub(super) fn random_program(g: &mut Generator<'_>) -> Target {
     program_target(g.stream.pick(g.programs).as_str())
 }
 
@@ -61,7 +61,7 @@ fn program_targets(names: &[String]) -> Target {
 }
 
 /// Adds a fault that is either too short for most timeouts or longer than the session timeout.
-fn inject_lasting(g: &mut Generator<'_>, action: Action) {
+pub(super) fn inject_lasting(g: &mut Generator<'_>, action: Action) {
     let lasts_us = if g.stream.per_mille(400) {
         g.short_duration()
     } else {

@@ -40,7 +40,17 @@ fn every_kind_occurs_in_a_hundred_seeds() {
     for fault in faults {
         *seen.entry(fault.kind()).or_default() += 1;
     }
-    let scripted_only = ["restart", "new-address", "heal"];
+    // Only scripts and cloud platforms have these kinds.
+    let scripted_only = [
+        "restart",
+        "new-address",
+        "heal",
+        "dns-unreachable",
+        "dns-slow",
+        "dns-stale",
+        "dns-missing",
+        "drop-idle",
+    ];
     for (kind, _) in FAULT_KINDS {
         let times = seen.get(kind).copied().unwrap_or(0);
         match scripted_only.contains(kind) {

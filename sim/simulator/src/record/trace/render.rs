@@ -91,6 +91,7 @@ fn host_event(event: &HostEvent) -> String {
         HostEvent::Damaged(damage) => format!("has a damaged disk: {damage}"),
         HostEvent::ClockFault => "has a faulty clock".into(),
         HostEvent::ClockOffset(us) => format!("has a clock that is {us} µs ahead"),
+        HostEvent::NewAddress => "gets a new address".into(),
         HostEvent::Claim(change) => format!("matches its claim {}", change.rule.saturating_add(1)),
         HostEvent::Committed(zxid) => format!("the ensemble has committed {zxid}"),
         HostEvent::NeverReady => "never became ready".into(),

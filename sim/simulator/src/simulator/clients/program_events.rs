@@ -267,9 +267,10 @@ impl Simulator {
             }
             HostEvent::UnfinishedLine { .. } => return self.log_text(Topic::Output, name, summary),
             HostEvent::Connected(_) => self.log_text(Topic::Connection, name, summary),
-            HostEvent::SetUp | HostEvent::Ready | HostEvent::Terminating => {
-                self.log_text(Topic::Process, name, summary)
-            }
+            HostEvent::SetUp
+            | HostEvent::Ready
+            | HostEvent::Terminating
+            | HostEvent::NewAddress => self.log_text(Topic::Process, name, summary),
             HostEvent::AllReady => {
                 self.log_text(Topic::Phase, "", summary);
                 self.on_programs_ready();

@@ -19,9 +19,9 @@ use zabsim_types::text::duration;
 impl Simulator {
     /// Returns the indexes of the programs that `target` selects.
     ///
-    /// The targets `all` and `rest` include programs only if the fault also has a `HostTarget`, or
-    /// if there are no servers. These two targets, and the choice of a random copy, skip the
-    /// programs in `taken`.
+    /// The targets `all` and `rest` include programs only if the fault also has a `HostTarget`, if
+    /// it needs real processes, or if there are no servers. These two targets, and the choice of a
+    /// random copy, skip the programs in `taken`.
     pub(super) fn resolve_programs(
         &mut self,
         context: FaultContext,
@@ -35,6 +35,7 @@ impl Simulator {
         let action = &self.plan.faults[context.fault].action;
         let includes_programs = self.servers.is_empty()
             || context.ends.program.is_some()
+            || action.needs_processes()
             || !action.host_targets().is_empty();
         for member in target.members() {
             let hosts = member.as_hosts();

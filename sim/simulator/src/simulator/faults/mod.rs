@@ -7,6 +7,7 @@
 
 mod clients;
 mod clock;
+mod cloud;
 mod disk;
 mod hosts;
 mod network;
@@ -22,7 +23,7 @@ mod triggers;
 use super::Simulator;
 use crate::environment::disk::DiskFault;
 use crate::environment::event_queue::Event;
-use crate::environment::host_event::HostOrder;
+use crate::environment::host_event::{CloudFault, HostOrder};
 use crate::environment::network::Node;
 use crate::faults::damage_budget::Damage;
 use crate::faults::{Ends, RETRY_US};
@@ -73,7 +74,7 @@ enum Undo {
     StopDisruptingNewClients,
     /// Ends the fault's effect on the program at this index.
     EndProgramFault(usize, programs::ProgramUndo),
-    /// Restores the paths between hosts, and between programs and servers.
+    /// Restores DNS, the paths between hosts, and those between programs and servers.
     RestoreHostPaths,
     /// Closes the duplicate connection with this link number.
     CloseDuplicate(u32),
@@ -403,6 +404,24 @@ impl Simulator {
                 lost_per_mille,
                 repeated_per_mille,
             } => self.drop_election_messages(context, *lost_per_mille, *repeated_per_mille),
+            Action::Dns {
+                target,
+                mode,
+                extra_us,
+            } => {
+                return self.disturb_dns(context, target, mode, *extra_us);
+            }
+            Action::DnsMissing { target } => {
+                return self.inject_cloud_fault(context, target, CloudFault::DnsMissing);
+            }
+            &Action::DropIdle {
+                ref target,
+                idle_us,
+                resets,
+            } => {
+                let fault = CloudFault::DropIdle { idle_us, resets };
+                return self.inject_cloud_fault(context, target, fault);
+            }
             Action::SlowDisk { target, extra_us } => self.slow_disk(context, target, *extra_us),
             Action::FsyncError { target } => self.fail_disk(context, target, DiskFault::Persistent),
             Action::DiskErrorOnce { target } => self.fail_disk(context, target, DiskFault::Once),

@@ -5,7 +5,7 @@
 use super::targets::{format_range, paths_between, to_indexes};
 use super::{FaultContext, Undo};
 use crate::environment::event_queue::Event;
-use crate::environment::host_event::Impairment;
+use crate::environment::host_event::{CloudFault, Impairment};
 use crate::environment::network::Node;
 use crate::simulator::Simulator;
 use crate::spec::Target;
@@ -24,7 +24,8 @@ pub(super) struct Flap {
 }
 
 impl Simulator {
-    /// Blocks the paths between all servers and programs that have no group in common.
+    /// Blocks the paths between all servers and programs that have no group in common. The DNS
+    /// server is in the group that has `rest`. Without such a group, every host still reaches it.
     pub(super) fn partition(
         &mut self,
         context: FaultContext,
@@ -64,6 +65,13 @@ impl Simulator {
             }
         }
         self.block_all(context, &paths);
+        if self.plan.deployment.has_dns()
+            && let Some(rest) = groups.iter().position(|it| it.contains(&Target::Rest))
+            && !paths.is_empty()
+        {
+            let cut_off = Vec::from_iter(all.difference(&sets[rest]).copied());
+            self.apply_cloud_fault(context, &cut_off, CloudFault::DnsUnreachable);
+        }
         let description: Vec<String> = sets
             .iter()
             .map(|set| self.target_hosts(context, &set.iter().copied().collect::<Vec<_>>()))

@@ -26,6 +26,7 @@ impl Simulator {
         if unsynced != Unsynced::Kept && !servers.is_empty() {
             for server in down {
                 self.servers.backend().power_off(self, server, unsynced);
+                self.replace_pod(server);
             }
         }
         self.apply_to_servers(context, &servers, "crashes", |simulator, server| {
@@ -105,6 +106,7 @@ impl Simulator {
         let server = step as usize;
         if self.servers[server].is_up() {
             let restart = self.downtime_us(server, None);
+            self.replace_pod(server);
             self.servers.backend().restart(self, server, restart);
         }
         if server + 1 < self.servers.len() {

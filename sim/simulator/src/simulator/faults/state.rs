@@ -31,6 +31,8 @@ pub(crate) struct Faults {
     /// effect).
     pub(super) new_client_faults: Vec<(usize, Disruption)>,
     pub(super) periods: FaultPeriods,
+    /// The indexes of the hosts that get a new address when they next start.
+    pub(super) replaced_pods: LookupSet<usize>,
     /// The time at which faults stopped firing, or `None` during the safety phase.
     healed_at: Option<Time>,
 }
@@ -51,6 +53,7 @@ impl Faults {
             applied: LookupSet::new(),
             new_client_faults: Vec::new(),
             periods: FaultPeriods::default(),
+            replaced_pods: LookupSet::new(),
             healed_at: None,
         }
     }

@@ -15,6 +15,7 @@ mod guest;
 mod host;
 mod identity;
 pub(crate) mod launch;
+mod name_server;
 pub(crate) mod network;
 pub(crate) mod programs;
 mod restart_image;
@@ -32,6 +33,7 @@ pub(crate) use host::{Effect, Host};
 use crate::spec::Plan;
 use crate::spec::limits::HostDirectories;
 use directory::{RunDirectory, VOLUMES, scratch_name};
+use name_server::NameServer;
 use network::{HostId, Network, Timeouts};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -48,6 +50,7 @@ pub(crate) struct Hosts {
     /// For each host, the time of its event in the simulator's queue, or `None` if it has none.
     scheduled: Vec<Option<Time>>,
     network: Network,
+    name_server: NameServer,
     /// Timeout options that a process set on a socket before connecting, by (host, socket number).
     /// They are applied when the socket connects.
     early_timeouts: Lookup<(HostId, u32), Timeouts>,
@@ -81,6 +84,7 @@ impl Hosts {
             names: Vec::new(),
             scheduled: Vec::new(),
             network: Network::new(seed, plan.environment.link_us),
+            name_server: NameServer::new(seed),
             early_timeouts: Lookup::new(),
             session_closers: Lookup::new(),
             aborting: LookupSet::new(),
@@ -112,19 +116,5 @@ impl Hosts {
         // A built-in server has no directory, and a run may have no volumes.
         names.retain(|name| root.join(name).is_dir());
         HostDirectories::new(root.to_path_buf(), names, Arc::clone(&self.directory))
-    }
-
-    /// Returns the hostnames that `host` can resolve, with their addresses. Real servers can
-    /// resolve only each other, so that they behave the same in a replay without the programs.
-    pub(crate) fn dns(&self, host: HostId) -> Vec<(String, Ipv4Addr)> {
-        let servers = self.ensemble.servers.len();
-        let known = if host < servers {
-            servers
-        } else {
-            self.names.len()
-        };
-        (0..known)
-            .map(|id| (self.names[id].clone(), self.network.address(id)))
-            .collect()
     }
 }

@@ -2,7 +2,7 @@
 //! Adding programs fails with an error, and every other method does nothing.
 
 use super::Simulator;
-use crate::environment::host_event::{HostOrder, Impairment};
+use crate::environment::host_event::{CloudFault, HostOrder, Impairment};
 use crate::environment::network::{Arrival, Node};
 use crate::environment::program::Program;
 use crate::spec::Plan;
@@ -82,6 +82,7 @@ impl Simulator {
     pub(super) fn move_host(&mut self, _: usize) {}
     pub(super) fn impair_host_path(&mut self, _: u32, _: (usize, usize), _: Impairment) {}
     pub(super) fn disturb_host_datagrams(&mut self, _: u32, _: u32, _: u32) {}
+    pub(super) fn start_cloud_fault(&mut self, _: u32, _: &[usize], _: CloudFault) {}
     pub(super) fn restore_host_paths(&mut self, _: u32) {}
     pub(super) fn heal_hosts(&mut self) {}
     pub(super) fn start_warm_up_clients(&mut self, _: zabsim_types::Time) {}

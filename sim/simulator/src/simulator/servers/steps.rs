@@ -44,6 +44,7 @@ impl Simulator {
         if had_crashed {
             self.log_event(Topic::Process, id, &TimelineEvent::Restarted);
         }
+        self.move_replaced_pod(server);
         self.check_observation(server, &Observed::Booted);
         self.servers.backend.boot(self, server);
     }
@@ -332,6 +333,9 @@ impl Simulator {
         }
         let id = process.id;
         process.end_incarnation();
+        if unsynced != Unsynced::Kept {
+            self.replace_pod(server);
+        }
         self.checks.record_disturbance(self.now);
         let Crash { disk, termination } = self.servers.backend.crash(self, server, unsynced);
         self.net

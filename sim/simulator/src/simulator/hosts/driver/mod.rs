@@ -18,6 +18,7 @@ mod branches;
 mod client_port;
 mod debugging;
 mod disks;
+mod names;
 mod output;
 mod peer_connections;
 mod program_effects;
@@ -37,12 +38,13 @@ use crate::environment::host_event::{HostEvent, HostOrder, Impairment};
 use crate::environment::network::Node;
 use crate::simulator::Simulator;
 use crate::simulator::hosts::launch::min_latency_us;
+use crate::simulator::hosts::name_server;
 use crate::simulator::hosts::network::{Delivery, HostId, Network, Timeouts};
 use crate::simulator::hosts::programs::Unit;
 use crate::simulator::hosts::{Effect, Host, Loss};
 use crate::spec::Unsynced;
 use std::io;
-use zabsim_programs::{Error, Event as GuestEvent, Input, Output};
+use zabsim_programs::{Control, Error, Event as GuestEvent, Output};
 use zabsim_types::Time;
 
 /// A service that fails this many times after all faults have ended is in a crash loop.
@@ -159,7 +161,12 @@ impl Simulator {
     fn receive_packets(&mut self, host: HostId) {
         let now = self.now;
         while let Some(delivery) = self.hosts().network.receive(now, host) {
+            let is_from_dns = matches!(
+                delivery,
+                Delivery::Control(Control::Datagram { from, .. }) if from == name_server::ADDRESS
+            );
             match self.is_server(host) {
+                _ if is_from_dns => {}
                 true => self.observe_server_delivery(host, &delivery),
                 false => self.observe_program_delivery(host, &delivery),
             }
@@ -259,6 +266,9 @@ impl Simulator {
             ..
         } = self.hosts();
         match event {
+            GuestEvent::Datagram { from, to, bytes } if to == name_server::ADDRESS => {
+                self.serve_dns(host, from, &bytes)
+            }
             GuestEvent::Datagram { from, to, bytes } => {
                 network.send_datagram(now, host, from.port(), to, bytes)
             }
@@ -297,7 +307,7 @@ impl Simulator {
         let now = self.now;
         let hosts = self.hosts();
         hosts.network.start(now, host);
-        let (address, names) = (hosts.network.address(host), hosts.dns(host));
+        let (address, names) = (hosts.network.address(host), self.hosts_file(host));
         let capture = self.recorder.trace().capture.clone();
         self.set_debugger_variable(host);
         let machine = self.host(host);
@@ -353,24 +363,6 @@ impl Simulator {
         }
     }
 
-    /// Gives a host a new address, which the other hosts see at their next DNS lookup.
-    pub(in crate::simulator) fn move_host(&mut self, moved: HostId) {
-        // Servers cannot resolve the names of programs, so skip the servers if a program moved.
-        let first = if self.is_server(moved) {
-            0
-        } else {
-            self.servers.len()
-        };
-        let Some(hosts) = &mut self.hosts else { return };
-        hosts.network.move_host(moved);
-        for host in first..hosts.machines.len() {
-            let names = hosts.dns(host);
-            if let Some(machine) = &mut hosts.machines[host] {
-                machine.deliver(Input::Names { names });
-            }
-        }
-    }
-
     /// Applies `change` to the hosts' network and reschedules the affected hosts. Returns the
     /// default value if the run has no hosts.
     fn change_network<T: Default>(&mut self, change: impl FnOnce(&mut Network, Time) -> T) -> T {
@@ -402,8 +394,11 @@ impl Simulator {
         self.change_network(|network, _| network.disturb_datagrams(injection, lost, duplicated));
     }
 
-    /// Ends the effects of the fault injection `injection` on the hosts' network.
+    /// Ends the effects of the fault injection `injection` on the hosts' network and on DNS.
     pub(in crate::simulator) fn restore_host_paths(&mut self, injection: u32) {
+        if let Some(hosts) = &mut self.hosts {
+            hosts.name_server.restore(injection);
+        }
         self.change_network(|network, now| network.restore(now, injection));
     }
 

@@ -108,6 +108,9 @@ impl Simulator {
     fn start_unit(&mut self, host: HostId) {
         self.unit(host).started_at = self.now;
         let name = self.hosts().names[host].clone();
+        if self.move_replaced_pod(host) {
+            self.report(host, HostEvent::NewAddress);
+        }
         self.report(host, ProgramEvent::Starts(name));
         if self.unit(host).options.history.is_some() {
             let offset_us = self.host(host).identity.clock_offset_us;
@@ -154,7 +157,7 @@ impl Simulator {
         );
         let (copy, address) = (
             (&*hosts.names[host], unit.index),
-            hosts.network.address(host),
+            (machine.options.ip_family).first_address(hosts.network.address(host)),
         );
         let placeholders = Placeholders::new(specs, servers, copy, address);
         if !unit.is_set_up {
@@ -215,6 +218,9 @@ impl Simulator {
     pub(super) fn program_exited(&mut self, host: HostId, end: ProgramEnd) {
         let (now, has_succeeded) = (self.now, end == ProgramEnd::Exited(0));
         self.stop_unit(host, Unsynced::Kept);
+        if matches!(self.unit(host).phase, Phase::Stopping(_)) {
+            self.replace_pod(host);
+        }
         self.unit(host).late_failures += u32::from(self.faults.are_healed() && !has_succeeded);
         let unit = self.unit(host);
         if unit.phase == Phase::SettingUp && has_succeeded {
@@ -277,6 +283,9 @@ impl Simulator {
                 let had_process = unit.has_process();
                 unit.phase = Phase::Crashed;
                 self.stop_unit(host, unsynced);
+                if unsynced != Unsynced::Kept {
+                    self.replace_pod(host);
+                }
                 if had_process {
                     self.report(host, ProgramEvent::Stops(ProgramEnd::Killed(SIGKILL)));
                 }

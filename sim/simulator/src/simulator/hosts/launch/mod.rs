@@ -11,12 +11,13 @@ pub(crate) use resolve::resolve;
 use super::disk::{Disk, Files};
 use super::host::Host;
 use super::identity::Identity;
+use super::name_server;
 use crate::environment::setup_error::SetupError;
 use crate::spec::random::Stream;
 use crate::spec::{FileSystem, Plan};
 use std::path::Path;
 use std::{env, fs, io};
-use zabsim_programs::{DiskSetup, Launch, Options};
+use zabsim_programs::{DiskSetup, IpFamily, Launch, Options};
 
 /// The client port of every ZooKeeper server.
 pub(crate) const CLIENT_PORT: u16 = 2181;
@@ -62,6 +63,12 @@ pub(super) fn new_host(
     let identity = Identity::new(seed, name, plan.environment.clock_offset_us_max);
     let mut options = Options::default();
     options.machine_id = identity.machine_id;
+    options.name_server = (plan.deployment.has_dns()).then_some(*name_server::ADDRESS.ip());
+    options.ip_family = match plan.deployment.ip_family.as_str() {
+        "ipv6" => IpFamily::Ipv6,
+        "dual" => IpFamily::Dual,
+        _ => IpFamily::Ipv4,
+    };
     options.visible_directory = Some(HOST_DIRECTORY.into());
     options.scratch_directory = Some(scratch.clone());
     options.shared_directories.extend(env::current_dir());

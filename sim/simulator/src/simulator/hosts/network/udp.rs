@@ -29,13 +29,7 @@ impl Network {
         else {
             return;
         };
-        let (stream, mut copies) = (self.paths.stream((host, peer)), 1);
-        for &(_, lost, duplicated) in &self.datagram_faults {
-            if stream.per_mille(lost) {
-                return;
-            }
-            copies += usize::from(stream.per_mille(duplicated));
-        }
+        let copies = self.sample_copies((host, peer));
         let from = SocketAddrV4::new(self.address(host), source_port);
         for bytes in std::iter::repeat_n(bytes, copies) {
             let at = self.paths.arrival(now, (host, peer), bytes.len());
@@ -45,6 +39,38 @@ impl Network {
                 QueuedEvent::Packet(host, Control::Datagram { from, to, bytes }),
             );
         }
+    }
+
+    /// Returns a response to a datagram that `host` sends at `now` to a service that is not a host.
+    /// The response takes a round trip and `delay_us`. Both directions use the host's path to
+    /// itself, which no other traffic uses.
+    pub(crate) fn respond_to_datagram(
+        &mut self,
+        now: Time,
+        delay_us: u64,
+        host: HostId,
+        (from, to): (SocketAddrV4, SocketAddrV4),
+        bytes: Vec<u8>,
+    ) {
+        let path = (host, host);
+        for bytes in std::iter::repeat_n(bytes, self.sample_copies(path)) {
+            let served_at = self.paths.arrival(now, path, 0).plus(delay_us);
+            let at = self.paths.arrival(served_at, path, bytes.len());
+            let response = Control::Datagram { from, to, bytes };
+            self.schedule(at, host, QueuedEvent::Packet(host, response));
+        }
+    }
+
+    /// Samples how many copies of a datagram the active faults let through on `path`.
+    fn sample_copies(&mut self, path: (HostId, HostId)) -> usize {
+        let (stream, mut copies) = (self.paths.stream(path), 1);
+        for &(_, lost, duplicated) in &self.datagram_faults {
+            if stream.per_mille(lost) {
+                return 0;
+            }
+            copies += usize::from(stream.per_mille(duplicated));
+        }
+        copies
     }
 
     /// Delivers a packet to a running host. A host without a process responds to a datagram with an

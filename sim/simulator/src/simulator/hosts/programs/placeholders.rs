@@ -5,7 +5,7 @@ use crate::simulator::hosts::launch::{CLIENT_PORT, HOST_DIRECTORY, check_placeho
 use crate::spec::programs::ProgramSpec;
 use regex::{Captures, Regex};
 use std::env;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::LazyLock;
 
 /// Matches `{hosts:PROGRAM}`, `{hosts:PROGRAM:PORT}` and `{hosts:PROGRAM:FORMAT}`, which list the
@@ -30,7 +30,7 @@ impl<'a> Placeholders<'a> {
         programs: &'a [ProgramSpec],
         servers: usize,
         (name, index): (&str, u32),
-        address: Ipv4Addr,
+        address: IpAddr,
     ) -> Self {
         let servers: Vec<_> = (1..=servers)
             .map(|id| format!("s{id}:{CLIENT_PORT}"))
@@ -50,7 +50,7 @@ impl<'a> Placeholders<'a> {
     /// Returns the placeholders for checks before a run, when the host does not exist yet. `copy`
     /// is the name and one-based index of the copy.
     pub(crate) fn before_run(programs: &'a [ProgramSpec], copy: (&str, u32)) -> Self {
-        Placeholders::new(programs, 0, copy, Ipv4Addr::UNSPECIFIED)
+        Placeholders::new(programs, 0, copy, Ipv4Addr::UNSPECIFIED.into())
     }
 
     /// Replaces all placeholders in `text` by their values.
@@ -116,7 +116,7 @@ mod tests {
             claims: Vec::new(),
             host: Default::default(),
         }];
-        let address = Ipv4Addr::new(10, 0, 1, 2);
+        let address = IpAddr::from([10, 0, 1, 2]);
         let placeholders = Placeholders::new(&programs, 2, ("db-2", 2), address);
         for (text, expected) in [
             ("{servers}/root", "s1:2181,s2:2181/root"),

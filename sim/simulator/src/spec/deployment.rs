@@ -1,0 +1,79 @@
+//! The network in which programs and real servers are deployed: its platform, its IP versions and
+//! the additional names of its hosts.
+
+use super::programs::ProgramSpec;
+use super::{HostTarget, Target};
+use std::collections::BTreeMap;
+
+/// The values of `platform`, starting with the default.
+pub(super) const PLATFORMS: [&str; 3] = ["bare-metal", "cloud", "kubernetes"];
+
+/// The values of `ip_family`, starting with the default.
+pub(super) const IP_FAMILIES: [&str; 3] = ["ipv4", "ipv6", "dual"];
+
+/// In an additional name, the placeholder for the name of each host.
+const HOST_PLACEHOLDER: &str = "%n";
+
+/// How hosts find and reach each other.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Deployment {
+    /// `bare-metal`, `cloud` or `kubernetes`.
+    pub platform: String,
+    /// `ipv4`, `ipv6` or `dual`.
+    pub ip_family: String,
+    /// Additional names, each with the hosts that it resolves to. In a name, `%n` stands for
+    /// the name of each host.
+    pub names: BTreeMap<String, Target>,
+}
+
+impl Default for Deployment {
+    fn default() -> Deployment {
+        Deployment {
+            platform: PLATFORMS[0].to_string(),
+            ip_family: IP_FAMILIES[0].to_string(),
+            names: BTreeMap::new(),
+        }
+    }
+}
+
+impl Deployment {
+    /// Whether hosts resolve each other through a DNS server, which can fail. Otherwise all names
+    /// are in `/etc/hosts`.
+    pub(crate) fn has_dns(&self) -> bool {
+        self.platform != PLATFORMS[0]
+    }
+
+    /// Whether hosts are like pods: a restarted host gets a new address, and a host has names only
+    /// while its process runs.
+    pub(crate) fn has_pods(&self) -> bool {
+        self.platform == PLATFORMS[2]
+    }
+
+    /// Returns each additional name with the index of each of its hosts. `hosts` has the names of
+    /// the servers, followed by those of the copies of `programs`.
+    pub fn aliases(&self, hosts: &[String], programs: &[ProgramSpec]) -> Vec<(String, usize)> {
+        let copies = programs.iter();
+        let owners = copies.flat_map(|it| std::iter::repeat_n(&it.name, it.copies as usize));
+        let owners = Vec::from_iter(owners);
+        let servers = hosts.len() - owners.len();
+        let selects = |target: &Target, host: usize| match target {
+            Target::Server(id) => host < servers && host + 1 == usize::from(id.0),
+            Target::Hosts(HostTarget::Servers) => host < servers,
+            Target::Hosts(HostTarget::Programs) => host >= servers,
+            Target::Hosts(HostTarget::Program(name)) => {
+                host >= servers && [&hosts[host], owners[host - servers]].contains(&name)
+            }
+            _ => false,
+        };
+        let mut aliases = Vec::new();
+        for (name, target) in &self.names {
+            let members = target.members();
+            for (host, own_name) in hosts.iter().enumerate() {
+                if members.iter().any(|member| selects(member, host)) {
+                    aliases.push((name.replace(HOST_PLACEHOLDER, own_name), host));
+                }
+            }
+        }
+        aliases
+    }
+}
