@@ -9,7 +9,6 @@ mod client;
 mod cloud;
 mod cluster;
 mod commands;
-mod crash_states;
 mod data_loss;
 mod debug;
 mod disks;

@@ -165,9 +165,9 @@ fn a_file_renamed_or_linked_from_tmp_is_as_durable_as_its_fsyncs() {
 #[test]
 fn a_rename_from_tmp_is_undone_by_a_kill_at_an_earlier_virtual_time() {
     // A host that does not use the network runs up to 100 ms ahead of the simulator's clock. The
-    // host may therefore execute the rename at 1080 ms before the simulator injects the kill at
+    // host may therefore execute the rename at 1070 ms before the simulator injects the kill at
     // 1040 ms, in which case the rename must be undone.
-    let steps = "time.sleep(1 - time.time() % 1); time.sleep(0.08); replace(T, 'f')";
+    let steps = "time.sleep(1.07); replace(T, 'f')";
     for (at, after_restart) in [("1040ms", "./f:old|/tmp/d/t:new"), ("2s", "./f:new")] {
         let kill = fault(at, "crash = 'store', unsynced = 'kept'", None);
         assert_eq!(files_after(steps, &kill), after_restart);

@@ -179,7 +179,7 @@ mod tests {
     #[test]
     fn every_target_client_list_and_time_of_a_fault_is_visited() {
         let mut text =
-            "name = \"all\"\nclients = 3\n[[program]]\nname = \"worker\"\nrun = [\"a\"]\n"
+            "name = \"all\"\nplatform = \"cloud\"\nclients = 3\n[[program]]\nname = \"worker\"\nrun = [\"a\"]\n"
                 .to_string();
         for (_, lines) in FAULTS.iter().filter(|(_, lines)| lines.starts_with("do")) {
             text += &format!(

@@ -126,7 +126,7 @@ fn an_unterminated_record_is_read_and_a_truncated_one_is_allowed_only_after_a_cr
         (&truncated, "", Err("unreadable")),
         (&truncated, &crash, Ok(0)),
     ] {
-        let script = format!("[ -e ran ] && exit; : >ran; {write} sleep 99");
+        let script = format!("[ -e ran ] && exit; : >ran; sync; {write} sleep 99");
         assert_check(
             &run_without_servers(&(shell("app", "", &script) + faults)),
             "assertions",

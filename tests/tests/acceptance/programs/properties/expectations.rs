@@ -156,7 +156,7 @@ fn an_unfinished_line_matches_unless_the_match_depends_on_a_crash() {
         ("^count 1$", "printf 'count 1'", &crash, Ok(1)),
         ("^count 1$", "printf 'count 1'", &restart, Ok(1)),
     ] {
-        let script = format!("[ -e ran ] && exit; : >ran; {print}; sleep 99");
+        let script = format!("[ -e ran ] && exit; : >ran; sync; {print}; sleep 99");
         let program = app(
             &format!("never_prints = '{pattern}'"),
             "logs = ['log']",

@@ -1,6 +1,7 @@
 //! The state of TCP connections, which the other files of this directory change.
 
 use super::ports::Binding;
+use super::segment::{Route, Segment};
 use super::timeouts::Timers;
 use super::{HostId, Network, Socket};
 use std::collections::VecDeque;
@@ -14,29 +15,6 @@ pub(crate) struct Flow {
     pub(crate) peer: HostId,
     /// The port of the accepting end.
     pub(crate) port: u16,
-}
-
-/// A unit of transmission on a connection.
-pub(super) enum Segment {
-    Syn,
-    SynAck,
-    /// One or more packets of data that arrive together. Without data, it is a probe.
-    Data(Vec<u8>),
-    /// A window update: the sender's application has read this many more bytes.
-    Window(u32),
-    Fin,
-    Reset,
-}
-
-/// What the destination address of a connection leads to.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Route {
-    /// Another host.
-    Direct,
-    /// The client port of a server (see `gateway.rs`).
-    Gateway,
-    /// No host has the address.
-    Nowhere,
 }
 
 /// The state of a connection.

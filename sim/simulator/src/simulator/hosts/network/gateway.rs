@@ -10,7 +10,7 @@
 //!
 //! `host` is the program's host, and `number` is the program's number for its socket.
 
-use super::connection::{Route, Segment};
+use super::segment::{Route, Segment};
 use super::transmission::Response;
 use super::{HostId, Network, Socket, State};
 use zabsim_programs::Input;

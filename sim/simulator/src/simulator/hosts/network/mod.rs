@@ -13,6 +13,7 @@ mod ipv6;
 mod middlebox;
 mod paths;
 mod ports;
+mod segment;
 mod tcp;
 #[cfg(test)]
 mod tests;

@@ -3,7 +3,7 @@
 //! The shim enforces `TIME_WAIT` while its processes run. The network records it too, because it
 //! outlasts the processes. Only a power loss or a new address ends it early.
 
-use super::connection::Segment;
+use super::segment::Segment;
 use super::{Delivery, HostId, Network, Socket};
 use std::collections::VecDeque;
 use std::net::{IpAddr, SocketAddr, SocketAddrV4, SocketAddrV6};

@@ -5,7 +5,8 @@
 //! once [`WINDOW`] bytes are unread. FIN closes one direction, and a segment for a closed socket
 //! causes a reset.
 
-use super::connection::{Connection, End, Route, Segment};
+use super::connection::{Connection, End};
+use super::segment::{Route, Segment};
 use super::{HostId, Network, Socket};
 use std::net::SocketAddrV4;
 use zabsim_programs::{Input, WINDOW};

@@ -1,7 +1,7 @@
 //! TCP's timers, with Linux's defaults (tcp(7)): SYN retries, retransmission with exponential
 //! backoff (RFC 6298), `TCP_USER_TIMEOUT` and keepalive.
 
-use super::connection::Route;
+use super::segment::Route;
 use super::transmission::Response;
 use super::{Delivery, HostId, Network, QueueKey, QueuedEvent, Socket, State};
 use zabsim_programs::{Control, Input, RECEIVE_WINDOW};

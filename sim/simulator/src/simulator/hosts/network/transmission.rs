@@ -4,7 +4,7 @@
 //! when the segment arrives. If a segment or its acknowledgment is lost, the sender retransmits
 //! with exponential backoff (`timeouts.rs`), and later segments wait for that.
 
-use super::connection::{Route, Segment};
+use super::segment::{Route, Segment};
 use super::{Delivery, Network, QueuedEvent, Socket};
 use zabsim_programs::WINDOW;
 use zabsim_types::Time;
