@@ -215,7 +215,11 @@ fn invalid_settings_are_refused_before_the_run() {
             "no program claims",
         ),
         (
-            &fault("1s", "slow_stage = 'node', stage = 'apply', extra = '1s'", None),
+            &fault(
+                "1s",
+                "slow_stage = 'node', stage = 'apply', extra = '1s'",
+                None,
+            ),
             "does not apply to programs",
         ),
         (

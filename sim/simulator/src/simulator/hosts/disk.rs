@@ -299,9 +299,9 @@ impl Disk {
         };
         let is_earlier = |write: &cache::Write| write.sequence < entry.sequence;
         match (&entry.change, self.file_system) {
-            // With `auto_da_alloc`, ext4 writes a file's data before the file replaces another.
+            // With `auto_da_alloc`, ext4 writes a file's new blocks before the file replaces another.
             (FileEvent::Renamed { replaces: true, .. }, FileSystem::Ext4) => {
-                file.make_durable(WHOLE_FILE, is_earlier);
+                file.allocate_blocks(entry.sequence);
             }
             (&FileEvent::Resized { to, .. }, file_system) => {
                 // XFS writes appended data before it logs a size that includes it.

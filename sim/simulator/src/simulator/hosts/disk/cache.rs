@@ -30,12 +30,20 @@ pub(super) struct Version {
 pub(super) struct Page {
     /// The writes that are not durable, oldest first. There is at least one.
     pub(super) versions: Vec<Version>,
-    /// Whether the page has no block yet. The journal records a new block only after its data is on
-    /// the disk, so the first write of a page cannot tear.
-    pub(super) is_new: bool,
+    /// The sequence number of the first write for which the page has no block, or `None` if it has
+    /// one. Any earlier versions belong to a block that a truncation has freed. The journal records
+    /// a new block only after its data is on the disk, so the first write of a page cannot tear.
+    pub(super) new_from: Option<u64>,
     /// Whether writing the page has failed. Linux then marks the page clean, so it reaches the disk
     /// only if it is written again.
     pub(super) has_failed: bool,
+}
+
+impl Page {
+    /// Whether the page's latest contents need a new block.
+    pub(super) fn is_new(&self) -> bool {
+        self.new_from.is_some()
+    }
 }
 
 /// A write that has made the file longer. The new size is not durable.
@@ -100,7 +108,9 @@ impl CachedFile {
             let part = (start.max(range.0), range.1.min(start + PAGE_BYTES));
             let index = |offset: u64| old.len().min((offset - range.0) as usize);
             let page = self.pages.entry(start).or_default();
-            page.is_new |= self.holes.length_from(start) > 0;
+            if self.holes.length_from(start) > 0 {
+                page.new_from.get_or_insert(write.sequence);
+            }
             page.has_failed = false;
             page.versions.push(Version {
                 write,
@@ -129,7 +139,7 @@ impl CachedFile {
     pub(super) fn needs_commit(&self, range: (u64, u64), is_data_only: bool) -> u64 {
         let pages = self.pages.range(page_starts(range)).map(|(_, page)| page);
         let needed = pages.map(|page| match page.versions.last() {
-            _ if page.is_new => u64::MAX,
+            _ if page.is_new() => u64::MAX,
             Some(last) if !is_data_only => last.write.sequence + 1,
             _ => 0,
         });
@@ -149,9 +159,10 @@ impl CachedFile {
             let Some(last) = last.filter(|_| !page.has_failed) else {
                 continue;
             };
-            last_page = Some((start + PAGE_BYTES, page.versions[last].write.sequence));
+            let sequence = page.versions[last].write.sequence;
+            last_page = Some((start + PAGE_BYTES, sequence));
             page.versions.drain(..=last);
-            page.is_new = false;
+            page.new_from.take_if(|first| *first <= sequence);
             if page.versions.is_empty() {
                 clean.push(start);
             }
@@ -172,6 +183,19 @@ impl CachedFile {
         }
     }
 
+    /// Makes the appended data and the new pages durable, as of the change `before`. Overwritten
+    /// pages stay dirty.
+    pub(super) fn allocate_blocks(&mut self, before: u64) {
+        let is_earlier = |write: &Write| write.sequence < before;
+        let end = self.durable_size(before).unwrap_or(u64::MAX);
+        let pages = self.pages.range(..page_of(end));
+        let new = pages.filter_map(|(start, page)| page.is_new().then_some(*start));
+        for start in Vec::from_iter(new) {
+            self.make_durable((start, start + PAGE_BYTES), is_earlier);
+        }
+        self.make_durable((end, u64::MAX), is_earlier);
+    }
+
     /// Marks the pages in `range` as failed, unless a write since `before` has dirtied them again.
     pub(super) fn fail(&mut self, range: (u64, u64), before: u64) {
         for (_, page) in self.pages.range_mut(page_starts(range)) {
@@ -189,6 +213,15 @@ impl CachedFile {
     /// longer bring back an earlier size, or earlier data beyond `size`.
     pub(super) fn commit_size(&mut self, sequence: u64, size: u64) {
         self.appends.retain(|append| append.sequence > sequence);
+        // Writeback that preceded the change does not reorder later appends.
+        let is_later = |page: &Page| page.versions.iter().any(|it| it.write.sequence > sequence);
+        if !self
+            .pages
+            .range(self.unordered_below..)
+            .any(|(_, page)| is_later(page))
+        {
+            self.unordered_below = self.unordered_below.min(page_of(size));
+        }
         for (start, mut page) in self.pages.split_off(&page_of(size)) {
             page.versions.retain_mut(|version| {
                 if version.write.sequence < sequence {

@@ -337,7 +337,7 @@ impl PowerLoss<'_> {
     /// `None` if it has logged none. `size` is the durable size.
     fn size_without_data(&mut self, file: &CachedFile, size: u64, before: u64) -> Option<u64> {
         let (sequence, at) = self.committed?;
-        let page = file.pages.get(&page_of(size)).filter(|it| !it.is_new)?;
+        let page = file.pages.get(&page_of(size)).filter(|it| !it.is_new())?;
         let logged = page.versions.iter().filter(|it| {
             it.write.sequence < before && (it.write.sequence < sequence || it.write.at < at)
         });
@@ -347,7 +347,7 @@ impl PowerLoss<'_> {
 
     /// Chooses how many versions of each sector of the page at `start` had reached the disk.
     fn choose_versions(&mut self, start: u64, page: &Page, written: Written) -> [usize; SECTORS] {
-        let is_atomic = self.is_ordered() && page.is_new;
+        let is_atomic = self.is_ordered() && page.is_new();
         let mut sample = || self.stream.below(page.versions.len() as u64 + 1) as usize;
         match written {
             Written::Prefix(sequence, offset) => std::array::from_fn(|sector| {
@@ -379,18 +379,20 @@ impl PowerLoss<'_> {
             Some((sequence, FileEvent::Resized { from, .. })) => (sequence, Some(*from)),
             _ => (u64::MAX, None),
         };
-        let smallest = resizes.iter().filter_map(|entry| match entry.change {
-            FileEvent::Resized { from, to, .. } => Some(from.min(to)),
+        let truncations = resizes.iter().filter_map(|entry| match entry.change {
+            FileEvent::Resized { from, to, .. } if to < from => Some((to, entry.sequence)),
             _ => None,
         });
-        let unit = if self.has_truncated_page {
-            PAGE_BYTES
-        } else {
-            1
-        };
-        let smallest = smallest
+        // The last page of a truncation can reach the disk only if it has a block.
+        let is_writable = |page: &Page| !page.is_new() && !page.has_failed;
+        let has_truncated_page = self.has_truncated_page
+            && (truncations.clone())
+                .all(|(to, _)| file.pages.get(&page_of(to)).is_none_or(is_writable));
+        let unit = if has_truncated_page { PAGE_BYTES } else { 1 };
+        let smallest = truncations
+            .clone()
             .min()
-            .map_or(u64::MAX, |it| it.next_multiple_of(unit));
+            .map_or(u64::MAX, |(to, _)| to.next_multiple_of(unit));
         let before = resized.min(self.first_lost);
         let appends = &file.appends[..file.appends.partition_point(|it| it.sequence < before)];
         let durable_size = file.durable_size(resized).or(resized_from);
@@ -407,21 +409,31 @@ impl PowerLoss<'_> {
         let mut outcomes: BTreeMap<u64, (bool, bool)> = BTreeMap::new();
         for (&start, page) in &file.pages {
             let earlier = |than: u64| page.versions.partition_point(|it| it.write.sequence < than);
-            let most = match start + PAGE_BYTES > smallest {
+            let most = match page.new_from {
                 _ if page.has_failed => 0,
-                _ if page.is_new => earlier(before),
-                true => earlier(resized),
-                false => usize::MAX,
+                Some(first) => earlier(before.max(first.min(resized))),
+                None if start + PAGE_BYTES > smallest => earlier(resized),
+                None => usize::MAX,
             };
-            let ordered_from = durable_size.map_or(0, page_of).max(file.unordered_below);
-            let least = match appended {
+            let appended_from = durable_size.map_or(0, page_of);
+            let mut least = match appended {
                 Some((append, size))
-                    if self.is_ordered() && (ordered_from..size).contains(&start) =>
+                    if self.is_ordered() && (appended_from..size).contains(&start) =>
                 {
-                    earlier(append.sequence + 1).max(usize::from(start + PAGE_BYTES >= size))
+                    // The size follows the last page that is written.
+                    match start + PAGE_BYTES >= size {
+                        true => earlier(append.sequence + 1).max(1),
+                        false if start < file.unordered_below => 0,
+                        false => earlier(append.sequence + 1),
+                    }
                 }
                 _ => 0,
             };
+            for (to, sequence) in truncations.clone().filter(|_| has_truncated_page) {
+                if (start + 1..start + PAGE_BYTES).contains(&to) {
+                    least = least.max(earlier(sequence));
+                }
+            }
             let surviving = self.choose_versions(start, page, written);
             for (index, version) in page.versions.iter().enumerate() {
                 let (is_lost, survives) = outcomes.entry(version.write.sequence).or_default();
@@ -453,7 +465,7 @@ impl PowerLoss<'_> {
         }
         loss.lost += outcomes.values().filter(|it| **it == (true, false)).count();
         loss.torn += outcomes.values().filter(|it| **it == (true, true)).count();
-        apply(path, undos, size, self.has_truncated_page)
+        apply(path, undos, size, has_truncated_page)
     }
 }
 

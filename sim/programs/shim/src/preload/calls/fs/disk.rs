@@ -325,20 +325,23 @@ impl Task {
 
     /// Sets the size of a file, and reports the data that this removes.
     pub(super) fn resize(mut self, fd: i32, file: &Identity, new_size: usize) -> SysResult {
-        let mut size = if self.tracks_writes(file) {
+        let is_tracked = self.tracks_writes(file);
+        let mut size = if is_tracked {
             fs::fstat(fd)?.size as usize
         } else {
             self.mark_unsynced(fd, file, new_size as u64)?;
             new_size
         };
-        if size != new_size {
+        // Setting a file to its current size still logs that size, which appends alone may not.
+        let is_logged = is_tracked && size.max(new_size) > 0;
+        if is_logged {
             self.take_metadata_time();
         }
         loop {
             let next = new_size.max(size.saturating_sub(TRUNCATION_CHUNK_BYTES));
             let old = old_contents(fd, next, size.saturating_sub(next));
             native!(ftruncate, fd, next)?;
-            if next != size {
+            if is_logged {
                 let freed_from = if next < size {
                     blocks(0, next).1
                 } else {
