@@ -68,4 +68,6 @@ class Handler(socketserver.StreamRequestHandler):
             print(f"request failed: {error}")
 
 
+# Without SO_REUSEADDR, a restart would fail while old connections are in TIME_WAIT.
+socketserver.ThreadingTCPServer.allow_reuse_address = True
 socketserver.ThreadingTCPServer(("", PORT), Handler).serve_forever()
