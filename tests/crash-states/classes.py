@@ -22,6 +22,12 @@ def history(setup: list[str], operations: list[str]) -> list[Tree]:
     return trees[len(setup) :]
 
 
+def steps(operation: str) -> list[str]:
+    """Split an operation that changes its file twice."""
+    name, path, *_ = operation.split()
+    return [f"truncate {path} 0", operation] if name == "rewrite" else [operation]
+
+
 def names(tree: Tree) -> set[str]:
     """Return the entries of the runner's dump, without the files' contents."""
     links = list(tree.paths.values())
@@ -67,6 +73,7 @@ def classify_file(data: bytes, versions: list[bytes], synced: int) -> Iterator[s
 
 
 def classify(setup: list[str], operations: list[str], is_in_flight: bool, state: str) -> set[str]:
+    operations = [step for operation in operations for step in steps(operation)]
     trees = history(setup, operations)
     entries = dict(entry.partition("=")[::2] for entry in state.split())
     matching = [tree for tree in trees if names(tree) == set(entries)]

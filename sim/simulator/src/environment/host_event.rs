@@ -228,8 +228,17 @@ pub(crate) enum CloudFault {
 pub(crate) enum Impairment {
     /// Nothing is delivered.
     Block,
+    /// Nothing is delivered until the fault ends. Connections then resume without backoff.
+    Stall,
     /// Each packet is delayed by a duration in this range, in microseconds.
     Delay((u64, u64)),
     /// The path carries this many bytes per second.
     Bandwidth(u64),
+}
+
+impl Impairment {
+    /// Whether the path delivers nothing.
+    pub(crate) fn blocks(self) -> bool {
+        matches!(self, Impairment::Block | Impairment::Stall)
+    }
 }

@@ -179,6 +179,25 @@ fn a_pod_has_no_name_while_it_is_down_and_a_new_address_after_a_restart() {
 }
 
 #[test]
+fn files_follow_a_new_address_and_a_warning_names_the_former_one() {
+    let keys = "files = { conf = '{host.address}', kept = 'a' }";
+    let web = shell(
+        "web",
+        keys,
+        "echo $(cat conf) $(cat kept); printf b >>kept; sleep 99",
+    );
+    let script = "time.sleep(3); s = socket(); s.settimeout(1); s.connect_ex(('10.0.1.1', 80))";
+    let (caller, restart) = (
+        python("caller", "", script),
+        fault("1s", "restart = 'web'", None),
+    );
+    let outcome = Outcome::passing(&format!("{KUBERNETES}{web}{caller}{restart}"));
+    assert_eq!(outcome.printed("web"), "10.0.1.1 a|10.1.1.1 ab");
+    let stdout = &outcome.stdout;
+    assert!(stdout.contains("a former address of web"), "{stdout}");
+}
+
+#[test]
 fn a_middlebox_drops_an_idle_connection_unless_it_has_keepalive() {
     let keepalive =
         "c.setsockopt(SOL_SOCKET, SO_KEEPALIVE, 1); c.setsockopt(IPPROTO_TCP, TCP_KEEPIDLE, 1)";

@@ -150,6 +150,17 @@ fn only_ext4_writes_a_file_before_it_replaces_another() {
 }
 
 #[test]
+fn a_rewritten_file_is_durable_after_a_commit_that_follows_its_writeback() {
+    for (pause, expected) in [(0.0, "b''"), (0.1, "b'new'")] {
+        let steps = format!(
+            "g = open('f', O_WRONLY | O_TRUNC); write(g, b'new'); close(g); time.sleep({pause})
+mkdir('d'); fsync(open('.', 0))"
+        );
+        assert_eq!(after_losing_all("", "1s", &steps, "data"), expected);
+    }
+}
+
+#[test]
 fn removed_directories_and_permissions_come_back() {
     let steps = "mkdir('d', 0o750); chmod('f', 0o640); sync(); rmdir('d'); chmod('f', 0o400)";
     let result = "oct(stat('d').st_mode), oct(stat('f').st_mode)";
@@ -221,6 +232,62 @@ except OSError: assert pread(f, 1, 0) == b'n'; {retry}"
             + &fault("500ms", "fsync_error = 'store'", None)
             + &fault("100s", POWER_LOSS, Some("1s"));
         assert_eq!(printed(&scenario), [expected]);
+    }
+}
+
+#[test]
+fn a_failed_sync_is_reported_once_to_each_description_and_mapping() {
+    let steps = "g = open('f', O_RDWR); m = mmap.mmap(open('f', O_RDWR), 0); time.sleep(1); sync()
+def result(call, *arguments):
+    try: call(*arguments); return 'ok'
+    except OSError: return 'EIO'
+print(*[result(*it) for it in [(fsync, f), (fsync, g), (m.flush,)] * 2])";
+    let error = fault("500ms", "fsync_error = 'store'", None);
+    assert_eq!(
+        printed(&(store("", 1, steps, "") + &error)),
+        ["EIO EIO EIO ok ok ok"]
+    );
+}
+
+#[test]
+fn a_mapped_file_can_move_from_tmp_to_the_disk() {
+    let setup = "t = open('/tmp/t', O_CREAT | O_RDWR); ftruncate(t, 2); m = mmap.mmap(t, 0)";
+    let (store, rename) = ("m[0] = 97; m.flush()", "rename('/tmp/t', 'f')");
+    for (steps, expected) in [
+        (format!("{store}; {rename}"), r"b'a\x00'"),
+        (format!("{rename}; {store}; m[1] = 98"), r"b'a\x00'"),
+    ] {
+        let steps = format!("{setup}; {steps}; fsync(open('.', 0))");
+        assert_eq!(after_losing_all("", "1s", &steps, "data"), expected);
+    }
+}
+
+#[test]
+fn a_kill_leaves_temporary_files_and_volumes_no_further_than_the_disk() {
+    for (keys, counter) in [("", "/tmp/count"), ("volumes = ['v']", "v/count")] {
+        let steps = format!(
+            "c = open('{counter}', O_CREAT | O_WRONLY); time.sleep(0.99)
+for _ in range(9999): write(f, b'x'); write(c, b'x')"
+        );
+        let result =
+            format!("0 < len(data) < 9999, len(data) - path.getsize('{counter}') in (0, 1)");
+        let scenario = store(keys, 0, &steps, &result) + &fault("1s", KILL, Some("1s"));
+        assert_eq!(printed(&scenario), ["True True"], "{counter}");
+    }
+}
+
+#[test]
+fn a_triggered_disk_fault_affects_the_next_operation() {
+    let steps = "for n in range(1, 9):
+    try: write(f, bytes(4096)); fsync(f)
+    except OSError as error: print(n, error.strerror); break";
+    for (operation, action, expected) in [
+        ("append", "fsync_error", "2 Input/output error"),
+        ("sync", "disk_full", "3 No space left on device"),
+    ] {
+        let when = format!("{{ disk = '{operation}', file = 'f', nth = 2, server = 'store' }}");
+        let fault = format!("[[fault]]\nwhen = {when}\ndo = {{ {action} = 'store' }}\n");
+        assert_eq!(printed(&(store("", 0, steps, "") + &fault)), [expected]);
     }
 }
 

@@ -154,3 +154,57 @@ attempt(lambda: c.recv(1))",
         assert_eq!(outcome.printed("caller"), format!("up|rw 0|{expected}"));
     }
 }
+
+#[test]
+fn a_built_in_server_closes_a_half_closed_connection_only_if_it_can_respond() {
+    let caller = zookeeper_client(
+        "c = connect(); time.sleep(1); c.shutdown(SHUT_WR); attempt(lambda: c.recv(1))",
+    );
+    let cut = fault(
+        "500ms",
+        "one_way = { from = 's1', to = 'caller' }",
+        Some("3500ms"),
+    );
+    let outcome = Outcome::passing(&(caller + &cut));
+    assert_eq!(outcome.printed("caller"), "up|b'' 3");
+}
+
+/// Returns the output of a client that runs `script` on its connection `c` to a server, which runs
+/// `server` on its own `c`.
+fn client_output(server: &str, script: &str, faults: &str) -> String {
+    let accept = format!("c = create_server(('', 80)).accept()[0]\n{server}\ntime.sleep(99)");
+    let server = python("server", "ready = { port = 80 }", &accept);
+    let connect = format!("c = create_connection(('server', 80))\n{script}");
+    let client = python("client", "after = ['server']", &connect);
+    Outcome::passing(&format!("servers = 0\n{server}{client}{faults}")).printed("client")
+}
+
+#[test]
+fn data_that_the_peer_has_read_does_not_close_its_window() {
+    let server = "c.recv(60000, MSG_WAITALL); c.send(b'a'); time.sleep(5)
+c.recv(110000, MSG_WAITALL); c.send(b'b')";
+    let client = "c.setsockopt(IPPROTO_TCP, TCP_USER_TIMEOUT, 2000)
+for size in 60000, 110000: c.sendall(bytes(size)); print(c.recv(1))";
+    assert_eq!(client_output(server, client, ""), "b'a'|b'b'");
+}
+
+#[test]
+fn a_closed_socket_responds_to_keepalive_probes_for_a_while() {
+    let client =
+        "c.setsockopt(SOL_SOCKET, SO_KEEPALIVE, 1); c.setsockopt(IPPROTO_TCP, TCP_KEEPIDLE, 2)
+time.sleep(8); print(c.getsockopt(SOL_SOCKET, SO_ERROR))";
+    assert_eq!(client_output("c.close()", client, ""), "0");
+}
+
+#[test]
+fn a_stall_ends_without_backoff_unlike_a_partition() {
+    let client = "start = time.time(); time.sleep(1); c.send(b'x'); c.recv(1)
+print(int(time.time() - start + 0.1))";
+    for (action, expected) in [
+        ("stall = { between = 'client', and = 'server' }", "5"),
+        ("partition = [['client'], ['server']]", "7"),
+    ] {
+        let fault = fault("500ms", action, Some("4500ms"));
+        assert_eq!(client_output("c.send(c.recv(1))", client, &fault), expected);
+    }
+}

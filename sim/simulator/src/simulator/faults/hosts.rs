@@ -256,7 +256,7 @@ impl Simulator {
     fn impair_client(&mut self, client: usize, fault: PathFault) {
         let (from, to) = fault.path(self.client_node(client));
         match fault.impairment {
-            Impairment::Block => self.net.block(from, to),
+            Impairment::Block | Impairment::Stall => self.net.block(from, to),
             Impairment::Delay(extra_us) => self.net.delay(fault.injection, from, to, extra_us),
             Impairment::Bandwidth(bytes_per_s) => {
                 self.net.limit(fault.injection, from, to, bytes_per_s)
@@ -271,9 +271,7 @@ impl Simulator {
         for program in 0..self.programs().len() {
             let paths = &mut self.program_faults(program).paths;
             let ended = paths.extract_if(.., |fault| fault.injection == injection);
-            let blocks: Vec<_> = ended
-                .filter(|fault| fault.impairment == Impairment::Block)
-                .collect();
+            let blocks: Vec<_> = ended.filter(|fault| fault.impairment.blocks()).collect();
             for fault in blocks {
                 for client in self.clients_of(program) {
                     let (from, to) = fault.path(self.client_node(client));

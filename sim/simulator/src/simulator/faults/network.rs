@@ -210,7 +210,7 @@ impl Simulator {
         and: &Target,
     ) -> Option<String> {
         let (paths, description) = self.resolve_paths(context, between, and)?;
-        for (from, to) in self.impair(context, &paths, Impairment::Block) {
+        for (from, to) in self.impair(context, &paths, Impairment::Stall) {
             self.net.stall(from, to);
             self.undo_later(context, Undo::Unstall(from, to));
         }

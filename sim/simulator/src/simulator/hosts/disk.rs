@@ -25,6 +25,7 @@ use crate::spec::random::Stream;
 use cache::CachedFile;
 use journal::{Entry, Journal};
 use mappings::{Mappings, Store};
+use std::collections::VecDeque;
 use std::io;
 use zabsim_collections::Lookup;
 use zabsim_programs::files::{ALL_FILES, FileEvent, WHOLE_FILE};
@@ -39,6 +40,9 @@ const EXT4_COMMIT_US: u64 = 5_000_000;
 const XFS_COMMIT_US: u64 = 30_000_000;
 /// The time that a periodic commit can be late, in microseconds.
 const COMMIT_SLACK_US: u64 = 1_000_000;
+/// The time after which the disk has received the pages whose writeback has started, in
+/// microseconds.
+const TRANSFER_US: u64 = 50_000;
 /// The interval at which old records are discarded to save memory, in microseconds.
 const SWEEP_US: u64 = 5_000_000;
 
@@ -53,6 +57,8 @@ pub(crate) struct Disk {
     mappings: Mappings,
     /// The syncs in progress, by thread.
     syncs: Lookup<i32, Sync>,
+    /// The writebacks that the processes have started and no commit has followed, oldest first.
+    writebacks: VecDeque<Scope>,
     /// The sequence number of the next change.
     sequence: u64,
     next_sweep: Time,
@@ -69,15 +75,23 @@ impl Clone for DiskStream {
     }
 }
 
+/// The writes that a sync or a writeback covers.
+#[derive(Clone, Copy)]
+struct Scope {
+    /// The file's inode, or [`ALL_FILES`].
+    file: u64,
+    range: (u64, u64),
+    /// It covers the changes whose sequence numbers are below this one.
+    before: u64,
+    started_at: Time,
+}
+
 /// A sync in progress. See [`FileEvent::SyncStarted`] for the fields without a comment.
 #[derive(Clone)]
 struct Sync {
-    file: u64,
-    range: (u64, u64),
+    scope: Scope,
     is_data_only: bool,
     directory: Option<Vec<u8>>,
-    /// The sync covers the changes whose sequence numbers are below this one.
-    before: u64,
 }
 
 impl Disk {
@@ -89,6 +103,7 @@ impl Disk {
             journal: Journal::default(),
             mappings: Mappings::default(),
             syncs: Lookup::new(),
+            writebacks: VecDeque::new(),
             sequence: 0,
             next_sweep: Time::ZERO,
             stream: DiskStream(stream),
@@ -133,7 +148,8 @@ impl Disk {
                 }
                 let cached = self.cache.entry(file).or_default();
                 cached.add_hole(from, to);
-                cached.is_in_writeback = false;
+                // XFS writes the last page before it extends a file.
+                cached.is_in_writeback = to >= from && self.file_system == FileSystem::Xfs;
                 self.add_to_journal(now, event);
                 self.sequence += u64::from(is_last);
             }
@@ -146,6 +162,9 @@ impl Disk {
             }
             FileEvent::WritebackStarted { file, range } => {
                 self.collect_stores(file, range);
+                if self.file_system != FileSystem::Posix {
+                    self.writebacks.push_back(self.scope(now, file, range));
+                }
                 let due = self.committed_by(now);
                 let file = self.cache.entry(file).or_default();
                 file.start_writeback(range, due);
@@ -159,23 +178,31 @@ impl Disk {
             } => {
                 self.collect_stores(file, range);
                 let sync = Sync {
-                    file,
-                    range,
+                    scope: self.scope(now, file, range),
                     is_data_only,
                     directory,
-                    before: self.sequence,
                 };
                 self.syncs.insert(thread, sync);
             }
             FileEvent::SyncEnded {
                 thread, has_failed, ..
             } => match self.syncs.remove(&thread) {
-                Some(sync) if has_failed => self.fail_sync(&sync),
+                Some(sync) if has_failed => self.fail_sync(sync.scope),
                 Some(sync) => self.finish_sync(&sync),
                 None => {}
             },
             FileEvent::Mapped { file, path } => self.mappings.add(&self.files, now, file, &path),
             FileEvent::Misread { .. } => {}
+        }
+    }
+
+    /// Returns the scope of a sync or writeback that starts at `now`.
+    fn scope(&self, now: Time, file: u64, range: (u64, u64)) -> Scope {
+        Scope {
+            file,
+            range,
+            before: self.sequence,
+            started_at: now,
         }
     }
 
@@ -240,45 +267,65 @@ impl Disk {
             }
         }
         self.cache.retain(|_, file| !file.is_empty());
+        let is_due = |it: &Scope| self.committed_by(it.started_at) <= now;
+        let due = self.writebacks.partition_point(is_due);
+        self.writebacks.drain(..due);
     }
 
     fn finish_sync(&mut self, sync: &Sync) {
+        let scope = sync.scope;
         let is_posix = self.file_system == FileSystem::Posix;
         let committed = match (&sync.directory, self.file_system) {
-            _ if sync.file == ALL_FILES => sync.before,
-            (Some(_), FileSystem::Ext4) => sync.before,
-            (Some(path), FileSystem::Xfs) => (self.journal.after_entries_of(path, sync.before))
-                .max(self.journal.after_changes_to(sync.file, false)),
+            _ if scope.file == ALL_FILES => scope.before,
+            (Some(_), FileSystem::Ext4) => scope.before,
+            (Some(path), FileSystem::Xfs) => (self.journal.after_entries_of(path, scope.before))
+                .max(self.journal.after_changes_to(scope.file, false)),
             _ if is_posix => {
                 let directory = sync.directory.as_deref();
-                for entry in self.journal.take_own(sync.file, directory, sync.before) {
+                for entry in self.journal.take_own(scope.file, directory, scope.before) {
                     self.apply_committed(entry);
                 }
                 0
             }
             // The journal commits only if the file's own metadata has changed.
             _ => {
-                let data = self.cache.get(&sync.file);
-                let data = data.map(|it| it.needs_commit(sync.range, sync.is_data_only));
+                let data = self.cache.get(&scope.file);
+                let data = data.map(|it| it.needs_commit(scope.range, sync.is_data_only));
                 // XFS's `fdatasync` skips only timestamps.
                 let skips_names = sync.is_data_only && self.file_system == FileSystem::Ext4;
-                let metadata = self.journal.after_changes_to(sync.file, skips_names);
+                let metadata = self.journal.after_changes_to(scope.file, skips_names);
                 data.unwrap_or(0).max(metadata)
             }
         };
-        self.commit(committed.min(sync.before));
-        self.for_files_of(sync, |file| {
-            file.make_durable(sync.range, |write| write.sequence < sync.before);
+        let is_commit = committed > self.journal.committed();
+        let committed = committed.min(scope.before);
+        self.commit(committed);
+        // A commit also records the blocks and sizes of the writebacks that have completed.
+        let has_completed = |it: &Scope| {
+            it.before <= committed && it.started_at.plus(TRANSFER_US) <= scope.started_at
+        };
+        while let Some(&writeback) =
+            (self.writebacks.front()).filter(|it| is_commit && has_completed(it))
+        {
+            self.writebacks.pop_front();
+            self.make_durable(writeback);
+        }
+        self.make_durable(scope);
+    }
+
+    fn make_durable(&mut self, scope: Scope) {
+        self.for_files_of(scope, |file| {
+            file.make_durable(scope.range, |write| write.sequence < scope.before);
         });
     }
 
     /// Drops the dirty data of a failed sync, as Linux does. It stays readable until a crash.
-    fn fail_sync(&mut self, sync: &Sync) {
-        self.for_files_of(sync, |file| file.fail(sync.range, sync.before));
+    fn fail_sync(&mut self, scope: Scope) {
+        self.for_files_of(scope, |file| file.fail(scope.range, scope.before));
     }
 
-    fn for_files_of(&mut self, sync: &Sync, change: impl FnMut(&mut CachedFile)) {
-        match sync.file {
+    fn for_files_of(&mut self, scope: Scope, change: impl FnMut(&mut CachedFile)) {
+        match scope.file {
             ALL_FILES => self.cache.values_in_any_order().for_each(change),
             file => self.cache.get_mut(&file).into_iter().for_each(change),
         }
@@ -319,8 +366,8 @@ impl Disk {
     /// Returns the end offset of the last write that the thread's sync makes durable, or `None` if
     /// there is no such write.
     pub(crate) fn end_of_sync(&self, thread: i32) -> Option<u64> {
-        let sync = self.syncs.get(&thread)?;
-        self.cache.get(&sync.file)?.end_of_last_write(sync.before)
+        let scope = self.syncs.get(&thread)?.scope;
+        self.cache.get(&scope.file)?.end_of_last_write(scope.before)
     }
 
     /// Treats all changes so far as durable.
@@ -352,9 +399,10 @@ impl Disk {
         renumber_keys(&mut self.cache, copies);
         self.journal.renumber_inodes(copies);
         self.mappings.renumber_inodes(copies);
-        for sync in self.syncs.values_in_any_order() {
-            if sync.file != ALL_FILES {
-                sync.file = copy_of(sync.file, copies);
+        let syncs = self.syncs.values_in_any_order().map(|sync| &mut sync.scope);
+        for scope in syncs.chain(&mut self.writebacks) {
+            if scope.file != ALL_FILES {
+                scope.file = copy_of(scope.file, copies);
             }
         }
     }

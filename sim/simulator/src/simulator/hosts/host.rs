@@ -68,6 +68,9 @@ pub(crate) struct Host {
     /// Whether this host shares files with other hosts. Hosts that share files run their steps one
     /// at a time, so that their file accesses have a deterministic order.
     pub(crate) shares_files: bool,
+    /// Whether a file operation can trigger a fault that a rollback cannot apply afterward. The
+    /// processes then never run ahead.
+    pub(crate) has_disk_triggers: bool,
     /// Whether the scenario sets the memory limit in `launch`, which otherwise is zabsim's default.
     pub(crate) has_chosen_memory: bool,
     /// The paths outside the host's directories that its processes have read or written.
@@ -132,6 +135,7 @@ impl Host {
             disk,
             guest: Guest::default(),
             shares_files: false,
+            has_disk_triggers: false,
             has_chosen_memory: false,
             outside_files: SharedFiles::default(),
             clock: Clock::new(0, 0),
@@ -358,13 +362,17 @@ impl Host {
     }
 
     /// Whether the host can ignore the horizon and take long steps. This is the case while its
-    /// processes have not communicated, it shares and maps no files, and it is not paused.
+    /// processes have not communicated, it shares and maps no files, and it is neither paused nor
+    /// waiting for a disk trigger.
     fn is_independent(&self) -> bool {
         let has_not_communicated = self
             .processes
             .as_ref()
             .is_some_and(|processes| !processes.has_communicated && !processes.maps_files);
-        has_not_communicated && !self.shares_files && self.pause_count == 0
+        has_not_communicated
+            && !self.shares_files
+            && !self.has_disk_triggers
+            && self.pause_count == 0
     }
 
     /// Starts a step at `at`. The caller guarantees that no input arrives before `horizon`.
@@ -377,7 +385,8 @@ impl Host {
         let Some(processes) = &mut self.processes else {
             return;
         };
-        let horizon = if processes.maps_files { at } else { horizon };
+        let may_run_ahead = !processes.maps_files && !self.has_disk_triggers;
+        let horizon = if may_run_ahead { horizon } else { at };
         if processes.maps_files && !self.guest.tape.is_playing() {
             self.disk.begin_step(at);
         }

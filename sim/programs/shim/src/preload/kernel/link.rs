@@ -27,6 +27,11 @@ const WRITE_OVERHEAD_BYTES: usize = 32;
 pub struct Link {
     /// The earliest virtual time at which an input can arrive.
     pub horizon_ns: u64,
+    /// A virtual time that the simulator is known to have reached.
+    reached_ns: u64,
+    /// Whether the simulator may start the next step before it has reached the step's time, which
+    /// it does if a thread is still running.
+    may_resume_early: bool,
     /// Whether the first step has begun.
     pub started: bool,
     /// The system call that the running thread is executing, if any.
@@ -229,9 +234,18 @@ impl Task {
 
     /// Returns control to the simulator until the next step. `wake_ns` is the program's next
     /// deadline, or `u64::MAX` if it has none.
-    pub fn end_step(self, wake_ns: u64) {
+    pub fn end_step(mut self, wake_ns: u64) {
+        self.link.may_resume_early = wake_ns <= self.now;
         self.send_report(true, wake_ns);
         self.begin_step();
+    }
+
+    /// Waits until the simulator has reached the current time, so that it cannot kill the program
+    /// at an earlier one. Call it before an action that cannot be rolled back.
+    pub fn await_simulator(self) {
+        while self.now > self.link.reached_ns && !self.scheduler.frozen {
+            self.end_step(self.now + 1);
+        }
     }
 
     /// Ends the step without advancing time if the program has printed much text in it.
@@ -256,6 +270,9 @@ impl Task {
         let link = &mut self.link;
         (link.horizon_ns, link.round_trip, link.started) = (step.until, step.round_trip, true);
         link.text_bytes = 0;
+        if !link.may_resume_early {
+            link.reached_ns = step.now;
+        }
         let call = link.call.take();
         for control in step.controls {
             self.apply_control(control);

@@ -64,7 +64,7 @@ pub(super) struct CachedFile {
     /// The offset below which appended pages may be missing although the size includes them.
     /// Writeback goes in order of offset, unless the program starts it for a later range.
     pub(super) unordered_below: u64,
-    /// Whether the program has started writeback since the file's size last changed.
+    /// Whether writeback has started since the file's size last changed.
     pub(super) is_in_writeback: bool,
     /// The pages that have never been written.
     holes: Ranges,

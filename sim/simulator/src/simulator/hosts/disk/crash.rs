@@ -215,8 +215,10 @@ impl Disk {
         let mut loss = Loss::default();
         for (_, inode, path, file, resizes) in files {
             // A sync in progress may have committed the journal. It writes its own file first.
-            let others = (progress.syncs.in_any_order()).filter(|(_, sync)| sync.file != inode);
-            let committed = others.fold(progress.committed, |all, (_, it)| all.max(it.before));
+            let others =
+                (progress.syncs.in_any_order()).filter(|(_, sync)| sync.scope.file != inode);
+            let committed =
+                others.fold(progress.committed, |all, (_, it)| all.max(it.scope.before));
             let is_random = unsynced == Unsynced::Drawn;
             let is_writing = !progress.syncs.is_empty() || file.is_in_writeback;
             let mut power_loss = PowerLoss {

@@ -173,10 +173,13 @@ impl Mappings {
         let Some(snapshot) = self.snapshot(file) else {
             return Vec::new();
         };
-        let mut stores = snapshot.update(files, (page_of(size), size));
         // The real file no longer has the removed pages, so rebuild them.
-        let last = snapshot.pages.get(&page_of(size));
-        let mut removed = last.map_or(&[0; PAGE], |it| it)[..size as usize % PAGE].to_vec();
+        let (mut stores, mut removed) = (Vec::new(), vec![0; size as usize % PAGE]);
+        let real = files.open_inode(file, &mut snapshot.path);
+        if real.is_none_or(|real| real.read_exact_at(&mut removed, page_of(size)).is_err()) {
+            let last = snapshot.pages.get(&page_of(size));
+            removed.copy_from_slice(&last.map_or(&[0; PAGE], |it| it)[..size as usize % PAGE]);
+        }
         removed.extend_from_slice(old);
         removed.resize((old_size - page_of(size)) as usize, 0);
         for (offset, page) in (page_of(size)..).step_by(PAGE).zip(removed.chunks(PAGE)) {

@@ -128,7 +128,7 @@ impl Simulator {
                 self.deliver_frame(host, number, output);
             }
         }
-        for (host, number) in std::mem::take(&mut self.hosts().programs.delayed_admin_commands) {
+        for (host, number) in std::mem::take(&mut self.hosts().programs.delayed_responses) {
             self.pump(host, number);
         }
     }
@@ -165,18 +165,28 @@ impl Simulator {
         }
     }
 
+    /// Whether the server of the program's connection `number` can respond now. This matters for the
+    /// responses that do not pass through the servers' network.
+    fn can_respond(&mut self, host: HostId, number: u32) -> bool {
+        let Some(connection) = self.unit(host).connections.get(&number) else {
+            return false;
+        };
+        let (id, server) = (connection.id, usize::from(connection.server.0) - 1);
+        self.servers[server].pause_count == 0
+            && !id.is_some_and(|id| self.is_stalled(id))
+            && self.hosts().network.is_reachable((server, host))
+    }
+
     /// Forwards data in both directions between a program's socket and its server. Also responds to
-    /// a four-letter word (an admin command), unless a fault pauses or stalls the server.
+    /// a FIN or a four-letter word (an admin command), as soon as no fault prevents that.
     fn pump(&mut self, host: HostId, number: u32) {
+        let can_respond = self.can_respond(host, number);
         let Some(connection) = self.unit(host).connections.get_mut(&number) else {
             return;
         };
-        let (outputs, requests) = connection.pump();
-        let (id, server, has_word) = (
-            connection.id,
-            connection.server,
-            connection.has_pending_word(),
-        );
+        let (outputs, requests) = connection.pump(can_respond);
+        let (server, has_word) = (connection.server, connection.has_pending_word());
+        let has_pending_fin = connection.has_received_fin && connection.id.is_some();
         if let Some(problem) = connection.wire.take_problem() {
             self.warn(host, problem.to_string());
         }
@@ -189,16 +199,10 @@ impl Simulator {
             }
             self.submit_input(request);
         }
-        if !has_word {
-            return;
+        if !can_respond && (has_word || has_pending_fin) {
+            (self.hosts().programs.delayed_responses).insert((host, number));
         }
-        if self.servers[usize::from(server.0) - 1].pause_count > 0
-            || id.is_some_and(|id| self.is_stalled(id))
-        {
-            self.hosts()
-                .programs
-                .delayed_admin_commands
-                .insert((host, number));
+        if !can_respond || !has_word {
             return;
         }
         let status = self.server_status(server);

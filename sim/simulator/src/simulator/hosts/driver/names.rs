@@ -64,6 +64,10 @@ impl Simulator {
     pub(in crate::simulator) fn move_host(&mut self, moved: HostId) {
         let Some(hosts) = &mut self.hosts else { return };
         hosts.network.move_host(moved);
+        let program = moved.checked_sub(self.servers.len());
+        if let Some(unit) = program.and_then(|index| hosts.programs.units.get_mut(index)) {
+            unit.has_moved = true;
+        }
         for host in 0..hosts.machines.len() {
             if self.has_machine(host) && (self.is_server(moved) || !self.is_server(host)) {
                 let names = self.hosts_file(host);
@@ -81,9 +85,9 @@ impl Simulator {
         fault: CloudFault,
     ) {
         if let CloudFault::DropIdle { idle_us, resets } = fault {
-            self.change_network(|network, _| {
+            self.change_network(|network, now| {
                 for &host in hosts {
-                    network.drop_idle_connections(injection, host, idle_us, resets);
+                    network.drop_idle_connections(now, injection, host, idle_us, resets);
                 }
             });
         } else if self.hosts.is_some() {

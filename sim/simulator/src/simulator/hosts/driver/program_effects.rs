@@ -166,8 +166,7 @@ impl Simulator {
             return;
         };
         let programs = &mut hosts.programs;
-        let has_work =
-            self.clients.have_pending_output() || !programs.delayed_admin_commands.is_empty();
+        let has_work = self.clients.have_pending_output() || !programs.delayed_responses.is_empty();
         if has_work
             && !programs.units.is_empty()
             && !std::mem::replace(&mut programs.is_delivery_scheduled, true)
@@ -271,7 +270,10 @@ impl Simulator {
             Effect::Output(Output::Connect { to, .. })
                 if self.hosts().network.host_at(*to.ip()).is_none() =>
             {
-                self.unit(host).traffic.record_miss(to.to_string());
+                let hosts = self.hosts();
+                let former = hosts.network.former_host_at(*to.ip());
+                let former = former.map(|host| hosts.names[host].clone());
+                self.unit(host).traffic.record_miss(to.to_string(), former);
                 self.report(host, ProgramEvent::Misses(to.to_string()));
             }
             Effect::Event(GuestEvent::Unsupported { call }) => {

@@ -9,6 +9,7 @@ use crate::simulator::Simulator;
 use crate::simulator::hosts::network::HostId;
 use crate::simulator::hosts::programs::{
     Phase, Placeholders, START_TIMEOUT_US, add_pollers, configure, provision, tap_files,
+    update_address,
 };
 use crate::spec::{ProgramKind, Readiness, Unsynced};
 use zabsim_types::Time;
@@ -160,6 +161,11 @@ impl Simulator {
             (machine.options.ip_family).first_address(hosts.network.address(host)),
         );
         let placeholders = Placeholders::new(specs, servers, copy, address);
+        if std::mem::take(&mut unit.has_moved) && unit.is_set_up {
+            // Detaching a volume from the old machine syncs it.
+            machine.disk.flush();
+            update_address(&machine.launch.folder, &unit.options, &placeholders)?;
+        }
         if !unit.is_set_up {
             machine.disk.flush();
             let sources = provision(&machine.launch.folder, &unit.options, &placeholders)?;

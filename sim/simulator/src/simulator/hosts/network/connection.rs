@@ -56,6 +56,8 @@ pub(super) struct End {
     pub(super) has_received_fin: bool,
     /// Whether this end sent its FIN before it received one, which leads to `TIME_WAIT`.
     pub(super) has_closed_first: bool,
+    /// The time at which the socket was closed, if it was.
+    pub(super) closed_at: Time,
     pub(super) has_sent_reset: bool,
     /// Whether this end has responded to a segment with a reset.
     pub(super) has_rejected: bool,

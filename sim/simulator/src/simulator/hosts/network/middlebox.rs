@@ -10,6 +10,8 @@ pub(super) struct Middlebox {
     /// The ID of the fault injection that added it.
     injection: u32,
     host: HostId,
+    /// The time at which it was added. Earlier silence does not count.
+    since: Time,
     /// The time without a packet after which it drops a connection, in microseconds.
     idle_us: u64,
     /// Whether it responds to the packets of a dropped connection with a reset.
@@ -23,7 +25,7 @@ impl Connection {
         if self.dropped_with_resets.is_none() && self.ends[0].is_established {
             let expired = middleboxes.iter().filter(|middlebox| {
                 self.ends.iter().any(|end| end.host == middlebox.host)
-                    && now.since(self.last_packet) >= middlebox.idle_us
+                    && now.since(self.last_packet.max(middlebox.since)) >= middlebox.idle_us
             });
             let first = expired.min_by_key(|middlebox| middlebox.idle_us);
             self.dropped_with_resets = first.map(|middlebox| middlebox.resets);
@@ -35,9 +37,9 @@ impl Network {
     /// Starts a fault that drops each connection of `host` that carries no packet for `idle_us`,
     /// until [`restore`](Self::restore) is called with the same `injection` ID. A dropped connection
     /// never recovers. If `resets` is set, its packets cause a reset instead of being lost.
-    #[allow(dead_code, reason = "no fault adds a middlebox yet")]
     pub(crate) fn drop_idle_connections(
         &mut self,
+        now: Time,
         injection: u32,
         host: HostId,
         idle_us: u64,
@@ -46,6 +48,7 @@ impl Network {
         self.middleboxes.push(Middlebox {
             injection,
             host,
+            since: now,
             idle_us,
             resets,
         });

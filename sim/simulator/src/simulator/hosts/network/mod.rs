@@ -186,6 +186,15 @@ impl Network {
         self.by_address.get(&address).copied()
     }
 
+    /// Returns the host that had `address` before it moved, if there is one.
+    pub(crate) fn former_host_at(&self, address: Ipv4Addr) -> Option<HostId> {
+        let [net, moves, group, id] = address.octets();
+        self.interfaces.iter().position(|interface| {
+            let current = interface.address.octets();
+            current == [net, current[1], group, id] && u32::from(moves) < interface.moves
+        })
+    }
+
     /// Moves a host to its next address. For example, 10.1.0.3 follows 10.0.0.3.
     pub(crate) fn move_host(&mut self, host: HostId) {
         let interface = &mut self.interfaces[host];
@@ -250,6 +259,11 @@ impl Network {
 
     /// Ends all effects of the fault with this injection ID.
     pub(crate) fn restore(&mut self, now: Time, injection: u32) {
+        for sender in self.retransmitting.clone() {
+            if self.paths.is_stalled_by(injection, self.path_of(sender)) {
+                self.restart_backoff(now, sender);
+            }
+        }
         self.paths.restore(injection);
         self.datagram_faults.retain(|(by, ..)| *by != injection);
         self.remove_middleboxes(now, injection);
@@ -306,7 +320,7 @@ impl Network {
     }
 
     /// Whether the path is open and the receiving host has power.
-    fn is_reachable(&self, (from, to): (HostId, HostId)) -> bool {
+    pub(crate) fn is_reachable(&self, (from, to): (HostId, HostId)) -> bool {
         self.interfaces[to].state != State::PoweredOff && self.paths.is_open((from, to))
     }
 }

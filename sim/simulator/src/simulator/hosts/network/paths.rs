@@ -60,10 +60,16 @@ impl Paths {
         self.faults.retain(|_, faults| !faults.is_empty());
     }
 
+    /// Whether the fault with this injection ID stalls the path.
+    pub(super) fn is_stalled_by(&self, injection: u32, ends: Ends) -> bool {
+        let faults = self.faults.get(&ends);
+        faults.is_some_and(|faults| faults.contains(&(injection, Impairment::Stall)))
+    }
+
     /// Whether no fault blocks the path.
     pub(super) fn is_open(&self, ends: Ends) -> bool {
         let mut faults = self.faults.get(&ends).into_iter().flatten();
-        faults.all(|(_, impairment)| *impairment != Impairment::Block)
+        faults.all(|(_, impairment)| !impairment.blocks())
     }
 
     /// Returns the lowest bandwidth limit of the path in bytes per second, or `None` if it has none.
@@ -116,7 +122,7 @@ impl Paths {
                     let us = ((bytes as u64 + HEADER_BYTES) * 1_000_000).div_ceil(bytes_per_s);
                     sending_us = sending_us.max(us);
                 }
-                Impairment::Block => {}
+                Impairment::Block | Impairment::Stall => {}
             }
         }
         path.busy_until = match sending_us {

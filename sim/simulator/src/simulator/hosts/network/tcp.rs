@@ -230,6 +230,7 @@ impl Network {
             self.leave_gateway(socket);
         }
         let end = self.end(socket);
+        end.closed_at = now;
         if let (host, Some(number), false) = (end.host, end.number.take(), is_gateway) {
             self.interfaces[host].sockets.remove(&number);
         }

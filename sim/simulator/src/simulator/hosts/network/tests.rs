@@ -207,7 +207,7 @@ fn a_middlebox_drops_idle_connections_for_good() {
             pair.enable_keepalive();
         }
         pair.network
-            .drop_idle_connections(1, 1, 15 * SECOND, resets);
+            .drop_idle_connections(pair.now, 1, 1, 15 * SECOND, resets);
         assert_eq!(pair.run(60 * SECOND), "");
         pair.network.restore(pair.now, 1);
         pair.network.clear_blackholes(pair.now);

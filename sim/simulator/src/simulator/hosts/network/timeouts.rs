@@ -13,6 +13,9 @@ const CONNECT_US: u64 = 127_000_000;
 const RETRANSMIT_US: u64 = 924_600_000;
 /// The retransmission timeout of a socket that its process has closed, in microseconds.
 const ORPHAN_RETRANSMIT_US: u64 = 102_200_000;
+/// The time for which a closed socket still acknowledges probes (`tcp_fin_timeout`), in
+/// microseconds.
+const FIN_WAIT_US: u64 = 60_000_000;
 
 /// The wait before the first retry of a SYN, in microseconds.
 const SYN_RETRY_US: u64 = 1_000_000;
@@ -143,7 +146,7 @@ impl Network {
     /// its application has just read data, which opens the window at least briefly.
     pub(super) fn track_zero_window(&mut self, now: Time, receiver: Socket, has_read: bool) {
         let end = self.end(receiver);
-        let is_closed = end.unread + end.read as usize > RECEIVE_WINDOW;
+        let is_closed = end.unread > RECEIVE_WINDOW;
         let timers = &mut self.end(receiver.peer()).timers;
         let before = timers.zero_window_since;
         timers.zero_window_since = is_closed.then(|| before.filter(|_| !has_read).unwrap_or(now));
@@ -290,7 +293,9 @@ impl Network {
     pub(super) fn timer_expires(&mut self, now: Time, socket: Socket) -> Option<Delivery> {
         let is_due = |at: Option<Time>| at.is_some_and(|at| at <= now);
         let peer = self.end(socket.peer());
-        let is_peer_gone = peer.number.is_none() && peer.sent.is_empty();
+        let is_in_fin_wait =
+            !peer.is_discarded && !peer.has_sent_reset && now.since(peer.closed_at) < FIN_WAIT_US;
+        let is_peer_gone = peer.number.is_none() && peer.sent.is_empty() && !is_in_fin_wait;
         let end = self.end(socket);
         let is_attempt = is_due(end.timers.retransmission.map(|it| it.next));
         let is_probe = is_due((end.timers).first_probe(end.is_established && end.number.is_some()));

@@ -1,7 +1,7 @@
 //! Places a program's files and volumes in the directory of its host (its simulated machine). A
 //! *volume* is a directory that several hosts share.
 
-use super::placeholders::Placeholders;
+use super::placeholders::{HOST_ADDRESS, Placeholders};
 use crate::environment::setup_error::SetupError;
 use crate::simulator::hosts::directory;
 use crate::spec::{FileSource, HostOptions};
@@ -51,21 +51,49 @@ pub(crate) fn provision(
             sources.push(std::path::absolute(placeholders.expand(from))?);
         }
         let path = create_parents(root, path)?;
-        let text = match source {
-            FileSource::Text(text) => placeholders.expand(text),
+        match source {
+            FileSource::Text(text) => write_text(&path, &placeholders.expand(text))?,
             FileSource::Template(from) => {
-                placeholders.expand(&read_template(&placeholders.expand(from))?)
+                let template = read_template(&placeholders.expand(from))?;
+                write_text(&path, &placeholders.expand(&template))?;
             }
-            FileSource::Copy(from) => {
-                copy(&fs::canonicalize(placeholders.expand(from))?, &path)?;
-                continue;
-            }
-        };
-        fs::write(&path, &text)?;
-        let mode = if text.starts_with("#!") { 0o755 } else { 0o644 };
-        fs::set_permissions(path, Permissions::from_mode(mode))?;
+            FileSource::Copy(from) => copy(&fs::canonicalize(placeholders.expand(from))?, &path)?,
+        }
     }
     Ok(sources)
+}
+
+/// Renders the files in `root` again whose templates contain the host's address, as an init
+/// container would after a move. Skips a file that the program has put behind a link.
+pub(crate) fn update_address(
+    root: &Path,
+    options: &HostOptions,
+    placeholders: &Placeholders<'_>,
+) -> io::Result<()> {
+    for (path, source) in &options.files {
+        let template = match source {
+            FileSource::Text(text) => text.clone(),
+            FileSource::Template(from) => read_template(&placeholders.expand(from))?,
+            FileSource::Copy(_) => continue,
+        };
+        if template.contains(HOST_ADDRESS)
+            && let Ok(path) = create_parents(root, path)
+        {
+            // The old file may be read-only, or have a hard link outside the host.
+            if path.exists() {
+                fs::remove_file(&path)?;
+            }
+            write_text(&path, &placeholders.expand(&template))?;
+        }
+    }
+    Ok(())
+}
+
+/// Writes a file, which is executable if it is a script.
+fn write_text(path: &Path, text: &str) -> io::Result<()> {
+    fs::write(path, text)?;
+    let mode = if text.starts_with("#!") { 0o755 } else { 0o644 };
+    fs::set_permissions(path, Permissions::from_mode(mode))
 }
 
 /// Creates the parents of `path` in `root` and returns the full path. Fails if the path leads

@@ -7,7 +7,7 @@ use crate::simulator::hosts::host::Host;
 use crate::simulator::hosts::launch::{HOST_DIRECTORY, command, new_host, set, set_environment};
 use crate::spec::programs::ProgramSpec;
 use crate::spec::random::Stream;
-use crate::spec::{HostOptions, Plan, streams};
+use crate::spec::{Action, HostOptions, Plan, streams};
 use std::path::Path;
 use std::time::Duration;
 use std::{env, io};
@@ -75,6 +75,14 @@ pub(crate) fn program_host(
     host.options.user = Some(options.user.unwrap_or(DEFAULT_USER));
     host.options.unbuffered_text = true;
     host.shares_files = !options.volumes.is_empty();
+    // A crash rolls back what ran ahead, and a random fault may as well be late.
+    host.has_disk_triggers = plan.faults.iter().any(|fault| {
+        fault
+            .trigger
+            .waits_for_programs(plan.ensemble.servers() > 0)
+            && !fault.generated
+            && !matches!(fault.action, Action::Crash { .. })
+    });
     Ok(host)
 }
 

@@ -12,7 +12,7 @@ mod security;
 mod taps;
 mod traffic;
 
-pub(crate) use files::{check_files, placed_executable, provision};
+pub(crate) use files::{check_files, placed_executable, provision, update_address};
 pub(crate) use launch::{configure, preemptions_per_mille, program_host};
 pub(crate) use placeholders::Placeholders;
 pub(crate) use security::load_security;
@@ -54,9 +54,9 @@ pub(crate) struct Programs {
     pub(crate) rolling_restarts: BTreeMap<u32, RollingRestart>,
     /// The host and socket number of each connection to the ensemble.
     pub(crate) sockets: Lookup<ConnectionId, (HostId, u32)>,
-    /// The host and number of each socket on which a fault delays one of ZooKeeper's four-letter
-    /// admin commands.
-    pub(crate) delayed_admin_commands: BTreeSet<(HostId, u32)>,
+    /// The host and number of each socket on which a fault delays the response to a FIN or to one
+    /// of ZooKeeper's four-letter admin commands.
+    pub(crate) delayed_responses: BTreeSet<(HostId, u32)>,
     /// The connections that the programs have opened to other hosts.
     pub(crate) peer_connections: connections::PeerConnections,
     /// Whether the event queue holds an `Event::DeliverToPrograms`.
@@ -100,6 +100,8 @@ pub(crate) struct Unit {
     pub(crate) phase: Phase,
     /// Whether the copy's files are in place and its setup command has succeeded.
     pub(crate) is_set_up: bool,
+    /// Whether the host has changed its address since its files were rendered.
+    pub(crate) has_moved: bool,
     /// Whether the copy is ready now.
     pub(crate) is_ready: bool,
     /// Whether the copy has been ready at any time in the run.
@@ -181,6 +183,7 @@ impl Programs {
                 options: options.clone(),
                 phase: Phase::Waiting,
                 is_set_up: false,
+                has_moved: false,
                 is_ready: false,
                 has_been_ready: false,
                 is_awaited_job: options.kind == Some(ProgramKind::Job)

@@ -8,6 +8,9 @@ use std::env;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::LazyLock;
 
+/// The placeholder for the host's own address.
+pub(super) const HOST_ADDRESS: &str = "{host.address}";
+
 /// Matches `{hosts:PROGRAM}`, `{hosts:PROGRAM:PORT}` and `{hosts:PROGRAM:FORMAT}`, which list the
 /// hostnames of a program's copies. In a format, `%n` is a copy's hostname and `%i` its one-based
 /// index. A match that starts with `$` is shell syntax and is left alone.
@@ -41,7 +44,7 @@ impl<'a> Placeholders<'a> {
             ("{name}", name.to_string()),
             ("{here}", here.display().to_string()),
             ("{host.index}", index.to_string()),
-            ("{host.address}", address.to_string()),
+            (HOST_ADDRESS, address.to_string()),
             ("{host.directory}", HOST_DIRECTORY.to_string()),
         ];
         Placeholders { values, programs }

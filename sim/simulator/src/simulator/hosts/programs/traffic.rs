@@ -16,8 +16,9 @@ pub(crate) struct Traffic {
     /// For each destination (`host:port`), the number of refused connections. The value becomes
     /// `None` once the destination accepts a connection.
     refusals: BTreeMap<String, Option<u32>>,
-    /// For each destination whose address no host had, the number of connection attempts.
-    misses: BTreeMap<String, u32>,
+    /// For each destination whose address no host had, the number of connection attempts, and the
+    /// name of the host that had the address before, if any.
+    misses: BTreeMap<String, (u32, Option<String>)>,
     /// The TCP ports on which the host has listened.
     pub(crate) ports: BTreeSet<u16>,
     /// Whether another host has reached this one.
@@ -51,8 +52,9 @@ impl Traffic {
     }
 
     /// Records an attempt to connect to `destination`, whose address no host has.
-    pub(crate) fn record_miss(&mut self, destination: String) {
-        *self.misses.entry(destination).or_default() += 1;
+    /// `former` names the host that has moved away from it, if any.
+    pub(crate) fn record_miss(&mut self, destination: String, former: Option<String>) {
+        self.misses.entry(destination).or_insert((0, former)).0 += 1;
     }
 
     /// Describes the destinations that refused every connection or that do not exist.
@@ -63,11 +65,15 @@ impl Traffic {
                 (*count)?
             ))
         });
-        let missed = self.misses.iter().map(|(to, count)| {
-            format!(
+        let missed = self.misses.iter().map(|(to, (count, former))| match former {
+            Some(host) => format!(
+                "connections to {to} failed because it is a former address of {host} ({count} in \
+                 all); resolve the name again after a failure"
+            ),
+            None => format!(
                 "connections to {to} failed because no host had that address ({count} in all); \
                  check the address"
-            )
+            ),
         });
         refused.chain(missed).collect()
     }

@@ -101,8 +101,8 @@ impl EnsembleConnection {
     }
 
     /// Forwards as much data as possible in both directions. Returns what to send to the program and
-    /// to the simulator, in that order.
-    pub(crate) fn pump(&mut self) -> (Vec<GatewayOutput>, Vec<ExternalInput>) {
+    /// to the simulator, in that order. Unless the server `can_respond`, it does not react to a FIN.
+    pub(crate) fn pump(&mut self, can_respond: bool) -> (Vec<GatewayOutput>, Vec<ExternalInput>) {
         let (mut outputs, mut requests) = (Vec::new(), Vec::new());
         let mut has_progressed = true;
         while std::mem::take(&mut has_progressed) {
@@ -121,7 +121,7 @@ impl EnsembleConnection {
             }
             // ZooKeeper closes a connection when it reads EOF, without waiting for the responses to
             // earlier requests. It responds to a four-letter word first.
-            if self.has_received_fin && !has_progressed && self.word.is_none() {
+            if self.has_received_fin && can_respond && !has_progressed && self.word.is_none() {
                 self.wire.codec.close();
                 requests.extend(self.id.take().map(ExternalInput::Close));
             }

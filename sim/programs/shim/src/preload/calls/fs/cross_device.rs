@@ -61,6 +61,7 @@ impl Task {
             let visible = self.visible_path(&path);
             let inode = self.inode(stat.key(), &visible);
             let unsynced_from = inode.unsynced_from.take();
+            let is_mapped = std::mem::take(&mut inode.is_mapped);
             if !std::mem::replace(&mut inode.is_tracked, true) && is_new {
                 self.report_created(stat.key());
             }
@@ -73,6 +74,10 @@ impl Task {
                     size: at,
                     old: Vec::new(),
                 });
+            }
+            if is_mapped && is_new {
+                self.add_mapped_file(stat.key(), path);
+                self.report_writable_mapping(stat.key());
             }
         }
     }

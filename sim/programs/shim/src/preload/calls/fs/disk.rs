@@ -95,6 +95,17 @@ impl Task {
                 .is_some_and(|inode| inode.is_tracked)
     }
 
+    /// Whether writes to `fd` change a file that is neither on the host's disk nor tapped.
+    pub fn writes_off_disk(self, fd: i32) -> bool {
+        let file = self.file_id(fd).ok().and_then(|id| self.files.get(&id));
+        file.is_some_and(|file| match &file.kind {
+            Kind::Native(native) => {
+                native.is_off_disk && self.tapped_stream(&native.identity).is_none()
+            }
+            _ => false,
+        })
+    }
+
     /// Returns the inode number by which reports refer to the file with this key.
     pub(super) fn native_inode(self, key: InodeKey) -> u64 {
         self.fs.aliases.native(key).1

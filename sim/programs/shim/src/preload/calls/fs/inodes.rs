@@ -66,6 +66,8 @@ pub struct Inode {
     pub is_tracked: bool,
     /// Whether the file has been truncated to zero bytes since it was last closed.
     pub was_emptied: bool,
+    /// Whether a temporary file has had a shared mapping that may be writable.
+    pub is_mapped: bool,
 }
 
 /// Derives an inode number from a path, so that the number does not depend on the order of lookups.

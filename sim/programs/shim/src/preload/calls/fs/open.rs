@@ -4,7 +4,7 @@
 use super::directory::Listing;
 use super::inodes::Identity;
 use super::links::Target;
-use super::path::{Area, Node, Path, join, parent};
+use super::path::{Area, Node, Path, Storage, join, parent};
 use crate::preload::calls::io::pipe::PipeEnd;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs::{self, OwnedFd, Stat};
@@ -22,6 +22,10 @@ pub struct NativeFile {
     pub generated_stat: Option<Box<Stat>>,
     /// The thread that a write renames, if this is a `comm` file in `/proc`.
     pub named_thread: Option<Pid>,
+    /// Whether a sync through another description has failed since this one's last sync.
+    pub has_sync_error: bool,
+    /// Whether this is a regular file that is open for writing, but is not on the host's disk.
+    pub is_off_disk: bool,
 }
 
 impl Task {
@@ -41,11 +45,18 @@ impl Task {
         generated_stat: Option<Box<Stat>>,
         flags: usize,
     ) -> SysResult {
+        let is_off_disk = identity.file_type == S_IFREG
+            && flags & O_ACCMODE != O_RDONLY
+            && self.setup.disk.is_some()
+            && fs::read_link(AT_FDCWD, &fs::descriptor_path(fd.0))
+                .is_ok_and(|path| self.storage_of(&path) != Storage::Disk);
         let file = NativeFile {
             identity,
             listing: Listing::default(),
             generated_stat,
             named_thread: None,
+            has_sync_error: false,
+            is_off_disk,
         };
         self.install(
             Ok(fd),

@@ -2,21 +2,28 @@
 //! is never synced: a sync only takes virtual time, and is reported when it starts and ends.
 
 use super::inodes::Identity;
-use super::path::{Storage, file_name};
+use super::path::{Area, Storage, file_name};
 use crate::preload::calls::memory::Backing;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs::{self, InodeKey};
 use crate::protocol::{ALL_FILES, FileEvent, WHOLE_FILE};
+use std::mem::take;
 
 /// The flag of `sync_file_range` that starts writeback.
 const SYNC_FILE_RANGE_WRITE: usize = 2;
 
+/// The time that a thread takes to return from a completed sync, in nanoseconds.
+const RETURN_NS: u64 = 2_000;
+
 /// A file on the host's disk that a process has mapped with `MAP_SHARED`.
+#[derive(Default)]
 pub struct MappedFile {
     /// The native path when the file was last mapped.
     path: Vec<u8>,
     /// Whether a mapping has been writable.
     is_written: bool,
+    /// Whether a sync of the file has failed since the last `msync`.
+    has_sync_error: bool,
 }
 
 /// What a sync covers.
@@ -43,14 +50,20 @@ impl Task {
         match file.file_type {
             S_IFREG | S_IFDIR if self.tracks_writes(&file) => {
                 let path = fs::read_link(AT_FDCWD, &fs::descriptor_path(fd))?;
-                self.sync(Scope {
+                let id = self.file_id(fd)?;
+                let result = self.sync(Scope {
                     key: Some(file.key),
                     name: file_name(&file.path).to_vec(),
                     range,
                     is_data_only,
                     is_own: matches!(self.storage_of(&path), Storage::Disk | Storage::Temporary),
                     directory: (file.file_type == S_IFDIR).then_some(path),
-                })
+                });
+                let has_error = self.file(id).is_ok_and(|file| match &mut file.kind {
+                    Kind::Native(native) => take(&mut native.has_sync_error),
+                    _ => false,
+                });
+                if has_error { Err(EIO) } else { result }
             }
             S_IFREG | S_IFDIR => Ok(0),
             _ => Err(EINVAL),
@@ -73,18 +86,32 @@ impl Task {
     }
 
     /// With `MS_SYNC`, syncs the mapped range of each file like `fdatasync`.
-    pub fn msync(self, at: usize, length: usize, flags: usize) -> SysResult {
+    pub fn msync(mut self, at: usize, length: usize, flags: usize) -> SysResult {
         native!(msync, at, length, flags & !MS_SYNC)?;
         if flags & MS_SYNC != 0 {
             for (key, range) in self.mapped_files(at, length) {
-                self.sync(Scope {
+                let inode = self.fs.inodes.get_mut(&key);
+                if let Some(from) = inode.and_then(|it| it.unsynced_from.as_mut())
+                    && range.0 <= *from
+                {
+                    *from = range.1.max(*from);
+                }
+                let Some(mapped) = self.fs.disk.mapped.get(&key) else {
+                    continue;
+                };
+                let result = self.sync(Scope {
                     key: Some(key),
-                    name: file_name(&self.fs.disk.mapped[&key].path).to_vec(),
+                    name: file_name(&mapped.path).to_vec(),
                     range,
                     is_data_only: true,
                     directory: None,
                     is_own: true,
-                })?;
+                });
+                let mapped = self.fs.disk.mapped.get_mut(&key);
+                if mapped.is_some_and(|it| take(&mut it.has_sync_error)) {
+                    return Err(EIO);
+                }
+                result?;
             }
         }
         Ok(0)
@@ -131,9 +158,18 @@ impl Task {
         let extra = self.fs.disk.sync_delay;
         let delay =
             (self.disk_latency.between(base)).saturating_add(self.disk_latency.between(extra));
-        let delay = delay.saturating_add(std::mem::take(&mut self.fs.disk.unpaid_ns));
+        let delay = delay.saturating_add(take(&mut self.fs.disk.unpaid_ns));
         self.block(Wait::Disk, Some(self.after(delay)));
-        let has_failed = std::mem::take(&mut self.fs.disk.next_sync_fails);
+        // `sync` cannot return an error, so it leaves an injected one to the next `fsync`.
+        let failed = scope
+            .key
+            .filter(|_| take(&mut self.fs.disk.next_sync_fails));
+        let has_failed = failed.is_some();
+        if let Some(key) = failed {
+            self.record_sync_error(key);
+        }
+        // A fault that this sync triggers then takes effect before the next call.
+        self.fs.disk.unpaid_ns += RETURN_NS;
         if scope.is_own || has_failed {
             self.report(FileEvent::SyncEnded {
                 thread,
@@ -146,47 +182,71 @@ impl Task {
         if has_failed { Err(EIO) } else { Ok(0) }
     }
 
+    /// Makes the next sync through each description or mapping of a file fail. Linux drops the data
+    /// of all of them, and reports the error once to each.
+    fn record_sync_error(mut self, key: InodeKey) {
+        for file in self.files.values_mut() {
+            if let Kind::Native(native) = &mut file.kind {
+                native.has_sync_error |= native.identity.key == key;
+            }
+        }
+        if let Some(mapped) = self.fs.disk.mapped.get_mut(&key) {
+            mapped.has_sync_error = true;
+        }
+    }
+
     /// Notes that the file open as `fd` now has a shared mapping.
     pub fn note_mapping(mut self, fd: i32) -> SysResult<()> {
         let file = self.native_file(fd, ENODEV)?;
-        if file.file_type != S_IFREG || !self.tracks_writes(&file) {
+        if file.file_type != S_IFREG {
             return Ok(());
         }
-        let path = fs::read_link(AT_FDCWD, &fs::descriptor_path(fd))?;
-        if self.storage_of(&path) == Storage::Disk {
-            let mapped = &mut self.fs.disk.mapped;
-            let is_written = mapped.get(&file.key).is_some_and(|it| it.is_written);
-            mapped.insert(file.key, MappedFile { path, is_written });
+        if self.tracks_writes(&file) {
+            let path = fs::read_link(AT_FDCWD, &fs::descriptor_path(fd))?;
+            if self.storage_of(&path) == Storage::Disk {
+                self.add_mapped_file(file.key, path);
+            }
+        } else if file.area == Area::Temporary && self.descriptor(fd)?.flags & O_ACCMODE == O_RDWR {
+            self.inode(file.key, &file.path).is_mapped = true;
         }
         Ok(())
     }
 
+    /// Notes that the file on the disk at the native `path` has a shared mapping.
+    pub(super) fn add_mapped_file(mut self, key: InodeKey, path: Vec<u8>) {
+        self.fs.disk.mapped.entry(key).or_default().path = path;
+    }
+
     /// Reports the files on the disk that are mapped in a range of addresses, which has become
-    /// writable. The step then ends with this call, so that the simulator can copy the files.
-    pub fn report_writable_mappings(mut self, at: usize, length: usize) {
-        for (key, _) in self.mapped_files(at, length) {
-            if let Some(mapped) = self.fs.disk.mapped.get_mut(&key)
-                && !std::mem::replace(&mut mapped.is_written, true)
-            {
-                let (path, file) = (mapped.path.clone(), self.native_inode(key));
-                self.report(FileEvent::Mapped { file, path });
-                self.take_metadata_time();
-                self.link.horizon_ns = self.now;
+    /// writable.
+    pub fn report_writable_mappings(self, at: usize, length: usize) {
+        if !self.fs.disk.mapped.is_empty() {
+            for (key, _) in self.mapped_files(at, length) {
+                self.report_writable_mapping(key);
             }
         }
     }
 
-    /// Returns the files on the disk, and their ranges, that are mapped in a range of addresses.
-    fn mapped_files(mut self, at: usize, length: usize) -> Vec<(InodeKey, (u64, u64))> {
-        if self.fs.disk.mapped.is_empty() {
-            return Vec::new();
+    /// Reports that a file on the disk can receive stores, unless that is already known. The step
+    /// then ends with this call, so that the simulator can copy the file.
+    pub(super) fn report_writable_mapping(mut self, key: InodeKey) {
+        if let Some(mapped) = self.fs.disk.mapped.get_mut(&key)
+            && !std::mem::replace(&mut mapped.is_written, true)
+        {
+            let (path, file) = (mapped.path.clone(), self.native_inode(key));
+            self.report(FileEvent::Mapped { file, path });
+            self.take_metadata_time();
+            self.link.horizon_ns = self.now;
         }
+    }
+
+    /// Returns the files, and their ranges, that have shared mappings in a range of addresses.
+    fn mapped_files(mut self, at: usize, length: usize) -> Vec<(InodeKey, (u64, u64))> {
         let mut files = Vec::new();
         for mapping in self.process().image.shared_mappings.clone() {
             let (start, end) = (mapping.start.max(at), mapping.end.min(at + length));
             if let Backing::File(key) = mapping.backing
                 && start < end
-                && self.fs.disk.mapped.contains_key(&key)
             {
                 let offset = |address: usize| (mapping.offset + address - mapping.start) as u64;
                 files.push((key, (offset(start), offset(end))));
