@@ -26,14 +26,14 @@ jobs:
       - uses: Swatinem/rust-cache@v2
       - run: .ci/nightly
 
-  # This step mounts disk images, which the container above does not allow.
-  crash-states:
+  # These steps mount disk images and create namespaces, which the container above does not allow.
+  linux:
     runs-on: ubuntu-latest
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v4
       - uses: dtolnay/rust-toolchain@stable
-      - run: sudo --preserve-env env "PATH=$PATH" .ci/nightly build crash-states
+      - run: sudo --preserve-env env "PATH=$PATH" .ci/nightly build crash-states sockets
 
   shard:
     runs-on: ubuntu-latest

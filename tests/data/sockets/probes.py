@@ -6,7 +6,6 @@ It must be started through `unshare --net`, and needs `ip`.
 """
 
 import errno
-import os
 import select
 import socket
 import struct
@@ -252,14 +251,15 @@ def lost_acknowledgments() -> object:
 
 def client() -> None:
     with ThreadPoolExecutor(len(probes)) as pool:
-        for function, result in zip(probes, pool.map(outcome, probes)):
+        for function, result in zip(probes, pool.map(outcome, probes), strict=True):
             print(f"{function.__name__}: {result}")
 
 
 def native() -> None:
     """Runs the client in this network namespace, and the server in another one."""
     global host, start
-    if os.readlink("/proc/self/ns/net") == os.readlink(f"/proc/{os.getppid()}/ns/net"):
+    # In a new namespace, even the loopback interface is down.
+    if subprocess.check_output(["ip", "link", "show", "up"]).strip():
         sys.exit("error: the probes need a new network namespace\nhint: use `unshare --net`")
     # Since Linux 6.5, the first SYN retries are linear by default. zabsim follows RFC 6298.
     linear = Path("/proc/sys/net/ipv4/tcp_syn_linear_timeouts")
@@ -292,7 +292,7 @@ def native() -> None:
         probing = threading.Thread(target=client)
         probing.start()
         for period, sides in [(PARTITION, (0, 1)), (SERVER_TO_CLIENT_CUT, (1,))]:
-            for seconds, is_open in zip(period, (False, True)):
+            for seconds, is_open in zip(period, (False, True), strict=True):
                 sleep_until(seconds)
                 for side in sides:
                     route(side, is_open)

@@ -243,7 +243,8 @@ impl Task {
     /// Waits until the simulator has reached the current time, so that it cannot kill the program
     /// at an earlier one. Call it before an action that cannot be rolled back.
     pub fn await_simulator(self) {
-        while self.now > self.link.reached_ns && !self.scheduler.frozen {
+        let is_ahead = || self.now > self.link.reached_ns && !self.scheduler.frozen;
+        while is_ahead() {
             self.end_step(self.now + 1);
         }
     }
