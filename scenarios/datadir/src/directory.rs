@@ -156,6 +156,8 @@ fn parse_file_name(path: &Path, prefix: &str) -> Option<DataFile> {
     let name = path.file_name()?.to_str()?.strip_prefix(prefix)?;
     let mut number = name.strip_prefix('.')?;
     if prefix == "snapshot" {
+        // ZooKeeper also loads a snapshot that a crash has left under its temporary name.
+        number = number.strip_suffix(".tmp").unwrap_or(number);
         let compressed = number.strip_suffix(".gz");
         number = compressed
             .or(number.strip_suffix(".snappy"))

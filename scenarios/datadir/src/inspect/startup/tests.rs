@@ -175,6 +175,8 @@ fn a_separate_log_directory_shares_no_kind_of_file() {
 fn the_epochs_follow_the_last_zxid() {
     let stale = || put(CURRENT, "0");
     assert_refuses("older than the last zxid", &[stale()]);
+    let unfinished = put("version-2/snapshot.200000009.tmp", snapshot("/zookeeper"));
+    assert_refuses("older than the last zxid", &[unfinished]);
     assert_refuses("acceptedEpoch 0 is older", &[put(ACCEPTED, "0")]);
     assert_refuses("is older", &[remove(CURRENT), put(ACCEPTED, "0")]);
     assert_refuses("is older", &[remove(ACCEPTED), put(CURRENT, "2")]);
