@@ -67,7 +67,8 @@ pub struct Options {
     pub name_server: Option<Ipv4Addr>,
     /// The random bits of the program's `/etc/machine-id`.
     pub machine_id: (u64, u64),
-    /// Whether to report file operations as `Event::File`, for zabsim's own disk model.
+    /// Whether to report file operations as `Event::File`, for zabsim's own disk model. A step then
+    /// also ends before a change that the model cannot roll back.
     #[doc(hidden)]
     pub report_file_events: bool,
 }

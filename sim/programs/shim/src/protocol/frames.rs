@@ -51,6 +51,8 @@ pub struct Setup {
     pub mounts: Vec<Mount>,
     /// Whether to report [`Event::Read`].
     pub report_reads: bool,
+    /// Whether a step ends before a change that the simulator cannot roll back.
+    pub awaits_simulator: bool,
     /// The files whose writes are also reported as text, like writes to stdout. The paths are as
     /// the program sees them. The file at index `i` has the stream number `3 + i`.
     pub tapped_files: Vec<String>,
@@ -60,8 +62,8 @@ pub struct Setup {
 }
 encode_struct!(Setup {
     command environment seed switches processors processes threads memory_bytes file_bytes busy
-    address ip_family name_server machine_id host names disk user mounts report_reads tapped_files
-    pause_before
+    address ip_family name_server machine_id host names disk user mounts report_reads awaits_simulator
+    tapped_files pause_before
 });
 
 impl Setup {

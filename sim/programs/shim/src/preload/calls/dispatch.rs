@@ -68,7 +68,7 @@ impl Task {
         if is_fstat && self.process().image.linker.contains(&context.registers.rip) {
             return arch::syscall(call, a);
         }
-        if self.may_be_irreversible(call, a) {
+        if self.setup.awaits_simulator && self.may_be_irreversible(call, a) {
             self.await_simulator();
         }
         let result = self.io_call(call, a, context);
@@ -100,16 +100,15 @@ impl Task {
     /// Returns whether a call may change a file that a crash does not roll back, such as a temporary
     /// file or one on a volume. Paths are not resolved yet, so every change to a name counts.
     fn may_be_irreversible(self, call: usize, a: [usize; 6]) -> bool {
-        let has_disk = self.setup.disk.is_some();
         match call {
             write | writev | pwrite64 | pwritev | pwritev2 | sendfile | ftruncate | fallocate => {
                 self.writes_off_disk(a[0] as i32)
             }
             splice | copy_file_range => self.writes_off_disk(a[2] as i32),
-            open => has_disk && a[1] & (O_CREAT | O_TRUNC) != 0,
-            openat => has_disk && a[2] & (O_CREAT | O_TRUNC) != 0,
+            open => a[1] & (O_CREAT | O_TRUNC) != 0,
+            openat => a[2] & (O_CREAT | O_TRUNC) != 0,
             creat | mkdir | mkdirat | symlink | symlinkat | link | linkat | unlink | unlinkat
-            | rmdir | rename | renameat | renameat2 | truncate => has_disk,
+            | rmdir | rename | renameat | renameat2 | truncate => true,
             _ => false,
         }
     }
