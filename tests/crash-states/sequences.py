@@ -36,7 +36,7 @@ class File:
 
 @dataclass
 class Tree:
-    """What a program sees. `paths` maps a file to an index in `files`, and a directory to None."""
+    """The visible files. `paths` maps a file to an index in `files`, and a directory to None."""
 
     paths: dict[str, int | None] = field(default_factory=dict)
     files: list[File] = field(default_factory=list)

@@ -59,6 +59,7 @@ class Sqlite:
 
 class Lmdb:
     def __init__(self, *flags: str) -> None:
+        # `run` installs this package for the simulated host only, so mypy cannot find it.
         import lmdb  # type: ignore[import-not-found]
 
         self.environment = lmdb.open("data", map_size=2 << 20, writemap="writemap" in flags,

@@ -1,7 +1,7 @@
 //! The disk of a *host*, the simulated machine of a program or real server.
 //!
 //! The host's real files are its page cache, so they always show the latest data. This module keeps
-//! what is needed to take them back to a state that the disk could hold: the earlier versions of
+//! the records that take them back to a state that the disk could hold: the earlier versions of
 //! dirty pages (`cache.rs`) and the uncommitted changes to metadata (`journal.rs`). Syncs and the
 //! passing of time discard those records, and a power loss undoes some of the rest (`crash.rs`).
 //!

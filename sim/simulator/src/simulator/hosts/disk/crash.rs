@@ -1,4 +1,4 @@
-//! Chooses what a power loss leaves on a disk, and undoes the rest.
+//! Chooses the changes that survive a power loss, and undoes the rest.
 //!
 //! On ext4 and XFS:
 //!
@@ -52,7 +52,7 @@ impl fmt::Display for Loss {
     }
 }
 
-/// Which of a file's dirty data had reached the disk.
+/// The part of a file's dirty data that had reached the disk.
 #[derive(Clone, Copy)]
 enum Written {
     /// The writes before the one with this sequence number, and its part below this offset.
@@ -66,7 +66,7 @@ enum Written {
 const NOTHING: Written = Written::Prefix(0, 0);
 const EVERYTHING: Written = Written::Prefix(u64::MAX, 0);
 
-/// How far the journal and the syncs had come when the power failed.
+/// The progress of the journal and the syncs when the power failed.
 struct Progress {
     now: Time,
     /// The sequence number before which a commit has covered all changes.

@@ -16,7 +16,7 @@ use super::{HostId, Network, Socket, State};
 use zabsim_programs::Input;
 use zabsim_types::Time;
 
-/// What the gateway of a connection receives.
+/// An input from a program to the gateway of its connection.
 pub(crate) enum GatewayInput {
     /// A connection request for this server. Respond with [`GatewayOutput::Accept`],
     /// [`GatewayOutput::Refuse`] or [`GatewayOutput::Ignore`].
@@ -30,7 +30,7 @@ pub(crate) enum GatewayInput {
     Closed,
 }
 
-/// What the gateway of a connection does.
+/// An action of the gateway of a connection.
 pub(crate) enum GatewayOutput {
     Accept,
     /// Refuses the connection request, or ignores it if the server cannot respond.

@@ -93,7 +93,7 @@ struct Interface {
     ports: ports::Ports,
     /// The numbers of the sockets that are about to connect by IPv6.
     connecting_by_ipv6: LookupSet<u32>,
-    /// What the gateways of the host's connections have received, by socket number.
+    /// The pending inputs for the gateways of the host's connections, by socket number.
     gateway_inputs: VecDeque<(u32, GatewayInput)>,
     /// The open sockets, by the number that the host's processes use.
     sockets: BTreeMap<u32, Socket>,

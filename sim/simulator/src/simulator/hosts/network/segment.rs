@@ -12,7 +12,7 @@ pub(super) enum Segment {
     Reset,
 }
 
-/// What the destination address of a connection leads to.
+/// The kind of endpoint at a connection's destination address.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Route {
     /// Another host.

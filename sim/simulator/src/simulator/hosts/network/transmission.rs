@@ -22,7 +22,7 @@ const PART_GAP_US: (u64, u64) = (20, 200);
 /// The maximum number of parts per second in which data arrives under a bandwidth limit.
 const PARTS_PER_SECOND: u64 = 100;
 
-/// What a sender learns from a packet that needs an acknowledgment.
+/// The response to a packet that needs an acknowledgment.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Response {
     Acknowledgment,

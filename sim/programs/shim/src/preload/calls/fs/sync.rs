@@ -26,7 +26,7 @@ pub struct MappedFile {
     has_sync_error: bool,
 }
 
-/// What a sync covers.
+/// The files and range that a sync covers.
 struct Scope {
     /// The file or directory, or `None` for all files.
     key: Option<InodeKey>,
