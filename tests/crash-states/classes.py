@@ -72,22 +72,43 @@ def classify_file(data: bytes, versions: list[bytes], synced: int) -> Iterator[s
         yield "the size of one version with the data of another"
 
 
+def has_range(data: bytes, versions: list[bytes], start: int, end: int) -> bool:
+    """Return whether `data` has the range that was synced in `versions[0]`, or a later version."""
+    if any(len(version) < end for version in versions):
+        return True
+    return len(data) >= end and all(
+        any(version[at] == data[at] for version in versions) for at in range(start, end)
+    )
+
+
 def classify(setup: list[str], operations: list[str], is_in_flight: bool, state: str) -> set[str]:
     operations = [step for operation in operations for step in steps(operation)]
     trees = history(setup, operations)
     entries = dict(entry.partition("=")[::2] for entry in state.split())
     matching = [tree for tree in trees if names(tree) == set(entries)]
     classes = set() if matching else {"names or modes changed out of order"}
+    completed = list(enumerate(map(str.split, operations[: -1 if is_in_flight else None]), 1))
     synced = {
-        trees[step].paths.get(operation.split()[1]): step
-        for step, operation in enumerate(operations[: -1 if is_in_flight else None], 1)
-        if operation.startswith(("fsync", "fdatasync"))
+        trees[step].paths.get(path): step
+        for step, (name, path, *_) in completed
+        if name in ("fsync", "fdatasync")
     }
+
+    def explain(data: bytes, index: int) -> set[str]:
+        versions = contents(trees, index)
+        found = set(classify_file(data, versions, synced.get(index, 0)))
+        for step, (name, path, *rest) in completed:
+            if name in ("dsync", "msync") and trees[step].paths.get(path) == index:
+                start = int(rest[0])
+                if not has_range(data, versions[step:], start, start + int(rest[1])):
+                    found.add(LOST_SYNCED_DATA)
+        return found
+
     for entry, runs in entries.items():
         # A name can refer to several files over time. The mildest explanation counts.
-        indexes = {tree.paths.get(entry.split(":")[0]) for tree in matching or trees} - {None}
+        indexes = {tree.paths.get(entry.split(":")[0]) for tree in matching or trees}
         explanations = [
-            set(classify_file(decode(runs), contents(trees, index), synced.get(index, 0)))
+            explain(decode(runs), index)
             for index in sorted(index for index in indexes if index is not None)
         ]
         classes |= min(explanations, default=set(),
