@@ -153,6 +153,11 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
                 "Compare the disk model with real ext4 and XFS",
             ),
             task(
+                "races",
+                "tests/races/run",
+                "Measure how well zabsim finds thread races",
+            ),
+            task(
                 "databases",
                 "tests/databases/run",
                 "Run databases through power losses: unsafe modes must fail",

@@ -1,0 +1,143 @@
+"""Compare zabsim with Fray on the races of java/Bugs.java."""
+
+import os
+import re
+import resource
+import shutil
+import subprocess
+import zipfile
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+
+import common
+
+SOURCE = common.HERE / "java/Bugs.java"
+# The minimum number of preemptions, by race.
+RACES = {name: int(count) for count, name in re.findall(
+    r"Preemptions: (\d)\. \*/\s+public static class (\w+)", SOURCE.read_text())}
+# The jars that Fray's jlink plugin needs as modules.
+PLUGIN_JARS = ["asm*", "kotlin*", "fray-runtime-*", "fray-instrumentation-base-*",
+               "fray-instrumentation-jdk-*"]
+
+
+@dataclass
+class Result:
+    is_found: bool
+    # The number of seeds or iterations, including the one that found the race.
+    attempts: int
+    cpu_seconds: float
+
+
+@dataclass
+class Zabsim:
+    executable: Path
+    seeds: range
+    cpu_seconds_max: int
+
+    def search(self, classes: Path, race: str) -> Result:
+        command = ["java", "-cp", f"{{here}}/{classes.name}", f"Bugs${race}"]
+        scenario = common.write_job(classes.parent, race, command)
+        start = common.children_cpu_seconds()
+        result = Result(False, 0, 0)
+        for seed in self.seeds:
+            [run] = common.simulate(self.executable, scenario, range(seed, seed + 1))
+            result = Result(run.verdict != "pass", result.attempts + 1,
+                            common.children_cpu_seconds() - start)
+            if result.is_found and not shows_race(run):
+                raise common.MeasurementError(
+                    f"seed {seed} of {scenario} failed without showing the race: {run}")
+            if result.is_found or result.cpu_seconds >= self.cpu_seconds_max:
+                break
+        return result
+
+
+def shows_race(run: common.Run) -> bool:
+    """Return whether the program deadlocked or threw an exception that a race can cause."""
+    thrown = r'Exception in thread "main" java\.lang\.(IllegalState|NullPointer)Exception'
+    return run.verdict == "stuck" or any(re.match(thrown, line) for line in run.output)
+
+
+class Fray:
+    def __init__(self, jdk: Path, scheduler: str, is_stock: bool, cpu_seconds_max: int) -> None:
+        """Fetch Fray and instrument a copy of `jdk`, unless an earlier call did."""
+        self.directory = common.work_directory("fray")
+        self.jars = self.directory / "jars"
+        self.cpu_seconds_max = cpu_seconds_max
+        self.options = ["--scheduler", scheduler] + ([] if is_stock else ["--memory"])
+        common.fetch_jars(common.HERE / "fray/pom.xml", self.jars)
+        with zipfile.ZipFile(self.jar("fray-jvmti-*")) as archive:
+            self.jvmti = archive.extract("libjvmti.so", self.directory)
+        self.agent = self.jar("fray-instrumentation-agent-*") if is_stock else self.build_agent()
+        self.java = self.directory / "jdk/bin/java"
+        if not self.java.exists():
+            self.instrument(jdk)
+
+    def jar(self, pattern: str) -> Path:
+        return next(self.jars.glob(pattern))
+
+    def build_agent(self) -> Path:
+        common.compile_java(common.HERE / "fray/PlainFieldsAgent.java", self.directory)
+        agent = self.directory / "agent.jar"
+        with zipfile.ZipFile(agent, "w") as archive:
+            archive.writestr("META-INF/MANIFEST.MF", "Premain-Class: PlainFieldsAgent\n")
+            archive.write(self.directory / "PlainFieldsAgent.class", "PlainFieldsAgent.class")
+        return agent
+
+    def instrument(self, jdk: Path) -> None:
+        if not (jdk / "bin/jlink").exists():
+            raise common.MeasurementError(f"no JDK in {jdk}\nhint: pass a JDK 25 to --jdk")
+        path = os.pathsep.join(str(jar) for name in PLUGIN_JARS for jar in self.jars.glob(name))
+        partial = self.directory / "jdk.partial"
+        shutil.rmtree(partial, ignore_errors=True)
+        common.execute(
+            jdk / "bin/jlink", f"-J-javaagent:{self.jar('fray-instrumentation-jdk-*')}",
+            f"-J--module-path={path}", f"-J--class-path={path}",
+            "-J--add-modules=org.pastalab.fray.instrumentation.jdk", f"--output={partial}",
+            "--add-modules=java.se,jdk.unsupported", "--release-info=add:IMPLEMENTOR=Fray",
+            "--fray-instrumentation")
+        partial.rename(self.directory / "jdk")
+
+    def search(self, classes: Path, race: str) -> Result:
+        # Fray deletes this directory first.
+        report = self.directory / "reports" / race
+        limit = (self.cpu_seconds_max, self.cpu_seconds_max)
+        start = common.children_cpu_seconds()
+        process = subprocess.run(
+            [self.java, f"-agentpath:{self.jvmti}", f"-javaagent:{self.agent}",
+             "-cp", f"{self.jars}/*", "org.pastalab.fray.core.MainKt", "--run-config", "cli",
+             "--clazz", f"Bugs${race}", "--method", "main", "--classpath", f"{classes}/",
+             "--output", report, "--timeout", str(10 * self.cpu_seconds_max), *self.options],
+            cwd=self.directory, capture_output=True, text=True,
+            preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_CPU, limit))
+        cpu_seconds = common.children_cpu_seconds() - start
+        # Fray numbers its iterations from 0, and reports its progress every 100.
+        if found := re.search(r"Error found at iter: (\d+)", process.stdout):
+            return Result(True, int(found[1]) + 1, cpu_seconds)
+        if progress := re.findall(r"Iterations: (\d+)", process.stdout):
+            return Result(False, int(progress[-1]), cpu_seconds)
+        raise common.MeasurementError(f"Fray failed on {race}:\n{process.stdout}{process.stderr}")
+
+
+def compare(tools: Mapping[str, Callable[[Path, str], Result]], races: list[str]) -> None:
+    """Print a table with a row for each race and three columns for each tool's search."""
+    classes = common.work_directory("java", "classes")
+    common.compile_java(SOURCE, classes)
+    print(f"{'race':21}{'preemptions':>11}"
+          + "".join(f"{name:>10}{'runs':>7}{'CPU s':>7}" for name in tools))
+    results: dict[str, list[Result]] = {name: [] for name in tools}
+    for race in races:
+        row = f"{race:21}{RACES[race]:11}"
+        for name, search in tools.items():
+            result = search(classes, race)
+            results[name].append(result)
+            row += cells("found" if result.is_found else "missed", [result])
+        print(row, flush=True)
+    print(f"{'total':32}" + "".join(
+        cells(f"{sum(result.is_found for result in column)} of {len(races)}", column)
+        for column in results.values()))
+
+
+def cells(outcome: str, results: list[Result]) -> str:
+    return (f"{outcome:>10}{sum(result.attempts for result in results):7}"
+            f"{sum(result.cpu_seconds for result in results):7.1f}")
