@@ -2,7 +2,6 @@
 
 import os
 import re
-import resource
 import shutil
 import subprocess
 import zipfile
@@ -101,22 +100,37 @@ class Fray:
     def search(self, classes: Path, race: str) -> Result:
         # Fray deletes this directory first.
         report = self.directory / "reports" / race
-        limit = (self.cpu_seconds_max, self.cpu_seconds_max)
         start = common.children_cpu_seconds()
-        process = subprocess.run(
+        output = run_with_cpu_limit(
             [self.java, f"-agentpath:{self.jvmti}", f"-javaagent:{self.agent}",
              "-cp", f"{self.jars}/*", "org.pastalab.fray.core.MainKt", "--run-config", "cli",
              "--clazz", f"Bugs${race}", "--method", "main", "--classpath", f"{classes}/",
              "--output", report, "--timeout", str(10 * self.cpu_seconds_max), *self.options],
-            cwd=self.directory, capture_output=True, text=True,
-            preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_CPU, limit))
+            self.cpu_seconds_max)
         cpu_seconds = common.children_cpu_seconds() - start
         # Fray numbers its iterations from 0, and reports its progress every 100.
-        if found := re.search(r"Error found at iter: (\d+)", process.stdout):
+        if found := re.search(r"Error found at iter: (\d+)", output):
             return Result(True, int(found[1]) + 1, cpu_seconds)
-        if progress := re.findall(r"Iterations: (\d+)", process.stdout):
+        if progress := re.findall(r"Iterations: (\d+)", output):
             return Result(False, int(progress[-1]), cpu_seconds)
-        raise common.MeasurementError(f"Fray failed on {race}:\n{process.stdout}{process.stderr}")
+        raise common.MeasurementError(f"Fray failed on {race}:\n{output}")
+
+
+def run_with_cpu_limit(command: list[str | Path], cpu_seconds_max: int) -> str:
+    """Run a process until it exits or reaches the limit, and return its output.
+
+    RLIMIT_CPU is too inexact for this: it let Fray exceed the limit by almost half.
+    """
+    with subprocess.Popen(command, cwd=common.WORK, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True) as process:
+        while True:
+            try:
+                return process.communicate(timeout=0.5)[0]
+            except subprocess.TimeoutExpired:
+                fields = Path(f"/proc/{process.pid}/stat").read_text().rpartition(")")[2].split()
+                user_ticks, system_ticks = int(fields[11]), int(fields[12])
+                if user_ticks + system_ticks >= cpu_seconds_max * os.sysconf("SC_CLK_TCK"):
+                    process.kill()
 
 
 def compare(tools: Mapping[str, Callable[[Path, str], Result]], races: list[str]) -> None:
