@@ -8,6 +8,7 @@ use crate::lead_up::{ClientHistory, lead_up, names_error};
 use crate::server_status::{ServerStatus, StateCursor};
 use crate::simplify::{format_operation, simplify};
 use crate::text::{PROGRAM, unexercised_parts};
+use crate::timeline::PREEMPTIONS_MAX;
 use crate::violation::{
     cause, facts, failed_process, is_self_explanatory, sentence, timed_out, waits,
 };
@@ -262,6 +263,7 @@ fn describe_context(
         push_line(out, &cut);
     }
     list_recent_faults(recording, at, out);
+    list_preemptions(report, at, out);
     // `evidence` lists the conflicting client events that a check found. It already includes the
     // holders and writes, so list those separately only if it is empty.
     if recording.evidence.is_empty() {
@@ -309,7 +311,11 @@ fn list_preceding_events(report: &RunReport, at: Time, out: &mut String) {
     let lines = report.timeline.iter();
     let lines = lines.filter(|line| {
         let is_shown_elsewhere =
-            matches!(line.topic, Topic::Hold | Topic::Fault | Topic::Violation);
+            matches!(line.topic, Topic::Hold | Topic::Fault | Topic::Violation)
+                || matches!(
+                    line.event(),
+                    TimelineEvent::Preempted(_) | TimelineEvent::Instrumented { .. }
+                );
         line.at <= at && (!is_shown_elsewhere || line.is_claim())
     });
     let lines: Vec<_> = lines.collect();
@@ -417,6 +423,28 @@ fn list_recent_faults(recording: &Recording, at: Time, out: &mut String) {
             out,
             &format!("  {} {}{suffix}", fault.since, visible(&fault.what)),
         );
+    }
+}
+
+/// Lists the last preemptions before `at`.
+fn list_preemptions(report: &RunReport, at: Time, out: &mut String) {
+    let entries = report.timeline.iter().filter(|entry| entry.at <= at);
+    let all = Vec::from_iter(entries.filter_map(|entry| Some((entry, entry.preemption()?))));
+    let omitted = all.len().saturating_sub(PREEMPTIONS_MAX);
+    match omitted {
+        _ if all.is_empty() => {}
+        0 => push_line(out, "Preempted threads:"),
+        _ => {
+            let count = format!("The last {PREEMPTIONS_MAX} of {} preemptions", all.len());
+            push_line(
+                out,
+                &format!("{count} (`zabsim shrink` finds those that matter):"),
+            );
+        }
+    }
+    for (entry, preemption) in &all[omitted..] {
+        let line = format!("  {} {} {preemption}", entry.at, entry.who);
+        push_line(out, &visible(&line));
     }
 }
 

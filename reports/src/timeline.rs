@@ -31,6 +31,9 @@ const MERGE_WINDOW_US: u64 = 500_000;
 /// resource rejects it for its stale fencing token.
 const FENCED_WRITES_MAX: usize = 3;
 
+/// The maximum number of random preemptions, and of scripted ones, that are listed individually.
+pub(crate) const PREEMPTIONS_MAX: usize = 6;
+
 /// Renders the timeline without its title. The short form ends at the violation, if there is one.
 /// If `shows_hints` is set, it mentions `-v` where it omits something.
 pub(crate) fn lines(report: &RunReport, detail: Detail<'_>, shows_hints: bool) -> Vec<String> {
@@ -97,6 +100,7 @@ pub(crate) fn short_timeline(report: &RunReport) -> ShortTimeline {
     let (entries, later) = entries.split_at(end.map_or(entries.len(), |end| end + 1));
     let mut items = rank_entries(entries);
     let fenced_writes = hide_frequent_fenced_writes(&mut items);
+    let preemptions = hide_frequent_preemptions(&mut items, violation.is_some());
     hide_quick_elections(&mut items);
     rank_connection_losses(&mut items);
     promote_mass_reopens(&mut items);
@@ -116,6 +120,10 @@ pub(crate) fn short_timeline(report: &RunReport) -> ShortTimeline {
         builder.remarks.push(format!(
             "{count} writes with stale fencing tokens were rejected"
         ));
+    }
+    if preemptions > 0 {
+        let count = counted(preemptions as u64, "preemption");
+        builder.remarks.push(format!("{count} of threads"));
     }
     let later = later
         .iter()
@@ -138,7 +146,9 @@ fn rank_entries(entries: &[TimelineEntry]) -> Vec<RankedEntry<'_>> {
             _ => topic_rank(entry.topic),
         };
         let is_fault_end = entry.topic == Topic::FaultOver;
-        let is_shown = entry.topic != Topic::Recovery && !is_peer_connection(entry);
+        let is_shown = entry.topic != Topic::Recovery
+            && !is_peer_connection(entry)
+            && !matches!(event, TimelineEvent::Instrumented { .. });
         RankedEntry {
             entry,
             event,
@@ -167,6 +177,22 @@ fn hide_frequent_fenced_writes(items: &mut [RankedEntry<'_>]) -> Option<usize> {
         fenced.iter_mut().for_each(|item| item.rank = None);
         fenced.len()
     })
+}
+
+/// Hides the preemptions if there are too many to list, and the random ones of a run without a
+/// violation. Returns the number that it hides.
+fn hide_frequent_preemptions(items: &mut [RankedEntry<'_>], has_violation: bool) -> usize {
+    let all = items.iter_mut().filter_map(|item| match &item.event {
+        TimelineEvent::Preempted(it) => Some((it.random.is_some(), &mut item.rank)),
+        _ => None,
+    });
+    let (mut hidden, scripted): (Vec<_>, Vec<_>) = all.partition(|(is_random, _)| *is_random);
+    if has_violation && hidden.len() <= PREEMPTIONS_MAX {
+        hidden.clear();
+    }
+    hidden.extend(scripted.into_iter().skip(PREEMPTIONS_MAX));
+    hidden.iter_mut().for_each(|(_, rank)| **rank = None);
+    hidden.len()
 }
 
 /// Hides an election win if the winner is established as leader right afterwards.

@@ -9,6 +9,7 @@ use crate::znodes;
 use regex::Regex;
 use std::collections::BTreeMap;
 use zabsim_types::text::duration;
+use zabsim_types::timeline::deadline_after;
 use zabsim_types::{Time, diagnosis};
 
 /// Checks one expectation of `program`. `compile` turns the expectation's patterns into regular
@@ -176,18 +177,28 @@ impl Printer<'_> {
     }
 
     /// Finds the first gap of `every_us` microseconds without a matching line between `from` and
-    /// `until`. Returns the gap's start, or `None` if there is no gap.
-    fn first_gap(&self, (from, until): (Time, Time), every_us: u64) -> Option<Time> {
+    /// `until`. Returns the gap's start, or `None` if there is no gap. The time of `preemptions`
+    /// does not count.
+    fn first_gap(
+        &self,
+        (from, until): (Time, Time),
+        every_us: u64,
+        preemptions: &[(Time, u64)],
+    ) -> Option<Time> {
+        let is_late = |last: Time, at: Time| {
+            let due = last.plus(every_us);
+            at > due && at > deadline_after(preemptions, last, due)
+        };
         let allowed_exit = self.exited_at.filter(|_| self.may_exit);
         let until = allowed_exit.map_or(until, |exit| exit.min(until));
         let mut last = from;
         for at in self.times_in((from, until)) {
-            if at > last.plus(every_us) {
+            if is_late(last, at) {
                 break;
             }
             last = at;
         }
-        (last.plus(every_us) <= until).then_some(last)
+        is_late(last, until.plus(1)).then_some(last)
     }
 }
 
@@ -208,7 +219,7 @@ fn check_recurring(
         for printer in printers {
             gaps.extend(
                 printer
-                    .first_gap(period, every_us)
+                    .first_gap(period, every_us, &run.preemptions)
                     .map(|start| (start, printer)),
             );
         }

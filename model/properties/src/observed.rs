@@ -35,6 +35,8 @@ pub struct Observed<'a> {
     pub operations: Vec<Line>,
     /// The periods after startup in which no fault was active.
     pub fault_free: Vec<(Time, Time)>,
+    /// The start and the duration in microseconds of each preemption of a program's thread.
+    pub preemptions: Vec<(Time, u64)>,
     /// When all faults ended. `None` if the run failed or ended early, in which case liveness
     /// cannot be checked.
     pub healed: Option<Time>,

@@ -294,6 +294,14 @@ impl TimelineEntry {
         self.event.clone()
     }
 
+    /// The preemption that the entry reports, if any.
+    pub fn preemption(&self) -> Option<&crate::timeline::Preemption> {
+        match &self.event {
+            TimelineEvent::Preempted(preemption) => Some(preemption),
+            _ => None,
+        }
+    }
+
     /// The entry in English, in the current wording.
     pub fn text(&self) -> String {
         match (&self.event, &self.text) {

@@ -42,7 +42,10 @@ impl Runner for ShrinkRuns<'_> {
         seed: u64,
         target: Option<&Fingerprint>,
     ) -> Attempt {
-        EngineRunner::attempt(self, worker, &candidate.to_engine(), seed, target)
+        let candidate = candidate.to_engine();
+        Attempt::from_engine(&EngineRunner::attempt(
+            self, worker, &candidate, seed, target,
+        ))
     }
 
     fn has_checkpoints(&self) -> bool {
@@ -55,7 +58,10 @@ impl Runner for ShrinkRuns<'_> {
         seed: u64,
         target: &Fingerprint,
     ) -> Attempt {
-        EngineRunner::attempt_without_checkpoint(self, &candidate.to_engine(), seed, target)
+        let candidate = candidate.to_engine();
+        Attempt::from_engine(&EngineRunner::attempt_without_checkpoint(
+            self, &candidate, seed, target,
+        ))
     }
 
     fn is_over(&self) -> bool {

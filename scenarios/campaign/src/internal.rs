@@ -2,6 +2,7 @@
 //! them.
 
 pub use crate::files::require_contained_campaign;
+pub use crate::resume::stored_scenarios;
 pub use crate::run_metrics::measure;
 pub use crate::spec::parse_scenario;
 pub use crate::warnings::Warnings;

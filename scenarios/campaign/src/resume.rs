@@ -5,10 +5,25 @@ use super::files::Directory;
 use super::journal::{self, Journal, Line};
 use super::seeds::{Intervals, Item, Items};
 use super::totals::Totals;
-use super::{Campaign, CampaignOptions, CampaignSpec, HeaderIndex, corpus_snapshot};
+use super::{
+    Campaign, CampaignOptions, CampaignScenario, CampaignSpec, HeaderIndex, corpus_snapshot,
+};
 use std::path::Path;
 use zabsim_format::internal::corpus::Corpus;
 use zabsim_support::clock;
+
+/// Returns the scenarios of the campaign in `dir`, or none if its journal cannot be read.
+pub fn stored_scenarios(dir: &Path) -> Vec<CampaignScenario> {
+    let mut scenarios = Vec::new();
+    // The error stops the reading after the header.
+    let _ = journal::read(&dir.join(journal::JOURNAL), |line| {
+        if let Line::Charter(spec) = line {
+            scenarios = spec.scenarios;
+        }
+        Err(String::new())
+    });
+    scenarios
+}
 
 impl Campaign {
     /// Resumes the campaign in `dir`. Also returns a message for each damaged journal line.

@@ -233,6 +233,7 @@ fn to_attempt(
         return Attempt::Otherwise(None);
     }
     Attempt::Shows(Box::new(FailingRun {
+        preemptions: Vec::new(),
         violation: Violation {
             check: fingerprint.check.clone(),
             at_ms: candidate.plan.safety_us / 1_000,

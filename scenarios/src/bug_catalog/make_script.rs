@@ -276,6 +276,7 @@ impl Runner for RobustRunner<'_> {
             .cloned()
             .unwrap_or_else(|| failure.fingerprint.clone());
         Attempt::Shows(Box::new(FailingRun {
+            preemptions: Vec::new(),
             fingerprint,
             ..*failure
         }))

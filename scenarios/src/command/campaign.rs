@@ -202,6 +202,11 @@ fn parse_options(
              hint: add `{GENERATOR}` to the scenarios, or omit --corpus"
         ));
     }
+    let watchdog = arguments.workers.watchdog(&match &scenarios {
+        Some(scenarios) => scenarios.clone(),
+        None => (arguments.out.as_deref())
+            .map_or(Vec::new(), zabsim_campaign::internal::stored_scenarios),
+    })?;
     Ok(CampaignOptions {
         scenarios,
         seeds,
@@ -213,7 +218,7 @@ fn parse_options(
         out: arguments.out.clone(),
         resume: arguments.resume,
         fail_fast: arguments.fail_fast,
-        watchdog: arguments.workers.watchdog()?,
+        watchdog,
         memory_mib: arguments.workers.memory,
         shrink_for: arguments.workers.shrink_for()?,
         plants: arguments.plant.clone(),

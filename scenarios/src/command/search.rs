@@ -62,15 +62,16 @@ pub(super) fn search(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     let duration = duration.map(|text| positive_duration("--for", text));
     let default_duration = arguments.runs.is_none().then_some(DEFAULT_DURATION);
     let workers = &arguments.workers;
+    let scenario = load_scenario(arguments, output)?;
     let options = SearchOptions {
-        scenario: load_scenario(arguments, output)?,
+        watchdog: workers.watchdog(std::slice::from_ref(&scenario))?,
+        scenario,
         first_seed: parse_seed(&arguments.seed)?,
         runs_max: arguments.runs.map(NonZeroU64::get),
         duration: duration.transpose()?.or(default_duration),
         fail_fast: arguments.fail_fast,
         has_checkpoints: !arguments.cold,
         jobs: workers.jobs()?,
-        watchdog: workers.watchdog()?,
         memory_mib: workers.memory,
         shrink_for: workers.shrink_for()?,
         out: create_directory(arguments.out.as_deref())?,

@@ -4,6 +4,8 @@ use super::options::positive_duration;
 use super::{MEMORY_MIB, cores};
 use std::num::NonZeroUsize;
 use std::time::Duration;
+use zabsim_campaign::CampaignScenario;
+use zabsim_campaign::internal::parse_scenario;
 
 /// Upper limit for `--jobs`. A larger value is probably a typo.
 const JOBS_MAX: usize = 1_024;
@@ -13,9 +15,10 @@ pub(super) struct WorkerArguments {
     /// Start this number of worker processes [default: one per core]
     #[arg(long, value_name = "N")]
     jobs: Option<NonZeroUsize>,
-    /// Kill a run after this wall-clock time, excluding time spent waiting for a CPU
-    #[arg(long, value_name = "TIME", default_value = "60s")]
-    watchdog: String,
+    /// Kill a run after this wall-clock time, excluding time spent waiting for a CPU [default: 60s,
+    /// or 30m with programs or real servers]
+    #[arg(long, value_name = "TIME")]
+    watchdog: Option<String>,
     /// Limit each worker's address space to this number of MiB (Linux only)
     #[arg(
         long,
@@ -44,9 +47,16 @@ impl WorkerArguments {
         }
     }
 
-    /// Returns the wall-clock limit of one run.
-    pub(super) fn watchdog(&self) -> Result<Duration, String> {
-        positive_duration("--watchdog", &self.watchdog)
+    /// Returns the wall-clock limit of one run of any of `scenarios`.
+    pub(super) fn watchdog(&self, scenarios: &[CampaignScenario]) -> Result<Duration, String> {
+        // The processes have their own watchdog, so only a defect of zabsim can reach this limit.
+        let mut parsed = scenarios.iter().flat_map(parse_scenario);
+        let default = if parsed.any(|it| it.has_processes()) {
+            "30m"
+        } else {
+            "60s"
+        };
+        positive_duration("--watchdog", self.watchdog.as_deref().unwrap_or(default))
     }
 
     /// Returns the total time limit for shrinking, which is zero with `--no-shrink`.

@@ -84,6 +84,10 @@ fn describe_event(event: &Event) -> Option<String> {
         Event::Unsupported { call } => format!("uses {call}, which is not simulated"),
         Event::WroteOutside { path } => format!("changes {}", text(path)),
         Event::Warning { message } => format!("warns: {message}"),
+        Event::Preempted { preemption } => {
+            let site = preemption.script.site.as_deref().unwrap_or_default();
+            format!("is preempted in thread {:?} at {site:?}", preemption.thread)
+        }
         Event::File { event } => return describe_file_event(event),
         _ => return None,
     })

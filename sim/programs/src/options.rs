@@ -71,4 +71,7 @@ pub struct Options {
     /// also ends before a change that the model cannot roll back.
     #[doc(hidden)]
     pub report_file_events: bool,
+    /// Whether the program's code gets sites at which zabsim can preempt its threads.
+    #[doc(hidden)]
+    pub instruments: bool,
 }

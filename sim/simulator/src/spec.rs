@@ -85,6 +85,8 @@ pub struct Plan {
     pub client_options: ClientOptions,
     /// How programs and real servers find and reach each other.
     pub deployment: Deployment,
+    /// Whether the seed preempts the threads of programs and real servers.
+    pub has_random_preemptions: bool,
 }
 
 /// The settings for real servers: unmodified ZooKeeper or compatible servers that replace the
@@ -104,6 +106,10 @@ pub struct RealServerSettings {
     pub directory_sync: bool,
     /// The file system of the servers' disks. `None` means ext4, unless `directory_sync` is set.
     pub file_system: Option<FileSystem>,
+    /// The number of CPUs that a server sees. `None` means 2.
+    pub cpus: Option<u32>,
+    /// The limit that [`HostOptions::watchdog_us`] describes.
+    pub watchdog_us: Option<u64>,
 }
 
 impl RealServerSettings {
@@ -134,6 +140,8 @@ impl RealServerSettings {
             speaks_zab: true,
             directory_sync: false,
             file_system: None,
+            cpus: None,
+            watchdog_us: None,
         }
     }
 }
@@ -377,6 +385,7 @@ impl Plan {
             branching: Branching::default(),
             client_options: ClientOptions::default(),
             deployment: Deployment::default(),
+            has_random_preemptions: true,
         }
     }
 

@@ -10,6 +10,46 @@ use serde::{Deserialize, Serialize};
 /// The suffix of the stored text of [`TimelineEvent::FinalReads`].
 pub const LAST_READS: &str = "for all that it holds";
 
+/// The details of a [`TimelineEvent::Preempted`].
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Preemption {
+    /// The thread's name, or its ID if the program has not named it.
+    pub thread: String,
+    /// The name of the place in the code, which a `preempt` fault accepts as its `site`.
+    pub site: String,
+    /// The source location of the site. It is empty if it is unknown.
+    pub location: String,
+    /// The time for which the thread stops, in microseconds.
+    pub duration_us: u64,
+    /// If the seed chose the preemption: the rest of a `preempt` fault that has the same effect.
+    pub random: Option<PreemptionScript>,
+}
+
+/// Returns the deadline `due` of something that began at `from`, postponed by the preemptions in
+/// between. `preemptions` has their starts and durations in microseconds, in order.
+#[doc(hidden)]
+pub fn deadline_after(preemptions: &[(Time, u64)], from: Time, due: Time) -> Time {
+    preemptions
+        .iter()
+        .fold(due, |due, (start, us)| match *start <= due {
+            true => due.plus(start.plus(*us).since(from.max(*start))),
+            false => due,
+        })
+}
+
+/// The keys with which a `preempt` fault repeats a random preemption.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PreemptionScript {
+    /// The fault's `at`, in microseconds.
+    pub at_us: u64,
+    /// The fault's `thread`, if it needs one.
+    pub thread: Option<String>,
+    /// The fault's `skip`.
+    pub skip: u32,
+}
+
 /// The event that a timeline entry reports. Its *subject* is the process named in the entry's
 /// `who`.
 ///
@@ -86,6 +126,13 @@ pub enum TimelineEvent {
     Warning {
         /// The problem and its remedy.
         summary: String,
+    },
+    /// A thread of a program or real server stops for a while.
+    Preempted(Preemption),
+    /// The code of a program or real server gets sites at which its threads can be preempted.
+    Instrumented {
+        /// The mechanism and its version, such as `JVM agent 1`.
+        method: String,
     },
     /// A program starts or restarts. Runs of earlier releases have a display-only entry instead.
     ProgramStarted,

@@ -3,10 +3,10 @@
 pub(super) mod runner;
 
 pub use crate::internal::shrink::{
-    Attempt, BUDGET, CAUSE_REMARK, FailingRun, NotShrunk, Origin, SEEDS, State, Threads, comment,
-    header_fingerprint, is_final, is_minimal, remarks,
+    BUDGET, CAUSE_REMARK, NotShrunk, Origin, SEEDS, State, Threads, comment, header_fingerprint,
+    is_final, is_minimal, remarks,
 };
-pub use runner::{Runner, attempt};
+pub use runner::{Attempt, FailingRun, Runner, attempt};
 
 use crate::internal::shrink as engine;
 use engine::output_file::ExistingFile;

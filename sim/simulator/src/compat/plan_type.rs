@@ -70,6 +70,7 @@ impl Released for Plan {
             branching: self.branching(),
             client_options: self.client_options(),
             deployment: Default::default(),
+            has_random_preemptions: true,
         }
     }
 

@@ -8,7 +8,7 @@
 use crate::spec::{Hint, HintLevel, Unsynced};
 use serde::{Deserialize, Serialize};
 use zabsim_types::internal::run::{TimelineEntry, Topic};
-use zabsim_types::timeline::{ConnectionEnd, TimelineEvent};
+use zabsim_types::timeline::{ConnectionEnd, Preemption, TimelineEvent};
 use zabsim_types::{ServerId, Time, Zxid};
 
 /// A recorded fact about a program's host.
@@ -101,7 +101,21 @@ pub enum HostEvent {
     ClockOffset(u64),
     /// The host restarts like a new pod, at a new address.
     NewAddress,
+    /// A thread stops for a while.
+    Preempted(Preemption),
+    /// A process's code has preemption sites. The text names the mechanism and its version.
+    Instrumented(String),
+    /// Threads have waited for each other until the program or the run ended.
+    Deadlocked {
+        /// When the deadlock was found.
+        since: Time,
+        /// A description of the threads and their locks.
+        threads: String,
+    },
 }
+
+/// The end of the reason why the watchdog ended a program.
+pub(crate) const WATCHDOG_HINT: &str = "; if it needs more time, raise `watchdog`";
 
 /// The details of a claim that are not in the run's history of client operations.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

@@ -116,6 +116,7 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
         (None, Ending::Finished { .. } | Ending::LivenessWaived(_)) => {
             match simulator
                 .failed_program()
+                .filter(|(_, (failure, _))| !simulator.has_deadlock_by(failure.at_ms))
                 .or_else(|| simulator.unmet_program())
             {
                 Some((verdict, violation)) => (verdict, Some(violation)),

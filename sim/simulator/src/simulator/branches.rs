@@ -21,7 +21,7 @@ const NEVER: Time = Time(u64::MAX);
 /// The progress of a run through its warm-up and branch points.
 pub(crate) struct Branches {
     /// The seed of the current part of the run.
-    seed: u64,
+    pub(super) seed: u64,
     /// The seed of the last part, which identifies the run.
     pub(crate) run_seed: u64,
     /// The length of the warm-up in microseconds, or `None` if there is none or it has ended.
@@ -112,6 +112,7 @@ impl Simulator {
     /// Unschedules the faults until [`Self::begin_faults`]. Call it before the first event.
     pub(super) fn postpone_faults(&mut self) {
         self.faults.postpone(&mut self.queue);
+        self.update_random_preemptions();
         self.schedule_branch_point();
     }
 
@@ -126,6 +127,7 @@ impl Simulator {
     /// Schedules the faults and branch points, whose times count from now.
     fn begin_faults(&mut self) {
         self.faults.begin(&mut self.queue, self.now);
+        self.update_random_preemptions();
         self.schedule_branch_point();
     }
 

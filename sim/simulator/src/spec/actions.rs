@@ -22,6 +22,7 @@
 use super::action_table::{Blank, HAS_DURATION, KeyedField, ONCE, Presence, Row, table};
 use super::fields::{Field, Unnamed};
 use super::{Target, Unsynced};
+use std::sync::Arc;
 
 /// The stages of a server's request pipeline that [`Action::SlowStage`] can delay.
 pub const STAGES: [&str; 3] = ["prepare", "apply", "snapshot"];
@@ -82,6 +83,22 @@ table! {
     } [
         "pause": "A server process is suspended, as in a long garbage collection pause."
             r#"do = { pause = "leader" }"#;
+    ]
+    /// Stops one thread of a program or real server once, while its other threads continue.
+    37 Preempt "preempt" (ONCE) {
+        /// The target hosts.
+        target: Target = Required "preempt" Servers,
+        /// How long the thread stops.
+        by_us: u64 = Required "by" Micros,
+        /// A line, as in "Cache.java:42", or a site from a report. Default: the next system call.
+        site: Option<Arc<str>> = Rare "site" Text,
+        /// The thread's name. If omitted, any thread can stop.
+        thread: Option<Arc<str>> = Rare "thread" Text,
+        /// The number of times that threads pass the site first.
+        skip: u32 = Rare "skip" Number(0..=u32::MAX as i64),
+    } [
+        "preempt": "One thread stops, while the other threads of its process continue."
+            r#"do = { preempt = "s1", thread = "SyncThread:1", by = "3s" }"#;
     ]
     /// Restarts servers with the same disks at a new address, like rescheduled pods. Only
     /// unmodified programs and real servers use addresses; otherwise this is a crash.

@@ -47,8 +47,12 @@ pub struct HostOptions {
     /// The memory that one process may use, in MiB. `None` means 4,096.
     pub memory_mib: Option<u32>,
     /// The watchdog limit, in microseconds. It bounds both a thread's CPU time between two system
-    /// calls and the virtual time that the program runs without blocking. `None` means 2 s.
+    /// calls and the virtual time that the program runs without blocking. `None` means 30 s,
+    /// doubled until it covers the scenario's duration.
     pub watchdog_us: Option<u64>,
+    /// The number of CPUs that the program sees. `None` means 2.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cpus: Option<u32>,
     /// Files whose lines count as the program's output. Relative paths start in its directory.
     pub logs: Vec<String>,
     /// Requirements on the program's output and on ZooKeeper's tree.

@@ -144,7 +144,10 @@ impl Action {
     pub(crate) fn needs_processes(&self) -> bool {
         matches!(
             self,
-            Action::Dns { .. } | Action::DnsMissing { .. } | Action::DropIdle { .. }
+            Action::Dns { .. }
+                | Action::DnsMissing { .. }
+                | Action::DropIdle { .. }
+                | Action::Preempt { .. }
         )
     }
 

@@ -116,6 +116,8 @@ pub const SETTINGS: &[Setting] = settings! {
         "bare-metal (names in /etc/hosts), cloud (DNS) or kubernetes (DNS, and hosts are pods)";
     "ip_family" |plan| Word(&mut plan.deployment.ip_family, &IP_FAMILIES),
         "IP versions between programs and real servers: ipv4, ipv6 or dual";
+    "preemptions" |plan| Flag(&mut plan.has_random_preemptions),
+        "whether seeds preempt the threads of programs and real servers";
 };
 
 /// The settings in a scenario's `[environment]`.

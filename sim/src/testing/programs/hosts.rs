@@ -91,6 +91,12 @@ impl Programs {
         self
     }
 
+    /// Turns off the random preemptions of all programs' threads, and leaves their code unchanged.
+    pub fn without_preemptions(mut self) -> Programs {
+        self.setup.plan.has_random_preemptions = false;
+        self
+    }
+
     /// Injects a fault at the virtual time `at`, in addition to the random faults. The fault is
     /// reverted after `lasts`. With `None`, it is reverted when the period of random faults ends,
     /// if it can be undone. Use [`HostTarget`](crate::plan::HostTarget) to target programs.

@@ -26,6 +26,7 @@ mod sanitizers;
 mod server_hosts;
 mod supervisor;
 mod tcp;
+mod threads;
 mod untested;
 
 use std::fs;
@@ -221,7 +222,8 @@ fn a_failed_program_determines_the_verdict() {
         ),
         ("\"yes\"", 6, "exceeded the output limit"),
     ] {
-        let programs = format!("[[program]]\nname = \"worker\"\nrun = [{command_line}]\n");
+        let programs =
+            format!("[[program]]\nname = 'worker'\nrun = [{command_line}]\nwatchdog = '2s'\n");
         let ran = run(temp.path(), &programs, &[]);
         assert_eq!(ran.code, code, "{command_line}: {}", ran.out);
         assert!(ran.out.contains(reason), "{command_line}: {}", ran.out);
@@ -233,8 +235,9 @@ fn a_program_that_never_blocks_is_stuck() {
     let temp = tempfile::tempdir().expect("a temporary directory");
     // One script spins on system calls, and the other on spawning processes.
     for script in ["while :; do test -e x; done", "while :; do /bin/true; done"] {
-        let programs =
-            format!("[[program]]\nname = \"worker\"\nrun = [\"sh\", \"-c\", \"{script}\"]\n");
+        let programs = format!(
+            "[[program]]\nname = 'worker'\nrun = ['sh', '-c', '{script}']\nwatchdog = '2s'\n"
+        );
         let ran = run(temp.path(), &programs, &[]);
         assert_eq!(ran.code, 3, "{script}: {}", ran.out);
         assert!(

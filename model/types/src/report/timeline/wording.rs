@@ -1,11 +1,31 @@
 //! The English text of timeline events. Nothing parses it.
 
-use super::{ConnectionEnd, HoldEnd, HoldKind, TimelineEvent};
+use super::{ConnectionEnd, HoldEnd, HoldKind, Preemption, TimelineEvent};
 use crate::fault_labels::implies_generated;
 use crate::report::LONE_CHECK;
 use crate::text::quoted;
 use crate::text::rounded_duration;
 use std::fmt;
+
+impl fmt::Display for Preemption {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let site = &self.site;
+        let place = match self.location.as_str() {
+            // The site of a system call starts with "before" or "after".
+            "" if site.ends_with("()") => site.clone(),
+            "" => format!("at {site}"),
+            location if location == site => format!("at {location}"),
+            location => format!("at {location} ({site})"),
+        };
+        // The program chooses these names, so they may contain line breaks.
+        let names = format!("{}, {place}", self.thread).replace(char::is_control, " ");
+        write!(
+            f,
+            "for {} in thread {names}",
+            rounded_duration(self.duration_us)
+        )
+    }
+}
 
 impl TimelineEvent {
     /// Describes the event without per-subject details, so that reports can merge the entries of
@@ -37,6 +57,8 @@ impl TimelineEvent {
             Observing { leader } => format!("observe{s} {leader}"),
             Crashed { .. } => format!("crash{es}"),
             Restarted => format!("restart{s}"),
+            Preempted(preemption) => format!("{is} preempted {preemption}"),
+            Instrumented { method } => format!("get{s} preemption sites ({method})"),
             ProgramStarted => format!("start{s}"),
             PeerConnections {
                 peer,

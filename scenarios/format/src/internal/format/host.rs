@@ -78,7 +78,7 @@ pub(super) fn read(
         .get("memory_mib")
         .map(|value| value.int(64, 1 << 20))
         .transpose()?;
-    host.watchdog_us = timeout("watchdog")?;
+    (host.cpus, host.watchdog_us) = read_cpu_limits(table)?;
     host.logs = strings("logs")?;
     host.security.jaas = table.get("jaas").as_ref().map(string).transpose()?;
     host.security.tls = table.get("tls").as_ref().map(string).transpose()?;
@@ -87,6 +87,15 @@ pub(super) fn read(
     }
     properties::read(table, &mut host)?;
     Ok(host)
+}
+
+/// Reads `cpus` and `watchdog`.
+pub(super) fn read_cpu_limits(
+    table: &Table<'_>,
+) -> Result<(Option<u32>, Option<u64>), FormatError> {
+    let cpus = table.get("cpus").map(|value| value.int(1, 64));
+    let watchdog = (table.get("watchdog")).map(|value| read_timeout("watchdog", &value));
+    Ok((cpus.transpose()?, watchdog.transpose()?))
 }
 
 /// Reads `file_system`, and the older `directory_sync`, which selects `"posix"`.
@@ -180,6 +189,7 @@ pub(super) fn write(host: &HostOptions) -> String {
         ("hints", hints::write(&host.hints)),
         ("user", host.user.map(|id| id.to_string())),
         ("memory_mib", host.memory_mib.map(|mib| mib.to_string())),
+        ("cpus", host.cpus.map(|count| count.to_string())),
         ("watchdog", time(host.watchdog_us)),
         ("logs", list(&host.logs)),
         ("jaas", host.security.jaas.as_deref().map(quoted)),
@@ -258,6 +268,7 @@ mod tests {
         hints = { herd = "off", lost-watch = "error" }
         user = 0
         memory_mib = 512
+        cpus = 8
         watchdog = "9s"
         jaas = "jaas.conf"
         tls = "certs"

@@ -1,8 +1,8 @@
 //! Reads and writes `[server]`, which replaces the built-in servers with real ones.
 
 use super::program::{read_environment, read_run, write_environment};
-use super::quoted;
 use super::reader::{FormatError, Table, Value};
+use super::{duration_text, quoted};
 use std::collections::BTreeMap;
 use zabsim_simulator::internal::spec::{RealServerSettings, ServerProgram};
 
@@ -39,6 +39,7 @@ pub(super) fn read(top: &Table<'_>) -> Result<Option<RealServerSettings>, Format
         }
     };
     let (directory_sync, file_system) = super::host::read_file_system(&table)?;
+    let (cpus, watchdog_us) = super::host::read_cpu_limits(&table)?;
     let server = RealServerSettings {
         program,
         environment: read_environment(&table)?,
@@ -53,6 +54,8 @@ pub(super) fn read(top: &Table<'_>) -> Result<Option<RealServerSettings>, Format
         speaks_zab: table.get("zab").map_or(Ok(true), |zab| zab.bool())?,
         directory_sync,
         file_system,
+        cpus,
+        watchdog_us,
     };
     table.finish()?;
     Ok(Some(server))
@@ -97,6 +100,12 @@ pub(super) fn write(server: &RealServerSettings) -> String {
     }
     if let Some(file_system) = server.file_system {
         out.push_str(&format!("file_system = {}\n", quoted(file_system.name())));
+    }
+    if let Some(cpus) = server.cpus {
+        out.push_str(&format!("cpus = {cpus}\n"));
+    }
+    if let Some(us) = server.watchdog_us {
+        out.push_str(&format!("watchdog = {}\n", quoted(&duration_text(us))));
     }
     out.push_str(&write_environment(&server.environment));
     if !server.configuration.is_empty() {

@@ -1,11 +1,70 @@
 //! The released [`Runner`], and its adapter to the engine's trait.
 
-use crate::internal::shrink::{self as engine, Attempt, Threads};
+use crate::internal::shrink::{self as engine, Threads};
+use serde::{Deserialize, Serialize};
 use zabsim_format::format::Scenario;
 use zabsim_format::internal::format::Scenario as EngineScenario;
 use zabsim_simulator::internal::ambient;
+use zabsim_types::HistoryEvent;
 use zabsim_types::fingerprint::Fingerprint;
 use zabsim_types::internal::released::{Released, expect_exactly};
+use zabsim_types::run::Violation;
+
+/// The outcome of one attempt to make a smaller scenario fail in the same way.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Attempt {
+    /// The run failed with the wanted fingerprint.
+    Shows(Box<FailingRun>),
+    /// The run passed, or failed with another fingerprint. The text, if any, lists expectations
+    /// that it did not exercise.
+    Otherwise(Option<String>),
+    /// The run was not executed or was interrupted.
+    NoRun,
+}
+
+/// The details of a failed run that the shrinker needs.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct FailingRun {
+    /// The identity of the failure.
+    pub fingerprint: Fingerprint,
+    /// The violated check, with its time and message.
+    pub violation: Violation,
+    /// The client history. Its times count from `Scenario::clients_start_us`, like the times of
+    /// explicit operations. Empty if the scenario has no workload to convert to operations, or if
+    /// the run hung or aborted its process.
+    pub history: Vec<HistoryEvent>,
+}
+
+impl Released for Attempt {
+    type Engine = engine::Attempt;
+
+    fn to_engine(&self) -> engine::Attempt {
+        match self.clone() {
+            Attempt::Shows(run) => engine::Attempt::Shows(Box::new(engine::FailingRun {
+                fingerprint: run.fingerprint,
+                violation: run.violation,
+                history: run.history,
+                preemptions: Vec::new(),
+            })),
+            Attempt::Otherwise(unmet) => engine::Attempt::Otherwise(unmet),
+            Attempt::NoRun => engine::Attempt::NoRun,
+        }
+    }
+
+    /// Omits the preemptions, because a released scenario cannot list them.
+    fn from_engine(engine: &engine::Attempt) -> Attempt {
+        match engine.clone() {
+            engine::Attempt::Shows(run) => Attempt::Shows(Box::new(FailingRun {
+                fingerprint: run.fingerprint,
+                violation: run.violation,
+                history: run.history,
+            })),
+            engine::Attempt::Otherwise(unmet) => Attempt::Otherwise(unmet),
+            engine::Attempt::NoRun => Attempt::NoRun,
+        }
+    }
+}
 
 /// Executes candidate scenarios in parallel.
 pub trait Runner: Sync {
@@ -45,7 +104,8 @@ pub trait Runner: Sync {
 
 /// Runs `candidate` with `seed` in the current process. See [`Runner::attempt`].
 pub fn attempt(candidate: &Scenario, seed: u64, target: Option<&Fingerprint>) -> Attempt {
-    engine::attempt(&candidate.to_engine(), seed, target, ambient::context())
+    let attempt = engine::attempt(&candidate.to_engine(), seed, target, ambient::context());
+    Attempt::from_engine(&attempt)
 }
 
 impl Runner for Threads {
@@ -79,9 +139,10 @@ impl engine::Runner for Adapter<'_> {
         candidate: &EngineScenario,
         seed: u64,
         target: Option<&Fingerprint>,
-    ) -> Attempt {
+    ) -> engine::Attempt {
         self.0
             .attempt(worker, &expect_exactly(candidate), seed, target)
+            .to_engine()
     }
 
     fn has_checkpoints(&self) -> bool {
@@ -93,9 +154,10 @@ impl engine::Runner for Adapter<'_> {
         candidate: &EngineScenario,
         seed: u64,
         target: &Fingerprint,
-    ) -> Attempt {
+    ) -> engine::Attempt {
         self.0
             .attempt_without_checkpoint(&expect_exactly(candidate), seed, target)
+            .to_engine()
     }
 
     fn is_over(&self) -> bool {

@@ -14,6 +14,7 @@ use zabsim_types::internal::facts::ClaimName;
 use zabsim_types::internal::run::Verdict;
 use zabsim_types::presentation::WaitingClient;
 use zabsim_types::text::{self, quoted};
+use zabsim_types::timeline::deadline_after;
 use zabsim_types::{HistoryEvent, HistoryKind, ProcessId, Reply, SessionId, Time};
 use zabsim_workloads::Waiting;
 
@@ -24,6 +25,7 @@ fn first_vacancy(
     held: &RequiredHolder,
     history: &[HistoryEvent],
     fault_free: &[(Time, Time)],
+    preemptions: &[(Time, u64)],
 ) -> Result<Option<Vacancy>, Diagnosis> {
     let within_us = held.within_us;
     if fault_free
@@ -39,7 +41,16 @@ fn first_vacancy(
         .about(ClaimName(&held.what))
         .with("claim", &held.what));
     }
-    Ok(vacancy(history, &held.what, within_us, fault_free))
+    // The time for which threads were preempted does not count.
+    let mut limit_us = within_us;
+    while let Some(found) = vacancy(history, &held.what, limit_us, fault_free) {
+        let due = deadline_after(preemptions, found.from, found.from.plus(within_us));
+        if due <= found.due {
+            return Ok(Some(found));
+        }
+        limit_us = due.since(found.from);
+    }
+    Ok(None)
 }
 
 /// Returns a violation and its time if the scripted operation with index `op` succeeded after
@@ -118,6 +129,8 @@ pub(crate) struct ClaimViolation {
 pub(crate) struct RunTiming<'a> {
     /// The start and end of each period in which faults were active.
     pub(crate) disruptions: &'a [(Time, Time)],
+    /// The start and the duration in microseconds of each preemption.
+    pub(crate) preemptions: &'a [(Time, u64)],
     /// The planned end of the programs.
     pub(crate) programs_end: Time,
 }
@@ -165,7 +178,7 @@ pub(crate) fn check_claims(
             true => timing.programs_end,
             false => start.plus(generated.plan.safety_us),
         };
-        match first_vacancy(held, history, &calm(&disruptions, end)) {
+        match first_vacancy(held, history, &calm(&disruptions, end), timing.preemptions) {
             Ok(gap) => found.extend(gap.map(|gap| ClaimViolation {
                 at: gap.due,
                 diagnosis: gap.diagnosis(),
@@ -262,7 +275,7 @@ mod tests {
         };
         let fault_free = [(Time(0), Time(9_999_999))];
         let reason =
-            first_vacancy(&held, &[], &fault_free).expect_err("no fault-free period of 10 s");
+            first_vacancy(&held, &[], &fault_free, &[]).expect_err("no fault-free period of 10 s");
         assert!(reason.message.contains("increase `duration`"), "{reason:?}");
     }
 }

@@ -218,7 +218,11 @@ impl Run<'_> {
         let staleness = outcome.options.staleness.as_ref();
         let disruptions = staleness.map_or(&[][..], |staleness| &staleness.unrest);
         let programs_end = fault_free.map_or(Time::ZERO, |(_, end)| end);
+        let entries = report.timeline.iter();
+        let preemptions = entries.filter_map(|it| Some((it.at, it.preemption()?.duration_us)));
+        let preemptions = Vec::from_iter(preemptions);
         let timing = (!ended_early).then_some(RunTiming {
+            preemptions: &preemptions,
             disruptions,
             programs_end,
         });

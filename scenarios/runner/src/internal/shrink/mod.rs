@@ -1,10 +1,10 @@
 //! Shrinks a failing run to a minimal scenario that fails in the same way.
 //!
-//! The shrinker turns the run's faults into a list and its workloads into explicit operations. It
-//! then removes the time, faults, clients, operations and servers that the failure does not need,
-//! and shortens and simplifies the rest. Each changed scenario that it tries is a *candidate*. A
-//! candidate fails in the same way if one of 16 seeds produces the same [`Fingerprint`], which
-//! identifies a failure independently of the seed.
+//! The shrinker turns the run's faults and preemptions into a list, and its workloads into explicit
+//! operations. It then removes the time, faults, clients, operations and servers that the failure
+//! does not need, and shortens and simplifies the rest. Each changed scenario that it tries is a
+//! *candidate*. A candidate fails in the same way if one of 16 seeds produces the same
+//! [`Fingerprint`], which identifies a failure independently of the seed.
 //!
 //! If the budget suffices, the result is **1-minimal**: after removing any one fault, client,
 //! server or explicit operation, or halving any duration or gap between events, none of the 16
@@ -52,6 +52,7 @@ mod expectations;
 mod explicit;
 mod first_failing;
 pub(crate) mod output_file;
+mod preemptions;
 mod runner;
 mod shorten;
 mod simplify;
@@ -74,6 +75,7 @@ use zabsim_format::internal::edit::remove;
 use zabsim_format::internal::format::Scenario;
 use zabsim_types::HistoryEvent;
 use zabsim_types::internal::run::Violation;
+use zabsim_types::timeline::Preemption;
 
 /// The default maximum number of runs. A failure of the standard scenario needs a few hundred.
 pub const BUDGET: u64 = 5_000;
@@ -248,6 +250,7 @@ pub fn shrink(
         search,
         best: shrunk,
         history: failure.history,
+        preemptions: failure.preemptions,
         on_improved,
     };
     work.shrink(runner.has_checkpoints());
@@ -282,6 +285,8 @@ struct Shrinker<'a> {
     best: Shrunk,
     /// The client history of the best scenario's run.
     history: Vec<HistoryEvent>,
+    /// The random preemptions of the best scenario's run, each with the name of its host.
+    preemptions: Vec<(String, Preemption)>,
     /// Receives each new best scenario, and returns false to stop the search.
     on_improved: &'a mut dyn FnMut(&Shrunk) -> bool,
 }
@@ -290,6 +295,7 @@ impl Shrinker<'_> {
     /// Runs the whole search, and leaves the result in `self.best`. `has_checkpoints` specifies
     /// whether runs are cheaper if they share their beginning.
     fn shrink(&mut self, has_checkpoints: bool) {
+        self.list_preemptions();
         if has_checkpoints {
             self.try_one(SEEDS, |best| {
                 branching::with_warm_up(&best.scenario, best.seed)
@@ -363,8 +369,31 @@ impl Shrinker<'_> {
         });
     }
 
-    /// Tries to replace workloads with the operations that they issued.
+    /// Tries to remove the random preemptions, and otherwise to replace them with faults. Any other
+    /// change would make the seed choose different ones.
+    fn list_preemptions(&mut self) {
+        if self.preemptions.is_empty() {
+            return;
+        }
+        let listed = |all| preemptions::with_listed(&self.best.scenario, all);
+        let mut candidates = vec![listed(&[]), listed(&self.preemptions)];
+        candidates.retain(|candidate| self.is_worth_trying(candidate));
+        for seeds in [1, SEEDS_FOR_SIMPLER] {
+            if let Some(found) = self
+                .search
+                .first_failing(&candidates, self.best.seed, seeds)
+            {
+                self.accept(candidates.swap_remove(found.index), found);
+                // Few of them matter, and the same seed is the most likely to fail again.
+                return self.remove_chunks(|_| 1, preemptions::count, preemptions::without);
+            }
+        }
+    }
+
+    /// Tries to replace random preemptions with faults, and workloads with the operations that they
+    /// issued.
     fn make_explicit(&mut self) {
+        self.list_preemptions();
         let mut explicit_scenarios =
             explicit::explicit_candidates(&self.best.scenario, &self.history);
         if let Some(found) = self
@@ -520,7 +549,7 @@ impl Shrinker<'_> {
         self.best.seed = found.seed;
         self.best.violation = found.failure.violation;
         self.best.runs = self.search.runs;
-        self.history = found.failure.history;
+        (self.history, self.preemptions) = (found.failure.history, found.failure.preemptions);
         if !(self.on_improved)(&self.best) {
             self.search.stop();
         }

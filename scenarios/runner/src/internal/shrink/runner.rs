@@ -9,6 +9,7 @@ use zabsim_format::internal::format::Scenario;
 use zabsim_simulator::internal::{NOT_EXERCISED, RunContext};
 use zabsim_types::HistoryEvent;
 use zabsim_types::internal::run::{Verdict, Violation};
+use zabsim_types::timeline::Preemption;
 
 /// Executes candidate scenarios in parallel.
 pub trait Runner: Sync {
@@ -70,6 +71,8 @@ pub struct FailingRun {
     /// explicit operations. Empty if the scenario has no workload to convert to operations, or if
     /// the run hung or aborted its process.
     pub history: Vec<HistoryEvent>,
+    /// The random preemptions up to the violation, each with the name of its host.
+    pub preemptions: Vec<(String, Preemption)>,
 }
 
 /// Runs `candidate` with `seed` in the current process. See [`Runner::attempt`].
@@ -102,6 +105,10 @@ pub fn attempt(
     if target.is_some_and(|target| *target != fingerprint) {
         return Attempt::Otherwise(None);
     }
+    let entries = (report.timeline.iter()).filter(|it| it.at.as_ms() <= violation.at_ms);
+    let preemptions =
+        entries.filter_map(|entry| Some((entry.who.clone(), entry.preemption()?.clone())));
+    let preemptions = preemptions.filter(|(_, it)| it.random.is_some()).collect();
     let mut history = match finished.generated.workloads.is_empty() {
         true => Vec::new(),
         false => finished.history,
@@ -115,6 +122,7 @@ pub fn attempt(
         fingerprint,
         violation,
         history,
+        preemptions,
     }))
 }
 

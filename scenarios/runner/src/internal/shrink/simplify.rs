@@ -101,9 +101,11 @@ fn simplify_settings(all: &mut Simplifications) {
         out.plan.ensemble.weights.clear();
     });
     // Reset each setting individually, except for the clock settings. The simplifications above set
-    // the clock skew to zero, which is simpler than its default.
+    // the clock skew to zero, which is simpler than its default. A scenario without random
+    // preemptions is simpler too.
     let settings = SETTINGS.iter().chain(ENVIRONMENT);
-    for setting in settings.filter(|setting| !setting.key.starts_with("clock_")) {
+    let is_kept = |key: &str| key.starts_with("clock_") || key == "preemptions";
+    for setting in settings.filter(|setting| !is_kept(setting.key)) {
         all.add(move |out| {
             let mut defaults = Plan::of(out.plan.ensemble.voters, out.plan.clients);
             (setting.of)(&mut out.plan).assign(&(setting.of)(&mut defaults));

@@ -6,6 +6,7 @@
 //! - `entry`: process startup, and the traps through which a program enters the shim.
 //! - `checkpoint`: freezes the program between two steps, and restores forks of it.
 //! - `inspection`: a debugger's requests between two steps.
+//! - `preemption`: stops threads at sites in the program's code, to expose races.
 //! - `calls`: the dispatch table, and one module for each family of system calls.
 //! - `kernel`: the state that all processes share, the scheduler and the link to the simulator.
 //!   That state includes the pipes, timers and other objects that `calls` defines, so these two
@@ -28,6 +29,7 @@ mod checkpoint;
 mod entry;
 mod inspection;
 mod kernel;
+mod preemption;
 pub mod sys;
 
 /// The names that nearly every system call handler uses.

@@ -5,6 +5,7 @@ use super::codec::{Field, encode_enum, encode_struct};
 use super::host::{Epoch, IpFamily};
 use super::inspection;
 use super::messages::{Control, Event, Input, Output};
+use super::preemption::Query;
 use std::net::Ipv4Addr;
 
 /// The configuration that the shim receives at startup.
@@ -18,6 +19,8 @@ pub struct Setup {
     pub seed: u64,
     /// Preemptions per 1,000 system calls.
     pub switches: u32,
+    /// Whether the program's code gets preemption sites.
+    pub instruments: bool,
     /// Number of CPUs that the program sees.
     pub processors: u32,
     /// Maximum number of live processes.
@@ -63,7 +66,7 @@ pub struct Setup {
 encode_struct!(Setup {
     command environment seed switches processors processes threads memory_bytes file_bytes busy
     address ip_family name_server machine_id host names disk user mounts report_reads awaits_simulator
-    tapped_files pause_before
+    tapped_files pause_before instruments
 });
 
 impl Setup {
@@ -166,5 +169,7 @@ pub struct Report {
     pub output_calls: Vec<Option<u32>>,
     /// The number of the system call that caused each event, or `None` if no call did.
     pub event_calls: Vec<Option<u32>>,
+    /// A question whose response the shim is waiting for.
+    pub query: Option<Query>,
 }
-encode_struct!(Report { last now wake forked outputs events output_calls event_calls });
+encode_struct!(Report { last now wake forked outputs events output_calls event_calls query });

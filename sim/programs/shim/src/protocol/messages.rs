@@ -2,6 +2,7 @@
 
 use super::codec::{Field, encode_enum};
 use super::files::FileEvent;
+use super::preemption::{Preemption, ScriptedPreemption};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, SocketAddrV6};
 
 /// The part of [`WINDOW`](super::WINDOW) that is the receiver's buffer, in bytes. The rest waits in
@@ -334,6 +335,21 @@ pub enum Control {
         /// The new number of preemptions per 1,000 system calls.
         switches: u32,
     },
+    /// Lets the seed preempt threads for some virtual time.
+    #[doc(hidden)]
+    RandomPreemptions {
+        /// The maximum total duration of the preemptions in each second, or 0 for none.
+        budget_ns: u64,
+    },
+    /// Preempts a thread once.
+    #[doc(hidden)]
+    Preempt {
+        /// Which thread to preempt, where, and for how long.
+        script: ScriptedPreemption,
+    },
+    /// Cancels all random and scripted preemptions, and resumes the preempted threads.
+    #[doc(hidden)]
+    EndPreemptions {},
 }
 encode_enum!(Control {
     0 Datagram { from to bytes }
@@ -349,6 +365,9 @@ encode_enum!(Control {
     4 WriteDelay { min_ns max_ns }
     5 Address { address }
     6 Reseed { seed switches }
+    40 RandomPreemptions { budget_ns }
+    41 Preempt { script }
+    42 EndPreemptions {}
 });
 
 /// An action of a program that [`Output`] does not cover, or a diagnostic.
@@ -503,6 +522,36 @@ pub enum Event {
     /// The step ends here, because the program is about to access the path before which it must
     /// pause. Reported at most once.
     Paused {},
+    /// A thread stops for some virtual time.
+    #[doc(hidden)]
+    Preempted {
+        /// The thread, the site and the duration.
+        preemption: Preemption,
+    },
+    /// Threads have reached preemption sites for the first time.
+    #[doc(hidden)]
+    Reached {
+        /// The IDs of the sites, which are the same in all runs of the same code.
+        sites: Vec<u64>,
+    },
+    /// A process's code has preemption sites. Reported once per method.
+    #[doc(hidden)]
+    Instrumented {
+        /// The mechanism and its version, such as `JVM agent 1`.
+        method: String,
+    },
+    /// Threads wait for each other.
+    #[doc(hidden)]
+    Deadlock {
+        /// A description of the threads and their locks.
+        threads: String,
+        /// Whether each thread waits for a lock that the next one holds. Otherwise all threads wait
+        /// without a timeout, so only a signal can wake the program.
+        is_cycle: bool,
+    },
+    /// A thread of the last [`Event::Deadlock`] continues after all.
+    #[doc(hidden)]
+    DeadlockEnded {},
 }
 encode_enum!(Event {
     0 Datagram { from to bytes }
@@ -529,4 +578,9 @@ encode_enum!(Event {
     7 LocalListen { port }
     12 PortUnreachable { from to }
     13 Paused {}
+    40 Preempted { preemption }
+    41 Reached { sites }
+    42 Instrumented { method }
+    43 Deadlock { threads is_cycle }
+    44 DeadlockEnded {}
 });

@@ -13,6 +13,7 @@ mod frames;
 mod host;
 pub mod inspection;
 mod messages;
+mod preemption;
 mod ranges;
 
 pub use checkpoint::{Freezing, FrozenProcess, InodeKey, LockCall, Restore};
@@ -21,6 +22,9 @@ pub use files::{ALL_FILES, FileEvent, PAGE_BYTES, SECTOR_BYTES, WHOLE_FILE};
 pub use frames::{DiskSetup, Mount, Report, Request, Resume, Setup};
 pub use host::{Boot, Epoch, IpFamily, ipv6_address};
 pub use messages::{Control, Event, Input, Output, RECEIVE_WINDOW, TIME_WAIT_NS};
+pub use preemption::{
+    CodeSite, CodeSites, Preemption, Query, ScriptedPreemption, SiteName, hash_name,
+};
 pub use ranges::Ranges;
 
 /// Maximum number of bytes on a connection that are sent but not yet read.

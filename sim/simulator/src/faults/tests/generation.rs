@@ -43,6 +43,7 @@ fn every_kind_occurs_in_a_hundred_seeds() {
     // Only scripts and cloud platforms have these kinds.
     let scripted_only = [
         "restart",
+        "preempt",
         "new-address",
         "heal",
         "dns-unreachable",

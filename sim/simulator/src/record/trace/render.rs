@@ -92,6 +92,11 @@ fn host_event(event: &HostEvent) -> String {
         HostEvent::ClockFault => "has a faulty clock".into(),
         HostEvent::ClockOffset(us) => format!("has a clock that is {us} µs ahead"),
         HostEvent::NewAddress => "gets a new address".into(),
+        HostEvent::Preempted(preemption) => format!("is preempted {preemption}"),
+        HostEvent::Instrumented(method) => format!("gets preemption sites ({method})"),
+        HostEvent::Deadlocked { since, threads } => {
+            format!("has been deadlocked since {since}: {threads}")
+        }
         HostEvent::Claim(change) => format!("matches its claim {}", change.rule.saturating_add(1)),
         HostEvent::Committed(zxid) => format!("the ensemble has committed {zxid}"),
         HostEvent::NeverReady => "never became ready".into(),

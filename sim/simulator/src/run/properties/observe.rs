@@ -69,6 +69,9 @@ pub(super) fn observe<'a>(
             ProgramEvent::Host(HostEvent::ClockOffset(us)) => {
                 run.instances[index].clock_offset_us = *us
             }
+            ProgramEvent::Host(HostEvent::Preempted(it)) => {
+                run.preemptions.push((at, it.duration_us))
+            }
             ProgramEvent::Host(HostEvent::Terminating) => _ = terminating.insert(index),
             ProgramEvent::Host(HostEvent::Committed(zxid)) => run.commits.push((at, *zxid)),
             ProgramEvent::Host(HostEvent::Claim(change)) => {

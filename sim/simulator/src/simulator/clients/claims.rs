@@ -12,7 +12,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use zabsim_types::text::quoted;
 use zabsim_types::{
-    ClaimEnd, ClaimEvent, HistoryEvent, HistoryKind, ProcessId, SessionId, Time, Unaware,
+    ClaimEnd, ClaimEvent, GRACE_US, HistoryEvent, HistoryKind, ProcessId, SessionId, Time,
+    UNLIMITED_GRACE_US, Unaware,
 };
 
 /// The holder of a claim.
@@ -56,6 +57,10 @@ pub(crate) struct Claims {
     session_bound_count: usize,
     /// All unaware spans so far, in order of their start.
     unaware: Vec<UnawareSpan>,
+    /// The holder, the start and the end of each short preemption, in order of their start.
+    preemptions: Vec<(Claimant, Time, Time)>,
+    /// The longest grace period that a claim has specified, in microseconds.
+    grace_us_max: u64,
     /// A session expiry is *early* if its client could not foresee it. Until this time, every
     /// expiry counts as early.
     early_expiry_until: Time,
@@ -86,6 +91,18 @@ impl Claims {
     pub(in crate::simulator) fn has_open(&self) -> bool {
         !self.open.is_empty()
     }
+
+    /// Returns the end of a span that ended at `until`, delayed by the time for which its holder
+    /// was preempted during the following grace period.
+    fn with_preemptions(&self, who: Option<&Claimant>, until: Time) -> Time {
+        let own = (self.preemptions.iter()).filter(|it| who.is_none_or(|who| *who == it.0));
+        own.fold(until, |delayed, (_, from, end)| {
+            match *from <= delayed.plus(self.grace_us_max) {
+                true => delayed.plus(end.since(until.max(*from))),
+                false => delayed,
+            }
+        })
+    }
 }
 
 impl Simulator {
@@ -95,6 +112,9 @@ impl Simulator {
             ClaimEnd::WithSession(session) => Some(session),
             ClaimEnd::ByWord | ClaimEnd::After(_) => None,
         };
+        let grace_us = terms.grace_us.filter(|us| *us != UNLIMITED_GRACE_US);
+        let grace_us_max = &mut self.clients.claims.grace_us_max;
+        *grace_us_max = grace_us.unwrap_or(GRACE_US).max(*grace_us_max);
         let key = (who.clone(), what.clone());
         match terms.end {
             ClaimEnd::After(us) => self.clients.claims.leases.insert(key, self.now.plus(us)),
@@ -256,6 +276,27 @@ impl Simulator {
         }
     }
 
+    /// Records that a thread of the holder `name` is preempted until `until`. A long preemption
+    /// counts like a pause. A short one only does not count toward a grace period, because excusing
+    /// every overlap after it would hide the races that it exposes.
+    pub(in crate::simulator) fn excuse_preemption(
+        &mut self,
+        name: Arc<str>,
+        until: Time,
+        is_long: bool,
+    ) {
+        let (claims, who) = (&mut self.clients.claims, Claimant::Named(name));
+        match is_long {
+            true => claims.unaware.push(UnawareSpan {
+                who: Some(who),
+                from: self.now,
+                until: Some(until),
+                active_causes: 0,
+            }),
+            false => claims.preemptions.push((who, self.now, until)),
+        }
+    }
+
     /// Returns the span of `who` that has not ended yet, if any.
     fn open_span(&mut self, who: &Claimant) -> Option<&mut UnawareSpan> {
         let mut spans = self.clients.claims.unaware.iter_mut();
@@ -345,7 +386,8 @@ impl Simulator {
         let spans = spans.map(|span| Unaware {
             who: span.who.as_ref().map(claimant_name),
             from: span.from,
-            until: span.until.unwrap_or(self.now),
+            until: (self.clients.claims)
+                .with_preemptions(span.who.as_ref(), span.until.unwrap_or(self.now)),
         });
         spans.collect()
     }

@@ -4,7 +4,7 @@
 
 use super::claims::{Claimant, Terms};
 use crate::environment::external::{ConnectionId, ProgramEnd, ProgramEvent, ProgramOrder};
-use crate::environment::host_event::{HostEvent, Impairment, PeerPeriod};
+use crate::environment::host_event::{HostEvent, Impairment, PeerPeriod, WATCHDOG_HINT};
 use crate::environment::network::Node;
 use crate::record::trace::{Actor, Entry, describe_program_event};
 use crate::simulator::Finding;
@@ -34,7 +34,8 @@ pub(crate) struct ProgramProcess {
     has_peers: bool,
     /// The periods of the program's connections to other hosts, in order of their start.
     peer_periods: Vec<PeerPeriod>,
-    /// The program's first `NeverReady`, `NotRunning` or `NotFinished` event, with its time.
+    /// The program's first `Deadlocked`, `NeverReady`, `NotRunning` or `NotFinished` event, with
+    /// its time.
     unmet_requirement: Option<(Time, HostEvent)>,
     /// When and how the program ended permanently, or `None` if it has not.
     end: Option<Exit>,
@@ -240,7 +241,7 @@ impl Simulator {
         program.has_peers |= matches!(event, HostEvent::Connected(_) | HostEvent::Contacted);
         let name = program.name.clone();
         match event {
-            // The next four events contain prose, which must not affect the trace hash. Return
+            // The next events contain prose, which must not affect the trace hash. Return
             // without adding them to the trace.
             HostEvent::Limitation(reason) => {
                 return self.control.halt_at_limitation(&name, &reason);
@@ -250,6 +251,16 @@ impl Simulator {
             }
             HostEvent::PowerLost(_) | HostEvent::Damaged(_) => {
                 return self.log_text(Topic::Process, name, summary);
+            }
+            HostEvent::Preempted(preemption) => return self.log_preemption(name, preemption),
+            HostEvent::Instrumented(method) => {
+                let event = TimelineEvent::Instrumented { method };
+                return self.log_event(Topic::Process, name, &event);
+            }
+            HostEvent::Deadlocked { .. } => {
+                program.unmet_requirement.get_or_insert((now, event));
+                let event = TimelineEvent::ProgramFailed { summary };
+                return self.log_event(Topic::Process, name, &event);
             }
             HostEvent::Triggered(label) => {
                 return self.fire_program_trigger(id.0 as usize - 1, &label);
@@ -287,8 +298,8 @@ impl Simulator {
         self.record(Actor::Program(id.0), &Entry::Program(recorded));
     }
 
-    /// Returns the verdict and violation for the first program that was not ready, not running or
-    /// not finished when it had to be.
+    /// Returns the verdict and violation for the first program that deadlocked, or that was not
+    /// ready, not running or not finished when it had to be.
     pub(crate) fn unmet_program(&self) -> Option<(Verdict, Finding)> {
         let unmet = self
             .programs()
@@ -296,6 +307,7 @@ impl Simulator {
             .filter_map(|program| Some((program.unmet_requirement.as_ref()?, program)));
         let ((at, event), program) = unmet.min_by_key(|((at, _), _)| *at)?;
         let (verdict, code) = match event {
+            HostEvent::Deadlocked { .. } => (Verdict::Stuck, "deadlock"),
             HostEvent::NeverReady => (Verdict::Stuck, "never-ready"),
             HostEvent::NotFinished => (Verdict::Stuck, "not-finished"),
             _ => (Verdict::Crashed, "not-running"),
@@ -414,6 +426,14 @@ impl Simulator {
         })
     }
 
+    /// Whether a program had deadlocked by the millisecond `at_ms`. A failure at that time may be a
+    /// consequence.
+    pub(crate) fn has_deadlock_by(&self, at_ms: u64) -> bool {
+        let mut unmet = self.programs().iter().flat_map(|it| &it.unmet_requirement);
+        unmet
+            .any(|(at, event)| at.as_ms() <= at_ms && matches!(event, HostEvent::Deadlocked { .. }))
+    }
+
     /// Returns the verdict and violation for the first program that failed, if any.
     pub(crate) fn failed_program(&self) -> Option<(Verdict, Finding)> {
         let programs = self
@@ -483,7 +503,8 @@ const PROGRAM_CHECK: &str = "program";
 /// Phrases in the reasons for a program's end, as (current wording, original wording). A failure's
 /// fingerprint uses the original wording, so that rewording a message does not change the identity
 /// of stored failures.
-const FINGERPRINT_TEXTS: [(&str, &str); 7] = [
+const FINGERPRINT_TEXTS: [(&str, &str); 8] = [
+    (WATCHDOG_HINT, ""),
     ("cannot continue", "cannot go on"),
     (
         "was killed: it exceeded the output limit",

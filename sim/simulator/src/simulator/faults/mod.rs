@@ -12,6 +12,7 @@ mod disk;
 mod hosts;
 mod network;
 mod periods;
+mod preemptions;
 mod process;
 mod programs;
 mod state;
@@ -372,6 +373,9 @@ impl Simulator {
             Action::NewAddress { target } => self.give_new_address(context, target),
             Action::Restart { target } => self.restart(context, target),
             Action::Pause { target } => self.pause(context, target),
+            Action::Preempt { target, site, .. } => {
+                return self.preempt(context, target, site.as_deref());
+            }
             Action::RollingRestart { gap_us } => {
                 self.restart_next(context.injection, 0);
                 Some(format!("restarts all servers, {} ms apart", gap_us / 1_000))
@@ -456,6 +460,8 @@ impl Simulator {
             Action::Mark => Some("is reached".to_string()),
             Action::Heal => {
                 self.undo_all();
+                self.end_preemptions();
+                self.update_random_preemptions();
                 for server in 0..self.servers.len() {
                     if !self.servers[server].is_up() {
                         self.start_server_at(server, 0);

@@ -23,6 +23,11 @@ impl FaultPeriods {
         self.spans.push((now, (!lasts).then_some(now)));
     }
 
+    /// Records a period whose end is known at its start.
+    pub(crate) fn record_span(&mut self, now: Time, until: Time) {
+        self.spans.push((now, Some(until)));
+    }
+
     /// Records the end of an injection.
     pub(crate) fn record_end(&mut self, injection: usize, now: Time) {
         if let Some(span) = self.open.remove(&injection) {

@@ -26,6 +26,9 @@ pub(super) fn record_step(
 ) -> Vec<(u64, Event)> {
     for (_, event) in &events {
         shared_files.observe(event);
+        if let Event::Reached { sites } = event {
+            capture.update(|captured| captured.code_coverage.extend(sites));
+        }
     }
     capture.update_activity(|activity| {
         for (_, event) in &events {
@@ -54,7 +57,10 @@ pub(super) fn record_step(
     events.retain(|(_, event)| {
         !matches!(
             event,
-            Event::Read { .. } | Event::Listed { .. } | Event::WroteShared { .. }
+            Event::Read { .. }
+                | Event::Listed { .. }
+                | Event::WroteShared { .. }
+                | Event::Reached { .. }
         )
     });
     events

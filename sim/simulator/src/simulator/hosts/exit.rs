@@ -3,6 +3,7 @@
 
 use super::text_volume::FLOOD_MESSAGE;
 use crate::environment::external::ProgramEnd;
+use crate::environment::host_event::WATCHDOG_HINT;
 use zabsim_programs::{End, Event, MEMORY_LIMIT};
 
 /// A failure within this many nanoseconds of an unsupported system call or a refused allocation is
@@ -82,11 +83,11 @@ pub(super) fn program_end(
             return Err(format!("{call} blocked outside the simulation"));
         }
         End::Hung { thread, stack } => ProgramEnd::Hung(format!(
-            "exceeded the CPU watchdog: its thread {thread} makes no system calls{}",
+            "exceeded the CPU watchdog: its thread {thread} makes no system calls{}{WATCHDOG_HINT}",
             format_stack(&stack)
         )),
         End::Busy { thread, stack } => ProgramEnd::Hung(format!(
-            "never blocks: its thread {thread} is in a busy loop{}",
+            "never blocks: its thread {thread} is in a busy loop{}{WATCHDOG_HINT}",
             format_stack(&stack)
         )),
     })

@@ -71,10 +71,10 @@ impl Guest {
         self.kill();
         self.controls = take(&mut self.startup_controls);
         if options.pause_before.is_some() {
-            // The part before the pause must be the same for every seed. Apply the seed and the
-            // preemption rate (`switches`) only with the first step.
-            let (seed, switches) = (take(&mut launch.seed), take(&mut launch.switches));
-            self.control(Control::Reseed { seed, switches });
+            // The part before the pause must be the same for every seed, so apply the seed only
+            // with the first step.
+            let seed = take(&mut launch.seed);
+            self.control(Control::Reseed { seed, switches: 0 });
         }
         let mut error = None;
         let started = self.tape.exchange(HashedAsText((&launch, options)), || {

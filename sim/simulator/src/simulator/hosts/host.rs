@@ -11,6 +11,7 @@
 
 mod debugging;
 mod disk;
+mod preemptions;
 
 use super::activity::record_step;
 use super::disk::{Disk, Loss};
@@ -89,6 +90,7 @@ pub(crate) struct Host {
     fails_next_sync: bool,
     /// Whether a read after the next start must return wrong data. The flag stays set until one has.
     has_bad_read: bool,
+    preemptions: preemptions::Preemptions,
     /// The number of active pause faults.
     pause_count: u32,
     /// The number of times that a command was started.
@@ -145,6 +147,7 @@ impl Host {
             disk_full_faults: Vec::new(),
             fails_next_sync: false,
             has_bad_read: false,
+            preemptions: Default::default(),
             pause_count: 0,
             start_count: 0,
             processes: None,
@@ -153,7 +156,7 @@ impl Host {
     }
 
     /// Starts the command, whose first instruction runs at `at`. Each start has its own seed.
-    pub(crate) fn start(&mut self, at: Time, capture: Capture) -> Result<(), Error> {
+    pub(crate) fn start(&mut self, now: Time, at: Time, capture: Capture) -> Result<(), Error> {
         let mut launch = self.launch.clone();
         launch.seed = launch.seed.wrapping_add(self.start_count);
         self.start_count += 1;
@@ -175,13 +178,14 @@ impl Host {
             has_backlog: false,
         });
         self.send_disk_faults(self.fails_next_sync);
+        self.send_preemptions();
         if self.has_bad_read {
             let sample = || self.disk.reads_before_bad();
             let skipped = self.guest.tape.exchange("bad read", sample).unwrap_or(0);
             self.guest.control(Control::BadRead { skipped });
         }
         if self.is_independent() {
-            self.begin_step(at, at);
+            self.begin_step_early(now, at);
         }
         Ok(())
     }
@@ -223,12 +227,11 @@ impl Host {
         self.guest.tape.exchange(what, read).unwrap_or_default()
     }
 
-    /// Changes the seed and the preemption rate, of both the running processes and later ones.
-    /// `switches` is the number of preemptions per 1,000 system calls.
-    pub(crate) fn reseed(&mut self, seed: u64, switches: u32) {
-        (self.launch.seed, self.launch.switches) = (seed, switches);
+    /// Changes the seed of both the running processes and later ones.
+    pub(crate) fn reseed(&mut self, seed: u64) {
+        self.launch.seed = seed;
         if self.processes.is_some() {
-            self.guest.control(Control::Reseed { seed, switches });
+            self.guest.control(Control::Reseed { seed, switches: 0 });
         }
     }
 
@@ -361,32 +364,40 @@ impl Host {
         self.pause_count == 0 && self.runnable_at(now) == Some(now)
     }
 
-    /// Whether the host can ignore the horizon and take long steps. This is the case while its
-    /// processes have not communicated, it shares and maps no files, and it is neither paused nor
-    /// waiting for a disk trigger.
+    /// Whether the processes may run ahead of virtual time. They may not if they map files or if a
+    /// fault waits for their disk operations.
+    fn may_run_ahead(&self) -> bool {
+        !self.has_disk_triggers && self.processes.as_ref().is_some_and(|it| !it.maps_files)
+    }
+
+    /// Whether the host can ignore the horizon and take long steps. This is the case while it may
+    /// run ahead, its processes have not communicated, it shares no files, and it is not paused.
     fn is_independent(&self) -> bool {
-        let has_not_communicated = self
-            .processes
-            .as_ref()
-            .is_some_and(|processes| !processes.has_communicated && !processes.maps_files);
-        has_not_communicated
+        self.may_run_ahead()
+            && self
+                .processes
+                .as_ref()
+                .is_some_and(|it| !it.has_communicated)
             && !self.shares_files
-            && !self.has_disk_triggers
             && self.pause_count == 0
+    }
+
+    /// Starts the step at `at` of an independent host, although the simulator is still at `now`.
+    fn begin_step_early(&mut self, now: Time, at: Time) {
+        self.record_early_step(now, at);
+        self.begin_step(at, at);
     }
 
     /// Starts a step at `at`. The caller guarantees that no input arrives before `horizon`.
     pub(crate) fn begin_step(&mut self, at: Time, horizon: Time) {
-        let horizon = if self.is_independent() {
-            at.plus(INDEPENDENT_STEP_US)
-        } else {
-            horizon
+        let horizon = match self.may_run_ahead() {
+            true if self.is_independent() => at.plus(INDEPENDENT_STEP_US),
+            true => horizon,
+            false => at,
         };
         let Some(processes) = &mut self.processes else {
             return;
         };
-        let may_run_ahead = !processes.maps_files && !self.has_disk_triggers;
-        let horizon = if may_run_ahead { horizon } else { at };
         if processes.maps_files && !self.guest.tape.is_playing() {
             self.disk.begin_step(at);
         }
@@ -423,7 +434,7 @@ impl Host {
         {
             // The program is still busy starting up. Begin its next step now, so that it runs while
             // the simulator handles other hosts.
-            self.begin_step(resume_at.max(now), now);
+            self.begin_step_early(now, resume_at.max(now));
         }
         self.effects.front().filter(|(at, _)| *at <= now)?;
         self.effects.pop_front().map(|(_, effect)| effect)

@@ -84,6 +84,11 @@ impl Simulator {
     pub(super) fn disturb_host_datagrams(&mut self, _: u32, _: u32, _: u32) {}
     pub(super) fn start_cloud_fault(&mut self, _: u32, _: &[usize], _: CloudFault) {}
     pub(super) fn restore_host_paths(&mut self, _: u32) {}
+    pub(super) fn update_random_preemptions(&mut self) {}
+    pub(super) fn script_preemption(&mut self, _: usize, _: usize) {}
+    pub(super) fn end_preemptions(&mut self) -> Vec<(usize, usize)> {
+        Vec::new()
+    }
     pub(super) fn heal_hosts(&mut self) {}
     pub(super) fn start_warm_up_clients(&mut self, _: zabsim_types::Time) {}
     pub(super) fn use_restart_images(&mut self) {}

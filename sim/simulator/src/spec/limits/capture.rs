@@ -8,6 +8,7 @@ use super::activity::HostActivity;
 use super::host_directories::HostDirectories;
 use super::landmarks::Landmark;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 use zabsim_types::Time;
 
@@ -52,6 +53,9 @@ pub struct Captured {
     /// The states that the run reached while faults could fire, in order of time. It is empty
     /// unless [`Capture::landmarks`] was called.
     pub landmarks: Vec<Landmark>,
+    /// The preemption sites that programs and real servers reached. A site has the same ID in every
+    /// run of the same code. Machine code and Python count only while preemptions can occur.
+    pub code_coverage: BTreeSet<u64>,
 }
 
 /// The part of a run for which a recording has steps, messages and disk operations. Roles, server

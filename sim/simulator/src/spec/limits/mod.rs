@@ -54,3 +54,6 @@ pub fn history_limit_mib() -> u32 {
 pub fn set_history_limit_mib(mib: NonZeroU32) {
     HISTORY_LIMIT_MIB.store(mib.get(), Ordering::Relaxed);
 }
+
+/// The maximum total duration of a host's random preemptions in one second, in microseconds.
+pub(crate) const PREEMPTION_BUDGET_US_MAX: u64 = 100_000;

@@ -55,6 +55,9 @@ impl Task {
                 let is_cheap = matches!(call, clock_gettime | gettimeofday | time)
                     && !self.scheduler.has_cpu_timers;
                 self.preemption_point();
+                if !is_cheap {
+                    self.pass_call_site(call, false);
+                }
                 self.charge(1, if is_cheap { CLOCK_COST } else { CALL_COST });
             }
         }
@@ -71,8 +74,12 @@ impl Task {
         if self.setup.awaits_simulator && self.may_be_irreversible(call, a) {
             self.await_simulator();
         }
+        let last_wait = self.thread().wait_serial;
         let result = self.io_call(call, a, context);
         self.release_held_files();
+        if self.thread().wait_serial != last_wait {
+            self.pass_call_site(call, true);
+        }
         if let duration @ 1.. = std::mem::take(&mut self.fs.disk.unpaid_ns) {
             self.pass_time(duration);
         }

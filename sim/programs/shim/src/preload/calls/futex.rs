@@ -3,6 +3,7 @@
 
 use super::memory::Location;
 use super::time::Format::Timespec;
+use crate::preload::preemption::CONTENDED_MUTEX;
 use crate::preload::prelude::*;
 
 /// The bit set that matches every waiter.
@@ -43,20 +44,26 @@ impl Task {
                 if user::read::<u32>(at)? != value {
                     return Err(EAGAIN);
                 }
+                if deadline.is_none() && command == FUTEX_WAIT && value == CONTENDED_MUTEX {
+                    self.check_lock_order(at);
+                }
                 let bits = if command == FUTEX_WAIT {
                     ANY_WAITER
                 } else {
                     third
                 };
                 match self.block(Wait::Futex(futex, bits), deadline) {
-                    Woken::Event => Ok(0),
+                    Woken::Event => {
+                        self.on_futex_woken();
+                        Ok(0)
+                    }
                     Woken::Timeout => Err(ETIMEDOUT),
                     Woken::Signal if deadline.is_some() => Err(EINTR),
                     Woken::Signal => Err(RESTART),
                 }
             }
-            FUTEX_WAKE => Ok(self.wake_futex(futex, value, ANY_WAITER)),
-            FUTEX_WAKE_BITSET => Ok(self.wake_futex(futex, value, third)),
+            FUTEX_WAKE => Ok(self.wake_and_hand_over(futex, value, ANY_WAITER)),
+            FUTEX_WAKE_BITSET => Ok(self.wake_and_hand_over(futex, value, third)),
             FUTEX_CMP_REQUEUE if user::read::<u32>(at)? != third => Err(EAGAIN),
             FUTEX_REQUEUE | FUTEX_CMP_REQUEUE => {
                 let mut count = self.wake_futex(futex, value, ANY_WAITER);
@@ -111,7 +118,12 @@ impl Task {
     }
 
     /// Wakes at most `limit` threads that wait for any of `bits`. Returns the number woken.
-    fn wake_futex(mut self, futex: Location, limit: u32, bits: u32) -> usize {
+    fn wake_futex(self, futex: Location, limit: u32, bits: u32) -> usize {
+        self.wake_waiters(futex, limit, bits).len()
+    }
+
+    /// Like [`Task::wake_futex`], but returns the threads.
+    fn wake_waiters(mut self, futex: Location, limit: u32, bits: u32) -> Vec<Pid> {
         let mut waiters = self.futex_waiters(futex, bits);
         waiters.truncate(limit as usize);
         for tid in &waiters {
@@ -119,7 +131,22 @@ impl Task {
                 thread.wake(Woken::Event);
             }
         }
-        waiters.len()
+        waiters
+    }
+
+    /// Like [`Task::wake_futex`], but lets another thread run first if the caller was just
+    /// preempted, or if it wakes a JIT compiler.
+    fn wake_and_hand_over(mut self, futex: Location, limit: u32, bits: u32) -> usize {
+        let woken = self.wake_waiters(futex, limit, bits);
+        if woken.is_empty() || self.scheduler.frozen {
+            return woken.len();
+        }
+        if woken.iter().any(|tid| self.may_be_compiler(*tid)) {
+            self.reschedule();
+        } else if std::mem::take(&mut self.thread().yields_on_wake) {
+            self.yield_now();
+        }
+        woken.len()
     }
 
     /// Acquires the PI futex at address `at` if it is free. If another thread owns it, sets

@@ -128,6 +128,10 @@ impl Task {
             length,
             (flags & MAP_SHARED != 0).then_some((backing, offset)),
         );
+        self.on_unmapped(start..start + length);
+        if protection & PROT_EXEC != 0 && flags & MAP_ANONYMOUS == 0 {
+            self.on_code_mapped();
+        }
         if flags & (MAP_SHARED | MAP_ANONYMOUS) == MAP_SHARED {
             self.note_mapping(fd as i32)?;
             if protection & PROT_WRITE != 0 {
@@ -159,6 +163,7 @@ impl Task {
 
     pub fn munmap(self, at: usize, length: usize) -> SysResult {
         native!(munmap, at, length)?;
+        self.on_unmapped(at..at + length);
         self.record_mapping(at, length, None);
         Ok(0)
     }

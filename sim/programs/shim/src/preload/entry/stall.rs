@@ -75,6 +75,10 @@ impl Task {
         } else if let Some(found) = self.counting_loop.take().filter(|it| it.calls == calls) {
             self.warn_of_forced_preemption();
             self.start_probe(context, LoopSearch::for_counting_loop(found.start), 0);
+        } else if let until_ns @ 1.. = self.preempted_until() {
+            // The loop may be waiting for the preempted thread, which is not the program's fault.
+            self.warn_of_forced_preemption();
+            self.suspend_spinner(context, TIME_SLICE + until_ns.saturating_sub(self.now));
         } else if others_can_run
             && self.setup.switches > 0
             && self.scheduler.forced_preemptions < MAX_FORCED_PREEMPTIONS
@@ -139,7 +143,7 @@ impl Task {
                 let (waited_ns, next_search) = (probe.waited_ns, probe.search.repeat());
                 self.cancel_probe(context);
                 if waited_ns > self.setup.busy {
-                    self.report_hung(context);
+                    return self.report_hung(context);
                 }
                 let duration = (waited_ns / 4).max(TIME_SLICE);
                 self.suspend_spinner(context, duration);
@@ -157,20 +161,26 @@ impl Task {
         self.return_to_program(context, None);
     }
 
-    fn report_hung(self, context: &mut Context) -> ! {
-        context.prepare_unwinding();
-        self.report_stall(context, |thread| Output::Hung { thread })
+    fn report_hung(self, context: &mut Context) {
+        self.report_stall(context, |thread| Output::Hung { thread });
+        self.return_to_program(context, None);
     }
 
     /// Ends the program, and reports the name and stack of the running thread. `reason` builds the
-    /// output from the thread's name.
-    pub fn report_stall(mut self, context: &Context, reason: fn(String) -> Output) -> ! {
-        self.queue_output(reason(
-            String::from_utf8_lossy(&self.thread().name).into_owned(),
-        ));
+    /// output from the thread's name. Returns if a JVM must run a little longer to supply the
+    /// stack.
+    pub fn report_stall(mut self, context: &mut Context, reason: fn(String) -> Output) {
+        let reason = reason(String::from_utf8_lossy(&self.thread().name).into_owned());
+        if self.request_java_stack(&reason) {
+            return;
+        }
+        if let Output::Hung { .. } = reason {
+            context.prepare_unwinding();
+        }
+        self.queue_output(reason);
         self.flush_report();
         self.scheduler.frozen = true;
-        let stack = self.native_stack(&context.registers);
+        let stack = (self.python_stack()).unwrap_or_else(|| self.native_stack(&context.registers));
         self.finish(Output::Stack { stack })
     }
 

@@ -7,6 +7,7 @@
 
 use crate::preload::calls::signal::{SignalInfo, bit};
 use crate::preload::inspection::remote_call;
+use crate::preload::preemption::is_agent_call;
 use crate::preload::prelude::*;
 use crate::preload::sys::arch::{self, CLONE_CHILD_TRAP, CLONE_PARENT_TRAP};
 use crate::preload::sys::context::{Action, Context};
@@ -62,7 +63,10 @@ extern "C" fn on_syscall(_: i32, info: &SignalInfo, context: &mut Context) {
         }
         _ => {
             Task.cancel_probe(context);
-            Task.syscall(context)
+            match is_agent_call(call) {
+                true => Task.agent_call(call, arguments),
+                false => Task.syscall(context),
+            }
         }
     };
     match (call, result) {
@@ -81,14 +85,17 @@ fn resume(context: &mut Context, result: Option<SysResult>) {
     Task.return_to_program(context, result);
 }
 
-/// Handles a CPU fault. Single-stepping, the shim's accesses to invalid program memory, `cpuid` and
-/// `rdtsc` are handled here. Other faults are delivered to the program.
+/// Handles a CPU fault. Single-stepping, the shim's accesses to invalid program memory, its
+/// breakpoints, `cpuid` and `rdtsc` are handled here. Other faults are delivered to the program.
 extern "C" fn on_fault(signal: i32, info: &SignalInfo, context: &mut Context) {
     if signal == SIGTRAP && info.code == TRAP_TRACE && Task.probe.is_some() {
         return Task.continue_probe(context);
     }
     if let Some(recovery) = arch::fault_recovery(context.registers.rip) {
         context.registers.rip = recovery;
+        return;
+    }
+    if signal == SIGSEGV && info.code == SI_KERNEL && Task.handle_breakpoint(context) {
         return;
     }
     // Emulating `cpuid` takes no virtual time, so that timing is the same on CPUs that cannot trap

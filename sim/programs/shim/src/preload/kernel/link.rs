@@ -9,7 +9,7 @@ use crate::preload::calls::net::as_ipv6;
 use crate::preload::calls::signal::SignalInfo;
 use crate::preload::prelude::*;
 use crate::preload::sys::kill_program;
-use crate::protocol::{Control, Field, FileEvent, Input, Report, Request, frame};
+use crate::protocol::{Control, Field, FileEvent, Input, Query, Report, Request, frame};
 use std::collections::BTreeSet;
 use std::mem::take;
 
@@ -183,8 +183,19 @@ impl Task {
         self.send_report(false, u64::MAX);
     }
 
+    /// Sends a query to the simulator, and waits for the response.
+    pub fn ask<T: Field>(mut self, query: Query) -> T {
+        self.link.report.query = Some(query);
+        self.flush_report();
+        receive()
+    }
+
     /// Sends the report. `wake_ns` is the program's next deadline, or `u64::MAX` if it has none.
     fn send_report(mut self, ends_step: bool, wake_ns: u64) {
+        let sites = self.preemptions.take_reached();
+        if !sites.is_empty() {
+            self.queue_event(Event::Reached { sites });
+        }
         self.link.report_bytes = 0;
         send(&Report {
             last: ends_step,
@@ -278,6 +289,7 @@ impl Task {
         for control in step.controls {
             self.apply_control(control);
         }
+        self.update_selection();
         for input in step.inputs {
             self.apply_input(input);
         }
@@ -323,7 +335,13 @@ impl Task {
             Control::BadRead { skipped } => self.fs.disk.reads_before_bad = Some(skipped),
             Control::WriteDelay { min_ns, max_ns } => self.fs.disk.write_delay = (min_ns, max_ns),
             Control::Address { address } => self.change_address(address),
-            Control::Reseed { seed, switches } => self.reseed(seed, switches),
+            Control::Reseed { seed, switches } => {
+                self.reseed(seed, switches);
+                self.discard_selection();
+            }
+            Control::RandomPreemptions { budget_ns } => self.set_preemption_budget(budget_ns),
+            Control::Preempt { script } => self.script_preemption(script),
+            Control::EndPreemptions {} => self.end_preemptions(),
         }
     }
 

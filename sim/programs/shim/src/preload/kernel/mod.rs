@@ -15,6 +15,7 @@ use super::calls::process::exec::PendingExec;
 use super::calls::time::timers::SignalTimer;
 use super::checkpoint::Freezer;
 use super::entry::stall::{CountingLoop, Probe};
+use super::preemption::Preemptions;
 use super::sys::heap;
 use crate::protocol::{Epoch, Setup};
 use file::{File, FileId};
@@ -50,6 +51,7 @@ pub struct Kernel {
     /// a `signalfd`.
     pub signals_sent: u64,
     pub scheduler: scheduler::Scheduler,
+    pub preemptions: Preemptions,
     pub link: link::Link,
     pub network: Network,
     pub fs: FileSystem,
@@ -123,6 +125,7 @@ impl Task {
             timers: BTreeMap::new(),
             signals_sent: 0,
             scheduler: Default::default(),
+            preemptions: Preemptions::default(),
             link: Default::default(),
             network: Network::default(),
             fs: FileSystem::default(),

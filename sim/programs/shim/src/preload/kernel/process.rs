@@ -9,6 +9,7 @@ use crate::preload::calls::memory::{Location, SharedMapping};
 use crate::preload::calls::process::credentials::Credentials;
 use crate::preload::calls::signal::SignalInfo;
 use crate::preload::checkpoint::Advice;
+use crate::preload::preemption::Instrumentation;
 use crate::preload::sys::context::{Action, Stack};
 use crate::preload::sys::continuation::Continuation;
 use std::collections::BTreeMap;
@@ -33,6 +34,10 @@ pub enum Wait {
     Sleep,
     /// Disk latency, which ends at the thread's deadline. Signals do not interrupt it.
     Disk,
+    /// A preemption, which ends at the thread's deadline. Signals do not interrupt it.
+    Preempted,
+    /// The next task of the JVM agent's thread.
+    Agent,
     /// A state change of a child process.
     Child,
     /// A change of a System V object, or the other end of a named pipe.
@@ -61,7 +66,22 @@ pub struct Thread {
     /// The thread's ID in Linux.
     pub native_id: i32,
     pub name: Vec<u8>,
+    /// Whether the program has set the name. Otherwise the thread has inherited it.
+    pub is_named: bool,
+    /// Whether the thread belongs to a JVM.
+    pub is_in_jvm: bool,
+    /// Whether the process's first thread created this one. In a JVM, it runs `main`.
+    pub is_second: bool,
     pub wait: Wait,
+    /// Whether the thread lets the next thread that it wakes run first. A preempted thread does
+    /// that, because the other thread may have waited for its lock in the meantime.
+    pub yields_on_wake: bool,
+    /// The number of times that the thread has passed a site in a spin loop since it last blocked.
+    pub spin_passes: u64,
+    /// Whether the thread's current wait has been reported as part of a deadlock.
+    pub is_deadlocked: bool,
+    /// The text that an agent is assembling, or the class file that it is about to take.
+    pub agent_buffer: Vec<u8>,
     /// When the current wait times out, or `None` if it has no timeout.
     pub deadline: Option<Deadline>,
     /// Why the last wait ended.
@@ -118,6 +138,7 @@ pub struct Image {
     pub free_stacks: Vec<Stack>,
     /// The `madvise` settings to apply again in a branch. Empty unless the program is frozen.
     pub lifted_advice: Vec<Advice>,
+    pub instrumentation: Instrumentation,
 }
 
 /// The attributes that a child inherits.

@@ -63,6 +63,13 @@ pub struct Scheduler {
     busy_time_ns: u64,
 }
 
+impl Scheduler {
+    /// Forgets for how long the program has run without blocking.
+    pub fn restart_busy_period(&mut self) {
+        (self.busy_calls, self.busy_time_ns) = (0, 0);
+    }
+}
+
 /// The value of [`Thread::parking`] that lets the thread run. `arch::wake_and_exit` stores it too.
 const RUN: u32 = 1;
 /// The value of [`Thread::parking`] that makes the thread save its registers for a checkpoint.
@@ -151,6 +158,7 @@ impl Task {
         let serial = self.next_serial();
         let thread = self.thread();
         (thread.wait, thread.deadline, thread.wait_serial) = (wait, deadline, serial);
+        (thread.yields_on_wake, thread.spin_passes) = (false, 0);
         self.switch(None);
         self.thread().woken
     }
@@ -176,6 +184,11 @@ impl Task {
     /// Runs another thread if one is runnable.
     pub fn yield_now(self) {
         self.switch(Some(self.tid));
+    }
+
+    /// Runs the runnable thread with the highest priority, which may be the calling thread.
+    pub fn reschedule(self) {
+        self.switch(None);
     }
 
     /// Runs the next thread, and returns when the calling thread is scheduled again. The thread
@@ -211,7 +224,10 @@ impl Task {
                 thread.wake(reason);
                 return Parking::of(thread);
             }
-            (self.scheduler.busy_calls, self.scheduler.busy_time_ns) = (0, 0);
+            self.scheduler.restart_busy_period();
+            if deadline == u64::MAX {
+                self.check_standstill();
+            }
             if deadline < self.link.horizon_ns {
                 self.now = self.now.max(deadline);
                 self.fire_timers();
@@ -224,7 +240,7 @@ impl Task {
     /// Returns the runnable thread with the highest priority and the reason why it can run, or
     /// `None` if all are blocked. Also returns the earliest deadline of the blocked threads, or
     /// `u64::MAX` if they have none. Priorities are pseudorandom, except that `yielding` has the
-    /// lowest.
+    /// lowest and a JIT compiler has the highest.
     pub fn scan_threads(self, yielding: Option<Pid>) -> (Option<(Pid, Woken)>, u64) {
         let (mut next, mut best_rank, mut deadline) = (None, u64::MAX, u64::MAX);
         let (mut pid, mut process) = (INIT, &self.processes[&INIT]);
@@ -241,6 +257,8 @@ impl Task {
             };
             let rank = if Some(tid) == yielding {
                 u64::MAX
+            } else if thread.is_in_jvm && self.may_be_compiler(tid) {
+                0
             } else {
                 self.decision_hash(PRIORITY, tid, self.now)
             };
@@ -260,7 +278,7 @@ impl Task {
             Wait::Files(files) if files.iter().any(is_ready) => Some(Woken::Event),
             _ if self.has_passed(thread.deadline) => Some(Woken::Timeout),
             _ if process.killed_by.is_some() => Some(Woken::Signal),
-            Wait::Disk => None,
+            Wait::Disk | Wait::Preempted => None,
             _ if self.deliverable_signals(tid, thread, process) != 0 => Some(Woken::Signal),
             _ => None,
         }
@@ -357,7 +375,8 @@ impl Task {
         )
     }
 
-    /// Preempts the thread at the configured rate, to expose race conditions.
+    /// Switches threads at the rate `Setup::switches`. Unlike a preemption at a site, this takes no
+    /// virtual time.
     pub fn preemption_point(mut self) {
         if self.setup.switches == 0 || self.scheduler.frozen {
             return;

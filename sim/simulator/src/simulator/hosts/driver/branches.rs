@@ -4,7 +4,6 @@
 
 use crate::simulator::hosts::Host;
 use crate::simulator::hosts::launch::HOST_DIRECTORY;
-use crate::simulator::hosts::programs::preemptions_per_mille;
 use crate::simulator::hosts::zookeeper::{tune_compiler, warm_up_requests};
 use crate::simulator::{CheckpointUse, Simulator};
 use crate::spec::random::Stream;
@@ -90,18 +89,12 @@ impl Simulator {
 
     /// Derives the thread schedules and random bytes of all real processes from `seed`.
     pub(in crate::simulator) fn reseed_hosts(&mut self, seed: u64) {
-        let servers = self.servers.len();
         let machines = self.hosts.iter_mut().flat_map(|hosts| &mut hosts.machines);
         for (host, machine) in machines.enumerate() {
             if let Some(machine) = machine {
-                // The number of preemptions per 1,000 system calls. Real servers get none.
-                let switches = match host < servers {
-                    true => 0,
-                    false => preemptions_per_mille(seed),
-                };
-                let mut stream = Stream::new(seed, streams::BRANCH_HOST, host as u64);
-                machine.reseed(stream.next_u64(), switches);
+                machine.reseed(Stream::new(seed, streams::BRANCH_HOST, host as u64).next_u64());
             }
         }
+        self.update_random_preemptions();
     }
 }

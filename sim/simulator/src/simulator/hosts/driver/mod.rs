@@ -16,11 +16,13 @@
 mod backend;
 mod branches;
 mod client_port;
+mod deadlocks;
 mod debugging;
 mod disks;
 mod names;
 mod output;
 mod peer_connections;
+mod preemptions;
 mod program_effects;
 mod properties;
 mod quorum;
@@ -255,9 +257,10 @@ impl Simulator {
         }
     }
 
-    /// Applies a datagram or a socket option. Other events are only diagnostics and
-    /// are ignored.
+    /// Applies a datagram or a socket option, or reports an event of the host's threads. Other
+    /// events are only diagnostics and are ignored.
     fn perform_event(&mut self, host: HostId, event: GuestEvent) {
+        self.observe_threads(host, &event);
         let now = self.now;
         let Hosts {
             network,
@@ -310,9 +313,10 @@ impl Simulator {
         let (address, names) = (hosts.network.address(host), self.hosts_file(host));
         let capture = self.recorder.trace().capture.clone();
         self.set_debugger_variable(host);
+        self.update_random_preemptions();
         let machine = self.host(host);
         (machine.launch.address, machine.launch.names) = (address, names);
-        let started = machine.start(now.plus(delay_us), capture);
+        let started = machine.start(now, now.plus(delay_us), capture);
         if let Err(Error::Unfit(reason)) = &started {
             self.report_limitation(host, reason.clone());
         }
@@ -415,9 +419,10 @@ impl Simulator {
         }
     }
 
-    /// Makes half-open connections respond with resets. Call it when all faults end. The `reset`
-    /// fault that makes a connection half-open has no duration, so nothing else undoes it.
+    /// Makes half-open connections respond with resets, and ends the preemptions. Call it when all
+    /// faults end. These faults have no duration, so nothing else undoes them.
     pub(in crate::simulator) fn heal_hosts(&mut self) {
         self.change_network(Network::clear_blackholes);
+        self.heal_preemptions();
     }
 }

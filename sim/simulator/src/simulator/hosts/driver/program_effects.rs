@@ -68,9 +68,11 @@ impl Simulator {
     pub(crate) fn finish_programs(&mut self) {
         let (now, has_begun) = (self.now, !self.hosts().programs.has_failed_to_start);
         self.abandon_rolling_restarts();
+        self.heal_preemptions();
         self.warn_of_file_races();
         for host in self.program_hosts() {
             self.finish_output(host);
+            self.confirm_deadlock(host);
             let unit = self.unit(host);
             let failure = match (unit.options.kind, unit.phase) {
                 (Some(ProgramKind::Service), phase)
@@ -92,7 +94,9 @@ impl Simulator {
             {
                 self.report(host, event);
             }
-            for warning in self.unit(host).traffic.warnings() {
+            let unit = self.unit(host);
+            let late = std::mem::take(&mut unit.late_warnings);
+            for warning in unit.traffic.warnings().into_iter().chain(late) {
                 self.warn(host, warning);
             }
         }

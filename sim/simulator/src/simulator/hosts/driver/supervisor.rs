@@ -223,6 +223,7 @@ impl Simulator {
     /// otherwise schedules a restart or records the final exit.
     pub(super) fn program_exited(&mut self, host: HostId, end: ProgramEnd) {
         let (now, has_succeeded) = (self.now, end == ProgramEnd::Exited(0));
+        self.unit(host).deadlock.take_if(|_| has_succeeded);
         self.stop_unit(host, Unsynced::Kept);
         if matches!(self.unit(host).phase, Phase::Stopping(_)) {
             self.replace_pod(host);
@@ -264,6 +265,7 @@ impl Simulator {
             .stop_host(host, unsynced)
             .filter(|_| unsynced != Unsynced::Kept);
         self.close_ensemble_connections(host);
+        self.confirm_deadlock(host);
         let now = self.now;
         self.hosts().programs.peer_connections.stop(now, host);
         self.record_unfinished_lines(host, |_| true);

@@ -14,8 +14,9 @@ use super::identity::Identity;
 use super::name_server;
 use crate::environment::setup_error::SetupError;
 use crate::spec::random::Stream;
-use crate::spec::{FileSystem, Plan};
+use crate::spec::{Action, FileSystem, Plan};
 use std::path::Path;
+use std::time::Duration;
 use std::{env, fs, io};
 use zabsim_programs::{DiskSetup, IpFamily, Launch, Options};
 
@@ -62,6 +63,8 @@ pub(super) fn new_host(
     };
     let identity = Identity::new(seed, name, plan.environment.clock_offset_us_max);
     let mut options = Options::default();
+    options.instruments = plan.has_random_preemptions
+        || (plan.faults.iter()).any(|fault| matches!(fault.action, Action::Preempt { .. }));
     options.machine_id = identity.machine_id;
     options.name_server = (plan.deployment.has_dns()).then_some(*name_server::ADDRESS.ip());
     options.ip_family = match plan.deployment.ip_family.as_str() {
@@ -83,6 +86,21 @@ pub(super) fn new_host(
         Disk::new(files, file_system, crash_stream),
         identity,
     ))
+}
+
+/// Applies a scenario's `cpus` and `watchdog` keys, or their defaults.
+pub(crate) fn set_cpu_limits(
+    launch: &mut Launch,
+    plan: &Plan,
+    cpus: Option<u32>,
+    watchdog_us: Option<u64>,
+) {
+    const WATCHDOG_US_MIN: u64 = 30_000_000;
+    // Grow in large steps, because runs share a checkpoint only if their limits are equal.
+    let default_us = WATCHDOG_US_MIN * plan.safety_us.div_ceil(WATCHDOG_US_MIN).next_power_of_two();
+    let limit = Duration::from_micros(watchdog_us.unwrap_or(default_us));
+    (launch.limits.silence, launch.limits.busy) = (limit, limit);
+    launch.processors = cpus.unwrap_or(launch.processors);
 }
 
 /// Sets an environment variable, replacing any previous value.

@@ -4,30 +4,19 @@
 use super::files::{placed_executable, volume_directory};
 use super::placeholders::Placeholders;
 use crate::simulator::hosts::host::Host;
-use crate::simulator::hosts::launch::{HOST_DIRECTORY, command, new_host, set, set_environment};
+use crate::simulator::hosts::launch::{
+    HOST_DIRECTORY, command, new_host, set, set_cpu_limits, set_environment,
+};
 use crate::spec::programs::ProgramSpec;
 use crate::spec::random::Stream;
-use crate::spec::{Action, HostOptions, Plan, streams};
+use crate::spec::{Action, HostOptions, Plan, ProgramKind, streams};
 use std::path::Path;
-use std::time::Duration;
 use std::{env, io};
 use zabsim_programs::Launch;
-
-/// Thread preemptions per 1,000 system calls. One seed in four uses this rate to expose race
-/// conditions, and the others use zero.
-const PREEMPTIONS_PER_MILLE: u32 = 20;
 
 /// The user ID under which a program runs by default. It is not root, because some programs refuse
 /// to run as root.
 const DEFAULT_USER: u32 = 1_000;
-
-/// Returns the rate at which a run with `seed` preempts the threads of programs.
-pub(crate) fn preemptions_per_mille(seed: u64) -> u32 {
-    match seed % 4 {
-        3 => PREEMPTIONS_PER_MILLE,
-        _ => 0,
-    }
-}
 
 /// Creates the host `name`, with its directory below `root`. `number` is the zero-based index of
 /// this copy among the copies of all programs.
@@ -52,16 +41,13 @@ pub(crate) fn program_host(
         Stream::new(seed, streams::PROGRAM, number),
     );
     launch.seed = stream.next_u64();
-    launch.switches = preemptions_per_mille(seed);
     // The host limits the rate of the output instead.
     launch.limits.output_bytes = u64::MAX;
     if let Some(mib) = options.memory_mib {
         launch.limits.memory_bytes = u64::from(mib) << 20;
         host.has_chosen_memory = true;
     }
-    if let Some(limit) = options.watchdog_us.map(Duration::from_micros) {
-        (launch.limits.silence, launch.limits.busy) = (limit, limit);
-    }
+    set_cpu_limits(launch, plan, options.cpus, options.watchdog_us);
     // Always use ten digits. The length of the environment affects memory addresses, and it should
     // not vary with the seed.
     let hash_seed = 1_000_000_000 + stream.below(3_000_000_000);
@@ -73,6 +59,8 @@ pub(crate) fn program_host(
             .push((Path::new(HOST_DIRECTORY).join(volume), real));
     }
     host.options.user = Some(options.user.unwrap_or(DEFAULT_USER));
+    // No fault applies to such a host, so its code needs no sites.
+    host.options.instruments &= !options.protected && options.kind != Some(ProgramKind::Check);
     host.options.unbuffered_text = true;
     host.shares_files = !options.volumes.is_empty();
     // A crash rolls back what ran ahead, and a random fault may as well be late.

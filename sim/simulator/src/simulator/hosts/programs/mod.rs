@@ -13,7 +13,7 @@ mod taps;
 mod traffic;
 
 pub(crate) use files::{check_files, placed_executable, provision, update_address};
-pub(crate) use launch::{configure, preemptions_per_mille, program_host};
+pub(crate) use launch::{configure, program_host};
 pub(crate) use placeholders::Placeholders;
 pub(crate) use security::load_security;
 pub(crate) use taps::{Tap, add_pollers, log_streams, tap_files};
@@ -142,6 +142,10 @@ pub(crate) struct Unit {
     pub(crate) bit_rot: Vec<usize>,
     /// The warnings that were already reported.
     pub(crate) warnings: BTreeSet<String>,
+    /// The start and the description of the processes' current deadlock, if they have one.
+    pub(crate) deadlock: Option<(Time, String)>,
+    /// The warnings to report at the end of the run.
+    pub(crate) late_warnings: Vec<String>,
     /// The pattern of the output line that signals readiness, or `None` if no line does.
     ready_line: Option<Regex>,
     /// The delay before a restart in microseconds, or `None` if the copy does not restart after it
@@ -205,6 +209,8 @@ impl Programs {
                 security: zabsim_security::Security::default(),
                 traffic: traffic::Traffic::default(),
                 warnings: BTreeSet::new(),
+                deadlock: None,
+                late_warnings: Vec::new(),
                 ready_line: ready_line.clone(),
                 restart_us: spec.restart_us,
             }));

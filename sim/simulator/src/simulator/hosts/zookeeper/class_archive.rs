@@ -115,7 +115,7 @@ fn loaded_classes(command: &[String], base_path: &Path, run: RunOnce) -> io::Res
         format!("-XX:DumpLoadedClassList={}", list("{id}").display()),
     );
     let mut plan = Plan::of(3, 1);
-    plan.safety_us = TRAINING_US;
+    (plan.safety_us, plan.has_random_preemptions) = (TRAINING_US, false);
     plan.ensemble.real_servers = Some(RealServerSettings::new(ServerProgram::Command(command)));
     let training: Program = Box::new(|context| {
         Box::pin(async move {

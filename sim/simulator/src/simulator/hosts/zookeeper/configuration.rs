@@ -6,7 +6,9 @@ use super::members;
 use super::placeholders::placeholders;
 use super::release::{executable, resolve_class_path};
 use crate::simulator::hosts::host::Host;
-use crate::simulator::hosts::launch::{CLIENT_PORT, command, new_host, set_environment};
+use crate::simulator::hosts::launch::{
+    CLIENT_PORT, command, new_host, set_cpu_limits, set_environment,
+};
 use crate::spec::random::Stream;
 use crate::spec::streams;
 use crate::spec::{Plan, RealServerSettings, ServerProgram};
@@ -52,6 +54,7 @@ pub(crate) fn server_hosts(
         let values = placeholders(directory, server);
         host.launch.seed = Stream::new(seed, streams::REAL_SERVER, server as u64).next_u64();
         host.launch.limits.output_bytes = u64::MAX;
+        set_cpu_limits(&mut host.launch, plan, settings.cpus, settings.watchdog_us);
         host.launch.command = command(&argv, &values, &here);
         set_environment(&mut host.launch, &settings.environment, &values);
         Ok(host)

@@ -98,14 +98,19 @@ impl Task {
     pub fn set_thread_name(mut self, tid: Pid, name: &[u8]) {
         if let Some(thread) = self.threads.get_mut(&tid) {
             thread.name = name[..name.len().min(NAME_SIZE - 1)].to_vec();
+            thread.is_named = true;
         }
     }
 
     pub fn prctl(mut self, arguments @ [option, value, ..]: [usize; 6]) -> SysResult {
         match option {
             PR_SET_NAME => {
+                let had_priority = self.may_be_compiler(self.tid);
                 self.set_thread_name(self.tid, &user::string(value)?);
                 native!(prctl, option, value)?;
+                if had_priority {
+                    self.reschedule();
+                }
             }
             PR_GET_NAME => {
                 user::write(value, [0u8; NAME_SIZE])?;

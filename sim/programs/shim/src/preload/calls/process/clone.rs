@@ -97,13 +97,16 @@ impl Task {
             user::write(parent_tid, child)?;
         }
         self.last_pid = child;
-        if !is_thread {
-            self.copy_process(child, flags);
+        match is_thread {
+            true => self.process().image.instrumentation.on_new_thread(),
+            false => self.copy_process(child, flags),
         }
         let parent = &self.threads[&self.tid];
         let thread = Thread {
             pid: if is_thread { self.pid } else { child },
             name: parent.name.clone(),
+            is_in_jvm: parent.is_in_jvm && is_thread,
+            is_second: self.tid == self.pid,
             mask: parent.mask,
             alternate_stack: if is_thread {
                 Stack::default()

@@ -5,6 +5,7 @@ use super::sanitizers::add_default_options;
 use crate::preload::calls::fs::path::{Path, file_name};
 use crate::preload::calls::signal::{DEFAULT, IGNORE};
 use crate::preload::kernel::process::Image;
+use crate::preload::preemption::Instrumentation;
 use crate::preload::prelude::*;
 use crate::preload::sys::context::Action;
 use crate::preload::sys::elf::Executable;
@@ -194,7 +195,8 @@ impl Task {
         let canonical = fs::read_link(AT_FDCWD, &fs::descriptor_path(executable.file.0))?;
         let java_option = variable(&environment, format!("{JAVA_OPTION_VARIABLE}=").as_bytes());
         // Add `java_option` only once, because `java` may execute itself with the same arguments.
-        if file_name(&canonical) == b"java"
+        let is_jvm = file_name(&canonical) == b"java";
+        if is_jvm
             && !java_option.is_empty()
             && arguments.iter().all(|argument| argument != java_option)
         {
@@ -204,12 +206,19 @@ impl Task {
         if is_sanitized {
             add_default_options(&mut environment);
         }
+        let is_preloaded = self.can_preload(&executable, &environment)? && !is_sanitized;
+        match (is_jvm && self.setup.instruments, is_preloaded) {
+            (true, true) => self.add_jvm_agent(&mut arguments, &environment),
+            (true, false) => self.warn_of_missing_sites("this JVM cannot load the agent"),
+            (false, _) => {}
+        }
         let mut exec = PendingExec {
             image: Image {
                 executable: self.visible_path(&canonical),
                 arguments: StringArray::new(&arguments).bytes,
                 environment: StringArray::new(&environment).bytes,
                 is_sanitized,
+                instrumentation: Instrumentation::new(is_jvm),
                 ..Image::default()
             },
             name: file_name(&name).to_vec(),
@@ -217,7 +226,7 @@ impl Task {
             ..PendingExec::default()
         };
         let shim = format!("/proc/self/fd/{}", reserved::LIBRARY).into_bytes();
-        if self.can_preload(&executable, &environment)? && !is_sanitized {
+        if is_preloaded {
             // Append a new `LD_PRELOAD`, because the dynamic linker uses the last definition.
             environment.push(
                 [
@@ -293,6 +302,8 @@ impl Task {
         self.tid = pid;
         self.record_native_ids();
         self.set_thread_name(pid, &exec.name);
+        let thread = self.thread();
+        (thread.is_named, thread.is_in_jvm) = (false, exec.image.instrumentation.is_jvm());
         self.resume_vfork_parent();
         // Delete the POSIX timers. Built-in timers, which have negative IDs, survive `execve`.
         self.timers

@@ -49,7 +49,7 @@ impl Task {
     }
 
     /// Returns the IDs of the running process's threads.
-    pub(super) fn thread_ids(self) -> Vec<Pid> {
+    pub fn thread_ids(self) -> Vec<Pid> {
         self.threads_of(self.pid).map(|(tid, _)| tid).collect()
     }
 

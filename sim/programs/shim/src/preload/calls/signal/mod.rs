@@ -288,6 +288,7 @@ impl Task {
         if restart {
             context.restart_call();
         }
+        self.update_instrumentation();
     }
 
     /// Restores the signal mask that a call such as `ppoll` replaced temporarily.

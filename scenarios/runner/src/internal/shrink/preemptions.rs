@@ -1,0 +1,55 @@
+//! Replaces a run's random preemptions with `preempt` faults, which the shrinker can remove one by
+//! one.
+
+use std::ops::Range;
+use zabsim_format::internal::edit::remove;
+use zabsim_format::internal::format::Scenario;
+use zabsim_simulator::internal::spec::{Action, Fault, HostTarget, Target, Trigger};
+use zabsim_types::internal::RANDOM_PREFIX;
+use zabsim_types::timeline::Preemption;
+use zabsim_types::{ServerId, Time};
+
+/// Returns the scenario with a fault for each of `preemptions`, and without random ones. Each
+/// preemption comes with the name of its host.
+pub(super) fn with_listed(scenario: &Scenario, preemptions: &[(String, Preemption)]) -> Scenario {
+    let mut out = scenario.clone();
+    out.plan.has_random_preemptions = false;
+    for (number, (host, preemption)) in (1..).zip(preemptions) {
+        let Some(script) = &preemption.random else {
+            continue;
+        };
+        let mut servers = (1..=scenario.plan.ensemble.servers()).map(|id| ServerId(id as u8));
+        let server = servers.find(|id| id.to_string() == *host);
+        out.plan.faults.push(Fault {
+            label: format!("{RANDOM_PREFIX}preempt-{number}"),
+            // A host that runs ahead can be preempted just after the faults have ended.
+            trigger: Trigger::At(Time(
+                script.at_us.min(scenario.plan.safety_us.saturating_sub(1)),
+            )),
+            action: Action::Preempt {
+                target: server.map_or(HostTarget::Program(host.clone()).into(), Target::Server),
+                by_us: preemption.duration_us,
+                site: Some(preemption.site.as_str().into()),
+                thread: script.thread.as_deref().map(Into::into),
+                skip: script.skip,
+            },
+            lasts_us: None,
+            generated: true,
+        });
+    }
+    out
+}
+
+/// Returns the number of `preempt` faults at the end of the scenario's list.
+pub(super) fn count(scenario: &Scenario) -> usize {
+    let last_first = scenario.plan.faults.iter().rev();
+    last_first
+        .take_while(|it| matches!(it.action, Action::Preempt { .. }))
+        .count()
+}
+
+/// Returns the scenario without a range of the faults that [`count`] counts.
+pub(super) fn without(scenario: &Scenario, range: Range<usize>) -> Scenario {
+    let first = scenario.plan.faults.len() - count(scenario);
+    remove::without_faults(scenario, first + range.start..first + range.end)
+}

@@ -1,0 +1,164 @@
+//! The interface between the shim's kernel and its *agents*, the parts that a JVM or CPython calls.
+//!
+//! An agent runs on the program's stack like the program's own code, so it must not allocate or
+//! access the shim's heap. It reads one *flag* for each site, which is 0 while the site is armed,
+//! and makes pseudo system calls for everything else.
+
+use super::sites::SiteIndex;
+use crate::preload::prelude::*;
+use crate::preload::sys::arch;
+
+/// The maximum number of sites that have a flag.
+pub(super) const FLAGS_MAX: usize = 1 << 22;
+
+/// The virtual time that [`op::COMPUTE`] takes, in nanoseconds.
+const COMPUTE_NS: u64 = MILLISECOND;
+/// The time between two returns of [`op::WAIT`], in nanoseconds.
+const WAIT_NS: u64 = SECOND;
+
+/// The numbers of the pseudo system calls. Each thread has its own *buffer* in the shim.
+pub(super) mod op {
+    /// Maps the flags if necessary, and returns their address.
+    pub const FLAGS: usize = 0x7a10;
+    /// Passes the site with this index, and returns the duration of its preemption or 0.
+    pub const PASS: usize = 0x7a11;
+    /// Stops the thread for the duration that `PASS` returned.
+    pub const PREEMPT: usize = 0x7a12;
+    /// Accounts for a long computation.
+    pub const COMPUTE: usize = 0x7a13;
+    /// Appends a C string to the agent's buffer.
+    pub const APPEND: usize = 0x7a14;
+    /// Moves the agent's buffer to an address.
+    pub const TAKE: usize = 0x7a15;
+    /// Instruments a class file into the agent's buffer. Returns its length, or 0 for no change.
+    pub const INSTRUMENT_CLASS: usize = 0x7a16;
+    /// Puts the class that reads the flags into the agent's buffer, and returns its length.
+    pub const SITES_CLASS: usize = 0x7a17;
+    /// Reports whether the JVM's agent works.
+    pub const JVM_STARTED: usize = 0x7a18;
+    /// Waits for a while. Returns 1 if the shim needs the stack of a stalled thread.
+    pub const WAIT: usize = 0x7a19;
+    /// Reports the deadlock that the agent's buffer describes. An empty buffer retracts it.
+    pub const DEADLOCK: usize = 0x7a1a;
+    /// Ends the stalled program. The agent's buffer has the stack.
+    pub const STALLED: usize = 0x7a1b;
+    /// Returns the index of the site at a file name and a line, or `FLAGS_MAX` if there is none.
+    pub const PYTHON_SITE: usize = 0x7a1c;
+    /// Ends the `WAIT` of the process's agent.
+    pub const WAKE: usize = 0x7a1d;
+}
+
+pub fn is_agent_call(call: usize) -> bool {
+    (op::FLAGS..=op::WAKE).contains(&call)
+}
+
+/// Makes a pseudo system call from an agent.
+pub(super) fn call(number: usize, first: usize, second: usize) -> usize {
+    arch::intercepted_syscall(number, first, second, 0)
+}
+
+impl Task {
+    /// Handles a pseudo system call of an agent.
+    pub fn agent_call(mut self, call: usize, [first, second, ..]: [usize; 6]) -> SysResult {
+        self.publish_progress();
+        match call {
+            op::FLAGS => return self.map_flags(),
+            op::PASS if first < self.preemptions.sites.len() => {
+                return Ok(self.decide_preemption(first).unwrap_or(0) as usize);
+            }
+            op::PREEMPT => self.preempt(first as u64),
+            op::COMPUTE => self.advance(COMPUTE_NS),
+            op::APPEND => self.thread().agent_buffer.extend(user::string(first)?),
+            op::TAKE => return user::write_slice(first, &self.take_agent_buffer()),
+            op::INSTRUMENT_CLASS => {
+                let class = self.instrument_class(&user::read_slice(first, second)?);
+                self.thread().agent_buffer = class.unwrap_or_default();
+                return Ok(self.thread().agent_buffer.len());
+            }
+            op::SITES_CLASS => {
+                let class = super::jvm::sites_class(self.map_flags()?);
+                self.thread().agent_buffer = class;
+                return Ok(self.thread().agent_buffer.len());
+            }
+            op::JVM_STARTED if first == 1 => self.report_instrumentation("JVM agent 1"),
+            op::JVM_STARTED => self.warn_of_missing_sites("the agent needs HotSpot 9 or newer"),
+            op::WAIT => {
+                self.block(Wait::Agent, Some(self.after(WAIT_NS)));
+                return Ok(self.instrumentation().pending_stall.is_some().into());
+            }
+            op::WAKE => _ = self.wake_agent(),
+            op::DEADLOCK if self.thread().agent_buffer.is_empty() => self.retract_deadlock(),
+            op::DEADLOCK => {
+                // The JVM prefixes a frame with the name of the application's class loader.
+                let cycle = String::from_utf8_lossy(&self.take_agent_buffer()).replace("app//", "");
+                self.report_deadlock(cycle, true);
+            }
+            op::STALLED => {
+                let stack = String::from_utf8_lossy(&self.take_agent_buffer()).replace("app//", "");
+                let reason = self.instrumentation().pending_stall.take().ok_or(EINVAL)?;
+                self.queue_output(reason);
+                self.flush_report();
+                self.finish(Output::Stack { stack })
+            }
+            op::PYTHON_SITE => return Ok(self.python_site(&user::string(first)?, second)),
+            _ => return Err(EINVAL),
+        }
+        Ok(0)
+    }
+
+    fn take_agent_buffer(mut self) -> Vec<u8> {
+        std::mem::take(&mut self.thread().agent_buffer)
+    }
+
+    fn map_flags(mut self) -> SysResult {
+        if let Some(address) = self.instrumentation().flags {
+            return Ok(address);
+        }
+        let (protection, flags) = (PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS);
+        let address = native!(mmap, 0, FLAGS_MAX, protection, flags, -1i32)?;
+        let state = self.instrumentation();
+        (state.flags, state.applied_changes) = (Some(address), 0);
+        Ok(address)
+    }
+
+    pub(super) fn set_flag(mut self, index: SiteIndex, is_armed: bool) {
+        if let Some(flags) = self.instrumentation().flags.filter(|_| index < FLAGS_MAX) {
+            let _ = user::write(flags + index, u8::from(!is_armed));
+        }
+    }
+
+    /// Wakes the thread of the running process's agent. Returns `false` if none is waiting.
+    fn wake_agent(mut self) -> bool {
+        let pid = self.pid;
+        let mut threads = self.threads.values_mut();
+        let agent = threads.find(|it| it.pid == pid && it.wait == Wait::Agent);
+        agent.map(|agent| agent.wake(Woken::Event)).is_some()
+    }
+
+    /// Asks the JVM's agent to end the program with `reason` and a Java stack. The stalled thread
+    /// must continue, because the JVM reads a stack only at a safepoint. Returns `false` if there
+    /// is no such agent, or if it has already been asked.
+    pub fn request_java_stack(mut self, reason: &Output) -> bool {
+        if !self.wake_agent() {
+            return false;
+        }
+        self.instrumentation().pending_stall = Some(reason.clone());
+        self.scheduler.restart_busy_period();
+        self.publish_progress();
+        // The JVM's own threads need this time to request the safepoint.
+        self.block(Wait::Sleep, Some(self.after(MILLISECOND)));
+        true
+    }
+
+    /// Reports how the running process's code is instrumented.
+    pub(super) fn report_instrumentation(self, method: &str) {
+        let method = method.into();
+        self.queue_event_once(Event::Instrumented { method });
+    }
+
+    /// Warns that the running process's code has no sites, because of `reason`.
+    pub fn warn_of_missing_sites(self, reason: &str) {
+        let message = format!("threads are preempted only at system calls, because {reason}");
+        self.queue_event_once(Event::Warning { message });
+    }
+}

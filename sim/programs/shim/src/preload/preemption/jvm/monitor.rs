@@ -1,0 +1,158 @@
+//! The agent's thread in a JVM. It looks for deadlocks once a second, and supplies the stack of a
+//! stalled thread.
+
+use super::super::agent::{call, op};
+use super::jni::{Env, Member, Object, Tools};
+use std::ffi::CStr;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+// The bits of a thread's state.
+const RUNNABLE: i32 = 0x4;
+const WAITING_INDEFINITELY: i32 = 0x10;
+const BLOCKED_ON_MONITOR: i32 = 0x400;
+const IN_NATIVE: i32 = 0x40_0000;
+
+/// The maximum number of frames in the stack of a stalled thread.
+const FRAMES_MAX: usize = 64;
+
+const THREAD: &CStr = c"java/lang/Thread";
+const BEAN: &CStr = c"java/lang/management/ThreadMXBean";
+const INFO: &CStr = c"java/lang/management/ThreadInfo";
+const TEXT: &CStr = c"()Ljava/lang/String;";
+const STACK: &CStr = c"()[Ljava/lang/StackTraceElement;";
+const BLOCKER: Member = (THREAD, c"parkBlocker", c"Ljava/lang/Object;");
+const OWNER: Member = (
+    c"java/util/concurrent/locks/AbstractOwnableSynchronizer",
+    c"exclusiveOwnerThread",
+    c"Ljava/lang/Thread;",
+);
+
+static IS_EXITING: AtomicBool = AtomicBool::new(false);
+
+pub fn start(tools: Tools, env: Env) -> Option<()> {
+    let constructor = (
+        THREAD,
+        c"<init>",
+        c"(Ljava/lang/ThreadGroup;Ljava/lang/String;)V",
+    );
+    let arguments = [tools.system_thread_group()?, env.string(c"zabsim")?];
+    tools.run_thread(env.construct(constructor, &arguments)?, run)
+}
+
+/// Ends the thread. An exiting JVM would otherwise wait 300 ms for it.
+pub extern "C" fn stop(_: Tools, _: Env) {
+    IS_EXITING.store(true, Relaxed);
+    call(op::WAKE, 0, 0);
+}
+
+extern "C" fn run(tools: Tools, env: Env, _: usize) {
+    let mut has_deadlock = false;
+    while call(op::WAIT, 0, 0) == 0 {
+        if IS_EXITING.load(Relaxed) {
+            return;
+        }
+        env.scoped(|| {
+            let deadlock = find_deadlock(tools, env);
+            if std::mem::replace(&mut has_deadlock, deadlock.is_some()) != deadlock.is_some() {
+                deadlock.inspect(|threads| append_deadlock(env, *threads));
+                call(op::DEADLOCK, 0, 0);
+            }
+        });
+    }
+    append_running_stack(tools, env);
+    call(op::STALLED, 0, 0);
+}
+
+fn append(text: &CStr) {
+    call(op::APPEND, text.as_ptr() as usize, 0);
+}
+
+/// Returns the array of the `ThreadInfo`s of the deadlocked threads, if there are any.
+fn find_deadlock(tools: Tools, env: Env) -> Option<Object> {
+    let waits_for_lock = |thread: &&Object| match tools.thread_state(**thread) {
+        state if state & BLOCKED_ON_MONITOR != 0 => true,
+        state if state & WAITING_INDEFINITELY == 0 => false,
+        _ => (env
+            .field(**thread, BLOCKER)
+            .and_then(|it| env.field(it, OWNER)))
+        .is_some(),
+    };
+    // The JVM's own search loads many classes, so use it only if a cycle is possible.
+    tools.with_threads(|threads| threads.iter().filter(waits_for_lock).nth(1).copied())?;
+    let bean = env.call_static(
+        (
+            c"java/lang/management/ManagementFactory",
+            c"getThreadMXBean",
+            c"()Ljava/lang/management/ThreadMXBean;",
+        ),
+        &[],
+    )?;
+    let ids = env.call(bean, (BEAN, c"findDeadlockedThreads", c"()[J"), &[])?;
+    let get_info = (
+        BEAN,
+        c"getThreadInfo",
+        c"([JI)[Ljava/lang/management/ThreadInfo;",
+    );
+    let threads = env.call(bean, get_info, &[ids, FRAMES_MAX])?;
+    // The JVM also counts a cycle that a timeout will end.
+    let value_of = (
+        c"java/lang/Thread$State",
+        c"valueOf",
+        c"(Ljava/lang/String;)Ljava/lang/Thread$State;",
+    );
+    let timed = env.call_static(value_of, &[env.string(c"TIMED_WAITING")?])?;
+    let get_state = (INFO, c"getThreadState", c"()Ljava/lang/Thread$State;");
+    let mut states = env
+        .elements(threads)
+        .filter_map(|info| env.call(info, get_state, &[]));
+    (!states.any(|state| env.is_same(state, timed))).then_some(threads)
+}
+
+/// Returns the innermost frame of a stack that is not in a named module, as the JDK's frames are.
+fn first_own_frame(env: Env, stack: Object) -> Option<Object> {
+    let module = (c"java/lang/StackTraceElement", c"getModuleName", TEXT);
+    env.elements(stack)
+        .find(|frame| env.call(*frame, module, &[]).is_none())
+}
+
+/// Describes the deadlock of the threads in an array of `ThreadInfo`s.
+fn append_deadlock(env: Env, threads: Object) {
+    let append_text = |info, getter| env.append(env.call(info, (INFO, getter, TEXT), &[])?);
+    for (number, info) in env.elements(threads).enumerate() {
+        append(if number == 0 {
+            c"thread "
+        } else {
+            c"; thread "
+        });
+        append_text(info, c"getThreadName");
+        append(c" waits");
+        let stack = env.call(info, (INFO, c"getStackTrace", STACK), &[]);
+        if let Some(frame) = stack.and_then(|stack| first_own_frame(env, stack)) {
+            append(c" in ");
+            env.append(frame);
+        }
+        append(c" for ");
+        append_text(info, c"getLockName");
+        append(c", which thread ");
+        append_text(info, c"getLockOwnerName");
+        append(c" holds");
+    }
+}
+
+/// Appends the stack of a thread that is executing Java code, with one frame on each line.
+fn append_running_stack(tools: Tools, env: Env) -> Option<()> {
+    let stack = tools.with_threads(|threads| {
+        let is_running =
+            |it: &&Object| tools.thread_state(**it) & (RUNNABLE | IN_NATIVE) == RUNNABLE;
+        let stack = |it: &Object| env.call(*it, (THREAD, c"getStackTrace", STACK), &[]);
+        let stacks = || threads.iter().filter(is_running).filter_map(stack);
+        // The JVM's service threads count as runnable too, but have at most three frames.
+        (stacks().find(|stack| first_own_frame(env, *stack).is_some()))
+            .or_else(|| stacks().find(|stack| env.elements(*stack).nth(3).is_some()))
+    })?;
+    for frame in env.elements(stack).take(FRAMES_MAX) {
+        env.append(frame);
+        append(c"\n");
+    }
+    Some(())
+}

@@ -1,0 +1,327 @@
+//! The agent for CPython 3.9 and newer. Its sites are the lines that call a function.
+//!
+//! CPython can switch threads when a Python function starts and after a C function returns. A
+//! profile function sees exactly those moments, so it never splits an operation that the GIL makes
+//! atomic. It preempts a thread by releasing the GIL for the duration.
+//!
+//! Profiling slows the interpreter, so the agent stops after a number of calls. To start again, it
+//! needs a thread that holds the GIL. A *hook*, which is a breakpoint on a function that releases
+//! the GIL, provides one.
+#![allow(unsafe_code, reason = "calls into CPython")]
+
+use super::agent::{FLAGS_MAX, call, op};
+use super::breakpoints::{HLT, make_writable, patch};
+use super::sites::{Place, SiteIndex, Weight};
+use crate::preload::prelude::*;
+use crate::preload::sys::PAGE;
+use crate::preload::sys::context::Context;
+use crate::protocol::{SiteName, hash_name};
+use std::ffi::{CStr, c_char};
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+/// The number of calls that the agent sees in each period, and after each new thread.
+const CALLS_MAX: usize = 20_000;
+/// The number of entries in [`SITE_CACHE`].
+const CACHE_SIZE: usize = 4096;
+/// The maximum number of frames in a stack trace.
+const FRAMES_MAX: usize = 64;
+/// `PyTrace_CALL`.
+const CALL: i32 = 0;
+/// `PyTrace_C_RETURN`.
+const C_RETURN: i32 = 6;
+
+/// A `PyObject *` or another pointer of CPython.
+type Object = usize;
+type Profiler = Option<extern "C" fn(Object, Object, i32, Object) -> i32>;
+
+/// Declares the functions of CPython as weak symbols, which are null in other programs.
+macro_rules! python_api {
+    ($($field:ident $symbol:literal: fn($($argument:ty),*) $(-> $result:ty)?;)*) => {
+        #[repr(C)]
+        struct Api {
+            $($field: Option<extern "C" fn($($argument),*) $(-> $result)?>,)*
+        }
+        std::arch::global_asm!(
+            ".pushsection .data.rel.ro.zabsim_python, \"aw\"",
+            ".balign 8",
+            ".globl zabsim_python",
+            ".hidden zabsim_python",
+            "zabsim_python:",
+            $(concat!(".weak ", $symbol), concat!(".quad ", $symbol),)*
+            ".popsection",
+        );
+    };
+}
+
+python_api! {
+    save_thread "PyEval_SaveThread": fn(Object) -> Object;
+    release_thread "PyEval_ReleaseThread": fn(Object) -> Object;
+    restore_thread "PyEval_RestoreThread": fn(Object);
+    has_gil "PyGILState_Check": fn() -> i32;
+    audit "PySys_Audit": fn(*const c_char, *const c_char) -> i32;
+    profile_own "PyEval_SetProfile": fn(Profiler, Object);
+    own_thread "PyThreadState_Get": fn() -> Object;
+    profile_all "PyEval_SetProfileAllThreads": fn(Profiler, Object);
+    profile_one "_PyEval_SetProfile": fn(Object, Profiler, Object) -> i32;
+    interpreter "PyInterpreterState_Get": fn() -> Object;
+    first_thread "PyInterpreterState_ThreadHead": fn(Object) -> Object;
+    next_thread "PyThreadState_Next": fn(Object) -> Object;
+    current_frame "PyEval_GetFrame": fn() -> Object;
+    caller "PyFrame_GetBack": fn(Object) -> Object;
+    code "PyFrame_GetCode": fn(Object) -> Object;
+    line "PyFrame_GetLineNumber": fn(Object) -> i32;
+    attribute "PyObject_GetAttrString": fn(Object, *const c_char) -> Object;
+    from_sys "PySys_GetObject": fn(*const c_char) -> Object;
+    call "PyObject_CallNoArgs": fn(Object) -> Object;
+    utf8 "PyUnicode_AsUTF8": fn(Object) -> usize;
+    release "Py_DecRef": fn(Object);
+    error "PyErr_Occurred": fn() -> Object;
+    clear_error "PyErr_Clear": fn();
+    none "_Py_NoneStruct": fn();
+}
+
+unsafe extern "C" {
+    #[link_name = "zabsim_python"]
+    safe static API: Api;
+}
+
+/// The address of the flags.
+static FLAGS: AtomicUsize = AtomicUsize::new(0);
+/// The number of calls until profiling stops.
+static CALLS_LEFT: AtomicUsize = AtomicUsize::new(0);
+/// The code object, the line and the site of recent calls. The GIL protects it.
+static SITE_CACHE: [[AtomicUsize; 3]; CACHE_SIZE] =
+    [const { [const { AtomicUsize::new(0) }; 3] }; CACHE_SIZE];
+
+/// The original first byte of each hooked function, or `None` if it has no breakpoint.
+pub type Hooks = [Option<u8>; 2];
+
+/// Whether the running process is CPython.
+pub fn is_present() -> bool {
+    API.save_thread.is_some()
+}
+
+/// Returns the functions that get a hook.
+fn hooked_functions() -> [Option<extern "C" fn(Object) -> Object>; 2] {
+    [API.save_thread, API.release_thread]
+}
+
+/// Starts profiling, and then calls the hooked function with the index `HOOK`.
+extern "C" fn on_hook<const HOOK: usize>(argument: Object) -> Object {
+    start_profiling();
+    hooked_functions()[HOOK].map_or(0, |function| function(argument))
+}
+
+fn start_profiling() -> Option<()> {
+    // Do not run Python code with an exception pending.
+    let get_profile = Some(API.from_sys?(c"getprofile".as_ptr())).filter(|it| *it != 0)?;
+    if API.error?() != 0 {
+        return None;
+    }
+    let profiler = API.call?(get_profile);
+    API.release?(profiler);
+    if profiler != API.none? as usize || !may_set_profiler()? {
+        return None;
+    }
+    FLAGS.store(call(op::FLAGS, 0, 0), Relaxed);
+    CALLS_LEFT.store(CALLS_MAX, Relaxed);
+    API.profile_own?(Some(on_event), 0);
+    if !has_other_profiler()? {
+        set_all_profilers(Some(on_event));
+    }
+    Some(())
+}
+
+fn stop_profiling() -> Option<()> {
+    if !may_set_profiler()? {
+        CALLS_LEFT.store(usize::MAX, Relaxed);
+    } else if has_other_profiler()? {
+        API.profile_own?(None, 0);
+    } else {
+        set_all_profilers(None);
+    }
+    Some(())
+}
+
+/// Whether the program's audit hooks allow a new profile function.
+fn may_set_profiler() -> Option<bool> {
+    let is_allowed = API.audit?(c"sys.setprofile".as_ptr(), std::ptr::null()) == 0;
+    if !is_allowed {
+        API.clear_error?();
+    }
+    Some(is_allowed)
+}
+
+/// Iterates over the states of all threads, including those that have not run yet.
+fn threads() -> Option<impl Iterator<Item = Object>> {
+    let (first, next) = (API.first_thread?(API.interpreter?()), API.next_thread?);
+    Some(std::iter::successors(Some(first), move |it| {
+        Some(next(*it)).filter(|it| *it != 0)
+    }))
+}
+
+/// Whether a thread has the program's own profile function. The calling thread must have the
+/// agent's, which shows where this version of CPython stores it.
+fn has_other_profiler() -> Option<bool> {
+    /// The function is among this many first words of a thread's state.
+    const WORDS: usize = 20;
+    // SAFETY: a thread's state is longer than that, and the GIL keeps it alive.
+    let word = |thread: Object, index| unsafe { *(thread as *const usize).add(index) };
+    let (own, agent) = (API.own_thread?(), on_event as *const () as usize);
+    let index = (0..WORDS).find(|index| word(own, *index) == agent)?;
+    Some(threads()?.any(|thread| ![0, agent].contains(&word(thread, index))))
+}
+
+fn set_all_profilers(profiler: Profiler) -> Option<()> {
+    if let Some(profile_all) = API.profile_all {
+        profile_all(profiler, 0);
+        return Some(());
+    }
+    for thread in threads()? {
+        API.profile_one?(thread, profiler, 0);
+    }
+    Some(())
+}
+
+/// The profile function.
+extern "C" fn on_event(_: Object, frame: Object, event: i32, _: Object) -> i32 {
+    if event == CALL || event == C_RETURN {
+        on_call(frame, event == CALL);
+    }
+    0
+}
+
+/// Passes the site of a call. `is_callee` is true if `frame` belongs to the called function.
+fn on_call(frame: Object, is_callee: bool) -> Option<()> {
+    match CALLS_LEFT.load(Relaxed) {
+        0 if Task.preemptions.scripted.is_empty() => return stop_profiling(),
+        left => CALLS_LEFT.store(left.saturating_sub(1), Relaxed),
+    }
+    let index = match is_callee {
+        true => {
+            let caller = Some(API.caller?(frame)).filter(|it| *it != 0)?;
+            let index = site_of(caller);
+            API.release?(caller);
+            index
+        }
+        false => site_of(frame),
+    };
+    let index = index.filter(|index| *index < FLAGS_MAX)?;
+    // SAFETY: the flags are mapped before profiling starts.
+    let flag = unsafe { ((FLAGS.load(Relaxed) + index) as *const u8).read_volatile() };
+    if flag == 0
+        && let duration_ns @ 1.. = call(op::PASS, index, 0)
+    {
+        let thread = API.save_thread?(0);
+        call(op::PREEMPT, duration_ns, 0);
+        API.restore_thread?(thread);
+    }
+    Some(())
+}
+
+/// Returns the site of the line that `frame` is executing.
+fn site_of(frame: Object) -> Option<SiteIndex> {
+    let (code, line) = (API.code?(frame), API.line?(frame) as usize);
+    // The frame keeps the code alive.
+    API.release?(code);
+    let entry = &SITE_CACHE[(code / 16).wrapping_add(line.wrapping_mul(31)) % CACHE_SIZE];
+    if entry[0].load(Relaxed) != code || entry[1].load(Relaxed) != line {
+        let index = call(op::PYTHON_SITE, text_of(code, c"co_filename")?, line);
+        for (word, value) in entry.iter().zip([code, line, index]) {
+            word.store(value, Relaxed);
+        }
+    }
+    Some(entry[2].load(Relaxed))
+}
+
+/// Returns the address of a code object's string attribute, as a C string that the object owns.
+fn text_of(code: Object, name: &CStr) -> Option<usize> {
+    let string = API.attribute?(code, name.as_ptr());
+    let text = if string == 0 { 0 } else { API.utf8?(string) };
+    API.release?(string);
+    if text == 0 {
+        API.clear_error?();
+    }
+    (text != 0).then_some(text)
+}
+
+/// Returns a location with the file's name and its directory, which is usually the package.
+fn location(path: &str, line: usize) -> String {
+    let start = path.rmatch_indices('/').nth(1).map_or(0, |(at, _)| at + 1);
+    format!("{}:{line}", &path[start..])
+}
+
+impl Task {
+    /// Makes the next thread that releases the GIL start the agent.
+    pub(super) fn hook_python(mut self) {
+        if API.caller.is_none() {
+            return self.warn_of_missing_sites("the agent needs Python 3.9 or newer");
+        }
+        for (hook, function) in hooked_functions().into_iter().enumerate() {
+            let address = function.map_or(0, |function| function as usize);
+            let page = address & !(PAGE - 1);
+            if self.instrumentation().python_hooks[hook].is_some() {
+                continue;
+            }
+            if make_writable(page..page + PAGE).is_err() {
+                return self.warn_of_missing_sites("this machine forbids writable code");
+            }
+            self.instrumentation().python_hooks[hook] = user::read(address).ok();
+            let _ = user::write(address, HLT);
+        }
+        self.report_instrumentation("Python agent 1");
+    }
+
+    /// If the thread is at a hook, removes all hooks, diverts the thread and returns `true`.
+    pub(super) fn enter_python_hook(mut self, context: &mut Context) -> bool {
+        let addresses = hooked_functions().map(|it| it.map_or(0, |function| function as usize));
+        let Some(hook) = addresses.iter().position(|it| *it == context.registers.rip) else {
+            return false;
+        };
+        let originals = std::mem::take(&mut self.instrumentation().python_hooks);
+        for (address, original) in addresses.into_iter().zip(originals) {
+            original.inspect(|original| patch(address, *original));
+        }
+        context.registers.rip = [on_hook::<0>, on_hook::<1>][hook] as usize;
+        true
+    }
+
+    /// Returns the site at a line of a file, or [`FLAGS_MAX`] for the standard library.
+    pub(super) fn python_site(mut self, path: &[u8], line: usize) -> SiteIndex {
+        let path = String::from_utf8_lossy(path);
+        if path.starts_with("<frozen ")
+            || path.contains("/lib/python3") && !path.contains("-packages/")
+        {
+            return FLAGS_MAX;
+        }
+        // Ignore the upper directories, which depend on where the program is installed.
+        let location = location(&path, line);
+        let file = hash_name(location.rsplit_once(':').unwrap_or_default().0.as_bytes());
+        let name = location.clone();
+        let place = || Place::Named(SiteName { name, location });
+        (self.preemptions.sites).register((file, line as u64), file, Weight::Medium, place)
+    }
+
+    /// Returns the Python stack of the running thread, or `None` if it is not running Python code.
+    /// The thread cannot continue afterward.
+    pub fn python_stack(self) -> Option<String> {
+        let text = |code, name| {
+            let bytes = user::string(text_of(code, name)?).ok()?;
+            Some(String::from_utf8_lossy(&bytes).into_owned())
+        };
+        let current_frame = API.current_frame?;
+        let mut frame = (API.has_gil?() == 1).then(|| current_frame())?;
+        let mut lines = Vec::new();
+        while frame != 0 && lines.len() < FRAMES_MAX {
+            let (code, line) = (API.code?(frame), API.line?(frame) as usize);
+            let (function, path) = (text(code, c"co_name")?, text(code, c"co_filename")?);
+            lines.push(format!(
+                "{:4}: {function} ({})",
+                lines.len(),
+                location(&path, line)
+            ));
+            frame = API.caller?(frame);
+        }
+        (!lines.is_empty()).then(|| lines.join("\n"))
+    }
+}
