@@ -344,7 +344,7 @@ pub enum Control {
     /// Preempts a thread once.
     #[doc(hidden)]
     Preempt {
-        /// Which thread to preempt, where, and for how long.
+        /// The thread, the site and the duration of the preemption.
         script: ScriptedPreemption,
     },
     /// Cancels all random and scripted preemptions, and resumes the preempted threads.

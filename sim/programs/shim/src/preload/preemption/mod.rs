@@ -80,7 +80,7 @@ pub struct Instrumentation {
     pending_stall: Option<Output>,
 }
 
-/// What executes the program's own code.
+/// The runtime that executes the program's own code.
 #[derive(Clone, Copy, Default, PartialEq)]
 enum Runtime {
     #[default]

@@ -6,7 +6,7 @@
 //! cannot make a correct program miss a timeout.
 //!
 //! A selected site delays only a few passes, and is less likely to be selected again. *Hot* code,
-//! which runs all the time, is selected less often too: its races would have shown long ago.
+//! which runs frequently, is also selected less often, because ordinary use exposes its races.
 //!
 //! A *large* program has more sites than a run can try. Each period then has a *focus*, a fraction
 //! of the classes, because a race that needs several preemptions is usually within one.

@@ -80,7 +80,7 @@ impl Site {
     }
 }
 
-/// What the passes have shown about the sites with one [`Site::group`].
+/// Statistics on the passes of the sites with one [`Site::group`].
 #[derive(Clone, Copy, Default)]
 pub struct Group {
     /// The last thread that was seen in the group, or 0.
