@@ -4,6 +4,7 @@ use super::go;
 use gimli::{Dwarf, EndianArcSlice, LittleEndian};
 use object::{Object, ObjectSection};
 use std::sync::Mutex;
+use zabsim_shim::protocol::source_location;
 
 /// The parts of the paths of Rust's and C++'s standard libraries, whose code is often inlined.
 const STANDARD_LIBRARIES: [&str; 3] = ["/rustc/", "/library/", "/usr/include/"];
@@ -38,8 +39,7 @@ impl Lines {
     pub(super) fn locate(&self, address: u64) -> Option<String> {
         let in_go = self.go.as_ref().and_then(|table| table.locate(address));
         let (path, line) = in_go.or_else(|| self.locate_in_dwarf(address))?;
-        let start = path.rmatch_indices('/').nth(1).map_or(0, |(at, _)| at + 1);
-        Some(format!("{}:{line}", &path[start..]))
+        Some(source_location(&path, line as usize))
     }
 
     /// Returns the innermost location outside the standard libraries, or else the outermost one.

@@ -24,6 +24,7 @@ pub use host::{Boot, Epoch, IpFamily, ipv6_address};
 pub use messages::{Control, Event, Input, Output, RECEIVE_WINDOW, TIME_WAIT_NS};
 pub use preemption::{
     CodeSite, CodeSites, Preemption, Query, ScriptedPreemption, SiteName, hash_name,
+    source_location,
 };
 pub use ranges::Ranges;
 

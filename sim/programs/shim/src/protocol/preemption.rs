@@ -92,3 +92,9 @@ pub fn hash_name(name: &[u8]) -> u64 {
         (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3)
     })
 }
+
+/// Returns a location with the file's name and its directory, which is usually the package.
+pub fn source_location(path: &str, line: usize) -> String {
+    let start = path.rmatch_indices('/').nth(1).map_or(0, |(at, _)| at + 1);
+    format!("{}:{line}", &path[start..])
+}

@@ -2,6 +2,7 @@
 //! same name share them.
 
 use super::sites::{Place, Weight};
+use super::starts_with_any;
 use crate::preload::prelude::*;
 use crate::protocol::{SiteName, hash_name};
 
@@ -29,10 +30,6 @@ const JVM_THREADS: [&str; 18] = [
 /// The number of [`JVM_THREADS`] that count as compilers. They include the agent's thread, which
 /// must be waiting by the time that another thread stalls.
 const COMPILERS: usize = 4;
-
-fn has_prefix(name: &[u8], prefixes: &[&str]) -> bool {
-    prefixes.iter().any(|it| name.starts_with(it.as_bytes()))
-}
 
 impl Task {
     /// Handles the site before the system call `call`, or after it if `has_returned` is set.
@@ -65,7 +62,7 @@ impl Task {
         thread.is_in_jvm
             && (tid == thread.pid
                 || self.may_be_compiler(tid)
-                || has_prefix(&thread.name, &JVM_THREADS))
+                || starts_with_any(&thread.name, &JVM_THREADS))
     }
 
     /// Whether a thread is one of a JVM's JIT compilers, or is too new to tell. On Linux, a
@@ -76,7 +73,7 @@ impl Task {
         // A JVM's thread names itself before it does any work, except for the first two.
         thread.is_in_jvm
             && match thread.is_named {
-                true => has_prefix(&thread.name, &JVM_THREADS[..COMPILERS]),
+                true => starts_with_any(&thread.name, &JVM_THREADS[..COMPILERS]),
                 false => tid != thread.pid && !thread.is_second,
             }
     }

@@ -112,6 +112,10 @@ impl Instrumentation {
     }
 }
 
+fn starts_with_any(name: &[u8], starts: &[&str]) -> bool {
+    starts.iter().any(|it| name.starts_with(it.as_bytes()))
+}
+
 /// Whether Linux's `name` for a thread stands for `wanted`. A name has at most 15 bytes, so
 /// programs truncate longer ones. Recent JVMs replace the middle with two dots instead.
 fn is_thread_named(name: &[u8], wanted: &[u8]) -> bool {

@@ -15,7 +15,7 @@ use super::sites::{Place, SiteIndex, Weight};
 use crate::preload::prelude::*;
 use crate::preload::sys::PAGE;
 use crate::preload::sys::context::Context;
-use crate::protocol::{SiteName, hash_name};
+use crate::protocol::{SiteName, hash_name, source_location};
 use std::ffi::{CStr, c_char};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
@@ -245,12 +245,6 @@ fn text_of(code: Object, name: &CStr) -> Option<usize> {
     (text != 0).then_some(text)
 }
 
-/// Returns a location with the file's name and its directory, which is usually the package.
-fn location(path: &str, line: usize) -> String {
-    let start = path.rmatch_indices('/').nth(1).map_or(0, |(at, _)| at + 1);
-    format!("{}:{line}", &path[start..])
-}
-
 impl Task {
     /// Makes the next thread that releases the GIL start the agent.
     pub(super) fn hook_python(mut self) {
@@ -295,7 +289,7 @@ impl Task {
             return FLAGS_MAX;
         }
         // Ignore the upper directories, which depend on where the program is installed.
-        let location = location(&path, line);
+        let location = source_location(&path, line);
         let file = hash_name(location.rsplit_once(':').unwrap_or_default().0.as_bytes());
         let name = location.clone();
         let place = || Place::Named(SiteName { name, location });
@@ -318,7 +312,7 @@ impl Task {
             lines.push(format!(
                 "{:4}: {function} ({})",
                 lines.len(),
-                location(&path, line)
+                source_location(&path, line)
             ));
             frame = API.caller?(frame);
         }

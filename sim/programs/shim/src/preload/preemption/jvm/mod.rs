@@ -20,6 +20,7 @@ pub(super) use sites_class::sites_class;
 
 use super::agent::{FLAGS_MAX, call, op};
 use super::sites::Place;
+use super::starts_with_any;
 use crate::preload::prelude::*;
 use crate::preload::sys::fs;
 use crate::protocol::hash_name;
@@ -115,11 +116,7 @@ extern "C" fn compute(_: Env, _class: Object) {
 impl Task {
     /// Adds the agent to the arguments of a `java` command.
     pub fn add_jvm_agent(self, arguments: &mut Vec<Vec<u8>>, environment: &[Vec<u8>]) {
-        let has_options = |it: &&Vec<u8>| {
-            OPTION_VARIABLES
-                .iter()
-                .any(|name| it.starts_with(name.as_bytes()))
-        };
+        let has_options = |it: &&Vec<u8>| starts_with_any(it, &OPTION_VARIABLES);
         let texts = arguments
             .iter()
             .chain(environment.iter().filter(has_options));

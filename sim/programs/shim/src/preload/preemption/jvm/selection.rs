@@ -5,6 +5,7 @@
 //! handlers. Any other class may still be shared, so it gets sites where it changes its state.
 
 use super::super::sites::Weight;
+use super::super::starts_with_any;
 use super::bytecode::*;
 use super::class_file::{Class, Member, Reader};
 use std::collections::BTreeMap;
@@ -78,10 +79,6 @@ const VOLATILE: usize = 0x40;
 /// Returns the name of the top-level class that contains the class `name`.
 pub fn outermost(name: &[u8]) -> &[u8] {
     name.split(|byte| *byte == b'$').next().unwrap_or(name)
-}
-
-fn starts_with_any(name: &[u8], starts: &[&str]) -> bool {
-    starts.iter().any(|it| name.starts_with(it.as_bytes()))
 }
 
 /// Whether the objects of a JDK class synchronize threads.
