@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import inspect
+import sys
 from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Any, NamedTuple, overload
 
@@ -29,6 +30,20 @@ class Simulation(NamedTuple):
     program: str
     strict: bool
     ignore_fixtures: Collection[str]
+
+
+def _mocked(function: Callable[..., object], is_test: bool) -> list[str]:
+    """Return the parameters that `@patch` supplies, and that pytest would treat as fixtures."""
+    names, count = [], 0
+    for patch in getattr(function, "patchings", []):
+        default = sys.modules[type(patch).__module__].DEFAULT
+        if patch.attribute_name:
+            patches = [patch, *patch.additional_patchers]
+            names += [each.attribute_name for each in patches if each.new is default]
+        # pytest itself omits the positional mocks of the test function.
+        elif patch.new is default and not is_test:
+            count += 1
+    return names + list(inspect.signature(function).parameters)[:count]
 
 
 @overload
@@ -107,9 +122,10 @@ def simulate(
         for body, _ in programs.values():
             if inspect.isgeneratorfunction(body) or inspect.isasyncgenfunction(body):
                 raise TypeError(f"{body.__name__} is a generator, so its body would never run")
+            given = ["host", *_mocked(body, is_test=body is function)]
             for name, parameter in inspect.signature(body).parameters.items():
                 is_variadic = parameter.kind in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD)
-                if name != "host" and parameter.default is parameter.empty and not is_variadic:
+                if name not in given and parameter.default is parameter.empty and not is_variadic:
                     wanted[name] = inspect.Parameter(name, parameter.POSITIONAL_OR_KEYWORD)
         simulation = Simulation(
             programs, endless, chosen, servers, duration, faults, environment or {}, scenario,
