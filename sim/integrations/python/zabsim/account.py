@@ -24,6 +24,11 @@ NOT_RETRIEVED = (
 )
 
 
+def host_lines(saved: Path) -> list[str]:
+    """Return the lines of `output` that the hosts wrote in the run that is saved in `saved`."""
+    return [json.loads(line) for line in HOST_LINE.findall((saved / "inputs.jsonl").read_bytes())]
+
+
 class Account:
     """The runs of one test so far, which `file` stores."""
 
@@ -35,8 +40,7 @@ class Account:
         """Add the run that `zabsim run --account entry --out saved` executed."""
         with self._file.open("ab") as file:
             file.write(entry.read_bytes())
-        lines = HOST_LINE.findall((saved / "inputs.jsonl").read_bytes())
-        self._host_lines.update((json.loads(line), None) for line in lines)
+        self._host_lines.update(dict.fromkeys(host_lines(saved)))
 
     def conclude(self, item: pytest.Function, scenario: Path, failure: str | None) -> str | None:
         """Report the warnings and notes, and return the test's failure message, if any.

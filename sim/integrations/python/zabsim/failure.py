@@ -16,7 +16,7 @@ EVENT_COLUMNS_MAX = 200
 UNSAFE = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f]|#(?=#(?:vso|teamcity)?\[)|^\s*:(?=:)", re.M)
 
 
-def _tracebacks(saved: Path) -> list[str]:
+def tracebacks(saved: Path) -> list[str]:
     """Return the traceback of each host that raised an exception."""
     inputs = saved / "inputs.jsonl"
     if not inputs.exists():
@@ -70,8 +70,8 @@ def describe(report: dict[str, Any], saved: Path) -> str:
         summary = f"{violation['check']}: {violation['message']}"
     else:
         summary = f"{report['verdict']}: {'; '.join(report['unmet'])}"
-    tracebacks = _tracebacks(saved)
-    return visible("\n\n".join([summary, *tracebacks, _last_events(report, bool(tracebacks))]))
+    raised = tracebacks(saved)
+    return visible("\n\n".join([summary, *raised, _last_events(report, bool(raised))]))
 
 
 def visible(text: str) -> str:

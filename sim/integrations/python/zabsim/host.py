@@ -19,7 +19,7 @@ from collections.abc import Iterator
 from types import ModuleType
 from typing import Any
 
-from . import lost_failures, stored_failures
+from . import assertions, lost_failures, stored_failures, tracer
 from .output import CLAIM, CREATED, RELEASE, SESSION_CLAIM, SESSION_RELEASE, fail, fail_with, report
 
 NOT_ENTERED = (
@@ -88,13 +88,19 @@ class Host:
                     report(f"{end} {what}")
 
 
-def _import(name: str, file: str) -> ModuleType:
-    """Import the test's module, which is not on `sys.path` with `--import-mode=importlib`."""
+def _import(name: str, file: str, patterns: list[str]) -> ModuleType:
+    """Import the test's module, which is not on `sys.path` with `--import-mode=importlib`.
+
+    `patterns` select the other files whose assertions show values. If it is empty, no file's do.
+    """
+    if patterns:
+        assertions.rewrite_on_import(file, patterns)
     with contextlib.suppress(ModuleNotFoundError):
         found = importlib.util.find_spec(name)
         if found and found.origin == file:
             return importlib.import_module(name)
-    spec = importlib.util.spec_from_file_location(name, file)
+    loader = assertions.Loader(name, file) if patterns else None
+    spec = importlib.util.spec_from_file_location(name, file, loader=loader)
     if spec is None or spec.loader is None:
         raise ImportError(f"cannot import {file}")
     module = sys.modules[name] = importlib.util.module_from_spec(spec)
@@ -105,7 +111,10 @@ def _import(name: str, file: str) -> ModuleType:
 def _run(program: str, host: Host) -> None:
     test = pickle.loads(base64.b64decode(os.environ["ZABSIM_TEST"]))
     lost_failures.watch(test["file"])
-    owner: Any = _import(test["module"], test["file"])
+    # Scenarios that older versions saved lack the key.
+    owner: Any = _import(test["module"], test["file"], test.get("rewrite", []))
+    # pytest's process has already measured the import.
+    tracer.start()
     for name in test["classes"]:
         owner = getattr(owner, name)
     functions = getattr(owner, test["function"]).zabsim_functions

@@ -16,7 +16,7 @@ import traceback
 from collections.abc import Callable
 from typing import Any, NoReturn
 
-from . import output, stored_failures
+from . import output, stored_failures, tracer
 from .hooks import before, describe, is_assertion, on_import
 from .output import WARNING, exit_process, fail, fail_with, report_once
 
@@ -64,6 +64,7 @@ def _run_child(run: Callable[[], None], test_file: str, host_process: int) -> No
     if output.host_process != host_process:
         output.host_process = host_process
         watch(test_file)
+        tracer.start()
     try:
         run()
     except BaseException as error:

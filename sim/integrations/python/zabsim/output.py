@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import signal
+import sys
 import traceback
 from typing import NoReturn
 
@@ -17,6 +18,10 @@ STORED = "zabsim: stored"
 RETRIEVED = "zabsim: retrieved"
 FAILURE = "zabsim: uncaught exception"
 WARNING = "zabsim: warning:"
+SKIP = "zabsim: skip"
+XFAIL = "zabsim: xfail"
+# The exit status of a host that has reported SKIP or XFAIL.
+SKIP_STATUS = 77
 
 # A host replaces `os._exit`.
 exit_process = os._exit
@@ -54,8 +59,23 @@ def fail_with(text: str) -> NoReturn:
     exit_process(1)
 
 
+def _exit_if_skipped(error: BaseException) -> None:
+    for module, name, prefix in [
+        ("_pytest.outcomes", "Skipped", SKIP),
+        ("_pytest.outcomes", "XFailed", XFAIL),
+        ("unittest", "SkipTest", SKIP),
+    ]:
+        # The module may be missing, or another thread may still be importing it.
+        kind = getattr(sys.modules.get(module), name, ())
+        if isinstance(error, kind) and os.getpid() == host_process:
+            # The test may have left an unfinished line.
+            report(f"\n{prefix} {' '.join(str(error).split())}")
+            exit_process(SKIP_STATUS)
+
+
 def fail(error: BaseException, remark: str = "") -> NoReturn:
-    """Like `fail_with`, for the traceback of `error` and then `remark`."""
+    """Like `fail_with`, for the traceback of `error` and then `remark`. A skip only exits."""
+    _exit_if_skipped(error)
     package = os.path.dirname(__file__)
     frames = error.__traceback__
     while frames and frames.tb_next:

@@ -44,11 +44,13 @@ def _describe(item: pytest.Function, arguments: Mapping[str, object]) -> str:
                 f'cannot send the parameter "{name}" to the hosts: {error}\n'
                 "hint: use a value that pickle supports, such as a module-level function"
             ) from None
+    rewrites = item.config.getoption("assertmode") == "rewrite"
     test = {
         "module": item.module.__name__,
         "file": item.module.__file__,
         "classes": [node.name for node in item.listchain() if isinstance(node, pytest.Class)],
         "function": item.originalname,
+        "rewrite": ["conftest.py", *item.config.getini("python_files")] if rewrites else [],
         # Unpickled after the import, because a value's class may be defined in the test's module.
         "parameters": pickle.dumps(dict(sorted(arguments.items()))),
     }

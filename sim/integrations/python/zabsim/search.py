@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import json
 import os
@@ -18,7 +19,7 @@ from typing import Any
 
 import pytest
 
-from . import command, fixtures
+from . import command, fixtures, host_coverage, skips
 from .account import Account
 from .failure import commands, describe
 from .scenario import SetupError, render
@@ -100,6 +101,26 @@ def _runs(
             run.process.wait()
 
 
+def _run_traced(text: str, seeds: list[str], scratch: str, cwd: Path) -> str | None:
+    """Run the scenario `text` to measure coverage, and describe the first failure, if any.
+
+    Tracing changes a run's timing. These runs are therefore separate from those that decide the
+    test's result, so that a failing seed also reproduces without `--cov`.
+    """
+    scenario = Path(scratch, "traced.toml")
+    scenario.write_text(text, encoding="utf-8")
+    failure = None
+    with contextlib.closing(_runs(scenario, iter(seeds), scratch, cwd)) as runs:
+        for run in runs:
+            report = run.wait()
+            if run.process.returncode != 0 and not failure and not skips.find(report, run.out):
+                failure = (
+                    f"seed {run.seed} failed only while measuring coverage: "
+                    f"{describe(report, run.out)}\nhint: search more seeds with ZABSIM_FOR=10m"
+                )
+    return failure
+
+
 def _search(
     simulation: Simulation, item: pytest.Function, arguments: Mapping[str, object]
 ) -> str | None:
@@ -119,10 +140,15 @@ def _search(
     with tempfile.TemporaryDirectory(dir=directory) as scratch:
         account = Account(Path(scratch, "account.jsonl"))
         failure = None
+        seeds, skipped = [], []
         runs = _runs(scenario, choose_seeds(simulation.seeds), scratch, root)
         try:
             for run in runs:
                 report = run.wait()
+                seeds.append(run.seed)
+                if skip := skips.find(report, run.out):
+                    skipped.append(skip)
+                    continue
                 account.add(run.account, run.out)
                 if run.process.returncode != 0:
                     saved = directory / f"seed-{run.seed}"
@@ -132,6 +158,16 @@ def _search(
                     break
         finally:
             runs.close()
+        if coverage := host_coverage.active(item):
+            recording = Path(scratch, "arcs.jsonl")
+            variables = {**simulation.environment, **host_coverage.environment(coverage, recording)}
+            traced = render(name, simulation._replace(environment=variables), item, arguments)
+            recording.touch()
+            if (failed := _run_traced(traced, seeds, scratch, root)) and not failure:
+                item.warn(pytest.PytestWarning(failed))
+            host_coverage.save(coverage, recording, item)
+        if skipped and not failure:
+            skips.conclude(item, skipped, len(seeds))
         return account.conclude(item, scenario, failure)
 
 
@@ -140,6 +176,8 @@ def _describe_failure(
 ) -> str:
     here = item.config.invocation_params.dir
     test = shlex.quote("::".join([os.path.relpath(item.path, here), *names]))
+    if item.config.getoption("assertmode") == "plain":
+        test += " --assert=plain"
     location = os.path.relpath(saved, here)
     hosts = f"\nhost files: {location}/hosts" if (saved / "hosts").is_dir() else ""
     return (
