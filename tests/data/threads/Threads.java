@@ -61,6 +61,19 @@ public class Threads {
         return true;
     }
 
+    /** Deadlocks while a third thread polls one of the locks. */
+    static boolean bystander() throws InterruptedException {
+        new Thread(() -> {
+            try {
+                Thread.sleep(100);
+                while (true) LOCK.tryLock(700, java.util.concurrent.TimeUnit.MILLISECONDS);
+            } catch (InterruptedException error) {
+                throw new IllegalStateException(error);
+            }
+        }).start();
+        return deadlock();
+    }
+
     /** Ends a cycle after eight seconds, and fails later for another reason. */
     static boolean interrupt() throws InterruptedException {
         ReentrantLock[] locks = {new ReentrantLock(), new ReentrantLock()};
@@ -90,6 +103,17 @@ public class Threads {
         }, () -> {
             java.util.concurrent.locks.LockSupport.parkNanos(20_000_000);
             isDone = true;
+        });
+        return spins[0] > 0;
+    }
+
+    static boolean spinOnOtherClass() throws InterruptedException {
+        long[] spins = {0};
+        concurrently(() -> {
+            while (!Flag.isUp) spins[0]++;
+        }, () -> {
+            java.util.concurrent.locks.LockSupport.parkNanos(20_000_000);
+            Flag.isUp = true;
         });
         return spins[0] > 0;
     }
@@ -137,9 +161,15 @@ public class Threads {
             case "initialize" -> Table.VALUES[7] == 7;
             case "interrupt" -> interrupt();
             case "spin" -> spin();
+            case "spin-on-other-class" -> spinOnOtherClass();
+            case "bystander" -> bystander();
             case "bytecode" -> bytecode();
             default -> hang();
         };
         System.exit(hasPassed ? 0 : 1);
     }
+}
+
+class Flag {
+    static volatile boolean isUp;
 }

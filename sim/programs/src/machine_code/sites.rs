@@ -188,8 +188,12 @@ impl Code<'_> {
             let global = global(&instruction);
             let is_site = match instruction.mnemonic() {
                 Mnemonic::INVALID => return None,
-                // These are nearly always reference counts.
-                Mnemonic::Inc | Mnemonic::Dec if global.is_none() => false,
+                // A reference count is in the first two words of its allocation.
+                Mnemonic::Inc | Mnemonic::Dec
+                    if global.is_none() && instruction.memory_displacement64() < 16 =>
+                {
+                    false
+                }
                 _ if instruction.has_lock_prefix() => true,
                 Mnemonic::Xchg => is_store,
                 Mnemonic::Call => {

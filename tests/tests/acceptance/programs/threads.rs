@@ -90,6 +90,10 @@ fn finds_shrinks_and_explains_a_race(file: &str) {
     let ran = zabsim(["shrink", saved, "--out", shrunk, "--budget", "24"]);
     let text = fs::read_to_string(shrunk).unwrap_or_else(|_| panic!("{ran:?}"));
     assert_eq!(text.matches("preempt = ").count(), 1, "{text}");
+    assert!(
+        !text.contains("site = \"threads/"),
+        "the site depends on a directory: {text}"
+    );
     assert_eq!(zabsim(["run", shrunk, "--out", again]).code, 5);
     let explained = zabsim(["explain", again]).out;
     assert!(
@@ -182,6 +186,25 @@ fn a_deadlock_names_its_threads_and_locks() {
 }
 
 #[test]
+fn a_java_deadlock_is_found_despite_a_polling_thread_or_protection() {
+    let sample = Sample::build("Threads.java");
+    for (case, keys) in [("bystander", ""), ("deadlock", "protected = true")] {
+        let ran = sample.run(&sample.scenario(case, keys), &[]);
+        assert!(ran.out.contains("has been deadlocked"), "{}", ran.out);
+    }
+}
+
+#[test]
+fn a_deadlock_ends_with_its_process() {
+    let sample = Sample::build("threads.c");
+    let script = format!("timeout -s KILL 2 {} deadlock; sleep 999", sample.command);
+    Outcome::passing(&format!(
+        "servers = 0\n{}",
+        shell("app", "kind = 'service'", &script)
+    ));
+}
+
+#[test]
 fn a_cycle_that_the_program_ends_is_not_a_deadlock() {
     let sample = Sample::build("Threads.java");
     let ran = sample.run(&sample.scenario("interrupt", ""), &[]);
@@ -229,7 +252,7 @@ Thread(target=Event().wait).start(); Event().wait()";
 #[test]
 fn java_finishes_long_computations_and_spin_loops_without_the_watchdog() {
     let sample = Sample::build("Threads.java");
-    for case in ["initialize", "spin", "bytecode"] {
+    for case in ["initialize", "spin", "spin-on-other-class", "bytecode"] {
         let ran = sample.run(&sample.scenario(case, "watchdog = '2s'"), &[]);
         assert!(
             ran.code == 0 && !ran.out.contains("prints") && !ran.out.contains("watchdog"),
@@ -241,12 +264,17 @@ fn java_finishes_long_computations_and_spin_loops_without_the_watchdog() {
 
 #[test]
 fn the_watchdog_names_its_key_and_shows_the_stack_of_the_language() {
-    for (file, frame) in [
-        ("Threads.java", "Threads.hang("),
-        ("threads.py", "hang (threads/"),
+    for (file, frame, seed) in [
+        ("Threads.java", "Threads.hang(", "1"),
+        ("Threads.java", "Threads.hang(", "2"),
+        ("Threads.java", "Threads.hang(", "3"),
+        ("threads.py", "hang (threads/", "1"),
     ] {
         let sample = Sample::build(file);
-        let ran = sample.run(&sample.scenario("hang", "watchdog = '500ms'"), &[]);
+        let ran = sample.run(
+            &sample.scenario("hang", "watchdog = '500ms'"),
+            &["--seed", seed],
+        );
         let expected = format!(
             "makes no system calls, in {frame}{}",
             line_of(file, "endless")

@@ -239,8 +239,8 @@ impl Task {
 
     /// Returns the runnable thread with the highest priority and the reason why it can run, or
     /// `None` if all are blocked. Also returns the earliest deadline of the blocked threads, or
-    /// `u64::MAX` if they have none. Priorities are pseudorandom, except that `yielding` has the
-    /// lowest and a JIT compiler has the highest.
+    /// `u64::MAX` if they have none. Priorities are pseudorandom, except that `yielding` and a
+    /// stalled Java thread have the lowest, and a JIT compiler has the highest.
     pub fn scan_threads(self, yielding: Option<Pid>) -> (Option<(Pid, Woken)>, u64) {
         let (mut next, mut best_rank, mut deadline) = (None, u64::MAX, u64::MAX);
         let (mut pid, mut process) = (INIT, &self.processes[&INIT]);
@@ -257,6 +257,8 @@ impl Task {
             };
             let rank = if Some(tid) == yielding {
                 u64::MAX
+            } else if thread.is_in_jvm && process.image.instrumentation.is_stalled(tid) {
+                u64::MAX - 1
             } else if thread.is_in_jvm && self.may_be_compiler(tid) {
                 0
             } else {

@@ -95,7 +95,7 @@ impl Task {
             }
             op::STALLED => {
                 let stack = String::from_utf8_lossy(&self.take_agent_buffer()).replace("app//", "");
-                let reason = self.instrumentation().pending_stall.take().ok_or(EINVAL)?;
+                let (_, reason) = self.instrumentation().pending_stall.take().ok_or(EINVAL)?;
                 self.queue_output(reason);
                 self.flush_report();
                 self.finish(Output::Stack { stack })
@@ -142,7 +142,7 @@ impl Task {
         if !self.wake_agent() {
             return false;
         }
-        self.instrumentation().pending_stall = Some(reason.clone());
+        self.instrumentation().pending_stall = Some((self.tid, reason.clone()));
         self.scheduler.restart_busy_period();
         self.publish_progress();
         // The JVM's own threads need this time to request the safepoint.

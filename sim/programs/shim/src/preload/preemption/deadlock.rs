@@ -13,19 +13,27 @@ const THREADS_MAX: usize = 8;
 
 impl Task {
     pub(super) fn report_deadlock(mut self, threads: String, is_cycle: bool) {
-        self.preemptions.has_deadlock = true;
+        self.preemptions.deadlocked = Some(self.pid);
         self.queue_event(Event::Deadlock { threads, is_cycle });
     }
 
     pub(super) fn retract_deadlock(mut self) {
-        if std::mem::take(&mut self.preemptions.has_deadlock) {
+        if self.preemptions.deadlocked.take().is_some() {
             self.queue_event(Event::DeadlockEnded {});
         }
     }
 
     /// Retracts a deadlock that includes the running thread, because another thread has woken it.
     pub fn on_futex_woken(mut self) {
-        if self.preemptions.has_deadlock && std::mem::take(&mut self.thread().is_deadlocked) {
+        if self.preemptions.deadlocked.is_some() && std::mem::take(&mut self.thread().is_deadlocked)
+        {
+            self.retract_deadlock();
+        }
+    }
+
+    /// Retracts the deadlock of the running process, which has ended while its program continues.
+    pub fn forget_deadlock(self) {
+        if self.preemptions.deadlocked == Some(self.pid) {
             self.retract_deadlock();
         }
     }
@@ -101,7 +109,7 @@ impl Task {
     pub fn check_standstill(self) {
         let is_futex = |tid: &&Pid| self.awaited_futex(**tid).is_some();
         let mut all = self.threads.iter();
-        if self.preemptions.has_deadlock
+        if self.preemptions.deadlocked.is_some()
             || !all.all(|(tid, thread)| is_futex(&tid) || thread.wait == Wait::Child)
         {
             return;

@@ -48,8 +48,8 @@ pub struct Preemptions {
     round: u64,
     /// Whether a thread was preempted when that was last checked.
     has_stopped_thread: bool,
-    /// Whether a deadlock has been reported.
-    has_deadlock: bool,
+    /// The process that has reported a deadlock, if any.
+    deadlocked: Option<Pid>,
 }
 
 impl Preemptions {
@@ -76,8 +76,8 @@ pub struct Instrumentation {
     /// The address of the agent's flags, or `None` if the process has no agent.
     flags: Option<usize>,
     python_hooks: python::Hooks,
-    /// The report that ends the program once the JVM's agent has supplied a stack.
-    pending_stall: Option<Output>,
+    /// A stalled thread, and the report that ends the program once the JVM's agent has its stack.
+    pending_stall: Option<(Pid, Output)>,
 }
 
 /// The runtime that executes the program's own code.
@@ -104,6 +104,11 @@ impl Instrumentation {
 
     pub fn is_jvm(&self) -> bool {
         self.runtime == Runtime::Jvm
+    }
+
+    /// Whether the JVM's agent is reading the stack of this thread, which would never yield to it.
+    pub fn is_stalled(&self, tid: Pid) -> bool {
+        matches!(self.pending_stall, Some((stalled, _)) if stalled == tid)
     }
 
     /// Makes the process look for sites, because it has created a thread.

@@ -290,8 +290,12 @@ impl Task {
         }
         // Ignore the upper directories, which depend on where the program is installed.
         let location = source_location(&path, line);
-        let file = hash_name(location.rsplit_once(':').unwrap_or_default().0.as_bytes());
-        let name = location.clone();
+        // Outside an installed package, even the last directory may be the name of a checkout.
+        let name = match location.split_once('/') {
+            Some((_, file)) if !path.contains("-packages/") => file.to_string(),
+            _ => location.clone(),
+        };
+        let file = hash_name(name.rsplit_once(':').unwrap_or_default().0.as_bytes());
         let place = || Place::Named(SiteName { name, location });
         (self.preemptions.sites).register((file, line as u64), file, Weight::Medium, place)
     }

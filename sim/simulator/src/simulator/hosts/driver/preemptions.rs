@@ -72,13 +72,11 @@ impl Simulator {
         missed
     }
 
-    /// Ends all preemptions for good, and warns about the scripted ones that never happened.
+    /// Ends all preemptions for good, and warns about the listed ones that never happened. After a
+    /// rebuild, a shrunk race could otherwise pass only because its site has moved.
     pub(super) fn heal_preemptions(&mut self) {
         for (host, fault) in self.end_preemptions() {
             let fault = &self.plan.faults[fault];
-            if fault.generated {
-                continue;
-            }
             let summary = format!(
                 "{} stopped no thread, because none reached its site; check `site` and `thread`",
                 fault.label

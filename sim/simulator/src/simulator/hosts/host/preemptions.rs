@@ -11,6 +11,7 @@ use zabsim_types::Time;
 pub(super) struct Preemptions {
     /// The maximum total duration of the random preemptions in each second, or 0 for none.
     budget_ns: u64,
+    is_exempt: bool,
     /// The scripted preemptions that have not happened yet.
     scripted: Vec<ScriptedPreemption>,
     /// The steps that began before their time, as (time of the step, time of its beginning).
@@ -18,6 +19,11 @@ pub(super) struct Preemptions {
 }
 
 impl Host {
+    /// Turns off random preemptions. A JVM keeps its agent, which handles deadlocks and spin loops.
+    pub(crate) fn exempt_from_preemptions(&mut self) {
+        self.preemptions.is_exempt = true;
+    }
+
     /// Passes the current preemptions to processes that have just started.
     pub(super) fn send_preemptions(&mut self) {
         if let budget_ns @ 1.. = self.preemptions.budget_ns {
@@ -52,6 +58,7 @@ impl Host {
     /// Limits the total duration of the random preemptions in each second. 0 turns them off.
     pub(crate) fn set_preemption_budget(&mut self, budget_ns: u64) {
         if self.options.instruments
+            && !self.preemptions.is_exempt
             && std::mem::replace(&mut self.preemptions.budget_ns, budget_ns) != budget_ns
         {
             self.send_to_processes(Control::RandomPreemptions { budget_ns });

@@ -59,8 +59,9 @@ pub(crate) fn program_host(
             .push((Path::new(HOST_DIRECTORY).join(volume), real));
     }
     host.options.user = Some(options.user.unwrap_or(DEFAULT_USER));
-    // No fault applies to such a host, so its code needs no sites.
-    host.options.instruments &= !options.protected && options.kind != Some(ProgramKind::Check);
+    if options.protected || options.kind == Some(ProgramKind::Check) {
+        host.exempt_from_preemptions();
+    }
     host.options.unbuffered_text = true;
     host.shares_files = !options.volumes.is_empty();
     // A crash rolls back what ran ahead, and a random fault may as well be late.

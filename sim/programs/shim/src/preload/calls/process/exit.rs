@@ -88,6 +88,7 @@ impl Task {
                 (_, signal) => Output::Killed { signal },
             });
         }
+        self.forget_deadlock();
         self.resume_vfork_parent();
         self.timers.retain(|(owner, _), _| *owner != pid);
         let process = self.process();

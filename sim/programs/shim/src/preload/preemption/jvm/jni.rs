@@ -170,6 +170,12 @@ impl Env {
         self.checked(invoke!(self, 36, object, id, arguments.as_ptr()))
     }
 
+    /// Calls a method that returns a `boolean`, has no parameters and throws nothing.
+    pub fn call_boolean(self, object: Object, method: Member) -> Option<bool> {
+        let (_, id) = self.find(33, method)?;
+        Some(invoke!(self, 39, object, id, 0) as u8 != 0)
+    }
+
     /// Calls a static method that returns an object.
     pub fn call_static(self, method: Member, arguments: &[usize]) -> Option<Object> {
         let (class, id) = self.find(113, method)?;

@@ -102,8 +102,16 @@ fn find_deadlock(tools: Tools, env: Env) -> Option<Object> {
     );
     let timed = env.call_static(value_of, &[env.string(c"TIMED_WAITING")?])?;
     let get_state = (INFO, c"getThreadState", c"()Ljava/lang/Thread$State;");
+    // The list also has threads that only wait for the cycle. Their timeouts do not end it.
+    let is_awaited = |info: &Object| {
+        let name = env.call(*info, (INFO, c"getThreadName", TEXT), &[]);
+        env.elements(threads)
+            .filter_map(|it| env.call(it, (INFO, c"getLockOwnerName", TEXT), &[]))
+            .any(|owner| name.is_some_and(|name| env.is_same(owner, name)))
+    };
     let mut states = env
         .elements(threads)
+        .filter(is_awaited)
         .filter_map(|info| env.call(info, get_state, &[]));
     (!states.any(|state| env.is_same(state, timed))).then_some(threads)
 }
@@ -145,10 +153,19 @@ fn append_running_stack(tools: Tools, env: Env) -> Option<()> {
         let is_running =
             |it: &&Object| tools.thread_state(**it) & (RUNNABLE | IN_NATIVE) == RUNNABLE;
         let stack = |it: &Object| env.call(*it, (THREAD, c"getStackTrace", STACK), &[]);
+        // A thread that is entering a wait still counts as runnable, but is in a native method.
+        let is_native = (c"java/lang/StackTraceElement", c"isNativeMethod", c"()Z");
+        let is_in_java = |stack: &Object| {
+            let top = env.elements(*stack).next();
+            top.and_then(|top| env.call_boolean(top, is_native)) == Some(false)
+        };
         let stacks = || threads.iter().filter(is_running).filter_map(stack);
+        let own_stacks = || stacks().filter(|stack| first_own_frame(env, *stack).is_some());
         // The JVM's service threads count as runnable too, but have at most three frames.
-        (stacks().find(|stack| first_own_frame(env, *stack).is_some()))
-            .or_else(|| stacks().find(|stack| env.elements(*stack).nth(3).is_some()))
+        (own_stacks()
+            .find(is_in_java)
+            .or_else(|| own_stacks().next()))
+        .or_else(|| stacks().find(|stack| env.elements(*stack).nth(3).is_some()))
     })?;
     for frame in env.elements(stack).take(FRAMES_MAX) {
         env.append(frame);

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 /// The packages that get no sites: the JDK, language runtimes, logging, serialization and test
 /// tools. They are a large part of a program's code, and rarely have its races.
-const SKIPPED: [&str; 24] = [
+const SKIPPED: [&str; 25] = [
     "java/",
     "javax/",
     "jdk/",
@@ -37,6 +37,7 @@ const SKIPPED: [&str; 24] = [
     "org/junit/",
     "org/mockito/",
     "org/objectweb/asm/",
+    "org/springframework/boot/loader/",
 ];
 
 /// The methods of concurrent objects that let another thread proceed. They also get a site after
@@ -144,10 +145,11 @@ impl<'a> Rules<'a> {
                 GETSTATIC..=PUTFIELD if method.name == b"<init>" => (None, false),
                 opcode @ GETSTATIC..=PUTFIELD => {
                     let field = self.class.reference(Reader(&instruction[1..]).u16()?)?;
-                    (
-                        self.access(field, matches!(opcode, PUTSTATIC | PUTFIELD)),
-                        false,
-                    )
+                    let weight = self.access(field, matches!(opcode, PUTSTATIC | PUTFIELD));
+                    // Another class's field may be volatile, and a loop may wait for it.
+                    let may_spin =
+                        field.0 != self.class.name && Self::is_in_short_loop(code, offset);
+                    (weight.or(may_spin.then_some(Weight::Low)), false)
                 }
                 INVOKEVIRTUAL | INVOKEINTERFACE => {
                     self.call(self.class.reference(Reader(&instruction[1..]).u16()?)?)
@@ -160,6 +162,17 @@ impl<'a> Rules<'a> {
             }
         }
         Some(sites)
+    }
+
+    /// Whether the instruction at `offset` is in a loop that is short enough to be a spin loop.
+    fn is_in_short_loop(code: &Code<'_>, offset: usize) -> bool {
+        const LOOP_BYTES_MAX: usize = 32;
+        let later = &code.instructions[code.instructions.partition_point(|it| it.0 < offset)..];
+        later.iter().take(LOOP_BYTES_MAX).any(|&(at, instruction)| {
+            // A conditional jump or a `goto` with a small negative distance.
+            matches!(*instruction, [0x99..=0xa7 | 0xc6 | 0xc7, 0xff, low]
+                if (at - offset..=LOOP_BYTES_MAX).contains(&(256 - usize::from(low))))
+        })
     }
 
     /// Whether the `monitorexit` at `offset` is in the handler that ends a `synchronized` block.
