@@ -149,10 +149,18 @@ fn append_deadlock(env: Env, threads: Object) {
 
 /// Appends the stack of a thread that is executing Java code, with one frame on each line.
 fn append_running_stack(tools: Tools, env: Env) -> Option<()> {
+    // This call stops all threads at a safepoint. Since Java 19, `getStackTrace` lets a stalled
+    // thread continue, and the agent would not run again.
+    let all = env.call_static((THREAD, c"getAllStackTraces", c"()Ljava/util/Map;"), &[])?;
+    let get = (
+        c"java/util/Map",
+        c"get",
+        c"(Ljava/lang/Object;)Ljava/lang/Object;",
+    );
     let stack = tools.with_threads(|threads| {
         let is_running =
             |it: &&Object| tools.thread_state(**it) & (RUNNABLE | IN_NATIVE) == RUNNABLE;
-        let stack = |it: &Object| env.call(*it, (THREAD, c"getStackTrace", STACK), &[]);
+        let stack = |it: &Object| env.call(all, get, &[*it]);
         // A thread that is entering a wait still counts as runnable, but is in a native method.
         let is_native = (c"java/lang/StackTraceElement", c"isNativeMethod", c"()Z");
         let is_in_java = |stack: &Object| {
