@@ -30,7 +30,7 @@ const RUNS_WITHOUT_PROGRAMS: [&str; 5] = [
 fn runs_on_built_in_servers() -> impl Iterator<Item = &'static str> {
     RUNS_WITHOUT_PROGRAMS
         .into_iter()
-        .chain(["cluster", PROGRAM_FAILURE])
+        .chain(["cluster", "bursts", PROGRAM_FAILURE])
 }
 
 fn read(file: &str) -> String {
@@ -68,6 +68,12 @@ fn saved_runs_are_reported_and_explained() {
         };
         assert!(explanation.contains(expected), "{explanation}");
     }
+}
+
+#[test]
+fn a_run_of_programs_keeps_the_random_faults_of_its_release() {
+    let ran = SampleCopy::from_samples(SAMPLES, &["bursts"]).call("report /bursts");
+    assert_eq!((ran.code, &*ran.err), (0, ""));
 }
 
 #[test]
