@@ -1,11 +1,12 @@
 //! Renders a campaign's summary as text. The submodules render it as HTML and JUnit XML.
 
 mod charts;
+mod fault_coverage;
 mod junit;
 mod page;
 
 pub use junit::junit;
-pub use page::{CampaignPage, campaign_page, campaign_page_with_warnings};
+pub use page::{CampaignPage, campaign_page, campaign_page_with};
 
 use crate::numbers::grouped;
 use crate::reproduce::{seed, typed};
@@ -13,6 +14,7 @@ use crate::text::wrapped_list;
 use crate::violation::format_message;
 use std::fmt::Write;
 use zabsim_types::campaign::{Failure, Summary};
+use zabsim_types::internal::fault_coverage::FaultCoverage;
 use zabsim_types::visible::shown;
 
 /// Appends a formatted line to a string.
@@ -24,6 +26,11 @@ macro_rules! line {
 
 /// Renders the summary as text, with terminal escapes and CI runner commands neutralized.
 pub fn render_campaign(summary: &Summary) -> String {
+    render_campaign_with(summary, &FaultCoverage::default())
+}
+
+/// Like [`render_campaign`], and summarizes the faults that were aimed at programs.
+pub fn render_campaign_with(summary: &Summary, coverage: &FaultCoverage) -> String {
     let mut out = String::new();
     let seconds = summary.wall_ms.max(1) as f64 / 1_000.0;
     line!(
@@ -65,13 +72,20 @@ pub fn render_campaign(summary: &Summary) -> String {
             grouped(summary.rechecked)
         );
     }
-    line!(
-        out,
-        "Marks      {} of {} reached, {} pairs reached together",
-        summary.probes.len() - summary.never_reached.len(),
-        summary.probes.len(),
-        grouped(summary.pairs)
-    );
+    let marks = summary.probes.len();
+    let reached = marks - summary.never_reached.len();
+    if let Some(coverage) = coverage.summary() {
+        line!(out, "Coverage   {coverage}");
+        if marks > 0 {
+            line!(out, "Marks      {reached} of {marks} reached");
+        }
+    } else {
+        let pairs = grouped(summary.pairs);
+        line!(
+            out,
+            "Marks      {reached} of {marks} reached, {pairs} pairs reached together"
+        );
+    }
     if !summary.never_reached.is_empty() {
         let mut text = String::new();
         wrapped_list(

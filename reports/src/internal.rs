@@ -1,7 +1,7 @@
 //! The interface for zabsim's other crates, with the engine's types. Any release can change it.
 
 pub use crate::campaign::{
-    CampaignPage, campaign_page, campaign_page_with_warnings, junit, render_campaign,
+    CampaignPage, campaign_page, campaign_page_with, junit, render_campaign, render_campaign_with,
 };
 pub use crate::chrome::chrome_trace;
 pub use crate::detail::Detail;

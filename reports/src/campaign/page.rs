@@ -12,6 +12,7 @@ use crate::visible;
 use maud::{DOCTYPE, Markup, html};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::campaign::{Failure, Spread, Summary};
+use zabsim_types::internal::fault_coverage::FaultCoverage;
 
 /// The inputs of a campaign's HTML report.
 #[derive(Clone, Copy, Debug)]
@@ -30,11 +31,15 @@ pub struct CampaignPage<'a> {
 
 /// Renders the report as HTML.
 pub fn campaign_page(page: &CampaignPage<'_>) -> String {
-    campaign_page_with_warnings(page, &[])
+    campaign_page_with(page, &[], &FaultCoverage::default())
 }
 
-/// Like [`campaign_page`], and shows `warnings` in the header.
-pub fn campaign_page_with_warnings(page: &CampaignPage<'_>, warnings: &[String]) -> String {
+/// Like [`campaign_page`], and shows `warnings` and the faults that were aimed at programs.
+pub fn campaign_page_with(
+    page: &CampaignPage<'_>,
+    warnings: &[String],
+    coverage: &FaultCoverage,
+) -> String {
     let summary = page.summary;
     let markup = html! {
         (DOCTYPE)
@@ -44,8 +49,9 @@ pub fn campaign_page_with_warnings(page: &CampaignPage<'_>, warnings: &[String])
                 main {
                     (heading(page, warnings))
                     (failures_section(page))
+                    (super::fault_coverage::section(coverage))
                     (availability_section(summary))
-                    (coverage_section(summary))
+                    @if !summary.probes.is_empty() { (coverage_section(summary)) }
                     (slowest_seeds_section(summary))
                     (campaign_comparison(page))
                     footer {
@@ -82,7 +88,7 @@ fn heading(page: &CampaignPage<'_>, warnings: &[String]) -> Markup {
         "bad"
     };
     let reached = summary.probes.len() - summary.never_reached.len();
-    let facts = [
+    let mut facts = vec![
         ("runs", grouped(summary.runs)),
         (
             "runs per second",
@@ -90,11 +96,10 @@ fn heading(page: &CampaignPage<'_>, warnings: &[String]) -> Markup {
         ),
         ("wall clock", format_duration_ms(summary.wall_ms)),
         ("virtual time", format_duration_ms(summary.virtual_ms)),
-        (
-            "marks reached",
-            format!("{reached} of {}", summary.probes.len()),
-        ),
     ];
+    if let marks @ 1.. = summary.probes.len() {
+        facts.push(("marks reached", format!("{reached} of {marks}")));
+    }
     html! {
         header {
             p.name.theirs { "Campaign " (visible(page.name)) }

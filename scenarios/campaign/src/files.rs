@@ -4,13 +4,14 @@
 //! `summary.txt` and `junit.xml`. `failures/` has one saved run per distinct failure. The running
 //! process holds a lock on `campaign.lock`.
 
+use super::coverage::render_summary;
 use super::journal::JOURNAL;
 use super::warnings::Warnings;
 use std::fs::{self, File, TryLockError};
 use std::path::{Path, PathBuf};
 use zabsim_format::internal::library::read_bounded;
 use zabsim_model::intake::json;
-use zabsim_reports::internal::{junit, render_campaign};
+use zabsim_reports::internal::junit;
 use zabsim_support::atomic_file::replace;
 use zabsim_types::campaign::{CAMPAIGN_SCHEMA, Summary};
 use zabsim_types::visible::{shown, visible_json};
@@ -180,7 +181,10 @@ pub(super) fn write_summary_with(dir: &Path, summary: &Summary, notes: &str) -> 
     });
     for (name, text) in [
         (SUMMARY, visible_json(&json) + "\n"),
-        (SUMMARY_TEXT, render_campaign(summary) + &shown(&notes)),
+        (
+            SUMMARY_TEXT,
+            render_summary(summary, [dir])? + &shown(&notes),
+        ),
         (JUNIT, junit(summary)?),
     ] {
         replace(&dir.join(name), &text)?;

@@ -25,6 +25,7 @@
 //! to `--resume`.
 
 mod compat;
+mod coverage;
 mod cpu_wait;
 mod failures;
 mod files;
@@ -77,6 +78,7 @@ pub use spec::{CampaignScenario as Subject, CampaignSpec as Charter};
 #[doc(hidden)]
 pub use test_failure::TestFailure as Plant;
 
+use coverage::add_coverage;
 use files::{Directory, write_summary};
 use journal::Journal;
 use pool::Job;
@@ -96,6 +98,7 @@ use zabsim_simulator::internal::account::ReportedWarnings;
 use zabsim_support::clock;
 use zabsim_support::streams;
 use zabsim_types::campaign::Summary;
+use zabsim_types::internal::fault_coverage::FaultCoverage;
 
 /// The options of a campaign. When resuming, an option that is `None` keeps its stored value.
 #[derive(Clone, Debug)]
@@ -228,7 +231,9 @@ fn run_with(
         campaign.spec.check_programs()?;
         campaign.remove_corpus_additions(&dir)?;
     }
-    let broken = campaign.execute_runs(options, &config, &stop, log).err();
+    let broken = campaign
+        .execute_runs(&dir.path, options, &config, &stop, log)
+        .err();
     let cut_short = campaign.early_end_reason(options, &stop, broken.as_deref());
     // Write the summary even after an error, so that the results so far are not lost.
     let mut ended = campaign.write_results(&dir, &config, &stop, cut_short);
@@ -404,6 +409,7 @@ impl Campaign {
     /// Executes and journals the pending runs until none remain or the campaign must stop.
     fn execute_runs(
         &mut self,
+        dir: &Path,
         options: &CampaignOptions,
         config: &WorkerConfig,
         stop: &Stop,
@@ -455,8 +461,11 @@ impl Campaign {
             }
         };
         let mut reported = ReportedWarnings::default();
+        let mut unsaved = FaultCoverage::default();
         let result = pool::run_all(config, stop, next, observe, |run| {
-            if let Some((line, warnings)) = run {
+            if let Some(run) = run {
+                unsaved.merge(run.coverage);
+                let (line, warnings) = (run.line, run.warnings);
                 let (name, seed) = (&self.spec.scenarios[line.scenario].name, line.seed);
                 for warning in warnings.iter().filter(|warning| reported.insert(warning)) {
                     self.warnings
@@ -467,13 +476,15 @@ impl Campaign {
             let now_ms = self.elapsed_ms();
             if now_ms >= synced_ms + SYNC_EVERY_MS {
                 self.journal.sync()?;
+                add_coverage(dir, std::mem::take(&mut unsaved))?;
                 synced_ms = now_ms;
             }
             progress.report(&self.totals, now_ms);
             Ok(())
         });
         progress.finish();
-        result.and_then(|()| self.journal.sync())
+        result.and_then(|()| self.journal.sync())?;
+        add_coverage(dir, unsaved)
     }
 
     /// Sets the run's finish time, appends the run to the journal and adds it to the totals.

@@ -6,6 +6,7 @@
 
 pub(super) mod upgrade;
 
+use super::coverage::{add_coverage, read_coverage};
 use super::files::{Directory, is_saved, journal_in, require_contained_campaign, write_summary};
 use super::header_index::HeaderIndex;
 use super::journal::{self, JOURNAL, Journal, Line, RunLine};
@@ -111,6 +112,7 @@ fn write_campaign(
     let warnings = Warnings::combine(merger.totals.warnings(), campaign_dirs())?;
     remarks.extend(warnings.messages());
     warnings.write(&dir.path)?;
+    add_coverage(&dir.path, read_coverage(campaign_dirs())?)?;
     write_summary(&dir.path, &summary)?;
     // Rename the journal last, because its presence marks the directory as a campaign.
     if let Some(mut journal) = merger.output {

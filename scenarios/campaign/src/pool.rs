@@ -19,7 +19,6 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 use zabsim_format::internal::format::Scenario;
-use zabsim_simulator::internal::account::Warning;
 use zabsim_simulator::internal::spec::limits::Landmark;
 use zabsim_support::clock;
 
@@ -42,8 +41,8 @@ pub(super) struct Job {
 
 /// A message from a supervisor thread to [`run_all`].
 enum SupervisorEvent {
-    /// A run has finished, with this journal line and these warnings.
-    Run(Box<RunLine>, Vec<Warning>),
+    /// A run has finished. Its landmarks have been taken.
+    Run(Box<RunResult>),
     /// No worker could be started, or a worker violated the protocol.
     Fatal(String),
 }
@@ -61,7 +60,7 @@ pub(super) fn run_all(
     stop: &Stop,
     next: impl FnMut() -> Option<Job> + Send,
     observe: impl Fn(&RunLine, Vec<Landmark>) + Sync,
-    mut consume: impl FnMut(Option<(RunLine, Vec<Warning>)>) -> Result<(), String>,
+    mut consume: impl FnMut(Option<RunResult>) -> Result<(), String>,
 ) -> Result<(), String> {
     let next = Mutex::new(next);
     let failed = Stop::default();
@@ -70,9 +69,9 @@ pub(super) fn run_all(
         for _ in 0..config.jobs {
             let (next, failed, report, observe) = (&next, &failed, report.clone(), &observe);
             scope.spawn(move || {
-                let report_run = |result: RunResult| {
-                    observe(&result.line, result.landmarks);
-                    let event = SupervisorEvent::Run(Box::new(result.line), result.warnings);
+                let report_run = |mut result: RunResult| {
+                    observe(&result.line, std::mem::take(&mut result.landmarks));
+                    let event = SupervisorEvent::Run(Box::new(result));
                     report.send(event).is_ok()
                 };
                 let next = || match stop.is_set() || failed.is_set() {
@@ -88,7 +87,7 @@ pub(super) fn run_all(
         let mut result = Ok(());
         loop {
             let event_result = match receiver.recv_timeout(POLL_INTERVAL) {
-                Ok(SupervisorEvent::Run(line, warnings)) => consume(Some((*line, warnings))),
+                Ok(SupervisorEvent::Run(run)) => consume(Some(*run)),
                 Ok(SupervisorEvent::Fatal(reason)) => Err(reason),
                 Err(RecvTimeoutError::Timeout) => consume(None),
                 Err(RecvTimeoutError::Disconnected) => return result,

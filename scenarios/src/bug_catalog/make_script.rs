@@ -277,6 +277,7 @@ impl Runner for RobustRunner<'_> {
             .unwrap_or_else(|| failure.fingerprint.clone());
         Attempt::Shows(Box::new(FailingRun {
             preemptions: Vec::new(),
+            aims: Vec::new(),
             fingerprint,
             ..*failure
         }))

@@ -7,12 +7,12 @@ use super::worker_options::WorkerArguments;
 use std::ffi::{OsStr, OsString};
 use std::io::Write;
 use std::path::PathBuf;
+use zabsim_campaign::internal::render_summary;
 use zabsim_campaign::known::Known;
 use zabsim_campaign::{
     self as campaign, CampaignOptions, CampaignScenario, Ended, Seeds, Shard, TestFailure,
 };
 use zabsim_format::internal::library::GENERATOR;
-use zabsim_reports::internal::render_campaign;
 use zabsim_runner::internal::run::shell_word;
 use zabsim_simulator::internal::spec::{SEEDS_PER_COLD_RUN, SEEDS_PER_WARM_UP};
 use zabsim_simulator::internal::{parse_seed, parse_seeds};
@@ -131,7 +131,7 @@ fn print_summary(
     let dir = outcome.dir.display();
     output.print(&format!(
         "{}{notes}\nWritten to {dir}\n",
-        render_campaign(&outcome.summary)
+        render_summary(&outcome.summary, [&*outcome.dir])?
     ));
     if outcome.summary.cut_short.is_some() {
         output.print(&format!(

@@ -4,9 +4,9 @@ use super::Output;
 use super::campaign::exit_code;
 use std::io::Write;
 use std::path::PathBuf;
+use zabsim_campaign::internal::render_summary;
 use zabsim_campaign::known::Known;
 use zabsim_campaign::{Merged, merge as join};
-use zabsim_reports::internal::render_campaign;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -47,7 +47,8 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
         output.print_json(&json);
         let _ = write!(output.log(), "{notes}");
     } else {
-        output.print(&(render_campaign(&summary) + &notes));
+        let dirs = arguments.dirs.iter().map(PathBuf::as_path).chain(out);
+        output.print(&(render_summary(&summary, dirs)? + &notes));
         if let Some(dir) = &arguments.out {
             output.print(&format!("\nWritten to {}\n", dir.display()));
         }

@@ -1,6 +1,6 @@
 //! The plan of a run: its ensemble, clients and faults. Random faults are generated into this form
-//! *before* the run, so every run can be explained, saved and shrunk as a script. `zabsim-format`
-//! parses plans from TOML.
+//! before the run, or converted to it from an [`Aim`]. Every run can therefore be explained, saved
+//! and shrunk as a script. `zabsim-format` parses plans from TOML.
 //!
 //! Times are in microseconds of virtual time since the start of the run, unless a name says
 //! otherwise. If faults wait for a [`WarmUp`] or for programs to become ready, their times count
@@ -8,6 +8,7 @@
 
 pub mod action_table;
 mod actions;
+mod aim;
 mod branching;
 mod client_options;
 mod deployment;
@@ -26,6 +27,8 @@ pub(crate) mod streams;
 
 pub(crate) use actions::DNS_MODES;
 pub use actions::{Action, ProgramFault, STAGES};
+pub(crate) use aim::SiteOccurrence;
+pub use aim::{ALL_SERVERS, Aim, FaultSelection, NameFilter, aims_faults};
 pub use branching::{BranchPoint, Branching, SEEDS_PER_COLD_RUN, SEEDS_PER_WARM_UP, WarmUp};
 pub use client_options::ClientOptions;
 pub use deployment::Deployment;
@@ -208,6 +211,18 @@ impl Trigger {
         }
     }
 
+    /// Returns a suffix for the fault's description that names the trigger's site, if it has one.
+    pub(crate) fn describe_site(&self) -> Option<String> {
+        let Trigger::On { event, .. } = self else {
+            return None;
+        };
+        let EventPattern::Site { site, .. } = event else {
+            return None;
+        };
+        let order = if event.is_before() { "before" } else { "after" };
+        Some(format!(", {order} {site}"))
+    }
+
     /// Returns the label of [`Self::predecessor`] for editing.
     pub fn predecessor_mut(&mut self) -> Option<&mut String> {
         match self {
@@ -277,6 +292,22 @@ pub enum EventPattern {
         /// The one-based client number, or `None` for any.
         client: Option<u32>,
     },
+    /// A program reaches a site: a request, a notification, a claim, a file operation or a send.
+    Site {
+        /// The site's name, such as `create /locks/*`.
+        site: String,
+        /// Whether the fault fires before a request or data is sent, instead of afterward.
+        is_before: bool,
+        /// The programs, or `None` for any.
+        at: Option<Target>,
+    },
+}
+
+impl EventPattern {
+    /// Whether the pattern is a site at which the fault precedes the step.
+    pub(crate) fn is_before(&self) -> bool {
+        matches!(self, EventPattern::Site { is_before, .. } if *is_before)
+    }
 }
 
 /// The servers that a fault affects. Targets are resolved when the fault fires.

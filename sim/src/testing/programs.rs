@@ -19,6 +19,7 @@ use zabsim_simulator::internal::account::{
     Account, Goal, Rule, TestSetup, check_restarts, missed_goals, warnings_of_programs,
 };
 use zabsim_simulator::internal::spec::Plan;
+use zabsim_simulator::internal::spec::aims_faults;
 use zabsim_simulator::internal::spec::limits::{PROCESSES_MAX, PatternBudget, RESTART_US_MIN};
 use zabsim_simulator::internal::{
     COPIES_MAX, ClaimSpec, ProgramSpec, RequiredHolder, check_properties, check_required_holders,
@@ -394,11 +395,15 @@ impl Programs {
         let missed = missed_goals(goals.iter(), run, activity.as_ref());
         let gaps = missed.iter().map(|goal| goal.gap.clone()).collect();
         Account::of_run(&outcome.report, activity.as_ref(), gaps)
+            .with_coverage(&outcome.captured.fault_coverage)
     }
 
-    /// Returns the plan with the random faults of `seed`.
+    /// Returns the plan with the random faults of `seed`, unless the run aims them.
     fn plan(&self, seed: u64) -> Plan {
         let (profile, mut plan) = (&self.setup.profile, self.setup.plan.clone());
+        if aims_faults(profile, &self.specs) {
+            return plan;
+        }
         let program_faults = generate_host_faults(seed, profile, &plan, &self.specs);
         plan.faults.extend(generate_faults(seed, profile, &plan));
         plan.faults.extend(program_faults);
@@ -417,7 +422,9 @@ impl Programs {
             ..RunOptions::default()
         };
         let specs = self.specs.clone();
-        let mut outcome = run_with_programs(&plan, seed, Vec::new(), options, specs, &self.held);
+        let aimed = aims_faults(&self.setup.profile, &specs).then(Default::default);
+        let mut outcome =
+            run_with_programs(&plan, seed, Vec::new(), options, specs, &self.held, aimed);
         check_restarts(&self.specs, &plan, self.is_strict, &mut outcome);
         check_properties(&self.specs, &mut outcome);
         check_required_holders(&self.specs, &self.held, &mut outcome);

@@ -153,6 +153,11 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
                 "Compare the disk model with real ext4 and XFS",
             ),
             task(
+                "applications",
+                "tests/applications/run",
+                "Measure how well default faults find applications' bugs",
+            ),
+            task(
                 "races",
                 "tests/races/run",
                 "Measure how well zabsim finds thread races",
@@ -242,6 +247,7 @@ pub(crate) const GROUPS: &[(&str, &[Task])] = &[
                 "tests/clients/pytest",
                 "Test the pytest fixture from a built wheel",
             ),
+            task("go-test", "tests/clients/go-test/run", "Test the Go module"),
             task(
                 "pytest-simulate",
                 "tests/clients/simulate/run",

@@ -4,6 +4,7 @@ pub mod access;
 pub mod api_log;
 pub mod committed_log;
 pub mod facts;
+pub mod fault_coverage;
 pub mod released;
 pub mod write_error;
 

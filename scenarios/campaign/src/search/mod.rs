@@ -121,7 +121,7 @@ pub fn search(
         || lock().next_job(),
         observe,
         |run| {
-            let warnings = run.into_iter().flat_map(|(_, warnings)| warnings);
+            let warnings = run.into_iter().flat_map(|run| run.warnings);
             remarks.extend(
                 warnings
                     .filter(|it| reported.insert(it))

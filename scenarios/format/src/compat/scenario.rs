@@ -61,6 +61,7 @@ impl Released for Scenario {
             expect: self.expect.clone(),
             seed: self.seed,
             strict: false,
+            fault_selection: Default::default(),
         }
     }
 
@@ -155,7 +156,8 @@ impl Scenario {
 
     /// Returns the concrete scenario for `seed`, with its random faults appended to the scripted
     /// ones. A fully generated scenario also gets its ensemble and workloads. Only the workloads'
-    /// own choices remain random, and the same seed reproduces them.
+    /// own choices remain random, and the same seed reproduces them. With programs, the profile
+    /// `standard` also remains, because it chooses its faults during the run.
     pub fn draw(&self, seed: u64) -> Scenario {
         expect_exactly(&self.to_engine().generate(seed))
     }

@@ -11,7 +11,7 @@ use super::{random, situations};
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use zabsim_simulator::internal::Stream;
-use zabsim_simulator::internal::spec::{BranchPoint, Fault};
+use zabsim_simulator::internal::spec::{Aim, BranchPoint, Fault, aims_faults};
 use zabsim_support::streams;
 
 /// The number of seeds per 1,000 whose fully generated scenario is [`Family::Focused`].
@@ -32,7 +32,8 @@ pub enum Family {
 impl Scenario {
     /// Returns the concrete scenario for `seed`, with its random faults appended to the scripted
     /// ones. A fully generated scenario also gets its ensemble and workloads. Only the workloads'
-    /// own choices remain random, and the same seed reproduces them.
+    /// own choices and [aimed faults](Scenario::aims_faults) remain random, and the same seed
+    /// reproduces them.
     pub fn generate(&self, seed: u64) -> Scenario {
         self.generate_with(seed, |seed| {
             let mut stream = Stream::new(seed, streams::SWARM_FAMILY, 0);
@@ -84,13 +85,34 @@ impl Scenario {
             true => generate_whole(first_seed),
             false => self.clone(),
         };
-        generated.plan.branching = branching.clone();
-        if let Some(profile) = generated.random.take() {
-            let faults = generated.random_faults(&profile, &branching.points, seed);
-            generated.plan.faults.extend(faults);
+        generated.plan.branching = branching;
+        if !self.aims_faults() {
+            generated.list_bursts(seed);
         }
         generated.seed = Some(seed);
         generated
+    }
+
+    /// Whether a run chooses the random faults from what the programs do.
+    pub fn aims_faults(&self) -> bool {
+        let profile = self.random.as_deref().filter(|_| !self.generate_all);
+        profile.is_some_and(|profile| aims_faults(profile, &self.programs))
+    }
+
+    /// Replaces the profile with the bursts of faults that it generates from `seed` alone.
+    pub fn list_bursts(&mut self, seed: u64) {
+        if let Some(profile) = self.random.take() {
+            let faults = self.random_faults(&profile, &self.plan.branching.points, seed);
+            self.plan.faults.extend(faults);
+        }
+    }
+
+    /// Returns the scenario with the faults that a run has aimed, instead of its profile.
+    pub fn with_listed_aims<'a>(&self, aims: impl IntoIterator<Item = &'a Aim>) -> Scenario {
+        let mut listed = self.clone();
+        (listed.random, listed.fault_selection) = Default::default();
+        (aims.into_iter()).for_each(|aim| aim.add_to(&mut listed.plan));
+        listed
     }
 
     /// Generates the faults of each part of the run between `points`. `seed` is the seed after the

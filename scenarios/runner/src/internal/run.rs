@@ -177,6 +177,10 @@ pub fn run_as(
         Some(corpus) => scenario.generate_with_corpus(corpus, seed),
         None => scenario.generate(seed),
     };
+    // Earlier releases aimed no faults, and their saved runs need the faults that they had.
+    if matches!(&input, Some(InputSource::Recorded(inputs)) if !inputs.aims_faults()) {
+        generated.list_bursts(seed);
+    }
     let loaded = (scenario.load_tree()).unwrap_or_else(|reason| panic!("{reason}"));
     generated.tree.clone_from(&scenario.tree);
     if let Some(loaded) = &loaded {
@@ -212,8 +216,9 @@ pub fn run_as(
         }
         None | Some(InputSource::Programs) => {
             let (programs, held) = (generated.programs.clone(), &generated.expect.held);
+            let aimed = (generated.aims_faults()).then(|| generated.fault_selection.clone());
             zabsim_simulator::internal::run_with_programs(
-                plan, seed, clients, options, programs, held,
+                plan, seed, clients, options, programs, held, aimed,
             )
         }
         Some(InputSource::Recorded(inputs)) => {

@@ -9,10 +9,10 @@ use crate::command::saved_run::{Execution, Reopened, SavedRun, lacks_report};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{cmp, fs};
-use zabsim_campaign::internal::Warnings;
+use zabsim_campaign::internal::{Warnings, read_coverage, shown_summary};
 use zabsim_campaign::{MINIMAL, SUMMARY, merge, read_summary};
 use zabsim_format::internal::library::read_bounded;
-use zabsim_reports::internal::{CampaignPage, campaign_page_with_warnings};
+use zabsim_reports::internal::{CampaignPage, campaign_page_with};
 use zabsim_support::atomic_file::replace;
 use zabsim_support::internal::require_contained;
 use zabsim_types::campaign::Summary;
@@ -87,6 +87,7 @@ fn render_page(
         true => write_run_reports(campaign_dir, &summary, execution, remarks),
         false => BTreeSet::new(),
     };
+    let coverage = read_coverage([campaign_dir])?;
     let page = CampaignPage {
         name: &name(&canonical_dir),
         minimal: &minimal.collect(),
@@ -94,10 +95,11 @@ fn render_page(
         earlier: &earlier_campaigns(&canonical_dir)
             .iter()
             .filter_map(|dir| Some((name(dir), read_summary(&dir.join(SUMMARY)).ok()?)))
+            .map(|(name, earlier)| (name, shown_summary(&earlier, &coverage)))
             .collect::<Vec<_>>(),
-        summary: &summary,
+        summary: &shown_summary(&summary, &coverage),
     };
-    Ok(campaign_page_with_warnings(&page, &warnings))
+    Ok(campaign_page_with(&page, &warnings, &coverage))
 }
 
 /// Writes an HTML report into the directory of each saved run. Returns the fingerprints of the

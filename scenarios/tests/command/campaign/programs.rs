@@ -87,3 +87,29 @@ fn a_campaign_prints_each_warning_once() {
     let warnings = errors.matches("wrote nothing to its log file app.log");
     assert_eq!(warnings.count(), 1, "{errors}");
 }
+
+#[test]
+fn shards_merge_to_the_coverage_of_the_whole_campaign() {
+    let test_dir = TestDir::new();
+    let scenario = "name = 'log'\n[random]\nprofile = 'standard'\n[[program]]\nname = 'app'\n\
+        kind = 'service'\nrun = ['sh', '-c', 'while sleep 3; do echo >>\"<b>.1\"; done']";
+    fs::write(test_dir.path("log.toml"), scenario).expect("the file is writable");
+    for part in [
+        "--out whole",
+        "--shard 1/2 --out one",
+        "--shard 2/2 --out two",
+    ] {
+        test_dir.assert_exit(0, &format!("campaign log.toml --seeds 1..6 {part}"));
+    }
+    test_dir.assert_exit(0, "merge one two --out merged");
+    test_dir.assert_exit(0, "report merged");
+    let read = |file| fs::read_to_string(test_dir.path(file)).expect("the file exists");
+    assert_eq!(read("merged/coverage.json"), read("whole/coverage.json"));
+    assert_ne!(read("one/coverage.json"), read("whole/coverage.json"));
+    let summary = read("merged/summary.txt");
+    assert!(
+        summary.contains("of 9 pairs") && !summary.contains("Marks"),
+        "{summary}"
+    );
+    assert!(read("merged/report.html").contains("write &lt;b&gt;.*"));
+}

@@ -256,6 +256,8 @@ impl Released for EventPattern {
             },
             engine::EventPattern::Reply { client } => EventPattern::Reply { client: *client },
             engine::EventPattern::Notified { client } => EventPattern::Told { client: *client },
+            // No released pattern expresses a site, so `exactly` rejects this result.
+            engine::EventPattern::Site { .. } => EventPattern::Reply { client: None },
         }
     }
 }

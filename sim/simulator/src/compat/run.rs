@@ -172,7 +172,7 @@ pub fn run_with_programs(
         options.into_engine(),
         programs.to_engine(),
     );
-    engine::programs::run_with_programs(&plan, seed, clients, options, programs, held).into()
+    engine::programs::run_with_programs(&plan, seed, clients, options, programs, held, None).into()
 }
 
 /// Checks that each required resource gets a holder in time after all faults have ended. The

@@ -15,6 +15,7 @@
 
 use super::host_event::{HostEvent, HostOrder};
 use crate::spec::Action;
+use crate::spec::Aim;
 use crate::spec::programs::Lapse;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -220,4 +221,26 @@ pub struct ServerView {
     /// The external connections that have a session. Each entry has the server's ID for the
     /// connection, the connection's external ID, and the session.
     pub connections: Vec<(ConnId, ConnectionId, SessionId)>,
+}
+
+impl RecordedInputs {
+    fn host_events(&self) -> impl Iterator<Item = (Time, &HostEvent)> {
+        self.inputs.iter().filter_map(|(at, input)| match input {
+            ExternalInput::Program(_, ProgramEvent::Host(event)) => Some((*at, event)),
+            _ => None,
+        })
+    }
+
+    /// Whether the run aimed its random faults. The runs of earlier releases did not.
+    pub fn aims_faults(&self) -> bool {
+        (self.host_events()).any(|(_, event)| *event == HostEvent::AimsFaults)
+    }
+
+    /// Iterates over the aimed faults, each with the time at which the run chose it.
+    pub fn aims(&self) -> impl Iterator<Item = (Time, &Aim)> {
+        self.host_events().filter_map(|(at, event)| match event {
+            HostEvent::Aimed(aim) => Some((at, &**aim)),
+            _ => None,
+        })
+    }
 }

@@ -5,7 +5,7 @@
 //! must influence the simulator only through recorded inputs, so that a saved run can replay
 //! without its programs.
 
-use crate::spec::{Hint, HintLevel, Unsynced};
+use crate::spec::{Aim, Hint, HintLevel, Unsynced};
 use serde::{Deserialize, Serialize};
 use zabsim_types::internal::run::{TimelineEntry, Topic};
 use zabsim_types::timeline::{ConnectionEnd, Preemption, TimelineEvent};
@@ -92,7 +92,7 @@ pub enum HostEvent {
     /// tree at the time of this event. It is recorded only for the first host, and only after the
     /// faults have ended.
     Committed(Zxid),
-    /// A file operation of the program triggered the fault with this label.
+    /// An event of the program triggered the fault with this label.
     Triggered(String),
     /// A `bit_rot` or `bad_read` fault took effect, as the text describes.
     Damaged(String),
@@ -112,6 +112,10 @@ pub enum HostEvent {
         /// A description of the threads and their locks.
         threads: String,
     },
+    /// The run aims its random faults. Without this event, they are generated from the seed alone.
+    AimsFaults,
+    /// The run chose a fault. If it has a site, this program has just reached it.
+    Aimed(Box<Aim>),
 }
 
 /// The end of the reason why the watchdog ended a program.

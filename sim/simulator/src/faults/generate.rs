@@ -40,7 +40,7 @@ pub const PROFILES: &[(&str, &str)] = &[
     (
         "standard",
         "Bursts of faults with fault-free periods in between. Each seed uses about half of the \
-         fault kinds.",
+         fault kinds. With programs, faults are aimed at what they do.",
     ),
     (
         "swarm",

@@ -4,8 +4,8 @@
 //! The nemesis observes protocol events ([`Nemesis::observe`]) and fired faults
 //! ([`Nemesis::mark_fired`]). Its only randomness is one stream per fault, keyed by the fault's
 //! label. Removing a fault from a plan therefore does not change the others, which allows a failing
-//! plan to be shrunk. Random faults are generated before the run ([`generate_faults`]) and then
-//! treated like scripted faults.
+//! plan to be shrunk. Random faults are generated before the run ([`generate_faults`]) or aimed
+//! during it ([`aimed`]), and then treated like scripted faults.
 //!
 //! The simulator must:
 //!
@@ -15,6 +15,7 @@
 //! 3. Resolve a fault's targets when it fires. If there are none (for example, no leader), retry
 //!    after [`RETRY_US`]. Otherwise call `mark_fired` and schedule the faults that it returns.
 
+pub(crate) mod aimed;
 pub(crate) mod damage_budget;
 mod generate;
 mod kinds;
@@ -63,7 +64,7 @@ pub(crate) struct Nemesis {
     /// Event-triggered faults that are counting events, as (event class, fault). A class is a cheap
     /// hash of an event's type and name.
     armed: Vec<(usize, FaultIndex)>,
-    /// The faults that are counting the file operations of programs.
+    /// The faults that are counting the events of programs.
     armed_for_programs: Vec<FaultIndex>,
     has_servers: bool,
     /// For each event class, the faults that have not started counting, each with the time at which
@@ -200,6 +201,10 @@ impl Nemesis {
 
     /// Adds a fault during the run and returns its index.
     pub(crate) fn add(&mut self, fault: Fault, seed: u64) -> FaultIndex {
+        if let Trigger::After { label, .. } = &fault.trigger {
+            let dependents = self.dependents.entry(label.clone()).or_default();
+            dependents.faults.push(self.faults.len());
+        }
         self.faults.push(Entry {
             resolver: Resolver::new(seed, &fault),
             fault,
@@ -207,6 +212,12 @@ impl Nemesis {
             fired_at: None,
         });
         self.faults.len() - 1
+    }
+
+    /// Whether the fault with this label has fired. The search is fastest for a recent fault.
+    pub(crate) fn has_fired(&self, label: &str) -> bool {
+        let entry = self.faults.iter().rfind(|it| it.fault.label == label);
+        entry.is_some_and(|entry| entry.fired_at.is_some())
     }
 
     /// Makes an event-triggered fault count events from its `not_before` time. Does nothing for
@@ -436,6 +447,7 @@ impl Entry {
                 matches_target(at, Some(event.server))
             }
             EventPattern::Reply { .. } | EventPattern::Notified { .. } => true,
+            EventPattern::Site { .. } => false,
         };
         self.seen += u32::from(matches);
         matches && self.seen == *nth

@@ -113,6 +113,7 @@ pub(super) fn class_of(pattern: &EventPattern) -> usize {
         EventPattern::Note { note, .. } => class(3, note),
         EventPattern::Reply { .. } => class(4, ""),
         EventPattern::Notified { .. } => class(5, ""),
+        EventPattern::Site { .. } => unreachable!("`program_triggers.rs` counts sites"),
     }
 }
 

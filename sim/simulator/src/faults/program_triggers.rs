@@ -1,41 +1,29 @@
-//! The triggers that wait for a file operation of an unmodified program.
+//! The triggers that wait for a file operation or a site of an unmodified program.
 
 use super::{FaultIndex, Nemesis};
 use crate::spec::{EventPattern, Target, Trigger};
 use zabsim_types::Time;
 
 impl Nemesis {
-    /// Returns the armed faults that wait for one of the operations `names` on the file with the
-    /// name `file`, each with its filter for programs.
+    /// Returns the armed faults whose pattern `matches` accepts, each with its filter for programs.
     pub(crate) fn program_triggers(
         &self,
         now: Time,
-        names: &[&str],
-        file: &str,
+        matches: impl Fn(&EventPattern) -> bool,
     ) -> Vec<(FaultIndex, Option<Target>)> {
         let armed = self.armed_for_programs.iter();
         let matching = armed.filter_map(|&index| match &self.faults[index].fault.trigger {
             Trigger::On {
-                event:
-                    EventPattern::Disk {
-                        op,
-                        file: prefix,
-                        at,
-                    },
+                event: event @ (EventPattern::Disk { at, .. } | EventPattern::Site { at, .. }),
                 not_before,
                 ..
-            } if now >= *not_before
-                && names.contains(&op.as_str())
-                && prefix.as_ref().is_none_or(|it| file.starts_with(it)) =>
-            {
-                Some((index, at.clone()))
-            }
+            } if now >= *not_before && matches(event) => Some((index, at.clone())),
             _ => None,
         });
         matching.collect()
     }
 
-    /// Counts an operation that matches the fault's trigger, and returns whether the fault fires.
+    /// Counts an event that matches the fault's trigger, and returns whether the fault fires.
     pub(crate) fn count_trigger(&mut self, index: FaultIndex) -> bool {
         let entry = &mut self.faults[index];
         entry.seen += 1;

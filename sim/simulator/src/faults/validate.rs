@@ -4,6 +4,7 @@
 
 mod configuration;
 
+use super::aimed::check_site;
 use super::pattern::{DISK_OPS, FILE_PREFIXES, MESSAGES, NOTES, PROGRAM_DISK_OPS};
 use crate::spec::fields::Field;
 use crate::spec::limits::FLAP_CYCLES_MAX;
@@ -263,7 +264,7 @@ struct AllowedTargets {
     rest: bool,
     /// Whether a target may name the hosts of programs.
     programs: bool,
-    /// Whether a program's file operation triggers the fault, so that the sender is that program.
+    /// Whether a program's event triggers the fault, so that the sender is that program.
     is_sender_a_program: bool,
 }
 
@@ -280,6 +281,7 @@ impl Scope<'_> {
                 !matches!(
                     event,
                     EventPattern::Disk { .. }
+                        | EventPattern::Site { .. }
                         | EventPattern::Reply { .. }
                         | EventPattern::Notified { .. }
                 ),
@@ -330,7 +332,8 @@ impl Scope<'_> {
                     .map_or(Ok(()), |label| self.check_label(label))?;
                 match event {
                     EventPattern::Disk { op, at, .. } if self.waits_for_programs(trigger) => {
-                        self.check_program_operation(op, at.as_ref())
+                        check_one_of("disk operation of a program", op, PROGRAM_DISK_OPS)?;
+                        self.check_program_filter(at.as_ref())
                     }
                     _ => self.check_pattern(event),
                 }
@@ -349,9 +352,8 @@ impl Scope<'_> {
         trigger.waits_for_programs(self.plan.ensemble.servers() > 0)
     }
 
-    /// Checks a trigger that waits for the disk operation `op` of the programs in `filter`.
-    fn check_program_operation(&self, op: &str, filter: Option<&Target>) -> CheckResult {
-        check_one_of("disk operation of a program", op, PROGRAM_DISK_OPS)?;
+    /// Checks the `server` filter of a trigger that waits for programs.
+    fn check_program_filter(&self, filter: Option<&Target>) -> CheckResult {
         let is_valid = |it: &Target| it.is_programs() || *it == Target::All;
         require(filter.is_none_or(is_valid), || {
             "`server` selects servers, but the trigger waits for programs\n\
@@ -395,6 +397,14 @@ impl Scope<'_> {
                 file.as_deref().map_or(Ok(()), check_file_prefix)?;
                 check_filter(at)
             }
+            EventPattern::Site {
+                site,
+                is_before,
+                at,
+            } => {
+                check_site(site, *is_before)?;
+                self.check_program_filter(at.as_ref())
+            }
             EventPattern::Note { note, at } => {
                 check_note_or_mark(note)?;
                 check_filter(at)
@@ -429,7 +439,7 @@ impl Scope<'_> {
         let servers = ensemble.servers() as u8;
         match target {
             Target::Hosts(_) => require(context.programs, || {
-                "only `disk` events can be filtered by programs".into()
+                "only `disk` and `site` events can be filtered by programs".into()
             }),
             Target::Sender if context.is_sender_a_program => Ok(()),
             _ if servers == 0

@@ -108,7 +108,9 @@ impl<'a> Live<'a> {
             &input,
             ExternalInput::Program(
                 _,
-                ProgramEvent::Host(HostEvent::Declared { .. } | HostEvent::HintLevels(_))
+                ProgramEvent::Host(
+                    HostEvent::Declared { .. } | HostEvent::HintLevels(_) | HostEvent::AimsFaults
+                )
             )
         );
         if !is_declaration {

@@ -11,7 +11,7 @@ use crate::run::live::Live;
 use crate::run::{ExternalClients, RunOptions, RunOutcome, simulate_live};
 use crate::simulator::Simulator;
 use crate::spec::programs::{ProgramSpec, RequiredHolder, validate_programs};
-use crate::spec::{Expectation, Plan, ProgramKind};
+use crate::spec::{Expectation, FaultSelection, Plan, ProgramKind};
 use zabsim_model::holders;
 use zabsim_types::diagnosis;
 use zabsim_types::internal::run::Verdict;
@@ -34,7 +34,7 @@ const RECORD_BYTES_MAX: u64 = 1 << 30;
 
 /// Like [`run`](crate::run), but also runs unmodified programs. `held` lists resources that must
 /// have a holder after the faults end. The programs keep running for long enough that
-/// [`check_required_holders`] can check this.
+/// [`check_required_holders`] can check this. With `aimed`, the run also chooses random faults.
 ///
 /// # Panics
 /// Panics under the same conditions as [`run`](crate::run), or if [`validate_programs`] fails.
@@ -45,6 +45,7 @@ pub fn run_with_programs(
     options: RunOptions,
     programs: Vec<ProgramSpec>,
     held: &[RequiredHolder],
+    aimed: Option<FaultSelection>,
 ) -> RunOutcome {
     if let Err(error) = validate_programs(&programs) {
         panic!("{error}");
@@ -58,7 +59,7 @@ pub fn run_with_programs(
     };
     let recovery_us = recovery_us(&programs, held);
     let drive = move |simulator: &mut Simulator| {
-        run_phases(&mut Live::new(simulator), programs, recovery_us)
+        run_phases(&mut Live::new(simulator), programs, aimed, recovery_us)
     };
     let external = ExternalClients {
         settings,
@@ -69,8 +70,17 @@ pub fn run_with_programs(
 
 /// Drives the programs through startup, faults, recovery and the final checks. An event that
 /// concerns the whole run is recorded under the first program.
-fn run_phases(live: &mut Live<'_>, programs: Vec<ProgramSpec>, recovery_us: u64) {
+fn run_phases(
+    live: &mut Live<'_>,
+    programs: Vec<ProgramSpec>,
+    aimed: Option<FaultSelection>,
+    recovery_us: u64,
+) {
     declare(live, &programs);
+    if aimed.is_some() {
+        let event = HostEvent::AimsFaults.into();
+        live.input(Time::ZERO, ExternalInput::Program(ProgramId(1), event));
+    }
     let examines_tree = live.ensemble().servers() > 0
         && !live.ensemble().is_opaque()
         && expectations(&programs).any(|expectation| expectation.path().is_some());
@@ -80,6 +90,9 @@ fn run_phases(live: &mut Live<'_>, programs: Vec<ProgramSpec>, recovery_us: u64)
         let failed = HostEvent::Limitation(format!("it {reason}")).into();
         live.input(live.now(), ExternalInput::Program(ProgramId(1), failed));
         return;
+    }
+    if let Some(selection) = aimed {
+        live.simulator.start_aiming(selection);
     }
     let duration_us = live.simulator.plan.safety_us;
     if live.ensemble().servers() > 0 {
@@ -99,7 +112,7 @@ fn run_phases(live: &mut Live<'_>, programs: Vec<ProgramSpec>, recovery_us: u64)
         live.simulator.faults.origin().is_none() && live.simulator.has_live_programs()
     });
     if let Some(begin) = live.simulator.faults.origin() {
-        live.advance(begin.plus(duration_us));
+        run_faults(live, begin);
     }
     live.heal();
     let mut recorded = None;
@@ -130,6 +143,16 @@ fn run_phases(live: &mut Live<'_>, programs: Vec<ProgramSpec>, recovery_us: u64)
     live.simulator.finish_programs();
     // Handle the events that are still due at the current time, because a replay handles them too.
     live.advance(live.now());
+}
+
+/// Advances to the end of the faults that began at `begin`. An aimed fault can postpone that end.
+fn run_faults(live: &mut Live<'_>, begin: Time) {
+    let end = |live: &Live<'_>| begin.plus(live.simulator.plan.safety_us);
+    live.advance(live.now());
+    while !live.is_over() && live.now() < end(live) {
+        let next = live.simulator.aim_timed_fault();
+        live.advance(next.into_iter().fold(end(live), Time::min));
+    }
 }
 
 /// Records the last committed zxid if it differs from `recorded`. Expectations about ZooKeeper's

@@ -31,6 +31,7 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
     let server_logs = simulator.take_server_logs();
     simulator.capture_host_directories();
     simulator.capture_landmarks();
+    simulator.capture_fault_coverage();
     let checks_started = real_time::now();
     let options = check_options(&simulator, &ending);
     // Skip the final checks after a panic, because the servers' state is unreliable, and after

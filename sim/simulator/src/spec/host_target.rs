@@ -78,26 +78,25 @@ impl Target {
 }
 
 impl Trigger {
-    /// Returns the `server` filter of a trigger that waits for a disk operation.
-    pub fn disk_filter_mut(&mut self) -> Option<&mut Target> {
+    /// Returns the `server` filter of a trigger that waits for a disk operation or a site.
+    pub fn program_filter_mut(&mut self) -> Option<&mut Target> {
         match self {
             Trigger::On {
-                event: EventPattern::Disk { at, .. },
+                event: EventPattern::Disk { at, .. } | EventPattern::Site { at, .. },
                 ..
             } => at.as_mut(),
             _ => None,
         }
     }
 
-    /// Whether the trigger waits for a disk operation of a program. It does if its filter selects
-    /// programs, or if there are no servers.
+    /// Whether the trigger waits for an event of a program. A disk operation is one if its filter
+    /// selects programs, or if there are no servers.
     pub(crate) fn waits_for_programs(&self, has_servers: bool) -> bool {
-        let Trigger::On {
-            event: EventPattern::Disk { at, .. },
-            ..
-        } = self
-        else {
+        let Trigger::On { event, .. } = self else {
             return false;
+        };
+        let EventPattern::Disk { at, .. } = event else {
+            return matches!(event, EventPattern::Site { .. });
         };
         let mut members = at.iter().flat_map(Target::members);
         !has_servers || members.any(Target::is_programs)

@@ -316,7 +316,7 @@ pub struct InvalidTarget(String);
 /// # Errors
 /// The first problem that was found.
 pub fn validate_fault_hosts(fault: &Fault, programs: &[ProgramSpec]) -> Result<(), InvalidTarget> {
-    if let Some(filter) = fault.trigger.clone().disk_filter_mut() {
+    if let Some(filter) = fault.trigger.clone().program_filter_mut() {
         // A trigger may name any host that a network fault may name.
         let (between, and) = (filter.clone(), Target::All);
         validate_host_targets(&Action::Stall { between, and }, programs)?;

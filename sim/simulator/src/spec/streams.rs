@@ -61,6 +61,8 @@ pub(crate) const APPLY: &str = "apply";
 /// Delays of the snapshot stage.
 pub(crate) const SNAPSHOT: &str = "snapshot";
 
+/// All choices of the faults that are aimed at programs.
+pub(crate) const AIMED_FAULTS: &str = "aimed faults";
 /// Fault rates of the random fault profile `any`.
 pub(crate) const NEMESIS_RATES: &str = "nemesis weather";
 /// Start and end times of fault bursts.

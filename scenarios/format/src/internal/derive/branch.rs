@@ -100,8 +100,11 @@ impl Branch {
     }
 
     /// Adds random faults of `profile`, shifted so that the first starts within a tick of the
-    /// branch point.
+    /// branch point. Aimed faults need no addition, because the new seed chooses them.
     pub(super) fn add_random_faults(&mut self, profile: &str, stream: &mut Stream) {
+        if self.scenario.aims_faults() {
+            return;
+        }
         let mut faults = self.scenario.faults_of_seed(profile, stream.next_u64());
         let independent = faults
             .iter()

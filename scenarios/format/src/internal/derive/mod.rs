@@ -97,6 +97,7 @@ impl<'a> Deriver<'a> {
 
     /// Follows `parent` up to `landmark`, and injects a few faults there.
     pub fn interrupt(&mut self, parent: &Scenario, landmark: &Landmark) -> Option<Scenario> {
+        self.allows_any_fault().then_some(())?;
         self.continue_from(parent, landmark, |branch, stream| {
             interruption::add_any(branch, landmark, stream)
         })
@@ -109,6 +110,7 @@ impl<'a> Deriver<'a> {
         landmark: &Landmark,
         point: CrashPoint,
     ) -> Option<Scenario> {
+        self.allows_any_fault().then_some(())?;
         let (unsynced, delay_us) = match point {
             CrashPoint::PowerLoss => (Unsynced::Lost, 0),
             CrashPoint::Kill => (Unsynced::Kept, 0),
@@ -142,6 +144,11 @@ impl<'a> Deriver<'a> {
         branch::remove_invalid_faults(&mut crossed)?;
         crossed.plan.faults.first()?;
         if_valid(mutation::finish(crossed, &self.subject, self.seed))
+    }
+
+    /// Whether the subject leaves its random faults unrestricted, so that a move may add its own.
+    fn allows_any_fault(&self) -> bool {
+        self.subject.fault_selection == Default::default()
     }
 
     /// Returns a copy of `parent` that keeps its warm-up but has no branch points. Returns `None`

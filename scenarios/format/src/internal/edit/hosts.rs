@@ -10,7 +10,7 @@ type Rename<'a> = &'a dyn Fn(&str) -> Option<String>;
 /// Renames or removes each program that `fault` names. Returns false if a target or a group
 /// becomes empty, in which case the fault must be removed.
 pub(crate) fn rename_hosts(fault: &mut Fault, rename: Rename<'_>) -> bool {
-    let filter = fault.trigger.disk_filter_mut();
+    let filter = fault.trigger.program_filter_mut();
     filter.is_none_or(|filter| rename_target(filter, rename))
         && fault
             .action
@@ -33,7 +33,11 @@ pub(crate) fn names_host(fault: &Fault, name: &String) -> bool {
     let is_in = |filter: &mut Target| filter.members().contains(&&named.clone().into());
     matches!(&fault.action, Action::Program { programs, .. } if programs.contains(name))
         || fault.action.host_targets().contains(&named)
-        || fault.trigger.clone().disk_filter_mut().is_some_and(is_in)
+        || fault
+            .trigger
+            .clone()
+            .program_filter_mut()
+            .is_some_and(is_in)
 }
 
 /// Renames each target, and removes those whose host no longer exists. Returns false if none

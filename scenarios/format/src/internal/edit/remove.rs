@@ -9,7 +9,9 @@ use super::visit::{each_client_list, each_target};
 use crate::internal::format::Scenario;
 use std::ops::Range;
 use zabsim_simulator::internal::ProgramSpec;
-use zabsim_simulator::internal::spec::{Expectation, Fault, Plan, ProgramKind, Target, Trigger};
+use zabsim_simulator::internal::spec::{
+    Aim, Expectation, Fault, Plan, ProgramKind, Target, Trigger,
+};
 use zabsim_types::{ServerId, Time};
 
 /// Returns the scenario without the faults at these indices.
@@ -17,6 +19,15 @@ pub fn without_faults(scenario: &Scenario, indices: Range<usize>) -> Scenario {
     let mut out = scenario.clone();
     let selected = scenario.plan.faults.iter().take(indices.end);
     for fault in selected.skip(indices.start) {
+        remove_fault(&mut out, &fault.label);
+    }
+    out
+}
+
+/// Returns the scenario without the faults of `aims`.
+pub fn without_aims<'a>(scenario: &Scenario, aims: impl Iterator<Item = &'a Aim>) -> Scenario {
+    let mut out = scenario.clone();
+    for fault in aims.flat_map(Aim::faults) {
         remove_fault(&mut out, &fault.label);
     }
     out
@@ -213,7 +224,12 @@ fn counts_copies(program: &ProgramSpec) -> bool {
 pub fn with_fewer_copies(scenario: &Scenario, at: usize) -> Option<Option<Scenario>> {
     let program = scenario.programs.get(at / 3)?;
     let copies = [1, program.copies / 2, program.copies - 1][at % 3];
-    if !(1..program.copies).contains(&copies) || scenario.programs.iter().any(counts_copies) {
+    // The targets of `[random]` can name a copy.
+    let has_targets = scenario.fault_selection.targets != Default::default();
+    if has_targets
+        || !(1..program.copies).contains(&copies)
+        || scenario.programs.iter().any(counts_copies)
+    {
         return Some(None);
     }
     let mut out = scenario.clone();

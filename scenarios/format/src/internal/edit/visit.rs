@@ -49,7 +49,9 @@ pub fn ends(
         EventPattern::Send { from, to, .. } | EventPattern::Receive { from, to, .. } => {
             (Some(from), Some(to))
         }
-        EventPattern::Disk { at, .. } | EventPattern::Note { at, .. } => (Some(at), None),
+        EventPattern::Disk { at, .. }
+        | EventPattern::Note { at, .. }
+        | EventPattern::Site { at, .. } => (Some(at), None),
         EventPattern::Reply { .. } | EventPattern::Notified { .. } => (None, None),
     }
 }

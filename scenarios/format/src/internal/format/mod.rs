@@ -17,6 +17,7 @@ mod client_options;
 mod command;
 mod expect;
 mod fault_origin;
+mod fault_selection;
 mod field;
 mod hints;
 mod host;
@@ -63,7 +64,9 @@ use toml::de::DeTable;
 use zab::InjectedBugs;
 use zabsim_bugs::internal::Bug;
 use zabsim_simulator::internal::spec::settings::{ENVIRONMENT, SETTINGS, Setting};
-use zabsim_simulator::internal::spec::{Ensemble, Fault, Plan, ScriptedOp};
+use zabsim_simulator::internal::spec::{
+    Ensemble, Fault, FaultSelection, Plan, ScriptedOp, aims_faults,
+};
 use zabsim_simulator::internal::{ProgramSpec, parse_seed};
 use zabsim_support::suggest::did_you_mean;
 pub use zabsim_types::text::duration as duration_text;
@@ -115,6 +118,8 @@ pub struct Scenario {
     pub programs: Vec<ProgramSpec>,
     /// The profile for random faults. `None` means that only scripted faults fire.
     pub random: Option<String>,
+    /// The restrictions on random faults that are aimed at programs.
+    pub fault_selection: FaultSelection,
     /// Whether the scenario is fully generated: the seed also determines the ensemble, environment,
     /// clients and workloads.
     pub generate_all: bool,
@@ -348,6 +353,7 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
             .map(|v| read_workload(v.table("[[workload]]")?))
             .collect::<Result<_, _>>()?,
     };
+    let mut fault_selection = FaultSelection::default();
     // The profile `none` is stored under its former name, `calm`.
     let (random, whole) = match top.get("random") {
         None => (None, false),
@@ -362,6 +368,8 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
             let whole = table
                 .get_with_alias("generate_all", "whole")?
                 .map_or(Ok(false), |v| v.bool())?;
+            let is_aimed = !whole && aims_faults(profile, &programs);
+            fault_selection = fault_selection::read(&table, (&plan, &programs), is_aimed)?;
             table.finish()?;
             let settings = SETTINGS.iter().map(|setting| setting.key);
             let mut generated = GENERATED_KEYS.iter().copied().chain(settings);
@@ -386,6 +394,7 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
         warnings,
         programs,
         random,
+        fault_selection,
         generate_all: whole,
         expect,
         seed: top.get("seed").map(|v| read_seed(&v)).transpose()?,

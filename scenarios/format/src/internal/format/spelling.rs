@@ -39,6 +39,10 @@ pub const TRIGGERS: &[(&str, &str)] = &[
         "this client gets a watch notification; 0 means any client",
     ),
     (
+        r#"when = { site = "create /locks/*", before = true }"#,
+        "a program reaches this site; `server` selects the programs",
+    ),
+    (
         r#"when = { send = "COMMIT", nth = 3 }"#,
         "the third matching event; valid in any `when`",
     ),

@@ -487,8 +487,8 @@ fn faults_target_programs_by_name() {
         let again = Scenario::parse("again", &generated.to_toml());
         assert_eq!(again.as_ref(), Ok(&generated));
     }
-    // The standard profile also injects faults into programs.
-    let random = format!("{worker}duration = \"60s\"\n[random]\nprofile = \"standard\"\n");
+    // A profile with bursts also injects faults into programs.
+    let random = format!("{worker}duration = \"60s\"\n[random]\nprofile = \"swarm\"\n");
     let random = random.replacen(worker, "", 1) + worker;
     let random = parse(&random).expect("valid input");
     let generated = random.generate(1);

@@ -20,6 +20,7 @@ pub(super) const EVENTS: &[&str] = &[
     "reply",
     "notification",
     "told",
+    "site",
 ];
 
 /// Reads the trigger from the table of a fault or an operation.
@@ -86,6 +87,11 @@ fn read_pattern(table: Table<'_>) -> Result<Trigger, FormatError> {
                 at: filter("server")?,
             }
         }
+        "site" => EventPattern::Site {
+            site: value.str()?.into(),
+            is_before: table.get("before").map_or(Ok(false), |v| v.bool())?,
+            at: filter("server")?,
+        },
         "note" => EventPattern::Note {
             note: value.word(&notes())?.into(),
             at: filter("server")?,
@@ -189,6 +195,15 @@ fn pattern_keys(event: &EventPattern, names: KeyNames) -> Vec<String> {
         }
         EventPattern::Note { note, at } => {
             keys.push(format!("note = {}", quoted(note)));
+            filter("server", at, &mut keys);
+        }
+        EventPattern::Site {
+            site,
+            is_before,
+            at,
+        } => {
+            keys.push(format!("site = {}", quoted(site)));
+            keys.extend(is_before.then(|| "before = true".to_string()));
             filter("server", at, &mut keys);
         }
         EventPattern::Reply { client } => keys.push(format!("reply = {}", client.unwrap_or(0))),

@@ -52,6 +52,7 @@ impl Scenario {
         if let Some(profile) = &self.random {
             let profile = if profile == "calm" { "none" } else { profile };
             out.push_str(&format!("\n[random]\nprofile = {}\n", quoted(profile)));
+            out.push_str(&super::fault_selection::write(&self.fault_selection));
             if self.generate_all {
                 out.push_str("generate_all = true\n");
             }

@@ -46,13 +46,14 @@ impl Released for Attempt {
                 violation: run.violation,
                 history: run.history,
                 preemptions: Vec::new(),
+                aims: Vec::new(),
             })),
             Attempt::Otherwise(unmet) => engine::Attempt::Otherwise(unmet),
             Attempt::NoRun => engine::Attempt::NoRun,
         }
     }
 
-    /// Omits the preemptions, because a released scenario cannot list them.
+    /// Omits the preemptions and aimed faults, because a released scenario cannot list them.
     fn from_engine(engine: &engine::Attempt) -> Attempt {
         match engine.clone() {
             engine::Attempt::Shows(run) => Attempt::Shows(Box::new(FailingRun {

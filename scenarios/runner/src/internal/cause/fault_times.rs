@@ -6,7 +6,7 @@
 //! a failure likely well before the fault fires and appears in the timeline.
 
 use std::collections::BTreeMap;
-use zabsim_simulator::internal::spec::Plan;
+use zabsim_simulator::internal::spec::{Aim, Plan};
 use zabsim_types::Time;
 use zabsim_types::internal::run::{TimelineEntry, Topic};
 use zabsim_types::timeline::TimelineEvent;
@@ -23,13 +23,18 @@ pub(super) struct FiredFault {
 
 /// Returns the faults in `timeline`. `plan` is the run's generated plan, and its faults began at
 /// `origin`. `has_random_faults` specifies whether branches generate their own faults.
-pub(super) fn fired_faults(
+/// `aims` has the aimed faults, each with the time at which the run chose it.
+pub(super) fn fired_faults<'a>(
     plan: &Plan,
+    aims: impl Iterator<Item = (Time, &'a Aim)>,
     timeline: &[TimelineEntry],
     origin: Time,
     has_random_faults: bool,
 ) -> Vec<FiredFault> {
-    let mut starts: BTreeMap<&str, Time> = BTreeMap::new();
+    let mut starts: BTreeMap<String, Time> = BTreeMap::new();
+    for (at, aim) in aims {
+        starts.extend(aim.faults().into_iter().map(|fault| (fault.label, at)));
+    }
     for fault in &plan.faults {
         let start = match fault.trigger.predecessor() {
             Some(label) => starts.get(label).copied(),
@@ -39,7 +44,7 @@ pub(super) fn fired_faults(
             && has_random_faults
             && fault.generated
         {
-            starts.insert(fault.label.as_str(), start);
+            starts.insert(fault.label.clone(), start);
         }
     }
     let mut fired = Vec::new();

@@ -160,7 +160,8 @@ pub fn analyze(
     verify_reproduction(request, &fingerprint, &violation)?;
 
     let has_random_faults = scenario.random.is_some();
-    let faults = fired_faults(plan, &report.timeline, origin, has_random_faults);
+    let aims = run.inputs.iter().flat_map(|inputs| inputs.aims());
+    let faults = fired_faults(plan, aims, &report.timeline, origin, has_random_faults);
     let period = period(origin, violation.at_ms, report.virtual_ms, &faults);
     let mut branches = Branches::new(scenario, seed, &fingerprint, runner);
     // The run that verified the reproduction counts against the budget.

@@ -120,7 +120,13 @@ fn a_random_fault_is_scheduled_with_the_first_fault_of_its_chain() {
          [[fault]]\nlabel = 'scripted'\nat = '2500ms'\ndo = { pause = 's3' }\nfor = '1ms'",
     );
     let run = run_scenario(&scenario, "test", SEED, false);
-    let faults = fired_faults(&run.generated.plan, &run.report.timeline, Time::ZERO, true);
+    let faults = fired_faults(
+        &run.generated.plan,
+        std::iter::empty(),
+        &run.report.timeline,
+        Time::ZERO,
+        true,
+    );
     let times = faults.iter().take(3);
     let times: Vec<_> = times
         .map(|it| (it.scheduled.map(Time::as_ms), it.entry.at.as_ms()))

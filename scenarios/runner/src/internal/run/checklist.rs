@@ -60,6 +60,7 @@ impl Checklist {
         let missed = self.missed_with(finished, activity.as_ref()).into_iter();
         let gaps = missed.map(|index| self.gaps[index].clone()).collect();
         Account::of_run(&finished.report, activity.as_ref(), gaps)
+            .with_coverage(&finished.captured.fault_coverage)
     }
 
     /// Returns the rule for a set of runs. See [`Rule::has_all_seeds`].

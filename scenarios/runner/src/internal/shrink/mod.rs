@@ -217,15 +217,25 @@ pub fn shrink(
     on_improved: &mut dyn FnMut(&Shrunk) -> bool,
 ) -> Result<Shrunk, NotShrunk> {
     let (runner, seed) = (request.runner, request.seed);
-    let fingerprint = match runner.attempt(0, request.scenario, seed, None) {
-        Attempt::Shows(failure) => failure.fingerprint,
+    let original = match runner.attempt(0, request.scenario, seed, None) {
+        Attempt::Shows(failure) => failure,
         Attempt::Otherwise(unmet) => return Err(NotShrunk::Passes(unmet)),
         Attempt::NoRun => return Err(NotShrunk::NoRun),
     };
+    let fingerprint = original.fingerprint.clone();
     let mut search = Search::new(runner, fingerprint.clone(), seed, request.budget.max(1));
     let generated = expectations::keep_relevant(&request.scenario.generate(seed), &fingerprint);
-    let found = search.first_failing(std::slice::from_ref(&generated), seed, 1);
-    let FailingCandidate { failure, seed, .. } = found.ok_or(NotShrunk::NotAsDrawn)?;
+    // A run that hung reports no aimed faults, so the last candidate leaves them to the seed.
+    let aims = original.aims.iter().map(|(_, aim)| aim);
+    let listed = (generated.aims_faults()).then(|| generated.with_listed_aims(aims));
+    let mut candidates = Vec::from_iter(listed.into_iter().chain([generated]));
+    let found = search.first_failing(&candidates, seed, 1);
+    let FailingCandidate {
+        index,
+        failure,
+        seed,
+    } = found.ok_or(NotShrunk::NotAsDrawn)?;
+    let generated = candidates.swap_remove(index);
     let origin = Origin {
         named: request.named.into(),
         seed: request.seed,
@@ -253,6 +263,7 @@ pub fn shrink(
         preemptions: failure.preemptions,
         on_improved,
     };
+    work.remove_aims(&original);
     work.shrink(runner.has_checkpoints());
     Ok(work.best)
 }
@@ -292,6 +303,22 @@ struct Shrinker<'a> {
 }
 
 impl Shrinker<'_> {
+    /// Tries to keep only the last aimed faults before the violation of the `original` run, which
+    /// usually cause it. Runs with programs are expensive, so each candidate gets one seed.
+    fn remove_aims(&mut self, original: &FailingRun) {
+        let aims = &original.aims;
+        let end = aims.partition_point(|(at, _)| at.as_ms() <= original.violation.at_ms);
+        let counts = [1, 2, 4].into_iter().filter(|count| *count < end);
+        let mut candidates = Vec::from_iter(counts.chain([end]).map(|count| {
+            let removed = aims[..end - count].iter().chain(&aims[end..]);
+            remove::without_aims(&self.best.scenario, removed.map(|(_, aim)| aim))
+        }));
+        candidates.retain(|candidate| self.is_worth_trying(candidate));
+        if let Some(found) = self.search.first_failing(&candidates, self.best.seed, 1) {
+            self.accept(candidates.swap_remove(found.index), found);
+        }
+    }
+
     /// Runs the whole search, and leaves the result in `self.best`. `has_checkpoints` specifies
     /// whether runs are cheaper if they share their beginning.
     fn shrink(&mut self, has_checkpoints: bool) {
@@ -303,6 +330,11 @@ impl Shrinker<'_> {
             self.try_one(1, |best| {
                 branching::with_branch_point(&best.scenario, best.seed)
             });
+        }
+        // A run with programs is expensive, and the known seed is the most likely to fail again.
+        if !self.best.scenario.programs.is_empty() && expectations::count(&self.best.scenario) == 0
+        {
+            self.remove_chunks(|_| 1, |s| s.plan.faults.len(), remove::without_faults);
         }
         // Remove irrelevant expectations first, so that the search cannot drift to a scenario that
         // misses a different expectation in a similar way.

@@ -6,10 +6,11 @@ use crate::internal::run::fingerprint::Fingerprint;
 use crate::internal::run::{RunSettings, run_as};
 use serde::{Deserialize, Serialize};
 use zabsim_format::internal::format::Scenario;
-use zabsim_simulator::internal::{NOT_EXERCISED, RunContext};
-use zabsim_types::HistoryEvent;
+use zabsim_simulator::internal::spec::Aim;
+use zabsim_simulator::internal::{NOT_EXERCISED, RecordedInputs, RunContext};
 use zabsim_types::internal::run::{Verdict, Violation};
 use zabsim_types::timeline::Preemption;
+use zabsim_types::{HistoryEvent, Time};
 
 /// Executes candidate scenarios in parallel.
 pub trait Runner: Sync {
@@ -73,6 +74,8 @@ pub struct FailingRun {
     pub history: Vec<HistoryEvent>,
     /// The random preemptions up to the violation, each with the name of its host.
     pub preemptions: Vec<(String, Preemption)>,
+    /// The aimed faults, each with the time at which the run chose it.
+    pub aims: Vec<(Time, Aim)>,
 }
 
 /// Runs `candidate` with `seed` in the current process. See [`Runner::attempt`].
@@ -118,7 +121,9 @@ pub fn attempt(
     history
         .iter_mut()
         .for_each(|event| event.time.0 -= start_us);
+    let aims = finished.inputs.iter().flat_map(RecordedInputs::aims);
     Attempt::Shows(Box::new(FailingRun {
+        aims: aims.map(|(at, aim)| (at, aim.clone())).collect(),
         fingerprint,
         violation,
         history,

@@ -88,6 +88,8 @@ fn host_event(event: &HostEvent) -> String {
         HostEvent::Operation(text) => format!("adds to its history: {}", text.trim_end()),
         HostEvent::UnfinishedLine { text, .. } => format!("has printed without a newline: {text}"),
         HostEvent::Triggered(label) => format!("triggers the fault {label}"),
+        HostEvent::AimsFaults => "gets aimed faults".into(),
+        HostEvent::Aimed(aim) => format!("gets an aimed fault: {}", aim.kind),
         HostEvent::Damaged(damage) => format!("has a damaged disk: {damage}"),
         HostEvent::ClockFault => "has a faulty clock".into(),
         HostEvent::ClockOffset(us) => format!("has a clock that is {us} µs ahead"),

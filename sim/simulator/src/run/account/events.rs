@@ -16,7 +16,7 @@ pub(super) struct RunEvents<'a> {
     copies: Vec<(String, &'a ProgramSpec)>,
     inputs: &'a RecordedInputs,
     /// The faults that were injected, in the order of their start.
-    pub(super) faults: Vec<FaultPeriod<'a>>,
+    pub(super) faults: Vec<FaultPeriod>,
 }
 
 /// A connection or another event of one copy of a program.
@@ -45,7 +45,7 @@ impl<'a> RunEvents<'a> {
         RunEvents {
             copies: copies.collect(),
             inputs,
-            faults: fault_periods(plan, report),
+            faults: fault_periods(plan, inputs, report),
         }
     }
 
@@ -101,23 +101,24 @@ impl CopyEvent<'_> {
 }
 
 /// The time in which a fault was active. A fault without a lasting effect ends when it starts.
-pub(super) struct FaultPeriod<'a> {
-    pub(super) fault: &'a Fault,
+pub(super) struct FaultPeriod {
+    pub(super) fault: Fault,
     pub(super) start: Time,
     pub(super) end: Time,
 }
 
-/// Returns the periods of the faults of `plan` that were injected, in the order of their start.
-fn fault_periods<'a>(plan: &'a Plan, report: &RunReport) -> Vec<FaultPeriod<'a>> {
-    let faults = plan.faults.iter();
+/// Returns the periods of the planned and aimed faults that fired, in the order of their start.
+fn fault_periods(plan: &Plan, inputs: &RecordedInputs, report: &RunReport) -> Vec<FaultPeriod> {
+    let aimed = Vec::from_iter(inputs.aims().flat_map(|(_, aim)| aim.faults()));
+    let faults = plan.faults.iter().chain(&aimed);
     let faults: BTreeMap<&str, &Fault> = faults.map(|fault| (&*fault.label, fault)).collect();
-    let mut periods: Vec<FaultPeriod<'a>> = Vec::new();
+    let mut periods: Vec<FaultPeriod> = Vec::new();
     let entries = report.timeline.iter();
     for entry in entries.filter(|entry| matches!(entry.topic, Topic::Fault | Topic::FaultOver)) {
         match entry.event() {
             TimelineEvent::FaultInjected { label, .. } => {
                 periods.extend(faults.get(&*label).map(|fault| FaultPeriod {
-                    fault,
+                    fault: (*fault).clone(),
                     start: entry.at,
                     end: entry.at,
                 }));

@@ -22,6 +22,7 @@ pub use warnings::{ReportedWarnings, Warning, warnings_of, warnings_of_programs}
 
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use zabsim_types::internal::fault_coverage::FaultCoverage;
 use zabsim_types::internal::run::RunReport;
 
 /// The maximum number of names in one list of a summary.
@@ -43,6 +44,8 @@ pub struct Account {
     examined: BTreeMap<String, u64>,
     /// The hits of each coverage mark. Only an assertion that a program declared can have none.
     marks: BTreeMap<String, u64>,
+    #[serde(default)]
+    coverage: FaultCoverage,
 }
 
 impl Account {
@@ -65,6 +68,13 @@ impl Account {
         account
     }
 
+    /// Adds the aimed faults that the run tried.
+    #[must_use]
+    pub fn with_coverage(mut self, coverage: &FaultCoverage) -> Account {
+        self.coverage.clone_from(coverage);
+        self
+    }
+
     /// Adds the runs of `other`.
     pub fn merge(&mut self, other: Account) {
         match self.runs {
@@ -72,6 +82,7 @@ impl Account {
             _ => self.gaps.retain(|gap| other.gaps.contains(gap)),
         }
         self.runs += other.runs;
+        self.coverage.merge(other.coverage);
         self.has_failed |= other.has_failed;
         if let Some(connected) = other.connected {
             self.connected.get_or_insert_default().extend(connected);
@@ -113,18 +124,20 @@ impl Account {
         conclusion
     }
 
-    /// Describes what the runs exercised, in three lines. Returns `None` if they had no programs.
+    /// Describes what the runs exercised, in a few lines. Returns `None` if they had no programs.
     pub fn summary(&self) -> Option<String> {
         let counted = |counts: &BTreeMap<String, u64>| {
             let mut counts: Vec<_> = counts.iter().collect();
             counts.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
             list(counts.iter().map(|(name, count)| format!("{name} {count}")))
         };
+        let coverage = self.coverage.summary();
         Some(format!(
-            "Connected  {}\nFaults     {}\nExamined   {}\n",
+            "Connected  {}\nFaults     {}\nExamined   {}\n{}",
             list(self.connected.as_ref()?.iter().cloned()),
             counted(&self.faults),
-            counted(&self.examined)
+            counted(&self.examined),
+            coverage.map_or(String::new(), |it| format!("Coverage   {it}\n"))
         ))
     }
 }

@@ -117,7 +117,7 @@ fn hidden_failures<'a>(events: &'a RunEvents<'_>) -> Vec<Failure<'a>> {
             }
         };
         let earlier = || (events.faults.iter().enumerate()).filter(|(_, fault)| fault.start <= at);
-        let is_recent = |fault: &FaultPeriod<'_>| at <= fault.end.plus(REACTION_US);
+        let is_recent = |fault: &FaultPeriod| at <= fault.end.plus(REACTION_US);
         let is_killed = *event == ProgramEvent::Stops(ProgramEnd::Killed(SIGKILL))
             && earlier().any(|(_, fault)| fault.start == at);
         let mut has_disk_error = || {

@@ -138,6 +138,14 @@ impl Simulator {
                 .is_none_or(|end| self.now < *end)
     }
 
+    /// Returns the resources that the named holder claims now.
+    pub(in crate::simulator) fn claims_of(&self, who: &Arc<str>) -> Vec<String> {
+        let claimant = Claimant::Named(who.clone());
+        let open = self.clients.claims.open.keys();
+        let own = open.filter(|(holder, what)| *holder == claimant && self.holds_claim(who, what));
+        own.map(|(_, what)| what.to_string()).collect()
+    }
+
     /// Whether any claim was made or still held at or after `since`.
     pub(crate) fn has_claims_since(&self, since: Time) -> bool {
         let recent = self.recorder.history().iter().rev();

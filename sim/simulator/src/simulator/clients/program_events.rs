@@ -265,6 +265,9 @@ impl Simulator {
             HostEvent::Triggered(label) => {
                 return self.fire_program_trigger(id.0 as usize - 1, &label);
             }
+            // These events are not in the trace, so that listing the faults keeps its hash.
+            HostEvent::AimsFaults => return,
+            HostEvent::Aimed(aim) => return self.add_aimed_faults(id.0 as usize - 1, &aim),
             HostEvent::Declared { .. } | HostEvent::Contacted | HostEvent::Traffic { .. } => {}
             HostEvent::Assertion(_) | HostEvent::Operation(_) | HostEvent::Claim(_) => {}
             // The following events are needed only after the run, so they are not added to the

@@ -289,6 +289,8 @@ impl Simulator {
             // A mark is a named step of the script and does not count as a fault.
             let is_mark = matches!(self.plan.faults[fault].action, Action::Mark);
             let topic = if is_mark { Topic::Mark } else { Topic::Fault };
+            let site = self.plan.faults[fault].trigger.describe_site();
+            let what = what + &site.filter(|_| due_us.is_none()).unwrap_or_default();
             lines.push(injected(topic, &what));
             self.faults.applied.insert(fault);
             if !is_mark {

@@ -103,6 +103,11 @@ impl Faults {
         self.healed_at.unwrap_or(Time::ZERO)
     }
 
+    /// Whether the fault with this label has fired.
+    pub(in crate::simulator) fn has_fired(&self, label: &str) -> bool {
+        self.nemesis.has_fired(label)
+    }
+
     /// Whether any fault has an active effect.
     pub(crate) fn any_active(&self) -> bool {
         let mut injections = self.injections.iter();

@@ -1,12 +1,13 @@
 //! Passes server and client events to the *nemesis*, and fires the faults that they trigger.
 //! `server` and `client` are zero-based indexes.
 
+use crate::environment::event_queue::Event;
 use crate::environment::network::Node;
 use crate::faults::{
     Ends, EventKind, ProtocolEvent, disk_event, note_name, note_peer, service_note_name, sync_marks,
 };
 use crate::simulator::Simulator;
-use crate::spec::{HostTarget, Target};
+use crate::spec::{Aim, EventPattern, HostTarget, Target};
 use zabsim_server::Effect;
 use zabsim_types::ServerId;
 
@@ -84,13 +85,12 @@ impl Simulator {
         }
     }
 
-    /// Counts a file operation of the program at this index, and returns the faults that it
-    /// triggers. The operation matches the entries `names` of `DISK_OPS`.
-    pub(in crate::simulator) fn count_program_operation(
+    /// Counts an event of the program at this index, and returns the faults that it triggers.
+    /// `matches` accepts the patterns that describe the event.
+    pub(in crate::simulator) fn count_program_event(
         &mut self,
         program: usize,
-        names: &[&str],
-        file: &str,
+        matches: impl Fn(&EventPattern) -> bool,
     ) -> Vec<usize> {
         let program = &self.programs()[program];
         let selects = |member: &Target| match member.as_hosts() {
@@ -101,7 +101,7 @@ impl Simulator {
             Some(HostTarget::Servers) => false,
             Some(HostTarget::Programs) | None => true,
         };
-        let mut waiting = self.faults.nemesis.program_triggers(self.now, names, file);
+        let mut waiting = self.faults.nemesis.program_triggers(self.now, matches);
         waiting.retain(|(_, filter)| {
             (filter.as_ref()).is_none_or(|it| it.members().into_iter().any(selects))
         });
@@ -111,12 +111,30 @@ impl Simulator {
 
     /// Fires the fault with this label, which the program at this index has triggered.
     pub(in crate::simulator) fn fire_program_trigger(&mut self, program: usize, label: &str) {
-        if let Some(fault) = self.plan.faults.iter().position(|it| it.label == label) {
+        if let Some(fault) = self.plan.faults.iter().rposition(|it| it.label == label) {
             let ends = Ends {
                 program: Some(program),
                 ..Ends::default()
             };
             self.fire_fault(fault, ends);
+        }
+    }
+
+    /// Adds the faults of `aim` to the plan, and starts them. If it has a site, the program at this
+    /// index has just reached it.
+    pub(in crate::simulator) fn add_aimed_faults(&mut self, program: usize, aim: &Aim) {
+        let first = self.plan.faults.len();
+        aim.add_to(&mut self.plan);
+        for fault in &self.plan.faults[first..] {
+            self.faults.nemesis.add(fault.clone(), self.seed);
+        }
+        if aim.site.is_some() {
+            self.fire_program_trigger(program, &aim.label());
+        } else if let Some(origin) = self.faults.origin()
+            && first < self.plan.faults.len()
+        {
+            let (at, fault) = (origin.plus(aim.at_us).max(self.now), first as u32);
+            self.queue.push(at, Event::FireFault { fault });
         }
     }
 

@@ -30,6 +30,7 @@ pub(crate) use disk::Loss;
 pub(super) use driver::accepts_client;
 pub(crate) use host::{Effect, Host};
 
+use crate::faults::aimed::Aimer;
 use crate::spec::Plan;
 use crate::spec::limits::HostDirectories;
 use directory::{RunDirectory, VOLUMES, scratch_name};
@@ -57,6 +58,8 @@ pub(crate) struct Hosts {
     /// The sockets whose next close sends a reset instead of a FIN, as (host, socket number).
     aborting: LookupSet<(HostId, u32)>,
     programs: programs::Programs,
+    /// Chooses the random faults of programs. `None` if the run aims no faults.
+    aimer: Option<Aimer>,
     /// The observed state of the real servers. It is empty in a run with built-in servers.
     ensemble: zookeeper::Observer,
     /// The connections that the simulator opened to close a session on a real server, by link
@@ -89,6 +92,7 @@ impl Hosts {
             session_closers: Lookup::new(),
             aborting: LookupSet::new(),
             programs: programs::Programs::default(),
+            aimer: None,
             ensemble: zookeeper::Observer::default(),
             directory,
         };

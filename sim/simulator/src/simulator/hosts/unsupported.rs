@@ -73,6 +73,11 @@ impl Simulator {
     pub(crate) fn add_real_servers(&mut self, _: fn(&Plan, Program)) {}
     pub(crate) fn start_unblocked_programs(&mut self) {}
     pub(crate) fn capture_host_directories(&self) {}
+    pub(crate) fn start_aiming(&mut self, _: crate::spec::FaultSelection) {}
+    pub(crate) fn aim_timed_fault(&mut self) -> Option<zabsim_types::Time> {
+        None
+    }
+    pub(crate) fn capture_fault_coverage(&mut self) {}
     pub(crate) fn finish_programs(&mut self) {}
     pub(super) fn arrive_at_session_closer(&mut self, _: Arrival) {}
     pub(super) fn schedule_hosts(&mut self) {}

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 use zabsim_types::Time;
+use zabsim_types::internal::fault_coverage::FaultCoverage;
 
 /// The number of events between two [`Captured::trace_checkpoints`].
 pub const TRACE_CHECKPOINT_EVENTS: u64 = 100_000;
@@ -56,6 +57,9 @@ pub struct Captured {
     /// The preemption sites that programs and real servers reached. A site has the same ID in every
     /// run of the same code. Machine code and Python count only while preemptions can occur.
     pub code_coverage: BTreeSet<u64>,
+    /// The sites of programs, and the aimed faults that the run tried there.
+    #[doc(hidden)]
+    pub fault_coverage: FaultCoverage,
 }
 
 /// The part of a run for which a recording has steps, messages and disk operations. Roles, server

@@ -4,6 +4,7 @@
 //! TCP connection is a *gateway* (`network/gateway.rs`).
 
 use crate::environment::external::{ExternalInput, ExternalOutput};
+use crate::faults::aimed::{Site, Trait};
 use crate::simulator::Simulator;
 use crate::simulator::hosts::network::{GatewayInput, GatewayOutput, HostId};
 use crate::simulator::hosts::zookeeper::EnsembleConnection;
@@ -59,6 +60,7 @@ impl Simulator {
 
     /// Opens an external connection to `server` for the program's socket `number`.
     fn connect_to_ensemble(&mut self, host: HostId, number: u32, server: ServerId) {
+        self.observe_trait(host, Trait::Ensemble);
         self.submit_input(ExternalInput::Connect(self.program_id(host), server));
         let (id, frame_bytes) = (
             self.last_external_connection(),
@@ -147,6 +149,7 @@ impl Simulator {
             };
             return self.send_to_program(host, number, response);
         }
+        let site = self.site_of_frame(host, &output);
         let clamped = connection.clamped_timeout(&output);
         connection.receive(
             output,
@@ -154,6 +157,7 @@ impl Simulator {
         );
         self.unit(host).connections.insert(number, connection);
         self.pump(host, number);
+        self.at_site(host, site, |_| ());
         if let Some((requested, granted)) = clamped {
             let [requested, granted] =
                 [requested, granted].map(|ms| duration(u64::from(ms) * 1_000));
@@ -197,7 +201,11 @@ impl Simulator {
             if let ExternalInput::Close(id) = &request {
                 self.hosts().programs.sockets.remove(id);
             }
-            self.submit_input(request);
+            let site = match &request {
+                ExternalInput::Frame(_, frame) => Site::of_request(frame),
+                _ => None,
+            };
+            self.at_site(host, site, |simulator| simulator.submit_input(request));
         }
         if !can_respond && (has_word || has_pending_fin) {
             (self.hosts().programs.delayed_responses).insert((host, number));

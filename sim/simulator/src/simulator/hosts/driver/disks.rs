@@ -5,9 +5,10 @@
 //! gets the result as a recorded [`HostEvent::Triggered`].
 
 use crate::environment::host_event::HostEvent;
+use crate::faults::aimed::{Site, Trait};
 use crate::simulator::Simulator;
 use crate::simulator::hosts::network::HostId;
-use crate::spec::Action;
+use crate::spec::{Action, EventPattern};
 use zabsim_programs::files::FileEvent;
 
 /// A file operation, as fault triggers see it.
@@ -67,7 +68,13 @@ impl Simulator {
             return;
         };
         self.count_program_effect(host);
-        for fault in self.count_program_operation(host - self.servers.len(), names, &file) {
+        let matches = |pattern: &EventPattern| match pattern {
+            EventPattern::Disk {
+                op, file: prefix, ..
+            } => names.contains(&op.as_str()) && prefix.iter().all(|it| file.starts_with(it)),
+            _ => false,
+        };
+        for fault in self.count_program_event(host - self.servers.len(), matches) {
             let after_effects = match self.plan.faults[fault].action {
                 Action::Crash { after_effects, .. } => after_effects,
                 _ => 0,
@@ -75,6 +82,17 @@ impl Simulator {
             self.unit(host).triggered.push((fault, after_effects));
         }
         self.fire_program_triggers(host);
+        if let Some(&op) = names.first() {
+            self.observe_trait(
+                host,
+                if op == "sync" {
+                    Trait::Syncs
+                } else {
+                    Trait::Writes
+                },
+            );
+            self.at_site(host, Some(Site::of_disk(op, &file)), |_| ());
+        }
     }
 
     /// Counts a file operation or a send toward the `after_effects` of the host's triggered faults.

@@ -30,6 +30,7 @@ mod quorum_port;
 mod rolling_restart;
 mod servers;
 mod session_closers;
+mod sites;
 mod supervisor;
 
 pub(in crate::simulator) use servers::accepts_client;

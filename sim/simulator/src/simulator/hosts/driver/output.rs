@@ -1,6 +1,7 @@
 //! Assembles the programs' writes into lines, matches them, and records those that matter.
 
 use crate::environment::external::{ExternalInput, ProgramEvent};
+use crate::faults::aimed::Site;
 use crate::simulator::Simulator;
 use crate::simulator::hosts::network::HostId;
 use crate::simulator::hosts::programs::Tap;
@@ -101,7 +102,12 @@ impl Simulator {
         let is_exhausted = unit.output_filter.is_exhausted();
         self.observe_line_landmark(host, bytes);
         for event in std::iter::once(printed(is_error, line.to_owned())).chain(claims) {
+            let site = match &event {
+                ProgramEvent::Claims { what, .. } => Some(Site::of_claim(what)),
+                _ => None,
+            };
             self.report(host, event);
+            self.at_site(host, site, |_| ());
         }
         if is_ready {
             self.on_program_ready(host);

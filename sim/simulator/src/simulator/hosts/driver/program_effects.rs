@@ -141,11 +141,16 @@ impl Simulator {
     /// Records and applies an input. The other events that are due at the current time are handled
     /// first, because a replay uses that order too.
     pub(super) fn submit_input(&mut self, input: ExternalInput) {
-        while !self.is_over() && self.queue.has_ordinary_due(self.now) {
-            self.handle_next(self.now);
-        }
+        self.handle_due_events();
         if !self.is_over() {
             self.external_input(input);
+        }
+    }
+
+    /// Handles the events that are due now, other than those of programs.
+    pub(super) fn handle_due_events(&mut self) {
+        while !self.is_over() && self.queue.has_ordinary_due(self.now) {
+            self.handle_next(self.now);
         }
     }
 
@@ -206,6 +211,7 @@ impl Simulator {
     pub(super) fn perform_program_effects(&mut self, host: HostId) {
         let now = self.now;
         self.serve_gateways(host);
+        self.apply_site_fault(host);
         while self.control.limitation().is_none()
             && let Some(effect) = self.host(host).next_effect(now)
         {
@@ -223,10 +229,12 @@ impl Simulator {
                     if let Effect::Event(event) = &effect {
                         self.hosts().network.apply_socket_event(now, host, event);
                     }
-                    self.perform(host, effect);
+                    let site = self.site_of_effect(host, &effect);
+                    self.at_site(host, site, |simulator| simulator.perform(host, effect));
                     self.serve_gateways(host);
                 }
             }
+            self.apply_site_fault(host);
             if is_send {
                 self.count_program_effect(host);
                 self.fire_program_triggers(host);

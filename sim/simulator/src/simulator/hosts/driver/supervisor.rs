@@ -5,6 +5,7 @@
 use super::CRASH_LOOP_FAILURES;
 use crate::environment::external::{ProgramEnd, ProgramEvent};
 use crate::environment::host_event::{HostEvent, HostOrder};
+use crate::faults::aimed::Usage;
 use crate::simulator::Simulator;
 use crate::simulator::hosts::network::HostId;
 use crate::simulator::hosts::programs::{
@@ -108,6 +109,7 @@ impl Simulator {
     /// Records the start of the host's program and runs its first command.
     fn start_unit(&mut self, host: HostId) {
         self.unit(host).started_at = self.now;
+        self.observe_usage(host, Usage::observe_start);
         let name = self.hosts().names[host].clone();
         if self.move_replaced_pod(host) {
             self.report(host, HostEvent::NewAddress);

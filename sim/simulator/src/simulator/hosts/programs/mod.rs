@@ -138,6 +138,8 @@ pub(crate) struct Unit {
     /// The faults that the copy's file operations have triggered, by index in the plan, each with
     /// the number of effects that precede it.
     pub(crate) triggered: Vec<(usize, u32)>,
+    /// Whether a fault has fired at a site, and must take effect before the copy's next effect.
+    pub(crate) has_site_fault: bool,
     /// The `bit_rot` faults that take effect at the next start, by index in the plan.
     pub(crate) bit_rot: Vec<usize>,
     /// The warnings that were already reported.
@@ -197,6 +199,7 @@ impl Programs {
                 stagger_us: slot * STAGGER_US + stream.below(STAGGER_US / 2),
                 late_failures: 0,
                 triggered: Vec::new(),
+                has_site_fault: false,
                 bit_rot: Vec::new(),
                 started_at: Time::ZERO,
                 probation_until: Time::ZERO,

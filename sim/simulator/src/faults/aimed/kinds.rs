@@ -1,0 +1,171 @@
+//! The table of aimed faults: where each kind applies, how likely it is, and how long it lasts.
+//! `script.rs` defines their effects. Changing a row changes the runs of seeds, but no saved run.
+
+use super::site::Class;
+
+/// The most that a fault can destroy. A severe fault can hide the damage of a milder one: a restart
+/// ends a deadlock, and an expiry deletes an orphaned node. Each seed therefore has a limit.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) enum Severity {
+    Connection,
+    Session,
+    Process,
+}
+
+/// The highest severity of a seed's faults, and the kinds that the seed favors. Many bugs need the
+/// same kind twice, which an even mix rarely gives (Groce et al., "Swarm Testing", ISSTA 2012).
+pub(super) type Theme = (Severity, &'static [&'static str]);
+
+/// Consecutive seeds take these themes in turn. Their number is prime, so that the themes are
+/// independent of shards and of the seeds with preemptions.
+pub(super) const THEMES: [Theme; 11] = [
+    (Severity::Process, &[]),
+    (Severity::Process, &[]),
+    (Severity::Session, &["expire", "split", "isolate"]),
+    (Severity::Process, &["kill", "kill-before"]),
+    (Severity::Connection, &["lose-reply"]),
+    (Severity::Session, &["pause", "pause-before"]),
+    (Severity::Process, &["power-loss", "outage"]),
+    (Severity::Session, &["lose-request", "split"]),
+    (Severity::Process, &["restart"]),
+    (Severity::Session, &["lose-reply", "lose-request"]),
+    (Severity::Connection, &["server-lag", "disconnect", "reset"]),
+];
+
+/// A property of a host, without which a fault could not affect it or would be unfair.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum Trait {
+    /// The host is not `protected`.
+    Machine,
+    /// The host, or a built-in client, has connected to a server.
+    Ensemble,
+    /// The host has exchanged data with another program.
+    Peers,
+    Datagrams,
+    Writes,
+    Syncs,
+    /// A supervisor restarts the program after a failure, such as a disk error.
+    Restarts,
+    /// The platform has DNS and middleboxes.
+    Cloud,
+    /// The platform gives a rescheduled host a new address.
+    Pods,
+}
+
+/// The hosts that a fault is injected into, relative to the copy that it is aimed at.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Scope {
+    /// The copy itself. At a send, the fault also knows the receiver.
+    Host,
+    /// The copy's links to some of its peers.
+    Links,
+    /// The copy's links to the other copies of its program.
+    Replicas,
+    /// All copies of the same program.
+    Copies,
+    /// All programs.
+    Programs,
+    /// The server that the copy is connected to.
+    Server,
+    /// A follower, preferably one with clients.
+    Follower,
+    Leader,
+    /// A majority of the voters.
+    Quorum,
+}
+
+/// How long a fault lasts.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Length {
+    Instant,
+    /// At most about one of the host's timeouts.
+    Survived,
+    /// More than one of the host's timeouts.
+    Expiry,
+    /// Either `Survived` or `Expiry`.
+    Timeout,
+    /// The time until a restart, which usually precedes the expiry of the old session.
+    Downtime,
+    /// Less than `syncLimit`, so that a follower keeps serving.
+    Lag,
+    /// A few timeouts. The fault is harmless alone, so later faults overlap it.
+    Background,
+}
+
+/// One kind of aimed fault.
+#[derive(Debug)]
+pub struct AimedKind {
+    /// The name in labels, reports and `[random]`.
+    pub name: &'static str,
+    /// The relative probability for each [`Class`].
+    weights: [u8; 6],
+    pub(super) severity: Severity,
+    pub(super) scope: Scope,
+    pub(super) length: Length,
+    pub(super) needs: &'static [Trait],
+}
+
+impl AimedKind {
+    pub(super) fn weight(&self, class: Class) -> u64 {
+        self.weights[class as usize].into()
+    }
+}
+
+macro_rules! kinds {
+    ($($name:literal $weights:tt $severity:ident $scope:ident $length:ident $($needs:ident)*;)*) => {
+        &[$(AimedKind {
+            name: $name,
+            weights: $weights,
+            severity: Severity::$severity,
+            scope: Scope::$scope,
+            length: Length::$length,
+            needs: &[$(Trait::$needs),*],
+        }),*]
+    };
+}
+
+/// All kinds of aimed faults.
+pub const AIMED_KINDS: &[AimedKind] = kinds! {
+    // The weights are for: timed, update, read, event, disk, send.
+    "lose-request"      [0, 5, 6, 0, 0, 4]   Connection Host     Instant;
+    "lose-reply"        [0, 12, 3, 0, 0, 8]  Connection Host     Instant;
+    "disconnect"        [2, 0, 0, 3, 0, 0]   Connection Host     Instant    Ensemble;
+    "cut"               [6, 2, 3, 3, 0, 0]   Connection Host     Survived   Ensemble;
+    "block-replies"     [2, 2, 0, 0, 0, 0]   Connection Host     Timeout    Ensemble;
+    "stall"             [1, 0, 1, 0, 0, 0]   Connection Host     Timeout    Ensemble;
+    "delay"             [2, 0, 0, 0, 0, 0]   Connection Host     Background Ensemble;
+    "expire"            [24, 6, 6, 8, 0, 0]  Session    Host     Expiry     Ensemble;
+    "pause"             [6, 3, 4, 4, 2, 2]   Connection Host     Timeout    Machine;
+    "pause-before"      [0, 6, 0, 0, 0, 6]   Connection Host     Timeout    Machine;
+    "kill"              [8, 8, 4, 4, 6, 6]   Process    Host     Downtime   Machine;
+    "kill-before"       [0, 8, 0, 0, 0, 4]   Process    Host     Downtime   Machine;
+    "power-loss"        [8, 6, 0, 2, 12, 6]  Process    Host     Downtime   Machine;
+    "restart"           [6, 3, 0, 3, 0, 2]   Process    Host     Instant    Machine;
+    "rolling-restart"   [2, 0, 0, 0, 0, 0]   Process    Copies   Instant    Machine;
+    "outage"            [4, 0, 0, 0, 2, 3]   Process    Programs Downtime   Machine;
+    "split"             [10, 0, 0, 0, 0, 4]  Connection Replicas Timeout    Peers;
+    "isolate"           [5, 0, 0, 0, 0, 3]   Connection Host     Timeout    Peers;
+    "partition"         [6, 0, 0, 0, 0, 3]   Connection Links    Timeout    Peers;
+    "one-way"           [2, 0, 0, 0, 0, 0]   Connection Links    Timeout    Peers;
+    "reset"             [2, 0, 0, 0, 0, 0]   Connection Links    Instant    Peers;
+    "slow-link"         [3, 0, 0, 0, 0, 0]   Connection Links    Background Peers;
+    "datagram-loss"     [4, 0, 0, 0, 0, 0]   Connection Host     Background Datagrams;
+    "slow-disk"         [2, 0, 0, 0, 0, 0]   Connection Host     Background Machine Syncs;
+    "fsync-error"       [2, 0, 0, 0, 2, 0]   Process    Host     Instant    Machine Syncs Restarts;
+    "disk-full"         [2, 0, 0, 0, 1, 0]   Process    Host     Downtime   Machine Writes Restarts;
+    "clock-jump"        [3, 0, 0, 0, 0, 0]   Connection Host     Background Machine;
+    "clock-drift"       [1, 0, 0, 0, 0, 0]   Connection Host     Background Machine;
+    "server-crash"      [2, 0, 1, 0, 0, 0]   Connection Server   Downtime   Ensemble;
+    "server-pause"      [1, 0, 0, 0, 0, 0]   Connection Server   Timeout    Ensemble;
+    "server-isolate"    [2, 1, 0, 0, 0, 0]   Connection Server   Timeout    Ensemble;
+    "server-lag"        [4, 3, 2, 0, 0, 0]   Connection Follower Lag        Ensemble;
+    "failover"          [2, 2, 0, 0, 0, 0]   Connection Leader   Downtime   Ensemble;
+    "quorum-loss"       [3, 0, 0, 0, 0, 0]   Connection Quorum   Timeout    Ensemble;
+    "dns-unreachable"   [4, 0, 0, 0, 0, 0]   Connection Host     Background Cloud;
+    "dns-slow"          [3, 0, 0, 0, 0, 0]   Connection Host     Background Cloud;
+    "dns-stale"         [3, 0, 0, 0, 0, 0]   Connection Host     Background Pods;
+    "dns-missing"       [3, 0, 0, 0, 0, 0]   Connection Host     Background Pods Peers;
+    "drop-idle"         [4, 0, 0, 0, 0, 0]   Connection Host     Background Cloud;
+    "reschedule"        [8, 0, 0, 0, 0, 0]   Process    Host     Downtime   Pods Machine;
+    "server-reschedule" [8, 0, 0, 0, 0, 0]   Connection Server   Downtime   Pods Ensemble;
+};

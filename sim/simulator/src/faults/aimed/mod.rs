@@ -1,0 +1,339 @@
+//! Chooses random faults during a run, from what its programs do. This file decides *when*.
+//!
+//! A run is a sequence of *episodes*. An episode's first fault fires at a random time, or at a
+//! recurring *site* (`site.rs`). Sites are sampled by name and not by frequency, so a rare request
+//! is as likely as a constant one. Further faults can then fire at the sites that the recovery
+//! reaches. The startup counts as a recovery. Injecting faults by request, and again in the error
+//! handling that this reveals, follows Filibuster (Meiklejohn et al., SoCC 2021).
+//!
+//! Episodes start within the scenario's duration, and the last one may outlast it.
+//!
+//! Each choice is an [`Aim`], which the run records as an input. A saved run therefore replays
+//! without this module, and the shrinker can list the faults. Times are in microseconds since the
+//! faults began.
+
+mod choice;
+mod kinds;
+mod script;
+mod site;
+mod usage;
+
+pub(crate) use choice::{CopyState, Situation};
+pub use kinds::AIMED_KINDS;
+pub(crate) use kinds::Trait;
+pub(crate) use site::{Site, check_site};
+pub(crate) use usage::Usage;
+
+use crate::spec::programs::ProgramSpec;
+use crate::spec::random::Stream;
+use crate::spec::{Aim, FaultSelection, Plan, SiteOccurrence, streams};
+use choice::{Chooser, Victim, take_weighted};
+use kinds::Length;
+use std::collections::BTreeMap;
+use usage::Novelty;
+use zabsim_types::internal::fault_coverage::ANY_TIME;
+
+/// The maximum number of faults in an episode.
+const EPISODE_FAULTS_MAX: u32 = 3;
+
+/// In a run that is shorter than this many timeouts, a fault that outlasts a timeout does not count
+/// toward the duration. It would otherwise be the run's only fault.
+const TIMEOUTS_PER_RUN: u64 = 3;
+
+/// The usual range of the time between two episodes.
+const GAP_US: (u64, u64) = (200_000, 3_000_000);
+
+/// The time after the end of a fault in which the recovery is expected to start.
+const REACTION_US: u64 = 2_000_000;
+
+/// The longest time that an episode waits for its site. It then fires a timed fault.
+const PATIENCE_US_MAX: u64 = 15_000_000;
+
+/// Selects some of a sequence of sites whose length is unknown. A site is selected with a
+/// probability of its weight in the total, which includes a starting value and all earlier sites.
+struct Odds(u64);
+
+impl Odds {
+    fn selects(&mut self, site: &Site, stream: &mut Stream) -> bool {
+        self.0 += site.class.weight();
+        stream.below(self.0) < site.class.weight()
+    }
+}
+
+/// The starting odds of the sites that are new in an episode. They may never recur.
+const NEW_SITE_ODDS: Odds = Odds(8);
+
+/// The recurring site that an episode waits for.
+struct Wanted {
+    /// The index of the program.
+    program: usize,
+    name: String,
+    /// The number of occurrences that pass first.
+    skips: u64,
+}
+
+/// The state of a run's aimed faults.
+pub(crate) struct Aimer {
+    pub(crate) usage: Usage,
+    stream: Stream,
+    /// The time after which no episode starts.
+    duration_us: u64,
+    /// The number of faults so far.
+    count: u32,
+    /// The number of faults that the episode may still inject.
+    remaining: u32,
+    wanted: Option<Wanted>,
+    /// The odds of the sites of the current recovery, or `None` if it is left undisturbed.
+    recovery: Option<Odds>,
+    new_sites: Odds,
+    /// Whether this is the first episode, which covers the startup.
+    is_starting: bool,
+    /// The start of the episode.
+    episode_us: u64,
+    /// The label of the episode's latest fault, if it has one.
+    previous: Option<String>,
+    /// The occurrences of each copy's sites since the episode's start or its latest fault.
+    occurrences: BTreeMap<(usize, String), u32>,
+    /// The time at which [`Self::poll`] next acts. `None` before its first call.
+    due_us: Option<u64>,
+    /// The time until which each host is faulty.
+    faulty_until_us: BTreeMap<Victim, u64>,
+}
+
+impl Aimer {
+    pub(crate) fn new(
+        plan: &Plan,
+        seed: u64,
+        programs: &[ProgramSpec],
+        selection: FaultSelection,
+    ) -> Aimer {
+        Aimer {
+            usage: Usage::new(plan, programs, selection),
+            stream: Stream::new(seed, streams::AIMED_FAULTS, 0),
+            duration_us: plan.safety_us,
+            count: 0,
+            remaining: 0,
+            wanted: None,
+            recovery: None,
+            is_starting: true,
+            new_sites: NEW_SITE_ODDS,
+            episode_us: 0,
+            previous: None,
+            occurrences: BTreeMap::new(),
+            due_us: None,
+            faulty_until_us: BTreeMap::new(),
+        }
+    }
+
+    /// Returns the time from which the caller should call [`Self::poll`].
+    pub(crate) fn due_us(&self) -> u64 {
+        self.due_us.unwrap_or(0)
+    }
+
+    /// Returns the label of the fault that must have fired before a site can get the next one.
+    pub(crate) fn previous(&self) -> Option<&str> {
+        self.previous.as_deref()
+    }
+
+    /// Starts an episode, or ends its wait for a site. Returns the timed fault to inject, if any.
+    pub(crate) fn poll(&mut self, now_us: u64, situation: &Situation<'_>) -> Option<Aim> {
+        if now_us >= self.duration_us {
+            self.due_us = Some(u64::MAX);
+            return None;
+        }
+        let gap_us = self.gap_us();
+        if self.due_us.replace(now_us + gap_us).is_none() {
+            self.begin_episode(now_us);
+            self.await_recovery(900);
+            return None;
+        }
+        // A system that never finishes restarting does no work that a fault could disturb.
+        if situation.copies.iter().any(|it| it.is_restarting) && self.stream.per_mille(750) {
+            return None;
+        }
+        self.is_starting = false;
+        let has_waited = self.wanted.is_some();
+        self.begin_episode(now_us);
+        // A holder may be idle, so that only a timed fault reaches it.
+        let has_holder = situation.copies.iter().any(|it| !it.claims.is_empty());
+        let site_per_mille = if has_holder { 400 } else { 600 };
+        if !has_waited && self.stream.per_mille(site_per_mille) && self.await_site(now_us).is_some()
+        {
+            return None;
+        }
+        let copy = self.chooser(now_us, situation).copy()?;
+        self.aim(now_us, copy, None, situation)
+    }
+
+    /// Records that `copy` has reached `site`, and returns whether a fault should fire there.
+    /// `may_fire` is false before the faults begin, and until [`Self::previous`] has fired.
+    pub(crate) fn observe(
+        &mut self,
+        now_us: u64,
+        copy: usize,
+        site: &Site,
+        may_fire: bool,
+    ) -> bool {
+        let Some(novelty) = self.usage.observe(now_us.max(1), copy, site) else {
+            return false;
+        };
+        if !may_fire || self.remaining == 0 || now_us < self.episode_us {
+            return false;
+        }
+        *(self.occurrences.entry((copy, site.name.clone()))).or_default() += 1;
+        if let Some(wanted) = &mut self.wanted
+            && (wanted.program, &wanted.name) == (self.usage.copies[copy].program, &site.name)
+        {
+            let skips = wanted.skips;
+            wanted.skips = skips.saturating_sub(1);
+            return skips == 0;
+        }
+        let odds = match novelty {
+            Novelty::Routine => None,
+            // All sites of the startup are new, so novelty says nothing there.
+            Novelty::New if !self.is_starting => Some(&mut self.new_sites),
+            Novelty::New | Novelty::Fresh => self.recovery.as_mut(),
+        };
+        odds.is_some_and(|odds| odds.selects(site, &mut self.stream))
+    }
+
+    /// Chooses a fault for `copy`, at the site that it has just reached or else at the start of the
+    /// episode. Returns `None` if no fault is possible.
+    pub(crate) fn aim(
+        &mut self,
+        now_us: u64,
+        copy: usize,
+        site: Option<&Site>,
+        situation: &Situation<'_>,
+    ) -> Option<Aim> {
+        let mut chooser = self.chooser(now_us, situation);
+        let choice = chooser.fault(copy, site)?;
+        let (kind, timeout_us) = (choice.kind, chooser.timeout_us(copy));
+        let lasts_us = chooser.duration_us(kind.length, timeout_us);
+        let disrupts_us = match kind.length {
+            Length::Background => 0,
+            _ => lasts_us,
+        };
+        if disrupts_us > timeout_us {
+            let extended_us = (self.duration_us + disrupts_us).min(TIMEOUTS_PER_RUN * timeout_us);
+            self.duration_us = self.duration_us.max(extended_us);
+        }
+        let is_exclusive = |what: &&String| {
+            let copies = situation.copies.iter();
+            site.is_none() && copies.filter(|it| it.claims.contains(what)).count() == 1
+        };
+        let name_of = |copy: &usize| self.usage.copies[*copy].name.clone();
+        self.count += 1;
+        let aim = Aim {
+            number: self.count,
+            kind: kind.name.into(),
+            at_us: self.episode_us,
+            site: site.map(|site| SiteOccurrence {
+                name: site.name.clone(),
+                nth: self.occurrences[&(copy, site.name.clone())],
+                after: self.previous.clone(),
+            }),
+            host: name_of(&copy),
+            holds: situation.copies[copy]
+                .claims
+                .iter()
+                .find(is_exclusive)
+                .cloned(),
+            peers: choice.peers.iter().map(name_of).collect(),
+            servers: choice.servers,
+            lasts_us,
+            variant: self.stream.next_u64() as u32,
+            period_us: (now_us + disrupts_us + REACTION_US.min(self.duration_us))
+                .max(self.duration_us),
+        };
+        let sites = &mut self.usage.programs[self.usage.copies[copy].program].1;
+        let site = sites.get_mut(site.map_or(ANY_TIME, |site| &site.name))?;
+        site.tried.push(kind.name);
+        for victim in choice.victims {
+            let until_us = self.faulty_until_us.entry(victim).or_default();
+            *until_us = (now_us + lasts_us + REACTION_US).max(*until_us);
+        }
+        self.previous = Some(aim.label());
+        self.continue_episode(now_us, disrupts_us, timeout_us);
+        Some(aim)
+    }
+
+    fn chooser<'a>(&'a mut self, now_us: u64, situation: &'a Situation<'a>) -> Chooser<'a> {
+        self.faulty_until_us
+            .retain(|_, until_us| *until_us > now_us);
+        let restarting = situation.copies.iter().enumerate();
+        let restarting = restarting.filter_map(|(at, it)| it.is_restarting.then_some(at));
+        let faulty = self.faulty_until_us.keys().copied();
+        Chooser {
+            usage: &self.usage,
+            situation,
+            failed: faulty.chain(restarting.map(Victim::Copy)).collect(),
+            stream: &mut self.stream,
+        }
+    }
+
+    /// Samples the time between two episodes. Even a short run gets several.
+    fn gap_us(&mut self) -> u64 {
+        (self.stream.range(GAP_US)).min(self.duration_us.div_ceil(4))
+    }
+
+    fn begin_episode(&mut self, now_us: u64) {
+        // The events at `now_us` have passed, so a trigger must not count them.
+        (self.episode_us, self.remaining) = (now_us + 1, EPISODE_FAULTS_MAX);
+        (self.previous, self.wanted, self.new_sites) = (None, None, NEW_SITE_ODDS);
+        self.occurrences.clear();
+    }
+
+    /// Plans what follows a fault that disrupts a host with this timeout for `lasts_us`.
+    fn continue_episode(&mut self, now_us: u64, lasts_us: u64, timeout_us: u64) {
+        self.occurrences.clear();
+        self.remaining = match now_us < self.duration_us {
+            true => self.remaining - 1,
+            false => 0,
+        };
+        self.wanted = None;
+        self.await_recovery(if self.is_starting { 300 } else { 700 });
+        let wait_us = match self.stream.below(10) {
+            // The next fault overlaps this one.
+            0..=2 => self.stream.range((0, lasts_us)),
+            // An abandoned session expires first.
+            3 => lasts_us.max(timeout_us),
+            _ => lasts_us,
+        };
+        self.due_us = Some(now_us + wait_us + self.gap_us());
+    }
+
+    /// Waits for the sites of a recovery, with this probability.
+    fn await_recovery(&mut self, per_mille: u32) {
+        let odds = *self.stream.pick(&[3, 8, 16]);
+        self.recovery = self.stream.per_mille(per_mille).then_some(Odds(odds));
+    }
+
+    /// Selects a recurring site to wait for. Returns `None` if there is none.
+    fn await_site(&mut self, now_us: u64) -> Option<()> {
+        // Sample a class first, so that hundreds of files do not outweigh a few requests.
+        let mut classes = BTreeMap::<_, Vec<_>>::new();
+        for (program, (_, sites)) in self.usage.programs.iter().enumerate() {
+            for (name, site) in sites {
+                let (previous_us, _) = site.times_us;
+                if previous_us > 0 && now_us <= previous_us + 2 * PATIENCE_US_MAX {
+                    let weight = 60_u64.div_ceil(1 + site.tried.len() as u64);
+                    let class = classes.entry(site.class).or_default();
+                    class.push((weight, (program, name, previous_us)));
+                }
+            }
+        }
+        let classes = classes.into_iter().map(|(class, it)| (class.weight(), it));
+        let mut sites = take_weighted(&mut self.stream, &mut classes.collect())?;
+        let (program, name, previous_us) = take_weighted(&mut self.stream, &mut sites)?;
+        self.wanted = Some(Wanted {
+            program,
+            name: name.clone(),
+            // Consecutive steps can share a name, such as two writes to one file.
+            skips: *self.stream.pick(&[0, 0, 0, 1, 1, 2]),
+        });
+        let patience_us = (GAP_US.1 + now_us.saturating_sub(previous_us)).min(PATIENCE_US_MAX);
+        self.due_us = Some(now_us + patience_us.min(self.duration_us.div_ceil(8)));
+        Some(())
+    }
+}

@@ -1,0 +1,235 @@
+//! Converts an [`Aim`] to ordinary faults. A run that lists those faults equals the run that chose
+//! them. Saved runs store only the aim, so an existing kind must keep its effect.
+
+use crate::spec::{
+    Action, Aim, EventPattern, Fault, HostTarget, Plan, ProgramFault, Target, Trigger, Unsynced,
+};
+use zabsim_types::Time;
+use zabsim_types::internal::RANDOM_PREFIX;
+
+/// How long `lose-reply` lets the receiver process the request, in microseconds.
+const PROCESSING_US: u64 = 100_000;
+
+fn program(name: &String) -> Target {
+    HostTarget::Program(name.into()).into()
+}
+
+fn union(mut targets: Vec<Target>) -> Target {
+    match targets.len() {
+        1 => targets.remove(0),
+        _ => Target::Several(targets),
+    }
+}
+
+fn crash(target: Target, unsynced: Unsynced) -> Action {
+    Action::Crash {
+        target,
+        after_effects: 0,
+        unsynced,
+    }
+}
+
+fn partition(one: Target, others: Vec<Target>) -> Action {
+    let groups = vec![vec![one], others];
+    Action::Partition { groups }
+}
+
+impl Aim {
+    /// Returns the label of the first fault.
+    pub(crate) fn label(&self) -> String {
+        format!("{RANDOM_PREFIX}{}-{}", self.kind, self.number)
+    }
+
+    /// Whether the fault fires before the request or data of its site is sent.
+    pub(crate) fn fires_before(&self) -> bool {
+        matches!(
+            &*self.kind,
+            "lose-request" | "kill-before" | "pause-before" | "stall"
+        )
+    }
+
+    /// Adds the faults to `plan`, and makes its period of faults long enough for them.
+    pub fn add_to(&self, plan: &mut Plan) {
+        plan.faults.extend(self.faults());
+        plan.safety_us = plan.safety_us.max(self.period_us);
+    }
+
+    /// Returns a fault, and for some kinds a second one that follows it. Returns none for an
+    /// unknown kind.
+    pub fn faults(&self) -> Vec<Fault> {
+        let Some(action) = self.action() else {
+            return Vec::new();
+        };
+        let (lasts_us, second) = match &*self.kind {
+            "lose-reply" => (PROCESSING_US, Some((PROCESSING_US - 1, self.reset(false)))),
+            // The process has already issued the send, so hold the data for the same time.
+            "pause-before" => (self.lasts_us, Some((0, self.stall()))),
+            _ => (self.lasts_us, None),
+        };
+        let fault = |label, trigger, action: Action| Fault {
+            label,
+            trigger,
+            lasts_us: action.lasts().then_some(lasts_us),
+            action,
+            generated: true,
+        };
+        let mut faults = vec![fault(self.label(), self.trigger(), action)];
+        faults.extend(second.map(|(delay_us, action)| {
+            let label = self.label();
+            let own_label = format!("{label}-then");
+            fault(own_label, Trigger::After { label, delay_us }, action)
+        }));
+        faults
+    }
+
+    fn trigger(&self) -> Trigger {
+        let Some(site) = &self.site else {
+            return Trigger::At(Time(self.at_us));
+        };
+        Trigger::On {
+            event: EventPattern::Site {
+                site: site.name.clone(),
+                is_before: self.fires_before(),
+                at: Some(program(&self.host)),
+            },
+            nth: site.nth,
+            not_before: Time(self.at_us),
+            after: site.after.clone(),
+        }
+    }
+
+    fn action(&self) -> Option<Action> {
+        let target = self.target();
+        let peers = Vec::from_iter(self.peers.iter().map(program));
+        let group = union([vec![program(&self.host)], peers.clone()].concat());
+        let servers = union(self.servers.iter().copied().map(Target::Server).collect());
+        let power_loss = self.pick([Unsynced::Lost, Unsynced::Drawn, Unsynced::Torn]);
+        let any_crash = self.pick([Unsynced::Kept, Unsynced::Drawn]);
+        let extra_us = self.pick([(5_000, 50_000), (25_000, 250_000), (100_000, 1_000_000)]);
+        let dns = |mode: &str, extra_us| Action::Dns {
+            target: self.target(),
+            mode: mode.into(),
+            extra_us,
+        };
+        Some(match &*self.kind {
+            "lose-request" | "disconnect" => self.reset(false),
+            "reset" => self.reset(self.pick([false, true])),
+            "one-way" if self.pick([false, true]) => Action::OneWay {
+                from: target,
+                to: self.other_end(),
+            },
+            "lose-reply" | "block-replies" | "one-way" => Action::OneWay {
+                from: self.other_end(),
+                to: target,
+            },
+            // A session never expires early, because correct leases rely on that.
+            "cut" | "expire" => partition(target, vec![HostTarget::Servers.into()]),
+            "stall" => self.stall(),
+            "slow-link" if self.pick([true, false, false, false]) => Action::Bandwidth {
+                between: target,
+                and: self.other_end(),
+                bytes_per_s: 100_000,
+            },
+            "delay" | "slow-link" => Action::Delay {
+                between: target,
+                and: self.other_end(),
+                extra_us,
+            },
+            "pause" | "pause-before" => Action::Pause { target },
+            "kill" | "kill-before" => crash(target, Unsynced::Kept),
+            "power-loss" => crash(target, power_loss),
+            "restart" => Action::Restart { target },
+            "rolling-restart" => Action::Restart { target: group },
+            "outage" => crash(group, power_loss),
+            // The host's own clients still reach it, so it can keep acting as a leader.
+            "split" => partition(target, [peers, vec![HostTarget::Servers.into()]].concat()),
+            "isolate" => partition(target, vec![Target::Rest]),
+            "partition" => partition(target, peers),
+            "datagram-loss" => Action::ElectionLoss {
+                lost_per_mille: self.pick([50, 200, 400]),
+                repeated_per_mille: self.pick([20, 200]),
+            },
+            "slow-disk" => Action::SlowDisk { target, extra_us },
+            "fsync-error" => Action::FsyncError { target },
+            "disk-full" => Action::DiskFull { target },
+            "clock-jump" => self.on_program(ProgramFault::ClockJump {
+                by_us: self.pick([1, 3_600, 86_400]) * 1_000_000,
+            }),
+            // Leases assume bounded drift. This is twice NTP's correction limit.
+            "clock-drift" => Action::ClockDrift {
+                target,
+                ppm: self.pick([-1_000, 1_000]),
+            },
+            "server-crash" | "quorum-loss" => crash(servers, any_crash),
+            "server-pause" => Action::Pause { target: servers },
+            "server-isolate" => {
+                let (between, and) = (servers, HostTarget::Servers.into());
+                Action::Stall { between, and }
+            }
+            "server-lag" => Action::OneWay {
+                from: Target::Leader,
+                to: servers,
+            },
+            "failover" => crash(Target::Leader, any_crash),
+            "dns-unreachable" => dns("unreachable", (0, 0)),
+            "dns-slow" => dns("slow", (6 * extra_us.0, 6 * extra_us.1)),
+            "dns-stale" => dns("stale", (0, 0)),
+            "dns-missing" => Action::DnsMissing { target },
+            "drop-idle" => Action::DropIdle {
+                target,
+                idle_us: self.lasts_us.div_ceil(3),
+                resets: self.pick([false, false, true]),
+            },
+            "reschedule" => Action::NewAddress { target },
+            "server-reschedule" => Action::NewAddress { target: servers },
+            _ => return None,
+        })
+    }
+
+    /// Selects the host by its role if it has one, so that the fault still finds the holder after
+    /// the shrinker has removed earlier faults.
+    fn target(&self) -> Target {
+        match &self.holds {
+            Some(what) => HostTarget::Holder(what.clone()).into(),
+            None => program(&self.host),
+        }
+    }
+
+    /// Returns the peers, or the servers if there are no peers.
+    fn other_end(&self) -> Target {
+        match self.peers.is_empty() {
+            true => HostTarget::Servers.into(),
+            false => union(self.peers.iter().map(program).collect()),
+        }
+    }
+
+    fn reset(&self, half_open: bool) -> Action {
+        match self.peers.is_empty() {
+            true => self.on_program(ProgramFault::Reset),
+            false => Action::Reset {
+                between: self.target(),
+                and: self.other_end(),
+                half_open,
+            },
+        }
+    }
+
+    fn stall(&self) -> Action {
+        match self.peers.is_empty() {
+            true => self.on_program(ProgramFault::Stall),
+            false => Action::Stall {
+                between: self.target(),
+                and: self.other_end(),
+            },
+        }
+    }
+
+    fn on_program(&self, fault: ProgramFault) -> Action {
+        let programs = vec![self.host.clone()];
+        Action::Program { programs, fault }
+    }
+
+    fn pick<T: Copy, const N: usize>(&self, choices: [T; N]) -> T {
+        choices[self.variant as usize % N]
+    }
+}

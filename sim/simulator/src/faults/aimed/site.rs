@@ -1,0 +1,182 @@
+//! Names the *sites* of programs: the steps at which a fault can fire, such as `create /locks/*`.
+//! Scenario files refer to these names, so a step must keep its name.
+
+use serde::Deserialize;
+use serde::de::value::{Error, StrDeserializer};
+use zabsim_types::text::quoted;
+use zabsim_types::{ClientFrame, Op, OpKind, SessionId};
+
+/// The first words of the sites that zabsim observes only when their step is complete.
+const COMPLETED_STEPS: [&str; 7] = [
+    "notification",
+    "claim",
+    "write",
+    "fsync",
+    "rename",
+    "truncate",
+    "unlink",
+];
+
+/// The number of a path's components that distinguish sites.
+const DEPTH_MAX: usize = 4;
+
+/// The types of sites, which differ in the faults that apply to them.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum Class {
+    /// No site: the fault fires at a time.
+    Timed,
+    /// A request that changes ZooKeeper's state.
+    Update,
+    /// Any other request, or a handshake.
+    Read,
+    /// A watch notification, or the start of a claim.
+    Event,
+    /// A file operation.
+    Disk,
+    /// A send to another program.
+    Send,
+}
+
+impl Class {
+    /// The relative probability that a fault fires at a site of this class.
+    pub(super) fn weight(self) -> u64 {
+        match self {
+            Class::Timed => 0,
+            Class::Update => 5,
+            Class::Read | Class::Event | Class::Disk | Class::Send => 2,
+        }
+    }
+}
+
+/// A step of a program.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Site {
+    pub(crate) name: String,
+    pub(super) class: Class,
+    /// The index of the copy that receives a send. `None` for other classes.
+    pub(super) peer: Option<usize>,
+}
+
+impl Site {
+    fn new(class: Class, verb: &str, path: Option<&str>) -> Site {
+        let name = path.map_or(verb.into(), |path| format!("{verb} {}", template(path)));
+        let peer = None;
+        Site { name, class, peer }
+    }
+
+    /// Returns the site of a frame for ZooKeeper, or `None` for a ping.
+    pub(crate) fn of_request(frame: &ClientFrame) -> Option<Site> {
+        let verb = match frame {
+            ClientFrame::Ping => return None,
+            ClientFrame::Request { op, .. } => return Some(Site::of_operation(op)),
+            ClientFrame::Connect(request) if request.session == SessionId::NONE => "connect",
+            ClientFrame::Connect(_) => "reconnect",
+            ClientFrame::SetWatches { .. } => "setWatches",
+        };
+        Some(Site::new(Class::Read, verb, None))
+    }
+
+    fn of_operation(op: &Op) -> Site {
+        let path = match op {
+            Op::Multi { ops } | Op::MultiRead { ops } => ops.iter().rev().find_map(Op::path),
+            op => op.path(),
+        };
+        let class = match op.is_update() {
+            true => Class::Update,
+            false => Class::Read,
+        };
+        let mut verb = format!("{:?}", op.kind());
+        verb[..1].make_ascii_lowercase();
+        Site::new(class, &verb, path.map(|path| &**path))
+    }
+
+    pub(crate) fn of_notification(path: &str) -> Site {
+        Site::new(Class::Event, "notification", Some(path))
+    }
+
+    pub(crate) fn of_claim(what: &str) -> Site {
+        Site::new(Class::Event, "claim", Some(what))
+    }
+
+    /// Returns the site of the operation `op`, one of `DISK_OPS`, on a file with this name.
+    pub(crate) fn of_disk(op: &str, file: &str) -> Site {
+        let verb = match op {
+            "append" => "write",
+            "sync" => "fsync",
+            "delete" => "unlink",
+            op => op,
+        };
+        Site::new(Class::Disk, verb, Some(file).filter(|it| !it.is_empty()))
+    }
+
+    /// Returns the site of a send to the copy at index `peer`, which runs `program`.
+    pub(crate) fn of_send(peer: usize, program: &str) -> Site {
+        Site {
+            name: format!("send {program}"),
+            class: Class::Send,
+            peer: Some(peer),
+        }
+    }
+}
+
+/// Checks that a program can reach a site with this name, and that a fault can precede it if
+/// `is_before` is set.
+pub(crate) fn check_site(name: &str, is_before: bool) -> Result<(), String> {
+    let (verb, path) = name.split_once(' ').unwrap_or((name, ""));
+    let is_request = OpKind::deserialize(StrDeserializer::<Error>::new(verb)).is_ok()
+        || ["connect", "reconnect", "setWatches", "send"].contains(&verb);
+    if !is_request && !COMPLETED_STEPS.contains(&verb) {
+        return Err(format!(
+            "unknown site {}\nhint: start with a request such as getData, or with connect, \
+             reconnect, setWatches, send, {}",
+            quoted(name),
+            COMPLETED_STEPS.join(", ")
+        ));
+    }
+    if is_before && !is_request {
+        return Err(format!(
+            "a fault cannot fire before `{verb}`\nhint: remove `before`, and name the previous site"
+        ));
+    }
+    match template(path) {
+        expected if expected != path && verb != "send" => Err(format!(
+            "no site has the name {}\nhint: sites omit numbered and deep names, so use {}",
+            quoted(name),
+            quoted(&format!("{verb} {expected}"))
+        )),
+        _ => Ok(()),
+    }
+}
+
+/// Replaces each name that contains a digit with `*`, because it is usually generated. Slashes and
+/// dots separate names, so a file keeps its extension.
+fn template(path: &str) -> String {
+    let mut template = String::new();
+    let components = path.split_inclusive('/').take(1 + DEPTH_MAX);
+    for part in components.flat_map(|component| component.split_inclusive('.')) {
+        let name = part.trim_end_matches(['/', '.']);
+        let is_generated = name.contains(|c: char| c.is_ascii_digit() || c.is_control());
+        template += if is_generated { "*" } else { name };
+        template += &part[name.len()..];
+    }
+    template
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn generated_names_share_a_site() {
+        for (path, expected) in [
+            ("/", "/"),
+            ("/locks/_c_7f3a-lock-0000000012", "/locks/*"),
+            ("/brokers/3/state", "/brokers/*/state"),
+            ("/a/b/c/d/e/f", "/a/b/c/d/"),
+            ("000017.log.tmp", "*.log.tmp"),
+            ("état\u{1b}.db", "*.db"),
+        ] {
+            assert_eq!(template(path), expected);
+        }
+    }
+}

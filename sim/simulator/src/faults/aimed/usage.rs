@@ -1,0 +1,225 @@
+//! What a run has learned about its programs, and the faults that can therefore affect them. A
+//! *copy* is identified by its index among the copies of all programs.
+
+use super::kinds::{AIMED_KINDS, AimedKind, Scope, Trait};
+use super::site::{Class, Site};
+use crate::spec::programs::{Lapse, ProgramSpec};
+use crate::spec::{ALL_SERVERS, FaultSelection, Plan, RestartPolicy};
+use std::collections::{BTreeMap, BTreeSet};
+use zabsim_types::ServerId;
+use zabsim_types::internal::fault_coverage::{
+    ANY_TIME, FaultCoverage, SITES_MAX, SiteCoverage, Trial,
+};
+
+/// The resources that one copy has used.
+pub(crate) struct CopyUsage {
+    pub(super) name: String,
+    /// The index of its program.
+    pub(super) program: usize,
+    pub(crate) traits: BTreeSet<Trait>,
+    /// The copies with which it has exchanged data.
+    pub(super) peers: BTreeSet<usize>,
+    /// Its session timeouts and leases, in microseconds.
+    pub(super) timeouts_us: BTreeSet<u64>,
+    /// The sites that it has reached since its latest start or handshake.
+    familiar: BTreeSet<String>,
+    /// The site of its latest request.
+    latest_request: String,
+    /// The time of its latest update of ZooKeeper in microseconds, or zero.
+    updated_us: u64,
+}
+
+/// The history of one site of a program.
+pub(super) struct SiteUsage {
+    pub(super) class: Class,
+    /// The times of the previous and the latest occurrence, in microseconds. The previous one is
+    /// zero until the site recurs on the same connection.
+    pub(super) times_us: (u64, u64),
+    /// For an update, the requests that have directly preceded it.
+    predecessors: BTreeSet<String>,
+    /// The kinds of the faults that fired here.
+    pub(super) tried: Vec<&'static str>,
+}
+
+impl SiteUsage {
+    fn new(class: Class, now_us: u64) -> SiteUsage {
+        SiteUsage {
+            class,
+            times_us: (0, now_us),
+            predecessors: BTreeSet::new(),
+            tried: Vec::new(),
+        }
+    }
+}
+
+/// How unusual an occurrence of a site is.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Novelty {
+    Routine,
+    /// The copy has not reached the site since its latest start or handshake.
+    Fresh,
+    /// No copy of the program has reached the site before, or not after the same request. Error
+    /// handling often sends an ordinary update, and only its predecessor reveals the other path.
+    New,
+}
+
+/// The usage of all programs.
+pub(crate) struct Usage {
+    pub(super) selection: FaultSelection,
+    pub(crate) copies: Vec<CopyUsage>,
+    /// The name and the sites of each program.
+    pub(super) programs: Vec<(String, BTreeMap<String, SiteUsage>)>,
+    /// The servers that the selection allows as targets.
+    pub(super) servers: Vec<ServerId>,
+}
+
+impl Usage {
+    pub(super) fn new(plan: &Plan, programs: &[ProgramSpec], selection: FaultSelection) -> Usage {
+        let mut copies = Vec::new();
+        for (program, spec) in programs.iter().enumerate() {
+            let restarts = matches!(
+                spec.host.restart_on,
+                RestartPolicy::Failure | RestartPolicy::Always
+            );
+            let traits = [
+                (!spec.host.protected).then_some(Trait::Machine),
+                (restarts && spec.restart_us.is_some()).then_some(Trait::Restarts),
+                (plan.clients > 0).then_some(Trait::Ensemble),
+                plan.deployment.has_dns().then_some(Trait::Cloud),
+                plan.deployment.has_pods().then_some(Trait::Pods),
+            ];
+            let leases_us = spec.claims.iter().filter_map(|claim| match claim.lapse {
+                Some(Lapse::AfterUs(us)) => Some(us),
+                _ => None,
+            });
+            copies.extend(spec.names().into_iter().map(|name| CopyUsage {
+                name,
+                program,
+                traits: traits.into_iter().flatten().collect(),
+                peers: BTreeSet::new(),
+                timeouts_us: leases_us.clone().collect(),
+                familiar: BTreeSet::new(),
+                latest_request: String::new(),
+                updated_us: 0,
+            }));
+        }
+        let servers = (1..=plan.ensemble.servers() as u8).map(ServerId);
+        let is_allowed = |id: &ServerId| selection.targets.allows(&[ALL_SERVERS, &id.to_string()]);
+        Usage {
+            copies,
+            programs: Vec::from_iter(programs.iter().map(|it| (it.name.clone(), BTreeMap::new()))),
+            servers: servers.filter(is_allowed).collect(),
+            selection,
+        }
+    }
+
+    pub(crate) fn observe_start(&mut self, copy: usize) {
+        self.copies[copy].familiar.clear();
+        let sites = &mut self.programs[self.copies[copy].program].1;
+        sites
+            .entry(ANY_TIME.into())
+            .or_insert(SiteUsage::new(Class::Timed, 0));
+    }
+
+    /// Records a server's response to a handshake. A timeout of zero reports an expired session.
+    pub(crate) fn observe_handshake(&mut self, copy: usize, timeout_ms: u32) {
+        let copy = &mut self.copies[copy];
+        copy.familiar.clear();
+        (copy.timeouts_us).extend((timeout_ms > 0).then_some(u64::from(timeout_ms) * 1_000));
+    }
+
+    /// Records that two copies have exchanged data.
+    pub(crate) fn observe_peers(&mut self, one: usize, other: usize) {
+        for (copy, peer) in [(one, other), (other, one)] {
+            self.copies[copy].traits.insert(Trait::Peers);
+            self.copies[copy].peers.insert(peer);
+        }
+    }
+
+    /// Records an occurrence of `site`. Returns `None` if the program has too many other sites.
+    pub(super) fn observe(&mut self, now_us: u64, copy: usize, site: &Site) -> Option<Novelty> {
+        let copy = &mut self.copies[copy];
+        let sites = &mut self.programs[copy.program].1;
+        let mut is_new = !sites.contains_key(&site.name);
+        if is_new && sites.len() < SITES_MAX {
+            sites.insert(site.name.clone(), SiteUsage::new(site.class, now_us));
+        }
+        let known = sites.get_mut(&site.name)?;
+        if matches!(site.class, Class::Update | Class::Read) {
+            let previous = std::mem::replace(&mut copy.latest_request, site.name.clone());
+            if site.class == Class::Update {
+                is_new |= known.predecessors.insert(previous);
+                copy.updated_us = now_us;
+            }
+        }
+        let is_fresh = copy.familiar.insert(site.name.clone());
+        if !is_fresh {
+            known.times_us = (known.times_us.1, now_us);
+        }
+        Some(match (is_new, is_fresh) {
+            (true, _) => Novelty::New,
+            (false, true) => Novelty::Fresh,
+            (false, false) => Novelty::Routine,
+        })
+    }
+
+    /// Whether `copy` updated ZooKeeper later than its program's other copies. Without claims, that
+    /// is the best sign of a leader.
+    pub(super) fn is_latest_writer(&self, copy: &CopyUsage) -> bool {
+        let mut siblings = self.copies.iter().filter(|it| it.program == copy.program);
+        copy.updated_us > 0 && siblings.all(|it| it.updated_us <= copy.updated_us)
+    }
+
+    /// Whether the selection allows faults to be injected into `copy`.
+    pub(super) fn is_target(&self, copy: usize) -> bool {
+        let CopyUsage { name, program, .. } = &self.copies[copy];
+        (self.selection.targets).allows(&[name, &self.programs[*program].0])
+    }
+
+    /// Iterates over the allowed kinds that can affect `copy` at a site of `class`.
+    pub(super) fn kinds(
+        &self,
+        copy: usize,
+        class: Class,
+    ) -> impl Iterator<Item = &'static AimedKind> {
+        AIMED_KINDS.iter().filter(move |kind| {
+            let own = &self.copies[copy];
+            let siblings = self.copies.iter().filter(|it| it.program == own.program);
+            let has_target = match kind.scope {
+                Scope::Host | Scope::Links => self.is_target(copy),
+                Scope::Replicas | Scope::Copies => self.is_target(copy) && siblings.count() > 1,
+                Scope::Programs => self.is_target(copy) && self.copies.len() > 1,
+                Scope::Server | Scope::Follower | Scope::Leader | Scope::Quorum => {
+                    !self.servers.is_empty()
+                }
+            };
+            has_target
+                && kind.weight(class) > 0
+                && kind.needs.iter().all(|need| own.traits.contains(need))
+                && self.selection.kinds.allows(&[kind.name])
+        })
+    }
+
+    /// Returns the coverage of the run with `seed`.
+    pub(crate) fn coverage(&self, seed: u64) -> FaultCoverage {
+        let mut coverage = FaultCoverage::default();
+        for (index, copy) in self.copies.iter().enumerate() {
+            let (program, sites) = &self.programs[copy.program];
+            for (name, site) in sites {
+                for kind in self.kinds(index, site.class) {
+                    let row = coverage.0.entry(program.clone()).or_default();
+                    let row = row.entry(name.clone()).or_insert(SiteCoverage {
+                        first_seed: seed,
+                        faults: BTreeMap::new(),
+                    });
+                    let trial = match site.tried.contains(&kind.name) {
+                        true => Trial::Tried(seed),
+                        false => Trial::Untried,
+                    };
+                    row.faults.insert(kind.name.into(), trial);
+                }
+            }
+        }
+        coverage
+    }
+}

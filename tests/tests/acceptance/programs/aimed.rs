@@ -1,0 +1,217 @@
+//! The faults that `standard` aims at programs, the `site` trigger, and the reported coverage.
+
+use super::cluster::{Outcome, python, shell};
+use super::{path_str, run};
+use std::collections::BTreeSet;
+use std::fs;
+use zabsim_format::internal::format::Scenario;
+use zabsim_runner::internal::run::{Finished, InputSource, RunSettings, run_as, run_scenario};
+use zabsim_simulator::internal::AIMED_KINDS;
+use zabsim_simulator::internal::spec::{Fault, Trigger};
+use zabsim_tests::zabsim;
+
+const STANDARD: &str = "[random]\nprofile = 'standard'\n";
+const LEADERS: &str = "copies = 2\nclaims = { what = 'leader', from = 'leads', until = 'expired' }";
+
+/// Returns the program `app`, which runs `tests/data/raw_client.py`.
+fn client(mode: &str, timeout_ms: u32, keys: &str) -> String {
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/data/raw_client.py");
+    let run = format!("['python3', '-BS', '{script}', '{{servers}}', '{mode}', '{timeout_ms}']");
+    format!("[[program]]\nname = 'app'\nrun = {run}\n{keys}\n")
+}
+
+/// Returns two hosts that exchange TCP and UDP traffic and sync a file.
+fn replicas() -> String {
+    let script = "s = create_server(('', 80), backlog=999)
+peer = 'db-2' if gethostname() == 'db-1' else 'db-1'
+while not time.sleep(1):
+    try:
+        with open('wal.1', 'ab', 0) as file: file.write(b'x'); os.fsync(file)
+        socket(type=SOCK_DGRAM).sendto(b'x', (peer, 9)); create_connection((peer, 80), 1).send(b'x')
+    except OSError: pass";
+    python("db", "copies = 2\nrestart = '1s'", script)
+}
+
+fn parse(text: &str) -> Scenario {
+    Scenario::parse("test.toml", &format!("name = 'test'\n{text}")).unwrap()
+}
+
+fn runs(scenario: &Scenario, seeds: u64) -> impl Iterator<Item = Finished> {
+    (1..=seeds).map(|seed| run_scenario(scenario, "test", seed, false))
+}
+
+fn listed(run: &Finished) -> Scenario {
+    let aims = run.inputs.as_ref().unwrap().aims().map(|(_, aim)| aim);
+    Scenario::parse("listed", &run.generated.with_listed_aims(aims).to_toml()).unwrap()
+}
+
+/// Returns the kinds of a run's aimed faults.
+fn kinds(run: &Finished) -> Vec<String> {
+    let is_first = |fault: &Fault| !matches!(fault.trigger, Trigger::After { .. });
+    let kind = |fault: Fault| fault.label["random-".len()..fault.label.rfind('-').unwrap()].into();
+    let faults = listed(run).plan.faults.into_iter();
+    faults.filter(is_first).map(kind).collect()
+}
+
+#[test]
+fn a_leader_that_ignores_disconnection_fails_although_its_timeout_exceeds_the_duration() {
+    let program = client("leader", 40_000, LEADERS);
+    let scenario = parse(&format!(
+        "tick = '2s'\nduration = '30s'\n{STANDARD}{program}"
+    ));
+    let violations = Vec::from_iter(runs(&scenario, 28).filter_map(|run| run.report.violation));
+    assert!(violations.len() >= 7, "{violations:?}");
+    assert!(violations.iter().all(|it| it.check == "one-holder"));
+}
+
+#[test]
+fn a_job_of_a_few_milliseconds_gets_faults() {
+    let scenario = parse(&(STANDARD.to_owned() + &client("once", 6_000, "kind = 'job'")));
+    let disturbed = runs(&scenario, 20).filter(|run| !run.report.faults.is_empty());
+    assert!(disturbed.count() >= 5);
+}
+
+#[test]
+fn a_lost_reply_applies_the_request_and_a_lost_request_does_not() {
+    let items = |kind: &str| {
+        let program = client("once", 6_000, "kind = 'job'");
+        let scenario = parse(&format!("{STANDARD}kinds = ['{kind}']\n{program}"));
+        let at_create = runs(&scenario, 20).filter(|run| {
+            let mut faults = run.report.faults.iter();
+            faults.any(|fault| fault.what.ends_with("create /item-"))
+        });
+        let is_first = |run: Finished| format!("{:?}", run.report.timeline).contains("item 0");
+        BTreeSet::from_iter(at_create.map(is_first))
+    };
+    assert_eq!(items("lose-request"), [true].into());
+    assert_eq!(items("lose-reply"), [false].into());
+}
+
+#[test]
+fn a_scripted_crash_falls_on_either_side_of_a_request() {
+    for (before, printed) in [(true, "item 0"), (false, "item 1")] {
+        let outcome = Outcome::passing(&format!(
+            "{}[[fault]]\nwhen = {{ site = 'create /item-', before = {before} }}\n\
+             do = {{ crash = 'sender', unsynced = 'kept' }}\nfor = '1s'",
+            client("once", 6_000, "kind = 'job'")
+        ));
+        assert_eq!(outcome.printed("app"), printed);
+    }
+}
+
+#[test]
+fn every_kind_occurs_and_reproduces_from_the_record_and_from_its_listed_faults() {
+    let programs = client("leader", 2_000, LEADERS) + &replicas();
+    for group in AIMED_KINDS.chunks(4) {
+        let mut missing = BTreeSet::from_iter(group.iter().map(|kind| kind.name));
+        for seed in 1.. {
+            assert!(seed <= 8, "{missing:?} never occur");
+            let wanted = Vec::from_iter(&missing);
+            let text = format!("platform = 'kubernetes'\n{STANDARD}kinds = {wanted:?}\n{programs}");
+            let scenario = parse(&text);
+            let run = run_scenario(&scenario, "test", seed, false);
+            let settings = RunSettings {
+                input: run.inputs.clone().map(InputSource::Recorded),
+                ..RunSettings::default()
+            };
+            for again in [
+                run_as(&scenario, "test", seed, settings),
+                run_scenario(&listed(&run), "test", seed, false),
+            ] {
+                assert_eq!(again.report.trace_hash, run.report.trace_hash, "{wanted:?}");
+            }
+            let found = kinds(&run);
+            assert!(found.iter().all(|kind| missing.contains(&**kind)));
+            missing.retain(|kind| !found.iter().any(|it| it == kind));
+            if missing.is_empty() {
+                break;
+            }
+        }
+    }
+}
+
+#[test]
+fn a_program_gets_no_fault_of_a_resource_that_it_does_not_use() {
+    let scenario = parse(&(STANDARD.to_owned() + &shell("idle", "restart = '1s'", "sleep 999")));
+    let found = BTreeSet::from_iter(runs(&scenario, 14).flat_map(|run| kinds(&run)));
+    let expected = "clock-drift clock-jump kill pause power-loss restart";
+    assert_eq!(Vec::from_iter(found).join(" "), expected);
+}
+
+#[test]
+fn a_scenario_restricts_the_targets_and_the_simultaneous_failures() {
+    let most_paused = |keys: &str| {
+        let programs = shell("idle", "copies = 4", "sleep 999");
+        let keys = format!("kinds = ['pause']\nexclude_targets = ['idle-4']\n{keys}\n");
+        let scenario = parse(&format!("duration = '5m'\n{STANDARD}{keys}{programs}"));
+        assert_eq!(
+            Scenario::parse("again", &scenario.to_toml()).unwrap(),
+            scenario
+        );
+        let faults = listed(&runs(&scenario, 1).next().unwrap()).plan.faults;
+        assert!(!format!("{faults:?}").contains("idle-4"));
+        let start = |fault: &Fault| fault.trigger.start_time().unwrap().0;
+        let period = |fault: &Fault| start(fault)..start(fault) + fault.lasts_us.unwrap();
+        let active = |at| faults.iter().filter(|it| period(it).contains(&at)).count();
+        faults.iter().map(start).map(active).max().unwrap()
+    };
+    assert!(most_paused("") > 1);
+    assert_eq!(most_paused("max_failures = 1"), 1);
+}
+
+#[test]
+fn an_invalid_selection_or_site_is_rejected_with_its_fix() {
+    let temp = tempfile::tempdir().unwrap();
+    let site = |keys| format!("[[fault]]\nwhen = {{ site = {keys} }}\ndo = {{ mark = true }}");
+    for (text, expected) in [
+        (
+            format!("{STANDARD}kinds = ['crash']"),
+            "hint: use lose-request",
+        ),
+        (
+            format!("{STANDARD}targets = ['db']"),
+            "hint: use app, servers, s1",
+        ),
+        (format!("{STANDARD}kinds = []"), "`kinds` is empty"),
+        (
+            "[random]\nprofile = 'swarm'\nmax_failures = 1".into(),
+            "profile = \"standard\"",
+        ),
+        (site("'get /a'"), "unknown site \"get /a\""),
+        (site("'create /v2/lock'"), "use \"create /*/lock\""),
+        (site("'fsync log', before = true"), "remove `before`"),
+        (site("'connect', server = 's1'"), "name only programs"),
+    ] {
+        let ran = run(temp.path(), &(shell("app", "", "true") + &text), &[]);
+        assert!(ran.code == 2 && ran.err.contains(expected), "{ran:?}");
+    }
+}
+
+#[test]
+fn a_failure_shrinks_to_its_cause_in_few_runs() {
+    let temp = tempfile::tempdir().unwrap();
+    let scenario = parse(&format!(
+        "duration = '2m'\n{STANDARD}{}",
+        client("leader", 6_000, LEADERS)
+    ));
+    let failed = runs(&scenario, 20)
+        .find(|run| !run.report.as_expected)
+        .unwrap();
+    assert!(failed.report.faults.len() > 10);
+    let [saved, shrunk] = ["saved", "shrunk.toml"].map(|name| temp.path().join(name));
+    failed.save(&saved).unwrap();
+    let ran = zabsim([
+        "shrink",
+        path_str(&saved),
+        "--out",
+        path_str(&shrunk),
+        "--budget",
+        "15",
+    ]);
+    let text = fs::read_to_string(&shrunk).unwrap_or_else(|_| panic!("{ran:?}"));
+    assert!(
+        text.matches("[[fault]]").count() <= 2 && !text.contains("[random]"),
+        "{text}"
+    );
+    assert_eq!(zabsim(["run", path_str(&shrunk)]).code, 1);
+}
