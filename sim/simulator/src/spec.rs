@@ -49,6 +49,9 @@ use zabsim_types::{CallId, Op, ServerId, Time};
 /// version 0 with the first zxid of its epoch, which is this value.
 pub(crate) const FIRST_REAL_VERSION: i64 = 1 << 32;
 
+/// The default time from SIGTERM to SIGKILL, in microseconds.
+pub(crate) const STOP_TIMEOUT_US: u64 = 10_000_000;
+
 /// The complete description of a run, apart from its seed and client programs.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Plan {

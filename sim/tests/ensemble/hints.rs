@@ -394,3 +394,48 @@ fn the_level_decides_the_verdict_but_not_the_trace() {
         assert_eq!(report.trace_hash, error.trace_hash);
     }
 }
+
+#[test]
+fn nodes_and_watches_leak_if_only_reconnections_add_them() {
+    fn reconnect(hosts: &mut Hosts<'_, '_>, then: impl Fn(&mut Hosts<'_, '_>, u32)) {
+        for count in 1..=4 {
+            hosts.reconnect(0);
+            then(hosts, count);
+        }
+    }
+    fn register(hosts: &mut Hosts<'_, '_>, number: u32) {
+        hosts.request(0, create(&format!("/app/{number}"), Ephemeral));
+    }
+    fn restore_watches(hosts: &mut Hosts<'_, '_>, count: u32) {
+        let frame = ClientFrame::SetWatches {
+            relative: Zxid::ZERO,
+            exists: (0..count).map(|it| format!("/app/{it}").into()).collect(),
+            data: Vec::new(),
+            child: Vec::new(),
+            persistent: Vec::new(),
+            recursive: Vec::new(),
+        };
+        hosts.send(0, frame);
+        hosts.wait(1);
+    }
+    assert_raised(
+        Hint::Leak,
+        |_| (),
+        &[
+            (true, |hosts| reconnect(hosts, register)),
+            (true, |hosts| reconnect(hosts, restore_watches)),
+            (false, |hosts| reconnect(hosts, |it, _| register(it, 1))),
+            (false, |hosts| {
+                reconnect(hosts, |it, _| restore_watches(it, 2))
+            }),
+            (false, |hosts| {
+                reconnect(hosts, register);
+                register(hosts, 5);
+            }),
+            (false, |hosts| {
+                reconnect(hosts, register);
+                (1..4).for_each(|it| hosts.request(0, delete(&format!("/app/{it}"))));
+            }),
+        ],
+    );
+}

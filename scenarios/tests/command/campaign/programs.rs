@@ -108,7 +108,7 @@ fn shards_merge_to_the_coverage_of_the_whole_campaign() {
     assert_ne!(read("one/coverage.json"), read("whole/coverage.json"));
     let summary = read("merged/summary.txt");
     assert!(
-        summary.contains("of 9 pairs") && !summary.contains("Marks"),
+        summary.contains("of 8 pairs") && !summary.contains("Marks"),
         "{summary}"
     );
     assert!(read("merged/report.html").contains("write &lt;b&gt;.*"));

@@ -116,6 +116,13 @@ pub enum HostEvent {
     AimsFaults,
     /// The run chose a fault. If it has a site, this program has just reached it.
     Aimed(Box<Aim>),
+    /// The totals of the host's processes, at a ZooKeeper handshake or at the end of the run.
+    Resources {
+        /// The number of threads.
+        threads: u32,
+        /// The number of open descriptors.
+        descriptors: u32,
+    },
 }
 
 /// The end of the reason why the watchdog ended a program.

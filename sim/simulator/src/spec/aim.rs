@@ -46,7 +46,7 @@ pub fn aims_faults(profile: &str, programs: &[ProgramSpec]) -> bool {
 /// are in microseconds since the faults began.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Aim {
-    /// The position among the run's aimed faults, starting at 1.
+    /// The number that makes the fault's label unique.
     pub(crate) number: u32,
     /// A name in `AIMED_KINDS`.
     pub(crate) kind: String,

@@ -18,6 +18,8 @@ pub enum Hint {
     LostWatch,
     /// The release of a lock woke many contenders, of which only one can proceed.
     Herd,
+    /// Each reconnection left more threads, descriptors, watches or nodes.
+    Leak,
 }
 
 /// The consequence when a [`Hint`] applies to a program.
@@ -42,6 +44,7 @@ impl Hint {
         Hint::LostEphemeral,
         Hint::LostWatch,
         Hint::Herd,
+        Hint::Leak,
     ];
 
     /// The hint's name in scenarios, which is also the name of its check in reports.
@@ -52,6 +55,7 @@ impl Hint {
             Hint::LostEphemeral => "lost-ephemeral",
             Hint::LostWatch => "lost-watch",
             Hint::Herd => "herd",
+            Hint::Leak => "leak",
         }
     }
 
@@ -64,6 +68,7 @@ impl Hint {
             Hint::LostEphemeral => "ephemeral nodes of expired sessions",
             Hint::LostWatch => "watched paths",
             Hint::Herd => "lock releases that woke a contender",
+            Hint::Leak => "reconnections",
         }
     }
 }

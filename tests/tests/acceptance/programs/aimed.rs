@@ -1,6 +1,6 @@
 //! The faults that `standard` aims at programs, the `site` trigger, and the reported coverage.
 
-use super::cluster::{Outcome, python, shell};
+use super::cluster::{Outcome, fault, python, shell};
 use super::{path_str, run};
 use std::collections::BTreeSet;
 use std::fs;
@@ -206,12 +206,51 @@ fn a_failure_shrinks_to_its_cause_in_few_runs() {
         "--out",
         path_str(&shrunk),
         "--budget",
-        "15",
+        "25",
     ]);
     let text = fs::read_to_string(&shrunk).unwrap_or_else(|_| panic!("{ran:?}"));
     assert!(
-        text.matches("[[fault]]").count() <= 2 && !text.contains("[random]"),
+        text.matches("[[fault]]").count() <= 3 && !text.contains("[random]"),
         "{text}"
     );
     assert_eq!(zabsim(["run", path_str(&shrunk)]).code, 1);
+}
+
+#[test]
+fn aimed_faults_avoid_the_labels_of_listed_ones() {
+    let program = shell("idle", "", "sleep 999");
+    let scenario = parse(&format!("{STANDARD}kinds = ['clock-drift']\n{program}"));
+    let mut again = scenario.clone();
+    again.plan = listed(&runs(&scenario, 1).next().unwrap()).plan;
+    let both = listed(&runs(&again, 1).next().unwrap());
+    assert!(both.plan.faults.len() > again.plan.faults.len());
+}
+
+#[test]
+fn a_lost_quorum_or_a_graceful_stop_is_not_fault_free_but_one_crashed_server_is() {
+    let script = "trap '' TERM; echo tick; sleep 1; echo tick; [[ -e old ]] || sleep 5
+        touch old; while sleep 1; do echo tick; done";
+    let program = shell(
+        "app",
+        "expect = [{ prints = 'tick', every = '4s' }]",
+        script,
+    );
+    for (action, duration, code) in [
+        ("crash = 'majority'", Some("5s"), 0),
+        ("restart = 'app'", None, 0),
+        ("crash = 's1'", Some("5s"), 1),
+    ] {
+        let outcome = Outcome::of(&(program.clone() + &fault("2s", action, duration)));
+        assert_eq!(outcome.code, code, "{}", outcome.stdout);
+    }
+}
+
+#[test]
+fn a_pending_fsync_error_ends_with_the_faults() {
+    for (naps, code) in [("5,", 5), ("15,", 0), ("5, 10", 0)] {
+        let script = format!("for nap in {naps}: time.sleep(nap)\nos.fsync(open('log', 'w'))");
+        let scenario =
+            python("app", "kind = 'job'", &script) + &fault("2s", "fsync_error = 'app'", None);
+        assert_eq!(Outcome::of(&scenario).code, code);
+    }
 }

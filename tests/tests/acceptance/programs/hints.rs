@@ -97,6 +97,39 @@ fn a_lost_watch_on_a_node_of_the_starting_tree_is_reported() {
     assert!(ran.out.contains("hints.md#lost-watch"), "{ran:?}");
 }
 
+/// Reconnects five times, and each time leaks the resource that `LEAK` names.
+#[test]
+#[ignore = "another test starts it as a program"]
+#[allow(clippy::disallowed_methods, reason = "a program reads its environment")]
+fn reconnect_often() {
+    let mut files = Vec::new();
+    for requests in [1, 1, 1, 1, 1, 999] {
+        match &*env::var("LEAK").expect("the scenario sets LEAK") {
+            "threads" => _ = thread::spawn(|| thread::sleep(Duration::from_secs(999))),
+            "descriptors" => files.push(std::fs::File::open("/dev/null")),
+            _ => {}
+        }
+        let mut client = Client::connect("s1:2181");
+        for _ in 0..requests {
+            client.execute(Op::WhoAmI).expect("the session is open");
+            thread::sleep(Duration::from_secs(1));
+        }
+    }
+}
+
+#[test]
+fn leaked_threads_and_descriptors_are_reported() {
+    let temp = tempfile::tempdir().expect("a temporary directory");
+    let mut command = register_once_command();
+    command[1] = "programs::hints::reconnect_often".to_string();
+    for leak in ["threads", "descriptors", ""] {
+        let program = format!("name = 'app'\nrun = {command:?}\nenvironment.LEAK = '{leak}'");
+        let ran = run(temp.path(), &format!("[[program]]\n{program}"), &[]);
+        let is_reported = ran.out.contains(&format!("leaks {leak}"));
+        assert_eq!((ran.code, is_reported), (0, !leak.is_empty()), "{ran:?}");
+    }
+}
+
 #[test]
 fn the_manual_has_a_section_for_each_hint() {
     let page = include_str!("../../../../docs/reference/hints.md");

@@ -350,6 +350,9 @@ pub enum Control {
     /// Cancels all random and scripted preemptions, and resumes the preempted threads.
     #[doc(hidden)]
     EndPreemptions {},
+    /// Cancels the failure of the next `fsync`.
+    #[doc(hidden)]
+    CancelSyncError {},
 }
 encode_enum!(Control {
     0 Datagram { from to bytes }
@@ -368,6 +371,7 @@ encode_enum!(Control {
     40 RandomPreemptions { budget_ns }
     41 Preempt { script }
     42 EndPreemptions {}
+    43 CancelSyncError {}
 });
 
 /// An action of a program that [`Output`] does not cover, or a diagnostic.
@@ -552,6 +556,13 @@ pub enum Event {
     /// A thread of the last [`Event::Deadlock`] continues after all.
     #[doc(hidden)]
     DeadlockEnded {},
+    /// The totals of all processes have changed since the previous step.
+    Resources {
+        /// The number of threads.
+        threads: u32,
+        /// The number of open descriptors.
+        descriptors: u32,
+    },
 }
 encode_enum!(Event {
     0 Datagram { from to bytes }
@@ -583,4 +594,5 @@ encode_enum!(Event {
     42 Instrumented { method }
     43 Deadlock { threads is_cycle }
     44 DeadlockEnded {}
+    45 Resources { threads descriptors }
 });

@@ -26,12 +26,20 @@ pub(crate) struct Situation<'a> {
     pub(crate) leader: Option<ServerId>,
 }
 
+impl Situation<'_> {
+    pub(super) fn has_holder(&self) -> bool {
+        self.copies.iter().any(|copy| !copy.claims.is_empty())
+    }
+}
+
 /// The state of one copy of a program.
 pub(crate) struct CopyState {
     /// Whether its program is running and is not paused.
     pub(crate) is_running: bool,
     /// Whether it is down, stopping or not ready again.
     pub(crate) is_restarting: bool,
+    /// Whether its next fsync will fail.
+    pub(crate) will_fail: bool,
     /// The resources that it claims.
     pub(crate) claims: Vec<String>,
     /// The server to which it has a connection, if any.
@@ -86,7 +94,7 @@ impl Chooser<'_> {
             _ if !state.is_running => 0,
             false => 6 * self.usage.copies.len() as u64,
             true if !usage.traits.contains(&Trait::Machine) => 1,
-            true if self.usage.is_latest_writer(usage) => 8,
+            true if !self.situation.has_holder() && self.usage.is_latest_writer(usage) => 8,
             true => 3,
         });
         take_weighted(self.stream, &mut weights.zip(0..).collect())
@@ -102,14 +110,16 @@ impl Chooser<'_> {
             severity_max = Severity::Process;
         }
         let tried = &self.usage.programs[own.program].1.get(name)?.tried;
-        let is_holder = site.is_none() && !self.situation.copies[copy].claims.is_empty();
+        // The most common mistake is a holder that outlives its session, so most seeds try that early.
+        let favors_expiry = site.is_none()
+            && !self.situation.copies[copy].claims.is_empty()
+            && (severity_max == Severity::Session || favorites.is_empty());
         let kinds = self.usage.kinds(copy, class);
         let kinds = kinds.filter(|kind| kind.severity <= severity_max);
         let mut kinds = Vec::from_iter(kinds.map(|kind| {
             let tries = tried.iter().filter(|name| **name == kind.name).count() as u64;
             let weight = 60 * kind.weight(class);
-            // The most common mistake is a holder that outlives its session, so try that early.
-            let is_overdue = is_holder && kind.length == Length::Expiry && tries == 0;
+            let is_overdue = favors_expiry && kind.length == Length::Expiry && tries == 0;
             match is_overdue || favorites.contains(&kind.name) {
                 true => (weight * FAVORITE_FACTOR, kind),
                 false => (weight.div_ceil(1 + tries), kind),
@@ -235,7 +245,7 @@ impl Chooser<'_> {
         // A client reconnects after two thirds of its timeout. It may have been idle for a third.
         let (unnoticed, noticed) = (percent(2, 25), percent(40, 70));
         let range = match length {
-            Length::Instant => return 0,
+            Length::Instant | Length::Shutdown => return 0,
             Length::Survived | Length::Timeout if self.theme().0 == Severity::Connection => {
                 self.stream.pick_weighted(&[(2, unnoticed), (1, noticed)])
             }

@@ -41,6 +41,8 @@ pub(crate) enum Trait {
     Ensemble,
     /// The host has exchanged data with another program.
     Peers,
+    /// The host has opened a connection, or sent a datagram such as a DNS query.
+    Network,
     Datagrams,
     Writes,
     Syncs,
@@ -78,6 +80,8 @@ pub(super) enum Scope {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Length {
     Instant,
+    /// As long as the program takes to stop after SIGTERM.
+    Shutdown,
     /// At most about one of the host's timeouts.
     Survived,
     /// More than one of the host's timeouts.
@@ -134,14 +138,14 @@ pub const AIMED_KINDS: &[AimedKind] = kinds! {
     "block-replies"     [2, 2, 0, 0, 0, 0]   Connection Host     Timeout    Ensemble;
     "stall"             [1, 0, 1, 0, 0, 0]   Connection Host     Timeout    Ensemble;
     "delay"             [2, 0, 0, 0, 0, 0]   Connection Host     Background Ensemble;
-    "expire"            [24, 6, 6, 8, 0, 0]  Session    Host     Expiry     Ensemble;
-    "pause"             [6, 3, 4, 4, 2, 2]   Connection Host     Timeout    Machine;
+    "expire"            [20, 5, 3, 6, 0, 0]  Session    Host     Expiry     Ensemble;
+    "pause"             [6, 3, 4, 4, 0, 2]   Connection Host     Timeout    Machine;
     "pause-before"      [0, 6, 0, 0, 0, 6]   Connection Host     Timeout    Machine;
     "kill"              [8, 8, 4, 4, 6, 6]   Process    Host     Downtime   Machine;
     "kill-before"       [0, 8, 0, 0, 0, 4]   Process    Host     Downtime   Machine;
     "power-loss"        [8, 6, 0, 2, 12, 6]  Process    Host     Downtime   Machine;
-    "restart"           [6, 3, 0, 3, 0, 2]   Process    Host     Instant    Machine;
-    "rolling-restart"   [2, 0, 0, 0, 0, 0]   Process    Copies   Instant    Machine;
+    "restart"           [6, 3, 0, 3, 0, 2]   Process    Host     Shutdown   Machine;
+    "rolling-restart"   [2, 0, 0, 0, 0, 0]   Process    Copies   Shutdown   Machine;
     "outage"            [4, 0, 0, 0, 2, 3]   Process    Programs Downtime   Machine;
     "split"             [10, 0, 0, 0, 0, 4]  Connection Replicas Timeout    Peers;
     "isolate"           [5, 0, 0, 0, 0, 3]   Connection Host     Timeout    Peers;
@@ -161,11 +165,11 @@ pub const AIMED_KINDS: &[AimedKind] = kinds! {
     "server-lag"        [4, 3, 2, 0, 0, 0]   Connection Follower Lag        Ensemble;
     "failover"          [2, 2, 0, 0, 0, 0]   Connection Leader   Downtime   Ensemble;
     "quorum-loss"       [3, 0, 0, 0, 0, 0]   Connection Quorum   Timeout    Ensemble;
-    "dns-unreachable"   [4, 0, 0, 0, 0, 0]   Connection Host     Background Cloud;
-    "dns-slow"          [3, 0, 0, 0, 0, 0]   Connection Host     Background Cloud;
-    "dns-stale"         [3, 0, 0, 0, 0, 0]   Connection Host     Background Pods;
+    "dns-unreachable"   [4, 0, 0, 0, 0, 0]   Connection Host     Background Cloud Network;
+    "dns-slow"          [3, 0, 0, 0, 0, 0]   Connection Host     Background Cloud Network;
+    "dns-stale"         [3, 0, 0, 0, 0, 0]   Connection Host     Background Pods Network;
     "dns-missing"       [3, 0, 0, 0, 0, 0]   Connection Host     Background Pods Peers;
-    "drop-idle"         [4, 0, 0, 0, 0, 0]   Connection Host     Background Cloud;
+    "drop-idle"         [4, 0, 0, 0, 0, 0]   Connection Host     Background Cloud Network;
     "reschedule"        [8, 0, 0, 0, 0, 0]   Process    Host     Downtime   Pods Machine;
     "server-reschedule" [8, 0, 0, 0, 0, 0]   Connection Server   Downtime   Pods Ensemble;
 };

@@ -29,15 +29,15 @@ use crate::spec::random::Stream;
 use crate::spec::{Aim, FaultSelection, Plan, SiteOccurrence, streams};
 use choice::{Chooser, Victim, take_weighted};
 use kinds::Length;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use usage::Novelty;
 use zabsim_types::internal::fault_coverage::ANY_TIME;
 
 /// The maximum number of faults in an episode.
 const EPISODE_FAULTS_MAX: u32 = 3;
 
-/// In a run that is shorter than this many timeouts, a fault that outlasts a timeout does not count
-/// toward the duration. It would otherwise be the run's only fault.
+/// In a run that is shorter than this many timeouts, a long fault does not count toward the
+/// duration. It would otherwise be the run's only fault.
 const TIMEOUTS_PER_RUN: u64 = 3;
 
 /// The usual range of the time between two episodes.
@@ -78,7 +78,9 @@ pub(crate) struct Aimer {
     stream: Stream,
     /// The time after which no episode starts.
     duration_us: u64,
-    /// The number of faults so far.
+    /// The labels of the plan's own faults.
+    listed: BTreeSet<String>,
+    /// The number in the latest fault's label.
     count: u32,
     /// The number of faults that the episode may still inject.
     remaining: u32,
@@ -111,6 +113,7 @@ impl Aimer {
             usage: Usage::new(plan, programs, selection),
             stream: Stream::new(seed, streams::AIMED_FAULTS, 0),
             duration_us: plan.safety_us,
+            listed: plan.faults.iter().map(|it| it.label.clone()).collect(),
             count: 0,
             remaining: 0,
             wanted: None,
@@ -155,8 +158,7 @@ impl Aimer {
         let has_waited = self.wanted.is_some();
         self.begin_episode(now_us);
         // A holder may be idle, so that only a timed fault reaches it.
-        let has_holder = situation.copies.iter().any(|it| !it.claims.is_empty());
-        let site_per_mille = if has_holder { 400 } else { 600 };
+        let site_per_mille = if situation.has_holder() { 400 } else { 600 };
         if !has_waited && self.stream.per_mille(site_per_mille) && self.await_site(now_us).is_some()
         {
             return None;
@@ -214,17 +216,21 @@ impl Aimer {
             Length::Background => 0,
             _ => lasts_us,
         };
-        if disrupts_us > timeout_us {
+        if disrupts_us > timeout_us / 2 {
             let extended_us = (self.duration_us + disrupts_us).min(TIMEOUTS_PER_RUN * timeout_us);
             self.duration_us = self.duration_us.max(extended_us);
         }
+        let settles_us = match kind.length {
+            Length::Shutdown => self.usage.copies[copy].stop_timeout_us,
+            _ => disrupts_us + REACTION_US.min(self.duration_us),
+        };
         let is_exclusive = |what: &&String| {
             let copies = situation.copies.iter();
             site.is_none() && copies.filter(|it| it.claims.contains(what)).count() == 1
         };
         let name_of = |copy: &usize| self.usage.copies[*copy].name.clone();
         self.count += 1;
-        let aim = Aim {
+        let mut aim = Aim {
             number: self.count,
             kind: kind.name.into(),
             at_us: self.episode_us,
@@ -243,9 +249,13 @@ impl Aimer {
             servers: choice.servers,
             lasts_us,
             variant: self.stream.next_u64() as u32,
-            period_us: (now_us + disrupts_us + REACTION_US.min(self.duration_us))
-                .max(self.duration_us),
+            period_us: (now_us + settles_us).max(self.duration_us),
         };
+        // The plan can list the aimed faults of an earlier run, whose labels must stay unique.
+        while self.listed.contains(&aim.label()) {
+            self.count += 1;
+            aim.number = self.count;
+        }
         let sites = &mut self.usage.programs[self.usage.copies[copy].program].1;
         let site = sites.get_mut(site.map_or(ANY_TIME, |site| &site.name))?;
         site.tried.push(kind.name);
@@ -262,7 +272,8 @@ impl Aimer {
         self.faulty_until_us
             .retain(|_, until_us| *until_us > now_us);
         let restarting = situation.copies.iter().enumerate();
-        let restarting = restarting.filter_map(|(at, it)| it.is_restarting.then_some(at));
+        let restarting =
+            restarting.filter_map(|(at, it)| (it.is_restarting || it.will_fail).then_some(at));
         let faulty = self.faulty_until_us.keys().copied();
         Chooser {
             usage: &self.usage,

@@ -4,7 +4,7 @@
 use super::kinds::{AIMED_KINDS, AimedKind, Scope, Trait};
 use super::site::{Class, Site};
 use crate::spec::programs::{Lapse, ProgramSpec};
-use crate::spec::{ALL_SERVERS, FaultSelection, Plan, RestartPolicy};
+use crate::spec::{ALL_SERVERS, FaultSelection, Plan, RestartPolicy, STOP_TIMEOUT_US};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::ServerId;
 use zabsim_types::internal::fault_coverage::{
@@ -21,6 +21,8 @@ pub(crate) struct CopyUsage {
     pub(super) peers: BTreeSet<usize>,
     /// Its session timeouts and leases, in microseconds.
     pub(super) timeouts_us: BTreeSet<u64>,
+    /// The time from SIGTERM to SIGKILL, in microseconds.
+    pub(super) stop_timeout_us: u64,
     /// The sites that it has reached since its latest start or handshake.
     familiar: BTreeSet<String>,
     /// The site of its latest request.
@@ -98,6 +100,7 @@ impl Usage {
                 traits: traits.into_iter().flatten().collect(),
                 peers: BTreeSet::new(),
                 timeouts_us: leases_us.clone().collect(),
+                stop_timeout_us: spec.host.stop_timeout_us.unwrap_or(STOP_TIMEOUT_US),
                 familiar: BTreeSet::new(),
                 latest_request: String::new(),
                 updated_us: 0,
@@ -193,7 +196,15 @@ impl Usage {
                     !self.servers.is_empty()
                 }
             };
+            // The network drops the datagrams of all hosts alike.
+            let is_global = kind.needs.contains(&Trait::Datagrams);
+            let has_several = matches!(kind.scope, Scope::Copies | Scope::Programs | Scope::Quorum);
+            let is_too_wide = match self.selection.failures_max {
+                Some(max) => is_global || has_several && max == 1,
+                None => is_global && self.selection.targets != Default::default(),
+            };
             has_target
+                && !is_too_wide
                 && kind.weight(class) > 0
                 && kind.needs.iter().all(|need| own.traits.contains(need))
                 && self.selection.kinds.allows(&[kind.name])

@@ -47,6 +47,8 @@ pub(super) struct Host {
     starts: Vec<Time>,
     /// Whether the program was running at the end of the run.
     is_running: bool,
+    /// The numbers of threads and descriptors at each handshake, and at the end.
+    pub(super) resources: BTreeMap<Time, (usize, usize)>,
 }
 
 impl Host {
@@ -186,6 +188,12 @@ impl<'a> Activity<'a> {
                     host.program.clone_from(program)
                 }
                 ProgramEvent::Host(HostEvent::HintLevels(levels)) => host.levels.clone_from(levels),
+                &ProgramEvent::Host(HostEvent::Resources {
+                    threads,
+                    descriptors,
+                }) => {
+                    (host.resources).insert(*at, (threads as usize, descriptors as usize));
+                }
                 ProgramEvent::Starts(_) => {
                     host.starts.push(*at);
                     host.is_running = true;

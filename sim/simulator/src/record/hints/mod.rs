@@ -8,6 +8,7 @@
 mod activity;
 mod ephemerals;
 mod herd;
+mod leaks;
 mod retried_create;
 mod watches;
 
@@ -92,5 +93,6 @@ fn detect<'a>(hint: Hint, activity: &Activity<'a>) -> Findings<'a> {
         Hint::LostEphemeral => ephemerals::detect_lost(activity),
         Hint::LostWatch => watches::detect_lost(activity),
         Hint::Herd => herd::detect(activity),
+        Hint::Leak => leaks::detect(activity),
     }
 }

@@ -90,6 +90,10 @@ fn host_event(event: &HostEvent) -> String {
         HostEvent::Triggered(label) => format!("triggers the fault {label}"),
         HostEvent::AimsFaults => "gets aimed faults".into(),
         HostEvent::Aimed(aim) => format!("gets an aimed fault: {}", aim.kind),
+        HostEvent::Resources {
+            threads,
+            descriptors,
+        } => format!("has {threads} threads and {descriptors} descriptors"),
         HostEvent::Damaged(damage) => format!("has a damaged disk: {damage}"),
         HostEvent::ClockFault => "has a faulty clock".into(),
         HostEvent::ClockOffset(us) => format!("has a clock that is {us} µs ahead"),

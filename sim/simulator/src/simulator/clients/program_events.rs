@@ -206,6 +206,7 @@ impl Simulator {
         self.record(Actor::Program(id.0), &Entry::Program(event));
         if matches!(event, ProgramEvent::Ends(_) | ProgramEvent::Stops(_)) {
             self.end_claims_of(&claimant);
+            self.faults.end_shutdown(id, now);
         }
     }
 
@@ -273,7 +274,10 @@ impl Simulator {
             // The following events are needed only after the run, so they are not added to the
             // trace either.
             HostEvent::HintLevels(_) | HostEvent::Listening(_) | HostEvent::Committed(_) => return,
-            HostEvent::CutAssertion(_) | HostEvent::ClockFault | HostEvent::ClockOffset(_) => {
+            HostEvent::CutAssertion(_)
+            | HostEvent::ClockFault
+            | HostEvent::ClockOffset(_)
+            | HostEvent::Resources { .. } => {
                 return;
             }
             HostEvent::PeerConnections(period) => {
@@ -281,10 +285,13 @@ impl Simulator {
             }
             HostEvent::UnfinishedLine { .. } => return self.log_text(Topic::Output, name, summary),
             HostEvent::Connected(_) => self.log_text(Topic::Connection, name, summary),
-            HostEvent::SetUp
-            | HostEvent::Ready
-            | HostEvent::Terminating
-            | HostEvent::NewAddress => self.log_text(Topic::Process, name, summary),
+            HostEvent::Terminating => {
+                self.faults.begin_shutdown(id, now);
+                self.log_text(Topic::Process, name, summary);
+            }
+            HostEvent::SetUp | HostEvent::Ready | HostEvent::NewAddress => {
+                self.log_text(Topic::Process, name, summary)
+            }
             HostEvent::AllReady => {
                 self.log_text(Topic::Phase, "", summary);
                 self.on_programs_ready();

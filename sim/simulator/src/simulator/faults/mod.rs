@@ -32,6 +32,7 @@ use crate::record::trace::{Actor, Entry, FaultStage};
 use crate::spec::{Action, Fault, Trigger};
 use clients::Disruption;
 use network::Flap;
+use periods::Period;
 pub(super) use state::Faults;
 use zabsim_types::internal::run::{FaultRecord, RefusalRecord, TimelineEntry, Topic};
 use zabsim_types::recording::Lane;
@@ -211,7 +212,9 @@ impl Simulator {
         if !matches!(action, Action::Mark | Action::Heal) {
             let Injection { undo, flap, .. } = &self.faults.injections[injection];
             let lasts = !undo.is_empty() || flap.is_some();
-            self.faults.periods.record_start(injection, self.now, lasts);
+            self.faults
+                .periods
+                .record_start(Period::Injection(injection), self.now, lasts);
             self.checks.record_disturbance(self.now);
         }
         self.report_outcome(fault, &outcome, insert_at);
@@ -500,7 +503,9 @@ impl Simulator {
         if std::mem::replace(&mut self.faults.injections[injection].is_undone, true) {
             return;
         }
-        self.faults.periods.record_end(injection, self.now);
+        self.faults
+            .periods
+            .record_end(Period::Injection(injection), self.now);
         self.checks.record_disturbance(self.now);
         let undo = std::mem::take(&mut self.faults.injections[injection].undo);
         let flap = self.faults.injections[injection].flap.take();

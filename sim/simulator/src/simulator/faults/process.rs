@@ -1,7 +1,7 @@
 //! Server process faults: crashes, restarts, pauses and slow pipeline stages. Each handler returns
 //! a description of its effect, or `None` if it had no target.
 
-use super::{FaultContext, Undo};
+use super::{FaultContext, Period, Undo};
 use crate::environment::event_queue::Event;
 use crate::environment::host_event::HostOrder;
 use crate::environment::server_process::{PendingCrash, STAGES};
@@ -76,6 +76,26 @@ impl Simulator {
         } else {
             self.crash_server(server, unsynced, Some(restart));
         }
+        if !self.has_quorum_if(server, false) {
+            (self.faults.periods).record_start(Period::NoQuorum, self.now, true);
+        }
+    }
+
+    /// Ends the period without a quorum, if the start of `server` restores one.
+    pub(in crate::simulator) fn end_outage(&mut self, server: usize) {
+        if self.has_quorum_if(server, true) {
+            self.faults.periods.record_end(Period::NoQuorum, self.now);
+        }
+    }
+
+    /// Whether a quorum is running once the state of `server` has changed to `is_up`.
+    fn has_quorum_if(&self, server: usize, is_up: bool) -> bool {
+        let changed = self.servers[server].id;
+        let up = self.servers.iter().filter(|it| match it.id == changed {
+            true => is_up,
+            false => it.is_up() && it.crash.is_none(),
+        });
+        self.servers.memberships().is_quorum(up.map(|it| it.id))
     }
 
     /// Starts the target servers that are down.

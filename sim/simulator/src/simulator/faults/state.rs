@@ -2,7 +2,7 @@
 
 use super::Injection;
 use super::clients::Disruption;
-use super::periods::FaultPeriods;
+use super::periods::{FaultPeriods, Period};
 use crate::environment::event_queue::{Event, Queue};
 use crate::environment::membership::non_members;
 use crate::faults::Nemesis;
@@ -11,7 +11,7 @@ use crate::simulator::servers::Servers;
 use crate::spec::{Plan, quorum_config};
 use std::collections::BTreeMap;
 use zabsim_collections::LookupSet;
-use zabsim_types::{ServerId, Time};
+use zabsim_types::{ProgramId, ServerId, Time};
 
 /// The pending, active and past faults of a run.
 pub(crate) struct Faults {
@@ -91,6 +91,7 @@ impl Faults {
     /// Ends the safety phase. The caller must also undo the active faults.
     pub(in crate::simulator) fn stop_firing(&mut self, now: Time) {
         self.healed_at = Some(now);
+        self.periods.record_end(Period::NoQuorum, now);
     }
 
     /// Whether the safety phase is over, so that no more faults fire.
@@ -129,6 +130,20 @@ impl Faults {
     /// Returns the start and end of each injection. Those that are still active end at `now`.
     pub(crate) fn periods(&self, now: Time) -> Vec<(Time, Time)> {
         self.periods.spans(now)
+    }
+
+    /// Starts the period in which a program stops gracefully, which is not fault-free.
+    pub(in crate::simulator) fn begin_shutdown(&mut self, program: ProgramId, now: Time) {
+        (self.periods).record_start(Period::Shutdown(program), now, true);
+    }
+
+    pub(in crate::simulator) fn end_shutdown(&mut self, program: ProgramId, now: Time) {
+        self.periods.record_end(Period::Shutdown(program), now);
+    }
+
+    /// Returns the plan index of the fault of the injection with this number.
+    pub(in crate::simulator) fn fault_of(&self, injection: u32) -> usize {
+        self.injections[injection as usize].fault
     }
 
     /// Makes a new external client a possible target.

@@ -16,18 +16,24 @@ use zabsim_types::Time;
 
 /// Records the `events` and `actions` of a step in `capture`, and returns the events that the
 /// simulator must act on, with their times. `time` converts the program's clock, in nanoseconds, to
-/// virtual time. Also passes the events to `shared_files`.
+/// virtual time. Also passes the events to `shared_files`, and updates the numbers of threads and
+/// descriptors in `resources`.
 pub(super) fn record_step(
     capture: &Capture,
     host: &str,
     (mut events, actions): (Vec<(u64, Event)>, Vec<Action>),
-    shared_files: &mut SharedFiles,
+    (shared_files, resources): (&mut SharedFiles, &mut (u32, u32)),
     time: impl Fn(u64) -> Time,
 ) -> Vec<(u64, Event)> {
     for (_, event) in &events {
         shared_files.observe(event);
-        if let Event::Reached { sites } = event {
-            capture.update(|captured| captured.code_coverage.extend(sites));
+        match event {
+            Event::Reached { sites } => capture.update(|it| it.code_coverage.extend(sites)),
+            &Event::Resources {
+                threads,
+                descriptors,
+            } => *resources = (threads, descriptors),
+            _ => {}
         }
     }
     capture.update_activity(|activity| {
@@ -61,6 +67,7 @@ pub(super) fn record_step(
                 | Event::Listed { .. }
                 | Event::WroteShared { .. }
                 | Event::Reached { .. }
+                | Event::Resources { .. }
         )
     });
     events

@@ -76,6 +76,8 @@ pub(crate) struct Host {
     pub(crate) has_chosen_memory: bool,
     /// The paths outside the host's directories that its processes have read or written.
     pub(crate) outside_files: SharedFiles,
+    /// The numbers of threads and descriptors after the latest step.
+    pub(super) resources: (u32, u32),
     pub(super) identity: Identity,
     /// The clock that times the steps. It drifts with the host's clocks, but never jumps.
     clock: Clock,
@@ -86,8 +88,9 @@ pub(crate) struct Host {
     slow_disk_faults: Vec<(u32, (u64, u64))>,
     /// The injection IDs of the active disk-full faults.
     disk_full_faults: Vec<u32>,
-    /// Whether the next fsync must fail. The flag stays set across restarts until an fsync fails.
-    fails_next_sync: bool,
+    /// Whether the next fsync must fail. The flag stays set across restarts until an fsync fails
+    /// or the faults end.
+    pub(super) fails_next_sync: bool,
     /// Whether a read after the next start must return wrong data. The flag stays set until one has.
     has_bad_read: bool,
     preemptions: preemptions::Preemptions,
@@ -139,6 +142,7 @@ impl Host {
             shares_files: false,
             has_disk_triggers: false,
             has_chosen_memory: false,
+            resources: (0, 0),
             outside_files: SharedFiles::default(),
             clock: Clock::new(0, 0),
             wall_offset_us: WALL_CLOCK_START_US + identity.clock_offset_us,
@@ -269,6 +273,21 @@ impl Host {
     /// Sets the wall clock, in microseconds since the Unix epoch.
     pub(crate) fn set_wall_clock(&mut self, now: Time, wall_us: u64) {
         self.wall_offset_us = wall_us.saturating_sub(self.clock.read(now));
+    }
+
+    /// Cancels a pending fsync error.
+    pub(super) fn cancel_sync_error(&mut self) {
+        if std::mem::take(&mut self.fails_next_sync)
+            && let Some(processes) = &mut self.processes
+        {
+            // Processes that have slept since the fault have not received it yet.
+            for input in &mut processes.inputs {
+                if let Input::Disk { fails_next, .. } = input {
+                    *fails_next = 0;
+                }
+            }
+            self.guest.control(Control::CancelSyncError {});
+        }
     }
 
     /// Passes the active disk faults to the running processes. If `fails_next_sync` is set, also
@@ -464,7 +483,7 @@ impl Host {
                     &processes.capture,
                     &self.launch.host,
                     (events, actions),
-                    &mut self.outside_files,
+                    (&mut self.outside_files, &mut self.resources),
                     to_virtual_time,
                 )
                 .into_iter();

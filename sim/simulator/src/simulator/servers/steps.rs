@@ -28,6 +28,7 @@ impl Simulator {
         if self.has_lost_all_data() {
             self.form_new_ensemble();
         }
+        self.end_outage(server);
         let process = &mut self.servers.processes[server];
         assert!(!process.is_up(), "{} is already running", process.id);
         let mut machine = self.servers.software.start(&process.config);

@@ -43,6 +43,8 @@ pub struct Link {
     report: Report,
     /// The approximate size of `report`, in bytes.
     report_bytes: usize,
+    /// The numbers of threads and descriptors in the latest [`Event::Resources`].
+    resources: (u32, u32),
     /// The size of the text in all reports of this step, in bytes.
     text_bytes: usize,
     /// The encoded events that `queue_event_once` has already reported.
@@ -196,6 +198,17 @@ impl Task {
         if !sites.is_empty() {
             self.queue_event(Event::Reached { sites });
         }
+        let open = self
+            .processes
+            .values()
+            .map(|it| it.descriptors.len() as u32);
+        let counts @ (threads, descriptors) = (self.threads.len() as u32, open.sum());
+        if ends_step && std::mem::replace(&mut self.link.resources, counts) != counts {
+            self.queue_event(Event::Resources {
+                threads,
+                descriptors,
+            });
+        }
         self.link.report_bytes = 0;
         send(&Report {
             last: ends_step,
@@ -342,6 +355,7 @@ impl Task {
             Control::RandomPreemptions { budget_ns } => self.set_preemption_budget(budget_ns),
             Control::Preempt { script } => self.script_preemption(script),
             Control::EndPreemptions {} => self.end_preemptions(),
+            Control::CancelSyncError {} => self.fs.disk.next_sync_fails = false,
         }
     }
 

@@ -9,7 +9,7 @@ use crate::simulator::Simulator;
 use crate::simulator::hosts::network::{GatewayInput, GatewayOutput, HostId};
 use crate::simulator::hosts::zookeeper::EnsembleConnection;
 use zabsim_types::text::duration;
-use zabsim_types::{ServerId, Time};
+use zabsim_types::{ServerFrame, ServerId, Time};
 use zabsim_wire::Limits;
 use zabsim_wire::sasl::Sasl;
 
@@ -150,6 +150,7 @@ impl Simulator {
             return self.send_to_program(host, number, response);
         }
         let site = self.site_of_frame(host, &output);
+        let is_handshake = matches!(output, ExternalOutput::Frame(_, ServerFrame::Connected(_)));
         let clamped = connection.clamped_timeout(&output);
         connection.receive(
             output,
@@ -157,6 +158,9 @@ impl Simulator {
         );
         self.unit(host).connections.insert(number, connection);
         self.pump(host, number);
+        if is_handshake {
+            self.record_resources(host);
+        }
         self.at_site(host, site, |_| ());
         if let Some((requested, granted)) = clamped {
             let [requested, granted] =

@@ -45,7 +45,7 @@ use crate::simulator::hosts::name_server;
 use crate::simulator::hosts::network::{Delivery, HostId, Network, Timeouts};
 use crate::simulator::hosts::programs::Unit;
 use crate::simulator::hosts::{Effect, Host, Loss};
-use crate::spec::Unsynced;
+use crate::spec::{STOP_TIMEOUT_US, Unsynced};
 use std::io;
 use zabsim_programs::{Control, Error, Event as GuestEvent, Output};
 use zabsim_types::Time;
@@ -54,9 +54,6 @@ use zabsim_types::Time;
 const CRASH_LOOP_FAILURES: u32 = 3;
 
 const SIGTERM: i32 = 15;
-
-/// The default time from SIGTERM to SIGKILL, in microseconds.
-const STOP_TIMEOUT_US: u64 = 10_000_000;
 
 impl Simulator {
     fn hosts(&mut self) -> &mut Hosts {
@@ -420,10 +417,12 @@ impl Simulator {
         }
     }
 
-    /// Makes half-open connections respond with resets, and ends the preemptions. Call it when all
-    /// faults end. These faults have no duration, so nothing else undoes them.
+    /// Makes half-open connections respond with resets, and ends the preemptions and pending fsync
+    /// errors. Call it when all faults end. These faults have no duration that would end them.
     pub(in crate::simulator) fn heal_hosts(&mut self) {
         self.change_network(Network::clear_blackholes);
         self.heal_preemptions();
+        let machines = self.hosts.iter_mut().flat_map(|hosts| &mut hosts.machines);
+        machines.flatten().for_each(Host::cancel_sync_error);
     }
 }

@@ -73,6 +73,9 @@ impl Simulator {
         for host in self.program_hosts() {
             self.finish_output(host);
             self.confirm_deadlock(host);
+            if !self.unit(host).connections.is_empty() {
+                self.record_resources(host);
+            }
             let unit = self.unit(host);
             let failure = match (unit.options.kind, unit.phase) {
                 (Some(ProgramKind::Service), phase)
@@ -107,6 +110,18 @@ impl Simulator {
             self.hosts().machines[host] = None;
         }
         self.hosts().programs = Programs::default();
+    }
+
+    /// Records the host's numbers of threads and descriptors, for the hint about leaks.
+    pub(super) fn record_resources(&mut self, host: HostId) {
+        let (threads, descriptors) = self.host(host).resources;
+        self.report(
+            host,
+            HostEvent::Resources {
+                threads,
+                descriptors,
+            },
+        );
     }
 
     /// Warns about programs that share a file outside their volumes, because their accesses race.

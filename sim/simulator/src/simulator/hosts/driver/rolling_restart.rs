@@ -59,9 +59,11 @@ impl Simulator {
         }
     }
 
-    /// Warns about the hosts that are still queued at the end of the run.
+    /// Warns about the hosts that a scripted fault still has queued at the end of the run.
     pub(super) fn abandon_rolling_restarts(&mut self) {
-        let restarts = std::mem::take(&mut self.hosts().programs.rolling_restarts);
+        let mut restarts = std::mem::take(&mut self.hosts().programs.rolling_restarts);
+        restarts
+            .retain(|injection, _| !self.plan.faults[self.faults.fault_of(*injection)].generated);
         for host in restarts.into_values().flat_map(|restart| restart.queue) {
             let warning = "not restarted, because faults ended before its turn";
             self.warn(host, warning.into());

@@ -83,6 +83,11 @@ impl Simulator {
 
     /// Learns from a program's effect, and returns its site if it is a TCP send to another program.
     pub(super) fn site_of_effect(&mut self, host: HostId, effect: &Effect) -> Option<Site> {
+        if let Effect::Output(Output::Connect { .. }) | Effect::Event(GuestEvent::Datagram { .. }) =
+            effect
+        {
+            self.observe_trait(host, Trait::Network);
+        }
         let network = &self.hosts().network;
         let (peer, is_datagram) = match effect {
             Effect::Output(Output::Send { connection, .. }) => {
@@ -176,20 +181,24 @@ impl Simulator {
         &mut self,
         choose: impl FnOnce(&mut Aimer, &Situation<'_>) -> Option<T>,
     ) -> Option<T> {
-        let units = self.hosts.as_ref()?.programs.units.iter();
-        let copies = units.zip(self.programs()).map(|(unit, program)| {
-            let is_stopping = matches!(unit.phase, Phase::Stopping(_));
-            let open = unit.connections.values().rfind(|it| it.id.is_some());
-            CopyState {
-                is_running: (unit.phase == Phase::Running || is_stopping)
-                    && program.is_up()
-                    && program.faults.pause_count == 0,
-                is_restarting: is_stopping
-                    || unit.has_been_ready && !unit.is_ready && unit.phase != Phase::Exited,
-                claims: self.claims_of(program.name()),
-                server: open.map(|it| it.server),
-            }
-        });
+        let hosts = self.hosts.as_ref()?;
+        let units = (hosts.programs.units.iter()).zip(&hosts.machines[self.servers.len()..]);
+        let copies = units
+            .zip(self.programs())
+            .map(|((unit, machine), program)| {
+                let is_stopping = matches!(unit.phase, Phase::Stopping(_));
+                let open = unit.connections.values().rfind(|it| it.id.is_some());
+                CopyState {
+                    is_running: (unit.phase == Phase::Running || is_stopping)
+                        && program.is_up()
+                        && program.faults.pause_count == 0,
+                    is_restarting: is_stopping
+                        || unit.has_been_ready && !unit.is_ready && unit.phase != Phase::Exited,
+                    will_fail: machine.as_ref().is_some_and(|it| it.fails_next_sync),
+                    claims: self.claims_of(program.name()),
+                    server: open.map(|it| it.server),
+                }
+            });
         let up = self.servers.iter().filter(|server| server.is_up());
         let situation = Situation {
             plan: &self.plan,
