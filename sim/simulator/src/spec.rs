@@ -52,6 +52,9 @@ pub(crate) const FIRST_REAL_VERSION: i64 = 1 << 32;
 /// The default time from SIGTERM to SIGKILL, in microseconds.
 pub(crate) const STOP_TIMEOUT_US: u64 = 10_000_000;
 
+/// The longest timeout of a program that a run waits out, in microseconds.
+pub(crate) const TIMEOUT_US_MAX: u64 = 120_000_000;
+
 /// The complete description of a run, apart from its seed and client programs.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Plan {

@@ -11,12 +11,12 @@ use crate::run::live::Live;
 use crate::run::{ExternalClients, RunOptions, RunOutcome, simulate_live};
 use crate::simulator::Simulator;
 use crate::spec::programs::{ProgramSpec, RequiredHolder, validate_programs};
-use crate::spec::{Expectation, FaultSelection, Plan, ProgramKind};
+use crate::spec::{Expectation, FaultSelection, Plan, ProgramKind, TIMEOUT_US_MAX};
 use zabsim_model::holders;
 use zabsim_types::diagnosis;
 use zabsim_types::internal::run::Verdict;
 use zabsim_types::text::quoted;
-use zabsim_types::{ProgramId, Time, Zxid};
+use zabsim_types::{HistoryKind, ProgramId, SessionChange, Time, Zxid};
 
 /// The latest virtual time at which programs start, in microseconds. They normally start as soon as
 /// all servers serve, as if the ensemble had been running for a long time.
@@ -25,6 +25,10 @@ const PROGRAM_START_US_MAX: u64 = 10_000_000;
 /// Minimum time that programs run after all faults end, in microseconds, unless all programs exit
 /// first.
 const RECOVERY_US: u64 = 30_000_000;
+
+/// The time that programs get after the expiry of a session that the last fault abandoned, in
+/// microseconds.
+const TAKEOVER_US: u64 = 10_000_000;
 
 /// The longest time that a session takes to expire with the usual 2 s tick, in microseconds.
 const SESSION_EXPIRY_US: u64 = 42_000_000;
@@ -115,6 +119,7 @@ fn run_phases(
         run_faults(live, begin);
     }
     live.heal();
+    let recovery_us = recovery_us.max(longest_session_us(live.simulator) + TAKEOVER_US);
     let mut recorded = None;
     let mut continue_while = |live: &mut Live<'_>, end, condition: fn(&Simulator) -> bool| {
         advance_while(live, end, |live| {
@@ -153,6 +158,18 @@ fn run_faults(live: &mut Live<'_>, begin: Time) {
         let next = live.simulator.aim_timed_fault();
         live.advance(next.into_iter().fold(end(live), Time::min));
     }
+}
+
+/// Returns the longest session timeout that a server has granted, in microseconds.
+fn longest_session_us(simulator: &Simulator) -> u64 {
+    let history = simulator.recorder.history().iter();
+    let timeouts_ms = history.filter_map(|event| match event.kind {
+        HistoryKind::Session {
+            change: SessionChange::Connected { timeout_ms, .. },
+        } => Some(u64::from(timeout_ms)),
+        _ => None,
+    });
+    TIMEOUT_US_MAX.min(timeouts_ms.max().unwrap_or(0) * 1_000)
 }
 
 /// Records the last committed zxid if it differs from `recorded`. Expectations about ZooKeeper's

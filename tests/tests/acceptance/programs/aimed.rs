@@ -254,3 +254,13 @@ fn a_pending_fsync_error_ends_with_the_faults() {
         assert_eq!(Outcome::of(&scenario).code, code);
     }
 }
+
+#[test]
+fn a_run_outlasts_a_session_that_its_last_fault_abandoned() {
+    let crash = fault("9s", "crash = 'app'", Some("500ms"));
+    let outcome = Outcome::passing(&format!(
+        "tick = '2s'\n{}{crash}",
+        client("leader", 40_000, "")
+    ));
+    assert_eq!(outcome.printed("app"), "leads|leads");
+}

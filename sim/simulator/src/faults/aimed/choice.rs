@@ -3,14 +3,11 @@
 use super::kinds::{AimedKind, Length, Scope, Severity, THEMES, Theme, Trait};
 use super::site::{Class, Site};
 use super::usage::Usage;
-use crate::spec::Plan;
 use crate::spec::random::Stream;
+use crate::spec::{Plan, TIMEOUT_US_MAX};
 use std::collections::BTreeSet;
 use zabsim_types::ServerId;
 use zabsim_types::internal::fault_coverage::ANY_TIME;
-
-/// The longest timeout that faults outlast, in microseconds. It bounds the length of a run.
-const TIMEOUT_US_MAX: u64 = 120_000_000;
 
 /// The factor by which a seed's favorite kinds are more likely.
 const FAVORITE_FACTOR: u64 = 5;
@@ -100,7 +97,7 @@ impl Chooser<'_> {
         take_weighted(self.stream, &mut weights.zip(0..).collect())
     }
 
-    /// Samples a fault for `copy` at `site`, and prefers the kinds that the run has not tried there.
+    /// Samples a fault for `copy` at `site`, and prefers kinds that are untried there.
     /// Returns `None` if no fault is possible now.
     pub(super) fn fault(&mut self, copy: usize, site: Option<&Site>) -> Option<Choice> {
         let (name, class) = site.map_or((ANY_TIME, Class::Timed), |it| (&it.name, it.class));
@@ -110,7 +107,7 @@ impl Chooser<'_> {
             severity_max = Severity::Process;
         }
         let tried = &self.usage.programs[own.program].1.get(name)?.tried;
-        // The most common mistake is a holder that outlives its session, so most seeds try that early.
+        // The most common mistake is a holder that outlives its session, so try that early.
         let favors_expiry = site.is_none()
             && !self.situation.copies[copy].claims.is_empty()
             && (severity_max == Severity::Session || favorites.is_empty());

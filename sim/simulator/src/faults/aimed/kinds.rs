@@ -19,7 +19,10 @@ pub(super) type Theme = (Severity, &'static [&'static str]);
 /// Consecutive seeds take these themes in turn. Their number is prime, so that the themes are
 /// independent of shards and of the seeds with preemptions.
 pub(super) const THEMES: [Theme; 11] = [
-    (Severity::Process, &[]),
+    (
+        Severity::Process,
+        &["quorum-loss", "server-crash", "clock-jump"],
+    ),
     (Severity::Process, &[]),
     (Severity::Session, &["expire", "split", "isolate"]),
     (Severity::Process, &["kill", "kill-before"]),
@@ -159,12 +162,12 @@ pub const AIMED_KINDS: &[AimedKind] = kinds! {
     "disk-full"         [2, 0, 0, 0, 1, 0]   Process    Host     Downtime   Machine Writes Restarts;
     "clock-jump"        [3, 0, 0, 0, 0, 0]   Connection Host     Background Machine;
     "clock-drift"       [1, 0, 0, 0, 0, 0]   Connection Host     Background Machine;
-    "server-crash"      [2, 0, 1, 0, 0, 0]   Connection Server   Downtime   Ensemble;
+    "server-crash"      [3, 1, 1, 0, 0, 0]   Connection Server   Downtime   Ensemble;
     "server-pause"      [1, 0, 0, 0, 0, 0]   Connection Server   Timeout    Ensemble;
     "server-isolate"    [2, 1, 0, 0, 0, 0]   Connection Server   Timeout    Ensemble;
     "server-lag"        [4, 3, 2, 0, 0, 0]   Connection Follower Lag        Ensemble;
     "failover"          [2, 2, 0, 0, 0, 0]   Connection Leader   Downtime   Ensemble;
-    "quorum-loss"       [3, 0, 0, 0, 0, 0]   Connection Quorum   Timeout    Ensemble;
+    "quorum-loss"       [6, 0, 0, 0, 0, 0]   Connection Quorum   Timeout    Ensemble;
     "dns-unreachable"   [4, 0, 0, 0, 0, 0]   Connection Host     Background Cloud Network;
     "dns-slow"          [3, 0, 0, 0, 0, 0]   Connection Host     Background Cloud Network;
     "dns-stale"         [3, 0, 0, 0, 0, 0]   Connection Host     Background Pods Network;

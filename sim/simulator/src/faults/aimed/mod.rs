@@ -6,7 +6,8 @@
 //! reaches. The startup counts as a recovery. Injecting faults by request, and again in the error
 //! handling that this reveals, follows Filibuster (Meiklejohn et al., SoCC 2021).
 //!
-//! Episodes start within the scenario's duration, and the last one may outlast it.
+//! Episodes start within the scenario's duration or [`TIMEOUTS_PER_RUN`], and the last one may
+//! outlast both.
 //!
 //! Each choice is an [`Aim`], which the run records as an input. A saved run therefore replays
 //! without this module, and the shrinker can list the faults. Times are in microseconds since the
