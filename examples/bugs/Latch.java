@@ -5,12 +5,9 @@ import org.apache.curator.retry.ExponentialBackoffRetry;
 
 /** Joins an election, and prints what its LeaderLatch reports. Usage: Latch SERVERS NAME */
 class Latch {
-    private static final int SESSION_TIMEOUT_MS = 4000;
-    private static final int CONNECTION_TIMEOUT_MS = 4000;
-
     public static void main(String[] arguments) throws Exception {
-        var client = CuratorFrameworkFactory.newClient(arguments[0], SESSION_TIMEOUT_MS,
-                CONNECTION_TIMEOUT_MS, new ExponentialBackoffRetry(1000, 3));
+        var client = CuratorFrameworkFactory.newClient(
+                arguments[0], new ExponentialBackoffRetry(1000, 3));
         client.start();
         var latch = new LeaderLatch(client, "/election", arguments[1]);
         latch.addListener(new LeaderLatchListener() {

@@ -10,9 +10,6 @@ import org.apache.curator.retry.ExponentialBackoffRetry;
 
 /** Uses one end of a DistributedQueue. Usage: Queue SERVERS (produce | consume) */
 class Queue {
-    private static final int SESSION_TIMEOUT_MS = 4000;
-    private static final int CONNECTION_TIMEOUT_MS = 4000;
-
     private static class Text implements QueueSerializer<String> {
         @Override
         public byte[] serialize(String item) {
@@ -36,8 +33,8 @@ class Queue {
     }
 
     public static void main(String[] arguments) throws Exception {
-        var client = CuratorFrameworkFactory.newClient(arguments[0], SESSION_TIMEOUT_MS,
-                CONNECTION_TIMEOUT_MS, new ExponentialBackoffRetry(1000, 3));
+        var client = CuratorFrameworkFactory.newClient(
+                arguments[0], new ExponentialBackoffRetry(1000, 3));
         client.start();
         client.blockUntilConnected();
         boolean produces = arguments[1].equals("produce");
