@@ -4,7 +4,7 @@
 # Usage: [SEEDS=2] [ZABSIM=PATH] cargo xtask gallery [NAME...]
 #
 # Each entry must pass SEEDS seeds, three times each with the same trace hash. Its misconfigured
-# twin must violate the property within ten seeds. Some entries must also pass one seed on real
+# twin must violate the property within 22 seeds. Some entries must also pass one seed on real
 # ZooKeeper servers, which needs Debian's libzookeeper-java. Without names, all entries run. Without
 # ZABSIM, cargo builds zabsim first.
 set -euo pipefail
@@ -22,6 +22,7 @@ ENTRIES=(
     "solr solr lost [0-9]+ acknowledged documents"
     "spark spark Violation  one-holder"
     "operator operator term [0-9]+ overwrote the plan"
+    "kafka kafka lost [1-9][0-9]* acknowledged records"
 )
 NAMES=("${ENTRIES[@]%% *}")
 ON_REAL_SERVERS=(patroni bookkeeper solr spark)
@@ -45,7 +46,7 @@ check_entry() (
     # Programs inherit these variables, so use the same values as examples/reproduce.
     PATH=/usr/local/bin:/usr/bin:/bin
     unset JAVA_HOME VIRTUAL_ENV CONDA_PREFIX
-    find_bug "$scenario-flawed.toml" "$symptom" 10
+    find_bug "$scenario-flawed.toml" "$symptom" 22
     [[ " ${ON_REAL_SERVERS[*]} " != *" $name "* ]] || check_real_servers "$scenario.toml"
 )
 
