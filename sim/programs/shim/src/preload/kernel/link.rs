@@ -203,7 +203,9 @@ impl Task {
             .values()
             .map(|it| it.descriptors.len() as u32);
         let counts @ (threads, descriptors) = (self.threads.len() as u32, open.sum());
-        if ends_step && std::mem::replace(&mut self.link.resources, counts) != counts {
+        // A library user's step has no events unless the program causes one.
+        let is_wanted = ends_step && self.setup.awaits_simulator;
+        if is_wanted && std::mem::replace(&mut self.link.resources, counts) != counts {
             self.queue_event(Event::Resources {
                 threads,
                 descriptors,
