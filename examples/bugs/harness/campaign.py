@@ -1,0 +1,96 @@
+"""Runs `zabsim campaign`, follows its journal and measures its CPU time."""
+
+import json
+import os
+import signal
+import subprocess
+import tempfile
+from collections import defaultdict
+from dataclasses import dataclass
+from pathlib import Path
+
+from .catalog import ROOT, CheckError
+
+SYSTEM_PATH = "/usr/local/bin:/usr/bin:/bin"
+SHUTDOWN_TIMEOUT_S = 30
+
+
+@dataclass(frozen=True)
+class Failure:
+    """A failed run. `text` has the form "CHECK: MESSAGE", and `run` counts from 1."""
+
+    run: int
+    seed: int
+    fingerprint: str
+    text: str
+
+
+def tree_cpu_s(root: int) -> float:
+    """Returns the user and system time of a process and its running or reaped descendants."""
+    children = defaultdict(list)
+    ticks = {}
+    for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
+        try:
+            fields = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()
+        except OSError:
+            continue  # The process has exited.
+        children[int(fields[1])].append(pid)
+        ticks[pid] = sum(map(int, fields[11:15]))  # utime, stime, cutime and cstime
+    tree = [root]
+    for pid in tree:
+        tree.extend(children.pop(pid, []))
+    return sum(ticks.get(pid, 0) for pid in tree) / os.sysconf("SC_CLK_TCK")
+
+
+class Campaign:
+    """A campaign that runs until `close`. Its results go to `out`, and its output to OUT.log."""
+
+    def __init__(self, zabsim: Path, scenario: Path, executables: Path, out: Path) -> None:
+        self.runs = 0
+        self.cpu_s = 0.0
+        self._journal = out / "campaign.jsonl"
+        self._journal_offset = 0
+        self._log = Path(f"{out}.log")
+        # Programs inherit PATH and JAVA_HOME, so the caller's environment would change the runs.
+        environment = {"PATH": f"{executables}:{SYSTEM_PATH}", "TMPDIR": tempfile.gettempdir()}
+        with self._log.open("x") as log:
+            # In its own process group, the campaign receives Ctrl-C only once, from `close`.
+            self._process = subprocess.Popen(
+                [zabsim, "campaign", scenario.relative_to(ROOT), "--jobs", "1", "--for", "1000h",
+                 "--no-shrink", "--out", out],
+                cwd=ROOT, env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                process_group=0)
+
+    def poll(self) -> list[Failure]:
+        """Updates `runs` and `cpu_s`, and returns the failures since the previous call."""
+        if (code := self._process.poll()) is not None:
+            output = self._log.read_text(errors="replace").strip()
+            raise CheckError(f"the campaign ended early with exit code {code}:\n{output}")
+        failures = []
+        for line in self._new_lines():
+            if run := json.loads(line).get("run"):
+                self.runs += 1
+                if failure := run.get("failure"):
+                    failures.append(Failure(self.runs, int(run["seed"], 16), failure["fingerprint"],
+                                            f"{failure['check']}: {failure['message']}"))
+        # A sample misses a process that is reaped during the scan.
+        self.cpu_s = max(self.cpu_s, tree_cpu_s(self._process.pid))
+        return failures
+
+    def _new_lines(self) -> list[bytes]:
+        if not self._journal.exists():
+            return []
+        with self._journal.open("rb") as journal:
+            journal.seek(self._journal_offset)
+            *lines, incomplete = journal.read().split(b"\n")
+            self._journal_offset = journal.tell() - len(incomplete)
+        return lines
+
+    def close(self) -> None:
+        """Interrupts the campaign, so that it writes its summary."""
+        self._process.send_signal(signal.SIGINT)
+        try:
+            self._process.wait(SHUTDOWN_TIMEOUT_S)
+        except subprocess.TimeoutExpired:
+            os.killpg(self._process.pid, signal.SIGKILL)
+            self._process.wait()

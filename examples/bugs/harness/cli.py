@@ -1,0 +1,136 @@
+"""Measure how soon a default campaign finds the publicly fixed bugs in examples/bugs.
+
+Each bug has a budget of 10 CPU minutes on its affected version (60 for a whole system), and a fifth
+of that on its fixed version. The exit code is 1 if less than 80% of a part's selected bugs are
+found, if a fixed version shows its bug's symptom, or if a version could not be tested.
+
+Set ZABSIM to use that binary instead of building one with cargo. Set POSTGRESQL_BIN to use another
+directory of PostgreSQL's executables.
+"""
+
+import argparse
+import json
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import time
+from contextlib import closing
+from dataclasses import asdict
+from pathlib import Path
+
+from .campaign import Campaign
+from .catalog import ROOT, Bug, CheckError, Release, load_bugs
+from .install import INSTALLED, execute, install
+from .trials import SIDES, Trial, follow, plan
+
+TARGET_PERCENT = 80
+# Each part's value of `held_out`.
+PARTS = {"tuning": False, "held-out": True}
+SETUP_ERRORS = (CheckError, OSError, subprocess.CalledProcessError)
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    add = parser.add_argument
+    add("names", nargs="*", metavar="NAME", help="select only these bugs or projects")
+    add("--part", choices=[*PARTS, "all"], default="tuning",
+        help="select this part of the benchmark (default: tuning)")
+    add("--side", choices=SIDES, help="run only this version of each bug (default: both)")
+    add("--scale", type=float, default=1.0, metavar="FACTOR", help="multiply every budget")
+    add("--out", type=Path, metavar="DIR",
+        help="keep the campaigns in this new directory (default: in target/examples/bugs/results)")
+    add("--list", action="store_true", help="list the selected bugs, then exit")
+    add("--install", action="store_true", help="install the selected versions, then exit")
+    arguments = parser.parse_args()
+    if not arguments.scale > 0:
+        parser.error("--scale must be greater than 0")
+    return arguments
+
+
+def select(names: list[str], part: str) -> list[Bug]:
+    bugs = [bug for bug in load_bugs().values() if part == "all" or bug.held_out == PARTS[part]]
+    for name in names:
+        if not any(name in (bug.name, bug.project) for bug in bugs):
+            raise CheckError(f"no bug or project named {name!r} in --part {part}\n"
+                             "hint: `--part all --list` prints every bug")
+    return [bug for bug in bugs if not names or bug.name in names or bug.project in names]
+
+
+def find_zabsim() -> Path:
+    if given := os.environ.get("ZABSIM"):
+        if not (found := shutil.which(given)):
+            raise CheckError(f"cannot execute ZABSIM={given}\nhint: unset it to build with cargo")
+        return Path(found).resolve()
+    execute("cargo", "build", "--quiet", "--release", "-p", "zabsim-scenarios")
+    return ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "release/zabsim"
+
+
+def measure(zabsim: Path, release: Release, trials: list[Trial], out: Path) -> None:
+    print(release, flush=True)
+    scenario = release.sources / "scenario.toml"
+    with closing(Campaign(zabsim, scenario, install(release), out / str(release))) as campaign:
+        others = follow(campaign, trials)
+    for failures in others:
+        print(f"  other failure in {len(failures)} of {campaign.runs} runs, first with seed "
+              f"{failures[0].seed}: {failures[0].text}", flush=True)
+    with (out / "results.jsonl").open("a") as results:
+        for trial in trials:
+            print(json.dumps({**asdict(trial), "outcome": trial.outcome}), file=results)
+
+
+def summarize(trials: list[Trial]) -> bool:
+    """Prints the totals of each part and side, and returns whether all meet their targets."""
+    passed = all(trial.finished and trial.runs > 0 for trial in trials)
+    for part, held_out in PARTS.items():
+        for side, goal, percent in ("affected", "found", TARGET_PERCENT), ("fixed", "absent", 100):
+            group = [each for each in trials if (each.bug.held_out, each.side) == (held_out, side)]
+            if group:
+                count = sum(trial.finished and trial.outcome == goal for trial in group)
+                print(f"{part} part, {side} versions: {count} of {len(group)} bugs {goal}")
+                passed &= 100 * count >= percent * len(group)
+    return passed
+
+
+def run_benchmark(releases: dict[Release, list[Trial]], out: Path) -> bool:
+    zabsim = find_zabsim()
+    if out.exists():
+        raise CheckError(f"{out} already exists\nhint: pass a new directory to --out")
+    out.mkdir(parents=True)
+    for release, trials in releases.items():
+        try:
+            measure(zabsim, release, trials, out)
+        except SETUP_ERRORS as error:
+            print(f"error: {release}: {error}", file=sys.stderr)
+    print(f"\nThe campaigns are in {out}")
+    return summarize([trial for trials in releases.values() for trial in trials])
+
+
+def run_command() -> int:
+    arguments = parse_arguments()
+    bugs = select(arguments.names, arguments.part)
+    releases = plan(bugs, (arguments.side,) if arguments.side else SIDES, arguments.scale)
+    if arguments.list:
+        for bug in bugs:
+            part = ", held out" if bug.held_out else ""
+            print(f"{bug.name} (in {bug.affected}, fixed in {bug.fixed}{part}): {bug.effect}")
+        return 0
+    if arguments.install:
+        for release in releases:
+            print(install(release), flush=True)
+        return 0
+    out = arguments.out or INSTALLED / "results" / time.strftime("%Y%m%d-%H%M%S")
+    return 0 if run_benchmark(releases, out.resolve()) else 1
+
+
+def main() -> None:
+    # Each of these signals must also stop the running campaign.
+    for number in (signal.SIGHUP, signal.SIGINT, signal.SIGTERM):
+        signal.signal(number, lambda received, _frame: sys.exit(128 + received))
+    try:
+        sys.exit(run_command())
+    except SETUP_ERRORS as error:
+        sys.exit(f"error: {error}")

@@ -1,0 +1,68 @@
+"""Installs a release and builds its workload. The project's manifest selects the installer."""
+
+import os
+import shlex
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+from .catalog import ROOT, CheckError, Release
+
+INSTALLED = ROOT / "target/examples/bugs"
+COPY_DEPENDENCIES = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies"
+
+
+def execute(*command: str | Path) -> None:
+    subprocess.run(command, cwd=ROOT, check=True)
+
+
+def install_python(release: Release, directory: Path) -> None:
+    """Creates a virtual environment with the package that the project is named after."""
+    execute("/usr/bin/python3", "-m", "venv", "--without-pip", directory)
+    execute(sys.executable, "-m", "pip", "--python", directory, "install", "--quiet", "--no-deps",
+            f"{release.project}=={release.version}", "-r", release.sources / "requirements.txt")
+
+
+def install_jvm(release: Release, directory: Path) -> None:
+    """Compiles the workload, and writes `bin/PROJECT-java`, which is `java` with a class path."""
+    shutil.rmtree(directory, ignore_errors=True)
+    execute("mvn", "--batch-mode", "--quiet", "--file", release.sources / "pom.xml",
+            COPY_DEPENDENCIES, f"-Dtested.version={release.version}",
+            f"-DoutputDirectory={directory / 'lib'}")
+    path = ":".join(map(str, [directory / "classes", *sorted(directory.glob("lib/*.jar"))]))
+    # The excluded categories report only defects of the third-party jars.
+    execute("javac", "-Xlint:all,-path,-classfile", "-Werror", "-proc:none", "-cp", path,
+            "-d", directory / "classes", *sorted(release.sources.glob("*.java")))
+    command = ["java", f"@{ROOT / 'examples/jvm.options'}", "-cp", path,
+               "-Dorg.slf4j.simpleLogger.log.org.apache.zookeeper=error"]
+    launcher = directory / f"bin/{release.project}-java"
+    launcher.parent.mkdir()
+    launcher.write_text(f'#!/bin/sh\nexec {shlex.join(command)} "$@"\n')
+    launcher.chmod(0o755)
+
+
+def link_postgresql(directory: Path) -> None:
+    newest = max(Path("/usr/lib/postgresql").glob("*/bin"), default="/usr/lib/postgresql")
+    source = Path(os.environ.get("POSTGRESQL_BIN", newest)).resolve()
+    if not (source / "initdb").exists():
+        raise CheckError(f"no initdb in {source}\nhint: install postgresql, or set POSTGRESQL_BIN")
+    for executable in source.iterdir():
+        link = directory / "bin" / executable.name
+        link.unlink(missing_ok=True)
+        link.symlink_to(executable)
+
+
+INSTALLERS = {"pom.xml": install_jvm, "requirements.txt": install_python}
+
+
+def install(release: Release) -> Path:
+    """Returns the directory that selects this release if it comes first in PATH."""
+    directory = INSTALLED / str(release)
+    manifest = next((name for name in INSTALLERS if (release.sources / name).exists()), None)
+    if manifest is None:
+        raise CheckError(f"{release.sources} has none of: {', '.join(INSTALLERS)}")
+    INSTALLERS[manifest](release, directory)
+    if release.project == "patroni":
+        link_postgresql(directory)
+    return directory / "bin"
