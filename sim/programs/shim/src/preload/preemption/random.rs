@@ -5,8 +5,9 @@
 //! Short delays leave room for many sites. The delays of a period have a budget, so that they
 //! cannot make a correct program miss a timeout.
 //!
-//! A selected site delays only a few passes, and is less likely to be selected again. *Hot* code,
-//! which runs frequently, is also selected less often, because ordinary use exposes its races.
+//! A selected site delays only a few passes. Each selection halves its chance of another, so a long
+//! run does not keep paying for the same sites. *Hot* sites, which threads pass frequently, back off
+//! twice as fast, because ordinary use exposes their races.
 //!
 //! A *large* program has more sites than a run can try. Each period then has a *focus*, a fraction
 //! of the classes, because a race that needs several preemptions is usually within one.
@@ -172,8 +173,8 @@ impl Task {
                 Random::mix(selection.key, site.group).is_multiple_of(tuning.focus_divisor);
             odds *= if is_in_focus { tuning.focus_divisor } else { 0 };
         }
-        let total =
-            (sites.reached_weight + WEIGHT_MIN) * (1 + site.trials) * (1 + group.hot_sites / 2);
+        let total = ((sites.reached_weight + WEIGHT_MIN) * (1 + group.hot_sites / 2))
+            << site.trials.min(16);
         // Leave out some sites, so that the seeds of a small program differ.
         let thirds_max = if site.is_call() { 1 } else { 2 };
         let is_selected =

@@ -52,7 +52,8 @@ pub struct Site {
     pub is_armed: bool,
     /// Whether threads have passed the site many times within one selection.
     is_hot: bool,
-    /// The number of selections in which the site has preempted a thread.
+    /// The number of selections in which the site has preempted a thread, plus those in which it
+    /// was hot again.
     pub trials: u64,
     /// The seed's plan for the site, or `None` if it is not selected.
     pub choice: Option<Choice>,
@@ -159,8 +160,9 @@ impl Sites {
 
     pub fn mark_hot(&mut self, index: SiteIndex) {
         let site = &mut self.all[index];
-        if !std::mem::replace(&mut site.is_hot, true) {
-            self.groups.entry(site.group).or_default().hot_sites += 1;
+        match std::mem::replace(&mut site.is_hot, true) {
+            true => site.trials += 1,
+            false => self.groups.entry(site.group).or_default().hot_sites += 1,
         }
     }
 
