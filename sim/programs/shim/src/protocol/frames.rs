@@ -54,8 +54,9 @@ pub struct Setup {
     pub mounts: Vec<Mount>,
     /// Whether to report [`Event::Read`].
     pub report_reads: bool,
-    /// Whether a step ends before a change that the simulator cannot roll back.
-    pub awaits_simulator: bool,
+    /// Whether the caller is zabsim's simulator, and not a user of the library. A step then ends
+    /// before a change that cannot be rolled back, and reports [`Event::Resources`].
+    pub has_simulator: bool,
     /// The files whose writes are also reported as text, like writes to stdout. The paths are as
     /// the program sees them. The file at index `i` has the stream number `3 + i`.
     pub tapped_files: Vec<String>,
@@ -65,7 +66,7 @@ pub struct Setup {
 }
 encode_struct!(Setup {
     command environment seed switches processors processes threads memory_bytes file_bytes busy
-    address ip_family name_server machine_id host names disk user mounts report_reads awaits_simulator
+    address ip_family name_server machine_id host names disk user mounts report_reads has_simulator
     tapped_files pause_before instruments
 });
 

@@ -71,7 +71,7 @@ impl Task {
         if is_fstat && self.process().image.linker.contains(&context.registers.rip) {
             return arch::syscall(call, a);
         }
-        if self.setup.awaits_simulator && self.may_be_irreversible(call, a) {
+        if self.setup.has_simulator && self.may_be_irreversible(call, a) {
             self.await_simulator();
         }
         let last_wait = self.thread().wait_serial;

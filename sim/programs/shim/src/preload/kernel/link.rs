@@ -198,18 +198,18 @@ impl Task {
         if !sites.is_empty() {
             self.queue_event(Event::Reached { sites });
         }
-        let open = self
-            .processes
-            .values()
-            .map(|it| it.descriptors.len() as u32);
-        let counts @ (threads, descriptors) = (self.threads.len() as u32, open.sum());
-        // A library user's step has no events unless the program causes one.
-        let is_wanted = ends_step && self.setup.awaits_simulator;
-        if is_wanted && std::mem::replace(&mut self.link.resources, counts) != counts {
-            self.queue_event(Event::Resources {
-                threads,
-                descriptors,
-            });
+        if ends_step && self.setup.has_simulator {
+            let open = self
+                .processes
+                .values()
+                .map(|it| it.descriptors.len() as u32);
+            let counts @ (threads, descriptors) = (self.threads.len() as u32, open.sum());
+            if std::mem::replace(&mut self.link.resources, counts) != counts {
+                self.queue_event(Event::Resources {
+                    threads,
+                    descriptors,
+                });
+            }
         }
         self.link.report_bytes = 0;
         send(&Report {

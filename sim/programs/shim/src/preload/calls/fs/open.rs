@@ -47,7 +47,7 @@ impl Task {
     ) -> SysResult {
         let is_off_disk = identity.file_type == S_IFREG
             && flags & O_ACCMODE != O_RDONLY
-            && self.setup.awaits_simulator
+            && self.setup.has_simulator
             && fs::read_link(AT_FDCWD, &fs::descriptor_path(fd.0))
                 .is_ok_and(|path| self.storage_of(&path) != Storage::Disk);
         let file = NativeFile {
