@@ -2,6 +2,7 @@
 
 mod charts;
 mod fault_coverage;
+mod insights;
 mod junit;
 mod page;
 
@@ -14,7 +15,7 @@ use crate::text::wrapped_list;
 use crate::violation::format_message;
 use std::fmt::Write;
 use zabsim_types::campaign::{Failure, Summary};
-use zabsim_types::internal::fault_coverage::FaultCoverage;
+use zabsim_types::internal::insights::Insights;
 use zabsim_types::visible::shown;
 
 /// Appends a formatted line to a string.
@@ -26,11 +27,11 @@ macro_rules! line {
 
 /// Renders the summary as text, with terminal escapes and CI runner commands neutralized.
 pub fn render_campaign(summary: &Summary) -> String {
-    render_campaign_with(summary, &FaultCoverage::default())
+    render_campaign_with(summary, &Insights::default())
 }
 
-/// Like [`render_campaign`], and summarizes the faults that were aimed at programs.
-pub fn render_campaign_with(summary: &Summary, coverage: &FaultCoverage) -> String {
+/// Like [`render_campaign`], and summarizes `insights`.
+pub fn render_campaign_with(summary: &Summary, insights: &Insights) -> String {
     let mut out = String::new();
     let seconds = summary.wall_ms.max(1) as f64 / 1_000.0;
     line!(
@@ -72,9 +73,12 @@ pub fn render_campaign_with(summary: &Summary, coverage: &FaultCoverage) -> Stri
             grouped(summary.rechecked)
         );
     }
+    for (label, text) in insights::lines(insights) {
+        line!(out, "{label:<10} {text}");
+    }
     let marks = summary.probes.len();
     let reached = marks - summary.never_reached.len();
-    if let Some(coverage) = coverage.summary() {
+    if let Some(coverage) = insights.coverage.summary() {
         line!(out, "Coverage   {coverage}");
         if marks > 0 {
             line!(out, "Marks      {reached} of {marks} reached");

@@ -12,7 +12,7 @@ use crate::visible;
 use maud::{DOCTYPE, Markup, html};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::campaign::{Failure, Spread, Summary};
-use zabsim_types::internal::fault_coverage::FaultCoverage;
+use zabsim_types::internal::insights::Insights;
 
 /// The inputs of a campaign's HTML report.
 #[derive(Clone, Copy, Debug)]
@@ -31,14 +31,14 @@ pub struct CampaignPage<'a> {
 
 /// Renders the report as HTML.
 pub fn campaign_page(page: &CampaignPage<'_>) -> String {
-    campaign_page_with(page, &[], &FaultCoverage::default())
+    campaign_page_with(page, &[], &Insights::default())
 }
 
-/// Like [`campaign_page`], and shows `warnings` and the faults that were aimed at programs.
+/// Like [`campaign_page`], and shows `warnings` and `insights`.
 pub fn campaign_page_with(
     page: &CampaignPage<'_>,
     warnings: &[String],
-    coverage: &FaultCoverage,
+    insights: &Insights,
 ) -> String {
     let summary = page.summary;
     let markup = html! {
@@ -49,7 +49,8 @@ pub fn campaign_page_with(
                 main {
                     (heading(page, warnings))
                     (failures_section(page))
-                    (super::fault_coverage::section(coverage))
+                    (super::insights::sections(insights))
+                    (super::fault_coverage::section(&insights.coverage))
                     (availability_section(summary))
                     @if !summary.probes.is_empty() { (coverage_section(summary)) }
                     (slowest_seeds_section(summary))

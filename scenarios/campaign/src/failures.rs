@@ -3,10 +3,9 @@
 
 use super::files::{Directory, WHY, is_saved, write_summary};
 use super::pool;
-use super::seeds::Item;
 use super::totals::ToSave;
 use super::worker_process::WorkerConfig;
-use super::{Campaign, Ended, MINIMAL, ShrinkRuns, Stop};
+use super::{Campaign, CampaignScenario, Ended, MINIMAL, ShrinkRuns, Stop};
 use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -21,7 +20,7 @@ use zabsim_types::internal::run::Verdict;
 use zabsim_types::visible::shown;
 
 /// The time limit for saving failed runs after a stop request.
-pub(super) const SHUTDOWN_SAVE_LIMIT: Duration = Duration::from_secs(10);
+const SHUTDOWN_SAVE_LIMIT: Duration = Duration::from_secs(10);
 
 impl Campaign {
     /// Saves the smallest run of each failure unless it is already saved. For a run that hung or
@@ -33,30 +32,34 @@ impl Campaign {
         config: &WorkerConfig,
         stop: &Stop,
     ) -> Result<Vec<String>, String> {
-        let mut runs: Vec<(Item, PathBuf)> = Vec::new();
         let mut remarks = Vec::new();
-        for ToSave {
-            scenario,
-            seed,
-            dir: path,
-            abort_reason,
-        } in self.totals.to_save()
-        {
-            let path = dir.path.join(path);
+        let until = stop.is_set().then(|| clock::now() + SHUTDOWN_SAVE_LIMIT);
+        for run in self.totals.to_save() {
+            let (path, seed) = (dir.path.join(&run.dir), run.seed);
             if is_saved(&path) {
                 continue;
             }
-            let (index, parsed) = self.scenario(&scenario)?;
-            match abort_reason {
-                None => runs.push((
-                    Item {
-                        scenario: index,
-                        seed,
-                    },
-                    path,
-                )),
+            let stored = match self.scenario_of(&run, &dir.path) {
+                Ok(stored) => stored,
+                Err(reason) => {
+                    remarks.push(format!("cannot save {}: {reason}", path.display()));
+                    continue;
+                }
+            };
+            match &run.abort_reason {
+                None => {
+                    let config = WorkerConfig {
+                        scenarios: vec![stored],
+                        corpus: config.corpus.clone().filter(|_| run.derived_file.is_none()),
+                        ..config.clone()
+                    };
+                    let error = pool::save(&config, seed, &path, until)?;
+                    remarks.extend(
+                        error.map(|reason| format!("cannot save {}: {reason}", path.display())),
+                    );
+                }
                 Some(reason) => {
-                    let generated = self.generate(&parsed, seed).to_toml();
+                    let generated = self.generate(&stored, seed)?.to_toml();
                     let reason = shown(&format!("{reason}\n"));
                     let saved = fs::create_dir_all(&path)
                         .map_err(|error| format!("cannot create {}: {error}", path.display()))
@@ -66,12 +69,18 @@ impl Campaign {
                 }
             }
         }
-        let until = stop.is_set().then(|| clock::now() + SHUTDOWN_SAVE_LIMIT);
-        let errors = pool::save_all(config, &runs, until, "save it with --resume")?;
-        for ((_, path), error) in runs.iter().zip(errors) {
-            remarks.extend(error.map(|reason| format!("cannot save {}: {reason}", path.display())));
-        }
         Ok(remarks)
+    }
+
+    /// Returns the scenario of a failed run of the campaign in `dir`.
+    fn scenario_of(&self, run: &ToSave, dir: &Path) -> Result<CampaignScenario, String> {
+        let Some(file) = run.derived_file.as_ref().map(|file| dir.join(file)) else {
+            return self.scenario(&run.scenario).cloned();
+        };
+        let name = file.display().to_string();
+        let toml =
+            fs::read_to_string(&file).map_err(|error| format!("cannot read {name}: {error}"))?;
+        Ok(CampaignScenario { name, toml })
     }
 
     /// Shrinks the smallest run of each failure within `time`, most frequent failure first. Skips
@@ -86,31 +95,26 @@ impl Campaign {
     ) -> Result<(), String> {
         let failures = &ended.summary.failures;
         let mut pending = Vec::new();
-        for ToSave {
-            scenario,
-            seed,
-            dir,
-            ..
-        } in self.totals.to_save()
-        {
-            let file = ended.dir.join(&dir).join(MINIMAL);
-            let index = (failures.iter()).position(|failure| failure.saved.as_ref() == Some(&dir));
+        for run in self.totals.to_save() {
+            let file = ended.dir.join(&run.dir).join(MINIMAL);
+            let index =
+                (failures.iter()).position(|failure| failure.saved.as_ref() == Some(&run.dir));
             if let Some(index) = index
                 // A divergence cannot be shrunk. Detecting it takes two executions, and the
                 // shrinker executes each candidate once.
                 && failures[index].verdict != Verdict::Diverged.word()
                 && !shrink::is_final(&file)
             {
-                pending.push((index, scenario, seed, file));
+                pending.push((index, self.scenario_of(&run, &ended.dir)?, run.seed, file));
             }
         }
         pending.sort();
         let mut runs = Vec::new();
-        for (index, named, seed, file) in pending {
+        for (index, stored, seed, file) in pending {
             runs.push(ToShrink {
-                scenario: self.generate(&self.scenario(&named)?.1, seed),
+                scenario: self.generate(&stored, seed)?,
                 check: failures[index].check.clone(),
-                named,
+                named: stored.name,
                 seed,
                 file,
             });
@@ -129,20 +133,20 @@ impl Campaign {
 }
 
 /// A failed run to shrink.
-pub(super) struct ToShrink {
+struct ToShrink {
     /// The scenario as generated for `seed`, with its random faults listed explicitly.
-    pub(super) scenario: Scenario,
+    scenario: Scenario,
     /// The scenario's name or path.
-    pub(super) named: String,
-    pub(super) seed: u64,
+    named: String,
+    seed: u64,
     /// The name of the violated check.
-    pub(super) check: String,
+    check: String,
     /// The destination of the shrunk scenario.
-    pub(super) file: PathBuf,
+    file: PathBuf,
 }
 
 /// Shrinks `runs` in order, within `time` in total. Returns the warnings for the user.
-pub(super) fn shrink_all(
+fn shrink_all(
     runs: &[ToShrink],
     config: &WorkerConfig,
     stop: &Stop,

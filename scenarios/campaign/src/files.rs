@@ -4,7 +4,7 @@
 //! `summary.txt` and `junit.xml`. `failures/` has one saved run per distinct failure. The running
 //! process holds a lock on `campaign.lock`.
 
-use super::coverage::render_summary;
+use super::insights::{COVERAGE, INSIGHTS, read_insights, render_summary};
 use super::journal::JOURNAL;
 use super::warnings::Warnings;
 use std::fs::{self, File, TryLockError};
@@ -23,6 +23,18 @@ const JUNIT: &str = "junit.xml";
 const LOCK: &str = "campaign.lock";
 /// The file that records why a run has no report: it hung or aborted its process.
 pub const WHY: &str = "why.txt";
+
+/// The files of a campaign that has no failures and no corpus.
+pub(super) const PASSED_CAMPAIGN_FILES: [&str; 8] = [
+    SUMMARY,
+    SUMMARY_TEXT,
+    JUNIT,
+    COVERAGE,
+    INSIGHTS,
+    super::warnings::FILE,
+    LOCK,
+    JOURNAL,
+];
 
 /// The maximum number of file names in the error for a directory without a campaign.
 const LISTED_FILES_MAX: usize = 5;
@@ -183,7 +195,7 @@ pub(super) fn write_summary_with(dir: &Path, summary: &Summary, notes: &str) -> 
         (SUMMARY, visible_json(&json) + "\n"),
         (
             SUMMARY_TEXT,
-            render_summary(summary, [dir])? + &shown(&notes),
+            render_summary(summary, &read_insights(dir)?) + &shown(&notes),
         ),
         (JUNIT, junit(summary)?),
     ] {
@@ -229,6 +241,7 @@ pub fn require_contained_campaign(dir: &Path) -> Result<(), String> {
         "failures",
         "corpus",
         "discoveries",
+        super::extras::DERIVED,
     ];
     zabsim_support::internal::require_contained(dir, &names)
 }

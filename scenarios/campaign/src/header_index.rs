@@ -2,6 +2,7 @@
 //! coverage marks by their indices in the header.
 
 use super::corpus_snapshot;
+use super::extras::Extras;
 use super::journal::RunLine;
 use super::spec::CampaignSpec;
 use super::unexercised::HeaderSubjects;
@@ -69,15 +70,34 @@ impl HeaderIndex {
     }
 
     /// Describes a run for the summary of the campaign in `campaign_dir`.
-    pub(super) fn describe(&self, line: &RunLine, campaign_dir: &Path) -> FailedRun {
+    pub(super) fn describe(
+        &self,
+        line: &RunLine,
+        extras: &Extras,
+        campaign_dir: &Path,
+    ) -> FailedRun {
         FailedRun {
             events: line.events,
             scenario: self.scenarios[line.scenario].clone(),
-            reproduce: self.reproduce(line, campaign_dir).unwrap_or_default(),
+            reproduce: self.command(line, extras, campaign_dir).unwrap_or_default(),
             seed: seed_text(line.seed),
             commit: self.commit.clone(),
-            of: self.identities[line.scenario].clone(),
+            of: match extras.derived {
+                Some(derived) => format!("{:016x}", derived.id),
+                None => self.identities[line.scenario].clone(),
+            },
         }
+    }
+
+    /// Like [`Self::reproduce`], for a run that may be derived. Returns `None` for a derived run
+    /// that passed, because the campaign does not keep its scenario.
+    #[doc(hidden)]
+    pub fn command(&self, line: &RunLine, extras: &Extras, campaign_dir: &Path) -> Option<String> {
+        let Some(derived) = extras.derived else {
+            return self.reproduce(line, campaign_dir);
+        };
+        let (file, seed) = (campaign_dir.join(derived.file()), seed_text(line.seed));
+        (line.failure.as_ref()).map(|_| reproduce(&file.to_string_lossy(), &seed, None, ""))
     }
 
     /// Returns the command that reproduces a run of the campaign in `campaign_dir`, or `None` if

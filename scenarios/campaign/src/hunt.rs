@@ -17,6 +17,7 @@ use super::pool::{self, Job};
 use super::seeds::Item;
 use super::spec::CampaignScenario;
 use super::stop::Stop;
+use super::worker::RunResult;
 use super::worker_process::WorkerConfig;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -107,10 +108,10 @@ impl Hunt {
             Some(Job {
                 item,
                 recheck: false,
-                derived: None,
+                guidance: None,
             })
         };
-        let observe = |line: &RunLine, _| locked().record_run(self, line);
+        let observe = |run: &mut RunResult| locked().record_run(self, &run.line);
         let config = WorkerConfig {
             has_checkpoints: true,
             scenarios: vec![self.subject.clone()],

@@ -11,10 +11,12 @@
 //!
 //! A merged journal has several headers, each of which applies to the runs up to the next one.
 
+use super::extras::{self, EXTRAS_SCHEMA, Extras};
 use super::run_metrics::Measures;
 use super::seeds::hex;
 use super::spec::CampaignSpec;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::Value;
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufWriter, Write};
 use std::path::{Path, PathBuf};
@@ -23,7 +25,6 @@ use zabsim_model::intake::json_error_message;
 use zabsim_model::intake::json_lines::{JsonLines, is_surrounding_text};
 use zabsim_model::intake::text::Utf8;
 use zabsim_reports::internal::write_error_message;
-use zabsim_types::campaign::CAMPAIGN_SCHEMA;
 use zabsim_types::internal::run::Verdict;
 
 /// The journal's name in a campaign's directory.
@@ -44,13 +45,36 @@ const VERDICTS: [&str; 7] = [
 ];
 
 /// A line of the journal.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Line {
     /// A header, which describes the campaign of the runs that follow it.
     Charter(CampaignSpec),
     /// A finished run.
     Run(RunLine),
+}
+
+/// The stored form of a [`Line`], without its [`Extras`].
+#[derive(Deserialize)]
+#[serde(remote = "Line", rename_all = "snake_case")]
+enum BareLine {
+    Charter(CampaignSpec),
+    Run(RunLine),
+}
+
+impl<'de> Deserialize<'de> for Line {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Line, D::Error> {
+        let (line, _) = split(Value::deserialize(from)?).map_err(serde::de::Error::custom)?;
+        Ok(line)
+    }
+}
+
+/// Converts a line's JSON to its two parts.
+fn split(mut value: Value) -> serde_json::Result<(Line, Extras)> {
+    let content = value.as_object_mut().and_then(|it| it.values_mut().next());
+    let extras = content.and_then(|it| it.as_object_mut()?.remove(extras::KEY));
+    let extras = extras.map(serde_json::from_value).transpose()?;
+    Ok((BareLine::deserialize(value)?, extras.unwrap_or_default()))
 }
 
 /// The journal entry of a finished run.
@@ -141,6 +165,14 @@ pub fn read(
     path: &Path,
     mut take: impl FnMut(Line) -> Result<(), String>,
 ) -> Result<Extent, String> {
+    read_with_extras(path, |line, _| take(line))
+}
+
+/// Like [`read`], and also passes each line's [`Extras`].
+pub fn read_with_extras(
+    path: &Path,
+    mut take: impl FnMut(Line, Extras) -> Result<(), String>,
+) -> Result<Extent, String> {
     let name = path.display();
     let describe_error = |error: io::Error| match error.kind() {
         io::ErrorKind::Unsupported => format!("{name}: this is {error}"),
@@ -172,11 +204,13 @@ pub fn read(
             continue;
         }
         match parse(text) {
-            Ok(line @ Line::Charter(_)) => {
+            Ok((line @ Line::Charter(_), extras)) => {
                 (state, has_header) = (HeaderState::Valid, true);
-                take(line).map_err(with_location)?;
+                take(line, extras).map_err(with_location)?;
             }
-            Ok(line) if state == HeaderState::Valid => take(line).map_err(with_location)?,
+            Ok((line, extras)) if state == HeaderState::Valid => {
+                take(line, extras).map_err(with_location)?
+            }
             Ok(_) if state == HeaderState::Lost => {}
             Ok(_) => {
                 state = HeaderState::Lost;
@@ -235,7 +269,7 @@ enum ParseError {
 }
 
 /// Parses one line, and validates a header's schema or a run's verdict.
-fn parse(text: &[u8]) -> Result<Line, ParseError> {
+fn parse(text: &[u8]) -> Result<(Line, Extras), ParseError> {
     let invalid_line = |error| {
         let what = json_error_message(&error);
         ParseError::Damaged(format!("invalid journal line: {what}"))
@@ -243,16 +277,16 @@ fn parse(text: &[u8]) -> Result<Line, ParseError> {
     let value = json::parse(text).map_err(invalid_line)?;
     if let Some(spec) = value.get("charter") {
         let schema = spec.get("schema");
-        let number = schema.and_then(serde_json::Value::as_u64);
-        if !number.is_some_and(|schema| (1..=u64::from(CAMPAIGN_SCHEMA)).contains(&schema)) {
+        let number = schema.and_then(Value::as_u64);
+        if !number.is_some_and(|schema| (1..=u64::from(EXTRAS_SCHEMA)).contains(&schema)) {
             let schema = schema.map_or("no schema".to_string(), |found| format!("schema {found}"));
             return Err(ParseError::UnsupportedSchema(format!(
-                "written with {schema}; this build reads schemas 1 to {CAMPAIGN_SCHEMA}\n\
+                "written with {schema}; this build reads schemas 1 to {EXTRAS_SCHEMA}\n\
                  hint: use the version of zabsim that wrote it"
             )));
         }
     }
-    let line = serde_json::from_value(value).map_err(invalid_line)?;
+    let (line, extras) = split(value).map_err(invalid_line)?;
     match &line {
         Line::Run(run) if !VERDICTS.contains(&run.verdict.as_str()) => {
             Err(ParseError::Damaged(format!(
@@ -261,7 +295,7 @@ fn parse(text: &[u8]) -> Result<Line, ParseError> {
                 VERDICTS.join(", ")
             )))
         }
-        _ => Ok(line),
+        _ => Ok((line, extras)),
     }
 }
 
@@ -298,7 +332,7 @@ pub struct Journal {
 
 impl Journal {
     /// Creates a journal. The file appears atomically, with its header already in it.
-    pub fn begin(path: &Path, spec: &CampaignSpec) -> Result<Journal, String> {
+    pub fn begin(path: &Path, spec: &CampaignSpec, extras: &Extras) -> Result<Journal, String> {
         let new = path.with_extension("jsonl.new");
         let describe_error = |error: io::Error| format!("cannot write {}: {error}", path.display());
         File::create(&new).map_err(describe_error)?;
@@ -313,7 +347,7 @@ impl Journal {
             file,
             bytes: 0,
         };
-        journal.append(&Line::Charter(spec.clone()))?;
+        journal.append(&Line::Charter(spec.clone()), extras)?;
         journal.file.sync_all().map_err(describe_error)?;
         std::fs::rename(&new, path).map_err(describe_error)?;
         Ok(journal)
@@ -343,8 +377,13 @@ impl Journal {
     }
 
     /// Appends a line with a single write. On failure, truncates any partial line.
-    pub fn append(&mut self, line: &Line) -> Result<(), String> {
+    pub fn append(&mut self, line: &Line, extras: &Extras) -> Result<(), String> {
         let mut text = serde_json::to_vec(line).map_err(|error| error.to_string())?;
+        if *extras != Extras::default() {
+            let json = serde_json::to_string(extras).map_err(|error| error.to_string())?;
+            let end = text.len() - "}}".len();
+            text.splice(end..end, format!(",\"{}\":{json}", extras::KEY).bytes());
+        }
         text.push(b'\n');
         if let Err(error) = self.file.write_all(&text) {
             // If the truncation fails too, a torn last line remains, which readers drop.

@@ -1,4 +1,4 @@
-//! Keeps a search's worker process from reporting common states to its supervisor.
+//! Keeps a worker process from reporting common states to its supervisor.
 //!
 //! A [`Landmark`] is the first occurrence of an abstract state in a run. Most states occur in every
 //! run, and sending all their landmarks would take a large part of the run's time.

@@ -4,33 +4,40 @@
 //! share of the seeds that the campaign runs. Each finished run is immediately appended to the
 //! *journal*, the file `campaign.jsonl`. Both the remaining work and the summary are derived from
 //! the journal. A campaign that is killed at any point can therefore resume without losing or
-//! double-counting a run, and produces the same summary.
+//! double-counting a run.
+//!
+//! A campaign whose seeds have no end is *guided*: it derives some runs from earlier ones. Any other
+//! campaign runs exactly its seeds. Apart from wall-clock times, its summary then does not depend on
+//! workers, run order, resuming or sharding.
 //!
 //! Runs execute in separate processes because a run may spin, overflow its stack or exhaust memory.
-//! Apart from wall-clock times, the summary does not depend on workers, run order or sharding.
 //! [`merge()`] combines shards and separate campaigns.
 //!
 //! | module | task |
 //! | --- | --- |
 //! | `spec`, `seeds` | define the campaign and enumerate its runs |
-//! | `pool`, `worker_process`, `worker` | execute runs in supervised processes |
+//! | `execution`, `pool`, `worker_process`, `worker` | execute runs in supervised processes |
 //! | `journal`, `run_metrics` | record each run |
 //! | `resume` | rebuild a campaign from its journal |
-//! | `header_index`, `totals`, `merge` | aggregate journal lines |
+//! | `header_index`, `totals`, `insights`, `merge` | aggregate journal lines |
 //! | `failures`, `shrink_runs` | save and shrink the smallest run of each distinct failure |
-//! | `search` | use the same workers for runs that depend on earlier runs |
+//! | `guide` | derive runs from earlier runs |
+//! | `search` | present a guided campaign as the released search |
 //!
 //! The seed determines whether a run is executed twice (`--recheck`). After a stop request, the
 //! campaign writes its summary first, saves failures for at most ten seconds, and leaves shrinking
 //! to `--resume`.
 
 mod compat;
-mod coverage;
 mod cpu_wait;
+mod execution;
+mod extras;
 mod failures;
 mod files;
+mod guide;
 mod header_index;
 mod hunt;
+mod insights;
 #[doc(hidden)]
 pub mod internal;
 mod journal;
@@ -78,12 +85,11 @@ pub use spec::{CampaignScenario as Subject, CampaignSpec as Charter};
 #[doc(hidden)]
 pub use test_failure::TestFailure as Plant;
 
-use coverage::add_coverage;
+use extras::{EXTRAS_SCHEMA, Extras};
 use files::{Directory, write_summary};
+use insights::write_insights;
 use journal::Journal;
-use pool::Job;
-use progress::{Goal, Progress, ResumePoint};
-use seeds::{Intervals, Item, Items};
+use seeds::{Intervals, Items};
 use spec::parse_scenario;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -93,19 +99,16 @@ use warnings::Warnings;
 use worker_process::WorkerConfig;
 use zabsim_format::internal::corpus::{self, Corpus};
 use zabsim_format::internal::format::{Scenario, duration_text};
-use zabsim_simulator::internal::Stream;
-use zabsim_simulator::internal::account::ReportedWarnings;
 use zabsim_support::clock;
-use zabsim_support::streams;
 use zabsim_types::campaign::Summary;
-use zabsim_types::internal::fault_coverage::FaultCoverage;
 
 /// The options of a campaign. When resuming, an option that is `None` keeps its stored value.
 #[derive(Clone, Debug)]
 pub struct CampaignOptions {
     /// The scenarios to run. Required unless a campaign is resumed.
     pub scenarios: Option<Vec<CampaignScenario>>,
-    /// The range of seeds. Defaults to all seeds from 1.
+    /// The range of seeds. Defaults to all seeds from 1. If it has no end, some of the runs are
+    /// derived from earlier ones.
     pub seeds: Option<Seeds>,
     /// The shard of the seeds to run. Defaults to the whole range.
     pub shard: Option<Shard>,
@@ -150,10 +153,6 @@ pub struct Ended {
     pub broken: Option<String>,
 }
 
-/// The interval between fsyncs of the journal. Lines survive a killed process even without an
-/// fsync.
-const SYNC_EVERY_MS: u64 = 2_000;
-
 /// The time limit of a campaign or search that has no other limit.
 pub const DEFAULT_DURATION: Duration = Duration::from_secs(60);
 
@@ -171,7 +170,7 @@ pub const MINIMAL: &str = "minimal.toml";
 /// Runs a campaign until it is complete or a signal stops it, and writes its summary. Progress
 /// messages go to `log`.
 pub fn run(options: &CampaignOptions, log: &mut dyn Write) -> Result<Ended, String> {
-    run_with(options, true, log)
+    run_with(options, Mode::of(options, true), log).map(|(ended, _)| ended)
 }
 
 /// Like [`run`], but every run starts its real processes, even if its scenario has a warm-up.
@@ -179,16 +178,34 @@ pub fn run_without_checkpoints(
     options: &CampaignOptions,
     log: &mut dyn Write,
 ) -> Result<Ended, String> {
-    run_with(options, false, log)
+    run_with(options, Mode::of(options, false), log).map(|(ended, _)| ended)
 }
 
-/// Implements [`run`]. `has_checkpoints` specifies whether runs with real processes may continue
-/// from a checkpoint.
+/// The settings that the released [`CampaignOptions`] has no fields for.
+#[derive(Clone, Copy)]
+struct Mode {
+    /// Whether runs with real processes may continue from a checkpoint.
+    has_checkpoints: bool,
+    /// Whether a new campaign is guided. A resumed one keeps its setting.
+    is_guided: bool,
+}
+
+impl Mode {
+    fn of(options: &CampaignOptions, has_checkpoints: bool) -> Mode {
+        let is_guided = options.seeds.is_none_or(|seeds| seeds.last == u64::MAX);
+        Mode {
+            has_checkpoints,
+            is_guided,
+        }
+    }
+}
+
+/// Implements [`run`], and also returns the campaign's final state.
 fn run_with(
     options: &CampaignOptions,
-    has_checkpoints: bool,
+    mode: Mode,
     log: &mut dyn Write,
-) -> Result<Ended, String> {
+) -> Result<(Ended, Campaign), String> {
     let dir = match &options.out {
         // `--resume` requires an existing campaign, unless the options specify both a shard and
         // scenarios. The exception is for CI jobs, which pass `--resume` on their first attempt as
@@ -201,7 +218,7 @@ fn run_with(
         Some(path) => Directory::open(path)?,
         None => Directory::numbered(options.resume)?,
     };
-    let mut campaign = match Campaign::open(options, &dir) {
+    let mut campaign = match Campaign::open(options, mode, &dir) {
         Ok((campaign, damaged)) => {
             for line in damaged {
                 let _ = writeln!(log, "warning: {line}");
@@ -224,7 +241,7 @@ fn run_with(
         watchdog: options.watchdog,
         memory_mib: options.memory_mib,
         test_failures: options.plants.clone(),
-        has_checkpoints,
+        has_checkpoints: mode.has_checkpoints,
     };
     let finished_remark = campaign.already_finished_remark(options);
     if options.resume && finished_remark.is_none() {
@@ -250,12 +267,15 @@ fn run_with(
             .shrink_failures(&mut ended, &config, &stop, time, log)
             .err();
     }
-    Ok(ended)
+    Ok((ended, campaign))
 }
 
 /// The state of a running campaign.
 struct Campaign {
     spec: CampaignSpec,
+    is_guided: bool,
+    /// The number of kinds of events that the guided runs of this process reached.
+    sites: usize,
     /// The snapshot of the corpus taken when the campaign started.
     corpus: Option<Corpus>,
     journal: Journal,
@@ -276,7 +296,11 @@ struct Campaign {
 impl Campaign {
     /// Starts or resumes the campaign in `dir`. Also returns a message for each damaged journal
     /// line.
-    fn open(options: &CampaignOptions, dir: &Directory) -> Result<(Campaign, Vec<String>), String> {
+    fn open(
+        options: &CampaignOptions,
+        mode: Mode,
+        dir: &Directory,
+    ) -> Result<(Campaign, Vec<String>), String> {
         let path = dir.journal();
         match (path.exists(), options.resume) {
             (true, false) => Err(format!(
@@ -287,12 +311,18 @@ impl Campaign {
             (true, true) => Campaign::resume(options, dir),
             // Even with `--resume` there may be no journal, if the earlier process was killed
             // before it created the journal.
-            (false, _) => Campaign::begin(options, dir).map(|begun| (begun, Vec::new())),
+            (false, _) => {
+                Campaign::begin(options, mode.is_guided, dir).map(|begun| (begun, Vec::new()))
+            }
         }
     }
 
     /// Starts a new campaign: takes a snapshot of the corpus and creates the journal.
-    fn begin(options: &CampaignOptions, dir: &Directory) -> Result<Campaign, String> {
+    fn begin(
+        options: &CampaignOptions,
+        is_guided: bool,
+        dir: &Directory,
+    ) -> Result<Campaign, String> {
         let path = &dir.journal();
         let scenarios = options.scenarios.clone().ok_or_else(|| {
             format!(
@@ -331,7 +361,18 @@ impl Campaign {
             }
             None => None,
         };
-        let journal = Journal::begin(path, &spec)?;
+        let mut parsed = spec.scenarios.iter().flat_map(parse_scenario);
+        if is_guided || parsed.any(|it| !it.programs.is_empty()) {
+            spec.schema = EXTRAS_SCHEMA;
+        }
+        let journal = Journal::begin(
+            path,
+            &spec,
+            &Extras {
+                is_guided,
+                ..Extras::default()
+            },
+        )?;
         let mut totals = Totals::at(&dir.path);
         corpus
             .iter()
@@ -345,6 +386,8 @@ impl Campaign {
             spec,
             journal,
             resumed_at_ms: 0,
+            is_guided,
+            sites: 0,
             warnings: Vec::new(),
             started: clock::now(),
         })
@@ -406,98 +449,6 @@ impl Campaign {
         }
     }
 
-    /// Executes and journals the pending runs until none remain or the campaign must stop.
-    fn execute_runs(
-        &mut self,
-        dir: &Path,
-        options: &CampaignOptions,
-        config: &WorkerConfig,
-        stop: &Stop,
-        log: &mut dyn Write,
-    ) -> Result<(), String> {
-        let for_ms = self.time_limit_ms(options);
-        let goal = Goal {
-            runs: self.items.count(),
-            for_ms,
-        };
-        let resume_point = ResumePoint {
-            runs: self.totals.runs(),
-            elapsed_ms: self.resumed_at_ms,
-        };
-        let mut progress = Progress::new(goal, resume_point, log);
-        let time_left = for_ms
-            .map(|limit_ms| Duration::from_millis(limit_ms.saturating_sub(self.resumed_at_ms)));
-        let fail_fast_stop = Stop::default();
-        if options.fail_fast && self.totals.failures() > 0 {
-            fail_fast_stop.set();
-        }
-        let mut pending = PendingRuns {
-            items: self.items,
-            done: self.done.clone(),
-            number: 0,
-        };
-        let (started, recheck) = (self.started, self.spec.recheck_per_mille);
-        // The first run starts even if the time limit has passed. Otherwise a campaign could pass
-        // without testing anything.
-        let mut has_begun = self.totals.runs() > 0;
-        let next = || {
-            let is_past_limit =
-                has_begun && time_left.is_some_and(|time_left| started.elapsed() >= time_left);
-            has_begun = true;
-            if is_past_limit || fail_fast_stop.is_set() {
-                return None;
-            }
-            let item = pending.next()?;
-            Some(Job {
-                item,
-                recheck: is_rechecked(item, recheck),
-                derived: None,
-            })
-        };
-        let mut synced_ms = 0;
-        let observe = |line: &RunLine, _| {
-            if options.fail_fast && line.failure.is_some() {
-                fail_fast_stop.set();
-            }
-        };
-        let mut reported = ReportedWarnings::default();
-        let mut unsaved = FaultCoverage::default();
-        let result = pool::run_all(config, stop, next, observe, |run| {
-            if let Some(run) = run {
-                unsaved.merge(run.coverage);
-                let (line, warnings) = (run.line, run.warnings);
-                let (name, seed) = (&self.spec.scenarios[line.scenario].name, line.seed);
-                for warning in warnings.iter().filter(|warning| reported.insert(warning)) {
-                    self.warnings
-                        .push(format!("{name}, seed {seed}: {}", warning.message));
-                }
-                self.record_run(line)?;
-            }
-            let now_ms = self.elapsed_ms();
-            if now_ms >= synced_ms + SYNC_EVERY_MS {
-                self.journal.sync()?;
-                add_coverage(dir, std::mem::take(&mut unsaved))?;
-                synced_ms = now_ms;
-            }
-            progress.report(&self.totals, now_ms);
-            Ok(())
-        });
-        progress.finish();
-        result.and_then(|()| self.journal.sync())?;
-        add_coverage(dir, unsaved)
-    }
-
-    /// Sets the run's finish time, appends the run to the journal and adds it to the totals.
-    fn record_run(&mut self, mut line: RunLine) -> Result<(), String> {
-        line.at_ms = self.elapsed_ms();
-        let line = Line::Run(line);
-        self.journal.append(&line)?;
-        let Line::Run(line) = line else {
-            unreachable!("the line was built from a run");
-        };
-        self.totals.add(&self.header_index, &line)
-    }
-
     /// Writes the summary, saves the failed runs, and writes the summary again. The first write
     /// ensures that there is a summary even if saving fails.
     fn write_results(
@@ -515,6 +466,8 @@ impl Campaign {
             broken: None,
         };
         let written = self.write_warnings(&dir.path);
+        let insights = written.and_then(|()| self.totals.insights.finish([&*dir.path]));
+        let written = insights.and_then(|insights| write_insights(&dir.path, &insights));
         let written = written.and_then(|()| write_summary(&dir.path, &ended.summary));
         let saved = written.and_then(|()| self.save_failures(dir, config, stop));
         let rewritten = saved.and_then(|remarks| {
@@ -540,12 +493,13 @@ impl Campaign {
         }
     }
 
-    /// Generates the concrete scenario for `seed`, using the corpus if there is one.
-    fn generate(&self, scenario: &Scenario, seed: u64) -> Scenario {
-        match &self.corpus {
-            Some(corpus) => scenario.generate_with_corpus(corpus, seed),
-            None => scenario.generate(seed),
-        }
+    /// Generates the concrete scenario for `seed`.
+    fn generate(&self, stored: &CampaignScenario, seed: u64) -> Result<Scenario, String> {
+        Ok(generate(
+            &parse_scenario(stored)?,
+            self.corpus.as_ref(),
+            seed,
+        ))
     }
 
     /// Adds the scenarios that reached new coverage to the corpus, and copies them to the
@@ -556,8 +510,7 @@ impl Campaign {
             return Ok(());
         };
         for found in self.totals.discoveries() {
-            let (_, scenario) = self.scenario(&found.scenario)?;
-            let generated = self.generate(&scenario, found.seed);
+            let generated = self.generate(self.scenario(&found.scenario)?, found.seed)?;
             let reached: Vec<String> = found.reached.iter().map(|mark| mark.to_string()).collect();
             corpus::add(&dir.path.join(DISCOVERIES), &generated, reached.clone())?;
             corpus::add(&stored_corpus.dir, &generated, reached)?;
@@ -583,12 +536,18 @@ impl Campaign {
         )
     }
 
-    /// Returns the index and the parsed scenario for a name in the header.
-    fn scenario(&self, name: &str) -> Result<(usize, Scenario), String> {
-        let mut scenarios = self.spec.scenarios.iter().enumerate();
-        let found = scenarios.find(|(_, scenario)| scenario.name == name);
-        let (index, subject) = found.ok_or("the run's scenario is not in the journal's header")?;
-        Ok((index, parse_scenario(subject)?))
+    /// Returns the scenario with this name in the header.
+    fn scenario(&self, name: &str) -> Result<&CampaignScenario, String> {
+        let found = self.spec.scenarios.iter().find(|it| it.name == name);
+        Ok(found.ok_or("the run's scenario is not in the journal's header")?)
+    }
+}
+
+/// Generates the concrete scenario for `seed`, using the corpus if there is one.
+fn generate(scenario: &Scenario, corpus: Option<&Corpus>, seed: u64) -> Scenario {
+    match corpus {
+        Some(corpus) => scenario.generate_with_corpus(corpus, seed),
+        None => scenario.generate(seed),
     }
 }
 
@@ -597,59 +556,3 @@ const ALL_SEEDS: Seeds = Seeds {
     first: 1,
     last: u64::MAX,
 };
-
-/// Whether a run is executed twice. The decision depends only on its seed.
-fn is_rechecked(item: Item, per_mille: u32) -> bool {
-    per_mille > 0 && Stream::new(item.seed, streams::CAMPAIGN_RECHECK, 0).per_mille(per_mille)
-}
-
-/// A cursor over the runs that are not in the journal yet.
-struct PendingRuns {
-    items: Items,
-    done: Intervals,
-    /// The lowest run number that has not been considered yet.
-    number: u64,
-}
-
-impl PendingRuns {
-    fn next(&mut self) -> Option<Item> {
-        let number = self.done.first_missing(self.number)?;
-        self.number = number.checked_add(1)?;
-        self.items.get(number)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::journal::tests::spec;
-    use super::*;
-
-    #[test]
-    fn resuming_executes_exactly_the_missing_runs() {
-        let mut pending = PendingRuns {
-            items: spec((1, 6), Shard::WHOLE).items(),
-            done: Intervals::default(),
-            number: 0,
-        };
-        for number in [0, 1, 3] {
-            pending.done.insert(number);
-        }
-        let seeds: Vec<u64> = std::iter::from_fn(|| pending.next())
-            .map(|item| item.seed)
-            .collect();
-        assert_eq!(seeds, [3, 5, 6]);
-    }
-
-    /// The requested share of seeds is selected, and the selection is deterministic.
-    #[test]
-    fn the_seed_determines_which_runs_are_rechecked() {
-        let count = |per_mille| {
-            let items = (1..=1_000).map(|seed| Item { scenario: 0, seed });
-            items.filter(|item| is_rechecked(*item, per_mille)).count()
-        };
-        assert_eq!(count(0), 0);
-        assert_eq!(count(1_000), 1_000);
-        assert!((20..90).contains(&count(50)), "{}", count(50));
-        assert_eq!(count(50), count(50));
-    }
-}

@@ -6,9 +6,10 @@
 
 pub(super) mod upgrade;
 
-use super::coverage::{add_coverage, read_coverage};
+use super::extras::{DERIVED, Extras};
 use super::files::{Directory, is_saved, journal_in, require_contained_campaign, write_summary};
 use super::header_index::HeaderIndex;
+use super::insights::write_insights;
 use super::journal::{self, JOURNAL, Journal, Line, RunLine};
 use super::seeds::Intervals;
 use super::spec::CampaignSpec;
@@ -28,6 +29,7 @@ use zabsim_runner::internal::run::fingerprint::{EnsemblePhase, Fingerprint};
 use zabsim_simulator::internal::seed_text;
 use zabsim_types::campaign::Summary;
 use zabsim_types::cause::Cause;
+use zabsim_types::internal::insights::Insights;
 use zabsim_types::internal::run::Verdict;
 
 /// The result of a merge.
@@ -42,6 +44,14 @@ pub struct Merged {
 /// Merges the campaigns with these directories or journals. If `out` is given, writes the result
 /// there as a campaign that can be merged again. A failed merge leaves no campaign in `out`.
 pub fn merge(inputs: &[PathBuf], out: Option<&Path>) -> Result<Merged, String> {
+    merge_with_insights(inputs, out).map(|(merged, _)| merged)
+}
+
+/// Like [`merge`], and also returns the results that the summary lacks.
+pub fn merge_with_insights(
+    inputs: &[PathBuf],
+    out: Option<&Path>,
+) -> Result<(Merged, Insights), String> {
     let journals = in_canonical_order(inputs)?;
     let (resolved, mut remarks) = ResolvedConflicts::of(&journals)?;
     if let Some(out) = out
@@ -56,12 +66,13 @@ pub fn merge(inputs: &[PathBuf], out: Option<&Path>) -> Result<Merged, String> {
         let merger = Merger::read(&journals, &resolved, None)?;
         let summary = merger.totals.summary(merger.wall_ms, Path::new(""));
         let dirs = journals.iter().filter_map(|journal| journal.parent());
+        let insights = merger.totals.insights.finish(dirs.clone())?;
         remarks.extend(Warnings::combine(merger.totals.warnings(), dirs)?.messages());
-        return Ok(Merged { summary, remarks });
+        return Ok((Merged { summary, remarks }, insights));
     };
     let dir = Directory::open(out)?;
     match write_campaign(&journals, &resolved, &dir, &mut remarks) {
-        Ok(summary) => Ok(Merged { summary, remarks }),
+        Ok((summary, insights)) => Ok((Merged { summary, remarks }, insights)),
         Err(reason) => {
             let _ = fs::remove_file(temporary_journal(&dir));
             dir.remove_if_new();
@@ -77,7 +88,7 @@ fn write_campaign(
     resolved: &ResolvedConflicts,
     dir: &Directory,
     remarks: &mut Vec<String>,
-) -> Result<Summary, String> {
+) -> Result<(Summary, Insights), String> {
     let merger = Merger::read(journals, resolved, Some(temporary_journal(dir)))?;
     for ToSave { dir: saved, .. } in merger.totals.to_save() {
         let campaign_dirs = journals.iter().filter_map(|journal| journal.parent());
@@ -95,6 +106,9 @@ fn write_campaign(
     }
     let campaign_dirs = || journals.iter().filter_map(|journal| journal.parent());
     for campaign_dir in campaign_dirs() {
+        if campaign_dir.join(DERIVED).is_dir() {
+            copy_files(&campaign_dir.join(DERIVED), &dir.path.join(DERIVED))?;
+        }
         for corpus in directories(&campaign_dir.join("corpus")) {
             let name = corpus.file_name().unwrap_or_default().to_string_lossy();
             copy_files(&corpus, &corpus_snapshot(&dir.path, &name))?;
@@ -112,14 +126,15 @@ fn write_campaign(
     let warnings = Warnings::combine(merger.totals.warnings(), campaign_dirs())?;
     remarks.extend(warnings.messages());
     warnings.write(&dir.path)?;
-    add_coverage(&dir.path, read_coverage(campaign_dirs())?)?;
+    let insights = merger.totals.insights.finish(campaign_dirs())?;
+    write_insights(&dir.path, &insights)?;
     write_summary(&dir.path, &summary)?;
     // Rename the journal last, because its presence marks the directory as a campaign.
     if let Some(mut journal) = merger.output {
         journal.sync()?;
         journal.rename(&dir.journal())?;
     }
-    Ok(summary)
+    Ok((summary, insights))
 }
 
 /// Returns the temporary path of the merged journal.
@@ -167,7 +182,18 @@ fn hash_file(path: &Path) -> Result<u128, String> {
 struct RunKey {
     /// The hash of the build, the scenario and the corpus. See [`CampaignSpec::identity`].
     identity: u64,
+    /// The seed, or for a derived run, the hash of its scenario, which includes the seed.
     seed: u64,
+}
+
+impl RunKey {
+    fn of(spec: Option<&CampaignSpec>, run: &RunLine, extras: &Extras) -> Result<RunKey, String> {
+        let identity = spec.and_then(|spec| spec.identity(run.scenario));
+        Ok(RunKey {
+            identity: identity.ok_or("the run's scenario is not in the journal's header")?,
+            seed: extras.derived.map_or(run.seed, |derived| derived.id),
+        })
+    }
 }
 
 /// The resolved result of each run on which the journals disagree.
@@ -260,16 +286,10 @@ fn each_run(
     mut visit: impl FnMut(RunKey, RunLine),
 ) -> Result<journal::Extent, String> {
     let mut spec: Option<CampaignSpec> = None;
-    journal::read(path, |line| {
+    journal::read_with_extras(path, |line, extras| {
         match line {
             Line::Charter(next) => spec = Some(next),
-            Line::Run(run) => {
-                let identity = spec.as_ref().and_then(|spec| spec.identity(run.scenario));
-                let identity =
-                    identity.ok_or("the run's scenario is not in the journal's header")?;
-                let seed = run.seed;
-                visit(RunKey { identity, seed }, run);
-            }
+            Line::Run(run) => visit(RunKey::of(spec.as_ref(), &run, &extras)?, run),
         }
         Ok(())
     })
@@ -370,6 +390,8 @@ struct Merger<'a> {
 /// The part of an input journal that consists of one header and the runs that follow it.
 struct Section {
     spec: CampaignSpec,
+    /// The extras of the header.
+    extras: Extras,
     header_index: HeaderIndex,
     /// The campaign time at which the section's last merged run finished.
     last_ms: u64,
@@ -409,19 +431,27 @@ impl<'a> Merger<'a> {
             {
                 merger.totals.move_to(campaign_dir);
             }
-            journal::read(journal, |line| merger.add_line(line, &mut section))?;
+            journal::read_with_extras(journal, |line, extras| {
+                merger.add_line(line, extras, &mut section)
+            })?;
             merger.end_section(section);
         }
         Ok(merger)
     }
 
     /// Handles one journal line. A header ends the current `section` and starts the next one.
-    fn add_line(&mut self, line: Line, section: &mut Option<Section>) -> Result<(), String> {
+    fn add_line(
+        &mut self,
+        line: Line,
+        extras: Extras,
+        section: &mut Option<Section>,
+    ) -> Result<(), String> {
         match line {
             Line::Charter(spec) => {
                 let next = Section {
                     header_index: self.totals.begin(&spec),
                     spec,
+                    extras,
                     last_ms: 0,
                     is_header_written: false,
                 };
@@ -429,7 +459,7 @@ impl<'a> Merger<'a> {
                 Ok(())
             }
             Line::Run(run) => match section {
-                Some(section) => self.add_run(run, section),
+                Some(section) => self.add_run(run, &extras, section),
                 None => Err("a run precedes the journal's header".to_string()),
             },
         }
@@ -437,16 +467,16 @@ impl<'a> Merger<'a> {
 
     /// Counts a run and writes it to the merged journal, unless it is a duplicate. Uses the
     /// resolved result if the journals disagree about the run.
-    fn add_run(&mut self, mut run: RunLine, section: &mut Section) -> Result<(), String> {
-        let identity = section.spec.identity(run.scenario);
-        let identity = identity.ok_or("the run's scenario is not in the journal's header")?;
-        if !self.seen.entry(identity).or_default().insert(run.seed) {
+    fn add_run(
+        &mut self,
+        mut run: RunLine,
+        extras: &Extras,
+        section: &mut Section,
+    ) -> Result<(), String> {
+        let key @ RunKey { identity, seed } = RunKey::of(Some(&section.spec), &run, extras)?;
+        if !self.seen.entry(identity).or_default().insert(seed) {
             return Ok(());
         }
-        let key = RunKey {
-            identity,
-            seed: run.seed,
-        };
         if let Some(resolved) = self.resolved.0.get(&key) {
             run = RunLine {
                 scenario: run.scenario,
@@ -461,28 +491,34 @@ impl<'a> Merger<'a> {
                 .upgrade(failure, &seed, &identity)
                 .or(run.failure);
         }
-        self.totals.add(&section.header_index, &run)?;
+        self.totals.add(&section.header_index, &run, extras)?;
         section.last_ms = section.last_ms.max(run.at_ms);
-        self.append_run(run, section)
+        self.append_run(run, extras, section)
     }
 
     /// Appends a run to the merged journal, if any. A section's first run also writes its header.
-    fn append_run(&mut self, run: RunLine, section: &mut Section) -> Result<(), String> {
+    fn append_run(
+        &mut self,
+        run: RunLine,
+        extras: &Extras,
+        section: &mut Section,
+    ) -> Result<(), String> {
         let Some(path) = &self.path else {
             return Ok(());
         };
         let journal = match &mut self.output {
             None => {
                 section.is_header_written = true;
-                self.output.insert(Journal::begin(path, &section.spec)?)
+                self.output
+                    .insert(Journal::begin(path, &section.spec, &section.extras)?)
             }
             Some(journal) => journal,
         };
         if !section.is_header_written {
-            journal.append(&Line::Charter(section.spec.clone()))?;
+            journal.append(&Line::Charter(section.spec.clone()), &section.extras)?;
             section.is_header_written = true;
         }
-        journal.append(&Line::Run(run))
+        journal.append(&Line::Run(run), extras)
     }
 
     /// Adds the section's duration to the total. The duration is the end time of the section's last

@@ -8,18 +8,17 @@ use super::journal::RunLine;
 use super::run_metrics::Measures;
 use super::seeds::Item;
 use super::stop::Stop;
-use super::worker::{DerivedRun, Request, Response, RunResult, failure_of};
+use super::worker::{Guidance, Request, Response, RunResult, failure_of};
 use super::worker_process::{
     Outcome, POLL_INTERVAL, Worker, WorkerConfig, WorkerFailure, timeout_failure,
 };
 use crate::spec::parse_scenario;
-use std::path::PathBuf;
+use std::path::Path;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 use zabsim_format::internal::format::Scenario;
-use zabsim_simulator::internal::spec::limits::Landmark;
 use zabsim_support::clock;
 
 /// The verdict of a run that exceeded its wall-clock limit.
@@ -34,14 +33,13 @@ pub(super) struct Job {
     pub(super) item: Item,
     /// Whether to execute the run twice and compare the trace hashes.
     pub(super) recheck: bool,
-    /// The scenario that a search derived for this run. `None` in a campaign, where `item` selects
-    /// the scenario from the workers' configuration.
-    pub(super) derived: Option<DerivedRun>,
+    /// `None` unless the campaign guides this scenario.
+    pub(super) guidance: Option<Guidance>,
 }
 
 /// A message from a supervisor thread to [`run_all`].
 enum SupervisorEvent {
-    /// A run has finished. Its landmarks have been taken.
+    /// A run has finished.
     Run(Box<RunResult>),
     /// No worker could be started, or a worker violated the protocol.
     Fatal(String),
@@ -52,14 +50,13 @@ enum SupervisorEvent {
 /// `consume` receives each result in any order, and `None` as a periodic tick. If `consume` fails,
 /// no new run starts.
 ///
-/// `observe` receives each result and its [`Landmark`]s, which are the feedback for a search.
-/// `observe` is called before the same worker takes another job from `next`, so it can influence
-/// that job.
+/// `observe` receives each result before the same worker takes another job from `next`, so it can
+/// influence that job.
 pub(super) fn run_all(
     config: &WorkerConfig,
     stop: &Stop,
     next: impl FnMut() -> Option<Job> + Send,
-    observe: impl Fn(&RunLine, Vec<Landmark>) + Sync,
+    observe: impl Fn(&mut RunResult) + Sync,
     mut consume: impl FnMut(Option<RunResult>) -> Result<(), String>,
 ) -> Result<(), String> {
     let next = Mutex::new(next);
@@ -70,7 +67,7 @@ pub(super) fn run_all(
             let (next, failed, report, observe) = (&next, &failed, report.clone(), &observe);
             scope.spawn(move || {
                 let report_run = |mut result: RunResult| {
-                    observe(&result.line, std::mem::take(&mut result.landmarks));
+                    observe(&mut result);
                     let event = SupervisorEvent::Run(Box::new(result));
                     report.send(event).is_ok()
                 };
@@ -127,18 +124,13 @@ fn supervise(
         };
         let started = clock::now();
         let (scenario, seed) = (job.item.scenario, job.item.seed);
-        let is_repeated = match &job.derived {
-            Some(run) => run.may_use_checkpoint,
-            None => job.recheck || may_be_repeated[scenario],
-        };
-        let request = match job.derived {
-            Some(run) => Request::RunDerived { run, seed },
-            None => Request::Run {
-                scenario,
-                seed,
-                recheck: job.recheck,
-                may_use_checkpoint: config.has_checkpoints,
-            },
+        let is_repeated = job.recheck || may_be_repeated[scenario];
+        let request = Request::Run {
+            scenario,
+            seed,
+            recheck: job.recheck,
+            may_use_checkpoint: config.has_checkpoints,
+            guidance: job.guidance,
         };
         let limit = config.watchdog * if is_repeated { 2 } else { 1 };
         let result = match active.call(&request, limit, Some(stop)) {
@@ -174,52 +166,37 @@ fn supervise(
     Ok(())
 }
 
-/// Executes runs again and saves each to its directory. Uses a worker because the runs may hang or
-/// abort. Returns an optional error for each run. Runs that have not started by the deadline
-/// `until` are skipped, with an error that ends with `hint`.
-pub(super) fn save_all(
+/// Executes a run of the first scenario again, and saves it to `dir` before the deadline `until`.
+/// Uses a worker because the run may hang or abort. Returns the reason if the run is not saved.
+pub(super) fn save(
     config: &WorkerConfig,
-    runs: &[(Item, PathBuf)],
+    seed: u64,
+    dir: &Path,
     until: Option<Instant>,
-    hint: &str,
-) -> Result<Vec<Option<String>>, String> {
-    let mut worker: Option<Worker> = None;
-    let mut results = Vec::new();
-    for (item, dir) in runs {
-        let time_left = until.map(|until| until.saturating_duration_since(clock::now()));
-        // Saving may execute the run twice, the second time to collect its stacks.
-        let limit = (time_left.unwrap_or(Duration::MAX)).min(config.watchdog.saturating_mul(2));
-        if limit.is_zero() {
-            results.push(Some(format!(
-                "the shutdown time limit passed\nhint: {hint}"
-            )));
-            continue;
-        }
-        let mut active = match worker.take() {
-            Some(worker) => worker,
-            None => Worker::spawn(config)?,
-        };
-        let request = Request::Save {
-            scenario: item.scenario,
-            seed: item.seed,
-            dir: dir.into(),
-        };
-        results.push(match active.call(&request, limit, None) {
-            Outcome::Response(Response::Saved(error)) => {
-                worker = Some(active);
-                error
-            }
-            Outcome::Response(other) => {
-                return Err(format!("unexpected response from a worker: {other:?}"));
-            }
-            Outcome::Exited => Some(active.diagnose_exit().message),
-            Outcome::TimedOut | Outcome::Stopped => {
-                active.kill();
-                Some("the run timed out".to_string())
-            }
-        });
+) -> Result<Option<String>, String> {
+    let time_left = until.map(|until| until.saturating_duration_since(clock::now()));
+    // Saving may execute the run twice, the second time to collect its stacks.
+    let limit = (time_left.unwrap_or(Duration::MAX)).min(config.watchdog.saturating_mul(2));
+    if limit.is_zero() {
+        return Ok(Some(
+            "the shutdown time limit passed\nhint: save it with --resume".into(),
+        ));
     }
-    Ok(results)
+    let mut worker = Worker::spawn(config)?;
+    let request = Request::Save {
+        scenario: 0,
+        seed,
+        dir: dir.into(),
+    };
+    match worker.call(&request, limit, None) {
+        Outcome::Response(Response::Saved(error)) => Ok(error),
+        Outcome::Response(other) => Err(format!("unexpected response from a worker: {other:?}")),
+        Outcome::Exited => Ok(Some(worker.diagnose_exit().message)),
+        Outcome::TimedOut | Outcome::Stopped => {
+            worker.kill();
+            Ok(Some("the run timed out".to_string()))
+        }
+    }
 }
 
 /// Builds the journal line of a run that produced no report, because it hung or its worker exited.

@@ -1,6 +1,7 @@
 //! Rebuilds a campaign from its journal, after verifying that the options, the build and the corpus
 //! snapshot are the ones that it started with.
 
+use super::extras::Extras;
 use super::files::Directory;
 use super::journal::{self, Journal, Line};
 use super::seeds::{Intervals, Item, Items};
@@ -36,12 +37,13 @@ impl Campaign {
             totals: Totals::at(&dir.path),
             ..JournalState::default()
         };
-        let extent = journal::read(path, |line| read.add_line(line))?;
+        let extent = journal::read_with_extras(path, |line, extras| read.add_line(line, &extras))?;
         let JournalState {
             header: Some((spec, items, header_index)),
             mut totals,
             done,
             last_ms,
+            is_guided,
         } = read
         else {
             return Err(format!(
@@ -101,6 +103,8 @@ impl Campaign {
         let damaged = extent.damaged.clone();
         let resumed = Campaign {
             warnings: Vec::new(),
+            is_guided,
+            sites: 0,
             corpus,
             journal: Journal::resume(path, extent)?,
             spec,
@@ -131,12 +135,14 @@ struct JournalState {
     done: Intervals,
     /// The campaign time at which the last run finished.
     last_ms: u64,
+    is_guided: bool,
 }
 
 impl JournalState {
-    fn add_line(&mut self, line: Line) -> Result<(), String> {
+    fn add_line(&mut self, line: Line, extras: &Extras) -> Result<(), String> {
         match (line, &self.header) {
             (Line::Charter(spec), None) => {
+                self.is_guided = extras.is_guided;
                 let header_index = self.totals.begin(&spec);
                 self.header = Some((spec.clone(), spec.items(), header_index));
                 Ok(())
@@ -157,7 +163,7 @@ impl JournalState {
                     return Err("duplicate run".to_string());
                 }
                 self.last_ms = self.last_ms.max(run.at_ms);
-                self.totals.add(header_index, &run)
+                self.totals.add(header_index, &run, extras)
             }
         }
     }
@@ -173,9 +179,12 @@ mod tests {
     fn a_journal_with_duplicate_or_unrelated_runs_is_not_resumed() {
         let journal = |runs: &[u64]| {
             let mut read = JournalState::default();
-            read.add_line(Line::Charter(spec((1, 6), Shard { index: 1, of: 2 })))?;
+            read.add_line(
+                Line::Charter(spec((1, 6), Shard { index: 1, of: 2 })),
+                &Extras::default(),
+            )?;
             runs.iter()
-                .try_for_each(|seed| read.add_line(Line::Run(passed(*seed))))
+                .try_for_each(|seed| read.add_line(Line::Run(passed(*seed)), &Extras::default()))
         };
         assert_eq!(journal(&[1, 5, 3]), Ok(()));
         assert!(

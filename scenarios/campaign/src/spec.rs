@@ -15,7 +15,7 @@ use zabsim_types::campaign::CAMPAIGN_SCHEMA;
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CampaignSpec {
-    /// The format version, `CAMPAIGN_SCHEMA` of the build that wrote the header.
+    /// The format version of the journal.
     pub schema: u32,
     /// The crate version of the build that wrote the header.
     pub version: String,
@@ -153,6 +153,7 @@ impl CampaignSpec {
             return other("recheck rate", &share(self), &share(requested));
         }
         let comparable = CampaignSpec {
+            schema: self.schema,
             for_ms: self.for_ms,
             corpus: self.corpus.clone(),
             ..requested.clone()

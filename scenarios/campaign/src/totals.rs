@@ -6,8 +6,10 @@
 //! the fewest events. Choosing them by wall-clock time would make the totals depend on the machine.
 
 use super::MINIMAL;
+use super::extras::{Derived, Extras};
 use super::files::is_saved;
 use super::header_index::HeaderIndex;
+use super::insights::InsightTotals;
 use super::journal::{FailureLine, RunLine};
 use super::run_metrics::Measures;
 use super::spec::CampaignSpec;
@@ -26,12 +28,17 @@ use zabsim_types::campaign::{
     Spread, Summary,
 };
 
+/// The number of runs with one fingerprint whose scenarios are kept, apart from the examples. One
+/// fingerprint can have several causes.
+pub(super) const FIRST_FAILURES_KEPT: u64 = 50;
+
 /// Two coverage marks that one run reached, sorted by name. A single mark is paired with itself.
 type MarkPair = (Arc<str>, Arc<str>);
 
 /// The aggregate of a set of runs.
 #[derive(Clone, Debug, Default)]
 pub struct Totals {
+    pub(super) insights: InsightTotals,
     commits: BTreeSet<String>,
     runs: u64,
     verdicts: BTreeMap<String, u64>,
@@ -82,11 +89,12 @@ struct FailureTotals {
     examples: BTreeMap<FailedRun, ExampleResult>,
 }
 
-/// How an example run failed. Runs with the same fingerprint can differ in both fields.
+/// How an example run failed. Runs with the same fingerprint can differ in all fields.
 #[derive(Clone, Debug)]
 struct ExampleResult {
     message: String,
     verdict: String,
+    derived: Option<Derived>,
 }
 
 /// A failed run to save.
@@ -100,6 +108,8 @@ pub struct ToSave {
     pub dir: String,
     /// The content of `why.txt` if the run hung or aborted, in which case it is not executed again.
     pub abort_reason: Option<String>,
+    /// The file with the scenario of a derived run, relative to the campaign's directory.
+    pub derived_file: Option<String>,
 }
 
 /// A candidate for the corpus. Candidates are ordered by their number of events, and the smallest
@@ -163,12 +173,20 @@ impl Totals {
     }
 
     /// Adds a run. Fails if it refers to a scenario or mark that the header lacks.
-    pub fn add(&mut self, header_index: &HeaderIndex, line: &RunLine) -> Result<(), String> {
+    pub fn add(
+        &mut self,
+        header_index: &HeaderIndex,
+        line: &RunLine,
+        extras: &Extras,
+    ) -> Result<(), String> {
         let scenario = header_index
             .scenarios
             .get(line.scenario)
             .ok_or_else(|| format!("scenario {} is not in the journal's header", line.scenario))?;
-        self.add_marks(header_index, line)?;
+        // Only a plain run can be reproduced if it passes.
+        let is_plain = extras.derived.is_none();
+        self.add_marks(header_index, line, is_plain)?;
+        self.insights.add(line, extras);
         self.runs += 1;
         *self.verdicts.entry(line.verdict.clone()).or_default() += 1;
         self.rechecked += u64::from(line.rechecked);
@@ -189,13 +207,17 @@ impl Totals {
         seen.highest_seed = seen.highest_seed.max(line.seed);
         self.add_measures(line);
         let identity = &header_index.identities[line.scenario];
-        let describe = || header_index.describe(line, &self.campaign_dir);
+        let describe = || is_plain.then(|| header_index.describe(line, extras, &self.campaign_dir));
         self.unexercised
             .add(&header_index.subjects, identity, line, describe);
+        if let Some(failure) = &line.failure {
+            let run = header_index.describe(line, extras, &self.campaign_dir);
+            self.add_failure(run, (line, extras), failure);
+        }
         let is_slower = |last: &Reverse<SlowRun>| line.wall_ms >= last.0.wall_ms;
         let is_slow =
             self.slowest.len() < SLOWEST_KEPT || self.slowest.last().is_some_and(is_slower);
-        if !is_slow && line.failure.is_none() {
+        if !(is_slow && is_plain) {
             return Ok(());
         }
         let seed = seed_text(line.seed);
@@ -213,14 +235,19 @@ impl Totals {
         if self.slowest.len() > SLOWEST_KEPT {
             self.slowest.pop_last();
         }
-        if let Some(failure) = &line.failure {
-            self.add_failure(
-                header_index.describe(line, &self.campaign_dir),
-                line,
-                failure,
-            );
-        }
         Ok(())
+    }
+
+    /// Whether a run of `scenario` that is about to be added is one of the first with its failure,
+    /// or may become an example.
+    pub(super) fn is_notable_failure(&self, scenario: &str, line: &RunLine) -> bool {
+        line.failure.as_ref().is_some_and(|failure| {
+            self.failures.get(&failure.fingerprint).is_none_or(|known| {
+                let examples = known.examples.keys().filter(|it| it.scenario == scenario);
+                let smaller = examples.filter(|it| it.events < line.events);
+                known.runs < FIRST_FAILURES_KEPT || smaller.count() < SEEDS_KEPT
+            })
+        })
     }
 
     /// Adds a run's throughput, election times, recovery times and assertion counts.
@@ -253,8 +280,13 @@ impl Totals {
         self.unexercised.warnings()
     }
 
-    /// Counts a run's marks and their pairs, and considers the run for the corpus.
-    fn add_marks(&mut self, header_index: &HeaderIndex, line: &RunLine) -> Result<(), String> {
+    /// Counts a run's marks and their pairs, and considers a plain run for the corpus.
+    fn add_marks(
+        &mut self,
+        header_index: &HeaderIndex,
+        line: &RunLine,
+        is_plain: bool,
+    ) -> Result<(), String> {
         let mut reached = Vec::with_capacity(line.marks.len());
         for (index, count) in &line.marks {
             let mark = header_index.marks.get(usize::from(*index));
@@ -273,6 +305,7 @@ impl Totals {
             self.pairs.insert(pair);
         }
         if header_index.corpus.is_some()
+            && is_plain
             && line.failure.is_none()
             && header_index.is_fully_generated[line.scenario]
         {
@@ -297,7 +330,12 @@ impl Totals {
 
     /// Counts a failed run under its fingerprint, and keeps it as an example if it is among the
     /// smallest.
-    fn add_failure(&mut self, run: FailedRun, line: &RunLine, failure: &FailureLine) {
+    fn add_failure(
+        &mut self,
+        run: FailedRun,
+        (line, extras): (&RunLine, &Extras),
+        failure: &FailureLine,
+    ) {
         let failure_totals = self
             .failures
             .entry(failure.fingerprint.clone())
@@ -309,6 +347,7 @@ impl Totals {
             });
         failure_totals.runs += 1;
         let result = ExampleResult {
+            derived: extras.derived,
             message: failure.message.clone(),
             verdict: line.verdict.clone(),
         };
@@ -355,8 +394,14 @@ impl Totals {
         let failures = self.failures.iter();
         failures
             .filter_map(|(fingerprint, failure_totals)| {
-                let (run, ExampleResult { message, verdict }) =
-                    failure_totals.examples.first_key_value()?;
+                let (
+                    run,
+                    ExampleResult {
+                        message,
+                        verdict,
+                        derived,
+                    },
+                ) = failure_totals.examples.first_key_value()?;
                 let abort_reason = (run.events == 0).then(|| {
                     format!(
                         "{} ({verdict}): {message}\nReproduce: {}",
@@ -369,6 +414,7 @@ impl Totals {
                     seed: parse_seed(&run.seed).ok()?,
                     dir: saved_run_dir(fingerprint, run),
                     abort_reason,
+                    derived_file: derived.map(Derived::file),
                 })
             })
             .collect()
@@ -516,7 +562,7 @@ mod tests {
         let header_index = totals.begin(&spec((1, 40), Shard::WHOLE));
         for run in runs {
             totals
-                .add(&header_index, run)
+                .add(&header_index, run, &Extras::default())
                 .expect("a run of this campaign");
         }
         totals.summary(7, Path::new("nowhere"))
@@ -565,7 +611,11 @@ mod tests {
             for &seed in &seeds {
                 let header_index = totals.begin(if seed < 7 { &small } else { &large });
                 totals
-                    .add(&header_index, &failed_run(seed, 100 + seed, "a"))
+                    .add(
+                        &header_index,
+                        &failed_run(seed, 100 + seed, "a"),
+                        &Extras::default(),
+                    )
                     .expect("a run of this campaign");
             }
             let summary = totals.summary(7, Path::new("nowhere"));
@@ -600,14 +650,14 @@ mod tests {
             ..passed(1)
         };
         totals
-            .add(&header_index, &no_scenario)
+            .add(&header_index, &no_scenario, &Extras::default())
             .expect_err("the scenario index is out of range");
         let no_mark = RunLine {
             marks: vec![(9_999, 1)],
             ..passed(1)
         };
         totals
-            .add(&header_index, &no_mark)
+            .add(&header_index, &no_mark, &Extras::default())
             .expect_err("the mark index is out of range");
         assert_eq!(totals.runs(), 0);
     }

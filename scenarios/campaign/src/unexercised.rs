@@ -74,13 +74,14 @@ struct Tally {
 }
 
 impl Unexercised {
-    /// Adds a run. `identity` is the hash of its scenario and build, and `describe` names the run.
+    /// Adds a run. `identity` is the hash of its scenario and build, and `describe` names the run
+    /// if it can serve as an example.
     pub(super) fn add(
         &mut self,
         header: &HeaderSubjects,
         identity: &str,
         line: &RunLine,
-        describe: impl FnOnce() -> FailedRun,
+        describe: impl FnOnce() -> Option<FailedRun>,
     ) {
         let subjects = header.by_scenario.get(line.scenario);
         let (Some(first), Some(subjects)) = (header.first_mark, subjects) else {
@@ -104,7 +105,7 @@ impl Unexercised {
         tally.missed.retain(|index| missed.contains(index));
         tally.runs += 1;
         if !tally.missed.is_empty() && line.failure.is_none() {
-            tally.example = tally.example.take().into_iter().chain([describe()]).min();
+            tally.example = tally.example.take().into_iter().chain(describe()).min();
         }
     }
 

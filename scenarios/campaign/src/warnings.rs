@@ -10,7 +10,7 @@ use zabsim_support::atomic_file::replace;
 use zabsim_support::internal::require_contained;
 use zabsim_types::visible::visible_json;
 
-const FILE: &str = "warnings.json";
+pub(super) const FILE: &str = "warnings.json";
 
 /// The maximum size of the file, in bytes.
 const BYTES_MAX: u64 = 64 << 20;

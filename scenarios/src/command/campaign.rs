@@ -7,7 +7,7 @@ use super::worker_options::WorkerArguments;
 use std::ffi::{OsStr, OsString};
 use std::io::Write;
 use std::path::PathBuf;
-use zabsim_campaign::internal::render_summary;
+use zabsim_campaign::internal::{read_insights, render_summary};
 use zabsim_campaign::known::Known;
 use zabsim_campaign::{
     self as campaign, CampaignOptions, CampaignScenario, Ended, Seeds, Shard, TestFailure,
@@ -24,8 +24,8 @@ pub(super) struct Arguments {
     /// Run these library scenarios (`zabsim list scenarios`) or TOML files, each with every seed
     /// [default: swarm]
     names: Vec<OsString>,
-    /// Run this inclusive range of seeds, as in 1..2000. Omit the end to run until the time limit
-    /// [default: 1..]
+    /// Run exactly this inclusive range of seeds, as in 1..2000. Omit the end to search until the
+    /// time limit, guided by earlier runs [default: 1..]
     #[arg(long, value_name = "FIRST..LAST")]
     seeds: Option<String>,
     /// Stop after this time, as in 90s, 30m or 8h, even if seeds remain [default: 60s if --seeds
@@ -116,7 +116,7 @@ pub(super) fn campaign(arguments: &Arguments, output: &mut Output<'_>) -> Result
 
 /// Prints the campaign's summary, as JSON if `json` is set. `notes` lists the new failures that
 /// resemble a failure of an earlier campaign, and goes to stderr if the summary is JSON.
-fn print_summary(
+pub(super) fn print_summary(
     outcome: &Ended,
     json: bool,
     notes: &str,
@@ -131,7 +131,7 @@ fn print_summary(
     let dir = outcome.dir.display();
     output.print(&format!(
         "{}{notes}\nWritten to {dir}\n",
-        render_summary(&outcome.summary, [&*outcome.dir])?
+        render_summary(&outcome.summary, &read_insights(&outcome.dir)?)
     ));
     if outcome.summary.cut_short.is_some() {
         output.print(&format!(

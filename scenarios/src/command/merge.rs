@@ -4,9 +4,9 @@ use super::Output;
 use super::campaign::exit_code;
 use std::io::Write;
 use std::path::PathBuf;
-use zabsim_campaign::internal::render_summary;
+use zabsim_campaign::Merged;
+use zabsim_campaign::internal::{merge_with_insights, render_summary};
 use zabsim_campaign::known::Known;
-use zabsim_campaign::{Merged, merge as join};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -31,10 +31,13 @@ pub(super) struct Arguments {
 pub(super) fn merge(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
     let known = Known::read(&arguments.after)?;
     let out = arguments.out.as_deref();
-    let Merged {
-        mut summary,
-        remarks,
-    } = join(&arguments.dirs, out)?;
+    let (
+        Merged {
+            mut summary,
+            remarks,
+        },
+        insights,
+    ) = merge_with_insights(&arguments.dirs, out)?;
     if let Some(known) = &known {
         known.mark(&mut summary, out)?;
     }
@@ -47,8 +50,7 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
         output.print_json(&json);
         let _ = write!(output.log(), "{notes}");
     } else {
-        let dirs = arguments.dirs.iter().map(PathBuf::as_path).chain(out);
-        output.print(&(render_summary(&summary, dirs)? + &notes));
+        output.print(&(render_summary(&summary, &insights) + &notes));
         if let Some(dir) = &arguments.out {
             output.print(&format!("\nWritten to {}\n", dir.display()));
         }

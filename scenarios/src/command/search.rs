@@ -1,7 +1,7 @@
-//! `zabsim search`: runs scenarios that are derived from the rare states of earlier runs.
+//! `zabsim search`: runs a guided campaign of one scenario, which can end after a number of runs.
 
 use super::Output;
-use super::campaign::exit_code_of_failures;
+use super::campaign::{exit_code_of_failures, print_summary};
 use super::options::positive_duration;
 use super::scenario_setup::WorkerSetup;
 use super::worker_options::WorkerArguments;
@@ -10,7 +10,10 @@ use std::fs;
 use std::io::ErrorKind;
 use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
-use zabsim_campaign::search::{self, SearchOptions};
+use zabsim_campaign::internal::{
+    read_insights, remove_passed_search, render_summary, search_campaign,
+};
+use zabsim_campaign::search::SearchOptions;
 use zabsim_campaign::{CampaignScenario, DEFAULT_DURATION};
 use zabsim_format::internal::library::GENERATOR;
 use zabsim_simulator::internal::parse_seed;
@@ -33,7 +36,7 @@ pub(super) struct Arguments {
     /// Start with this seed. With --jobs 1, it determines the whole search
     #[arg(long, default_value = "1")]
     seed: String,
-    /// Write the failures to this new or empty directory [default: the next of searches/001, 002,
+    /// Write the results to this new or empty directory [default: the next of searches/001, 002,
     /// …]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
@@ -76,19 +79,26 @@ pub(super) fn search(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
         shrink_for: workers.shrink_for()?,
         out: create_directory(arguments.out.as_deref())?,
     };
-    let result = search::search(&options, &mut output.log());
+    let result = search_campaign(&options, &mut output.log()).and_then(|(summary, ended)| {
+        match (arguments.json, summary.failures.is_empty()) {
+            (true, _) => {
+                output.print_json(&serde_json::to_string(&summary).map_err(|it| it.to_string())?);
+            }
+            (false, true) => {
+                output.print(&render_summary(&ended.summary, &read_insights(&ended.dir)?));
+            }
+            (false, false) => print_summary(&ended, false, "", output)?,
+        }
+        ended.remarks.iter().for_each(|it| output.warning(it));
+        Ok(summary)
+    });
     if arguments.out.is_none() {
-        // Remove the default directories if the search saved nothing. `remove_dir` leaves a
-        // non-empty directory in place.
+        // Keep the default directories only for failures. `remove_dir` leaves a non-empty directory
+        // in place.
+        remove_passed_search(&options.out);
         let _ = fs::remove_dir(&options.out).and_then(|()| fs::remove_dir(DEFAULT_PARENT));
     }
-    let (summary, remarks) = result?;
-    remarks.iter().for_each(|remark| output.warning(remark));
-    if arguments.json {
-        output.print_json(&serde_json::to_string(&summary).map_err(|error| error.to_string())?);
-    } else {
-        output.print(&summary.to_string());
-    }
+    let summary = result?;
     let verdicts: Vec<&str> = summary.failures.iter().map(|it| &*it.verdict).collect();
     Ok(match exit_code_of_failures(&verdicts) {
         0 if summary.is_interrupted => Verdict::Undecided.exit_code(),
@@ -105,7 +115,7 @@ fn load_scenario(
         bugs: &arguments.bugs,
         zookeeper: arguments.zookeeper.as_deref(),
         warm_up_note: (!arguments.cold)
-            .then_some("all runs share one startup\nhint: pass --cold to vary the startup"),
+            .then_some("most runs share one startup\nhint: pass --cold to vary the startup"),
     };
     setup.load(&arguments.name, output)
 }
@@ -123,6 +133,7 @@ fn create_directory(out: Option<&Path>) -> Result<PathBuf, String> {
     }
     fs::create_dir_all(dir).map_err(|error| cannot_use(dir, &error))?;
     if out.is_some() {
+        remove_passed_search(dir);
         let mut entries = fs::read_dir(dir).map_err(|error| cannot_use(dir, &error))?;
         return match entries.next() {
             Some(_) => Err(cannot_use(dir, &"the directory is not empty")),

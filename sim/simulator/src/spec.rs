@@ -28,7 +28,7 @@ pub(crate) mod streams;
 pub(crate) use actions::DNS_MODES;
 pub use actions::{Action, ProgramFault, STAGES};
 pub(crate) use aim::SiteOccurrence;
-pub use aim::{ALL_SERVERS, Aim, FaultSelection, NameFilter, aims_faults};
+pub use aim::{ALL_SERVERS, Aim, FaultGoal, FaultSelection, NameFilter, aims_faults};
 pub use branching::{BranchPoint, Branching, SEEDS_PER_COLD_RUN, SEEDS_PER_WARM_UP, WarmUp};
 pub use client_options::ClientOptions;
 pub use deployment::Deployment;

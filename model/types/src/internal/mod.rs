@@ -5,6 +5,7 @@ pub mod api_log;
 pub mod committed_log;
 pub mod facts;
 pub mod fault_coverage;
+pub mod insights;
 pub mod released;
 pub mod write_error;
 

@@ -54,14 +54,14 @@ fn read_lines(path: &Path) -> Result<(Vec<Line>, Extent), String> {
 fn a_torn_last_line_is_dropped_wherever_it_is_torn() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join(JOURNAL);
-    let mut journal =
-        Journal::begin(&path, &spec((1, 9), Shard::WHOLE)).expect("the journal is created");
+    let mut journal = Journal::begin(&path, &spec((1, 9), Shard::WHOLE), &Extras::default())
+        .expect("the journal is created");
     journal
-        .append(&Line::Run(passed(1)))
+        .append(&Line::Run(passed(1)), &Extras::default())
         .expect("the write succeeds");
     let whole = journal.bytes;
     journal
-        .append(&Line::Run(passed(2)))
+        .append(&Line::Run(passed(2)), &Extras::default())
         .expect("the write succeeds");
     let all = std::fs::read(&path).expect("the read succeeds");
     for length in whole..journal.bytes - 1 {
@@ -75,7 +75,7 @@ fn a_torn_last_line_is_dropped_wherever_it_is_torn() {
     let (_, extent) = read_lines(&path).expect("the read succeeds");
     let mut again = Journal::resume(&path, extent).expect("the journal reopens");
     again
-        .append(&Line::Run(passed(2)))
+        .append(&Line::Run(passed(2)), &Extras::default())
         .expect("the write succeeds");
     assert_eq!(std::fs::read(&path).expect("the read succeeds"), all);
 }
@@ -85,14 +85,14 @@ fn a_torn_last_line_is_dropped_wherever_it_is_torn() {
 fn a_reformatted_journal_can_be_resumed() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join(JOURNAL);
-    let mut journal =
-        Journal::begin(&path, &spec((1, 9), Shard::WHOLE)).expect("the journal is created");
+    let mut journal = Journal::begin(&path, &spec((1, 9), Shard::WHOLE), &Extras::default())
+        .expect("the journal is created");
     journal
-        .append(&Line::Run(passed(1)))
+        .append(&Line::Run(passed(1)), &Extras::default())
         .expect("the write succeeds");
     let before = std::fs::read_to_string(&path).expect("the read succeeds");
     journal
-        .append(&Line::Run(passed(2)))
+        .append(&Line::Run(passed(2)), &Extras::default())
         .expect("the write succeeds");
     let text = std::fs::read_to_string(&path).expect("the read succeeds");
     let utf16 = text.encode_utf16().flat_map(u16::to_le_bytes);
@@ -121,7 +121,7 @@ fn a_reformatted_journal_can_be_resumed() {
         let mut again = Journal::resume(&path, extent).expect("the journal reopens");
         if found.len() == 2 {
             again
-                .append(&Line::Run(passed(2)))
+                .append(&Line::Run(passed(2)), &Extras::default())
                 .expect("the write succeeds");
         }
         // The order of an object's fields does not matter.
@@ -146,7 +146,7 @@ fn a_full_disk_is_an_error_that_names_the_file() {
         bytes: 0,
     };
     let error = journal
-        .append(&Line::Run(passed(1)))
+        .append(&Line::Run(passed(1)), &Extras::default())
         .expect_err("the disk is full");
     assert!(error.starts_with("cannot write /dev/full: "), "{error}");
 }
@@ -156,11 +156,11 @@ fn a_full_disk_is_an_error_that_names_the_file() {
 fn read_edited(from: &str, to: &str) -> Result<(usize, Vec<String>), String> {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join(JOURNAL);
-    let mut journal =
-        Journal::begin(&path, &spec((1, 9), Shard::WHOLE)).expect("the journal is created");
+    let mut journal = Journal::begin(&path, &spec((1, 9), Shard::WHOLE), &Extras::default())
+        .expect("the journal is created");
     for seed in 1..=3 {
         journal
-            .append(&Line::Run(passed(seed)))
+            .append(&Line::Run(passed(seed)), &Extras::default())
             .expect("the write succeeds");
     }
     let text = std::fs::read_to_string(&path).expect("the read succeeds");

@@ -12,11 +12,15 @@ use std::io::Write;
 fn journal_of(temp_dir: &Path, name: &str, shard: Shard, runs: &[RunLine]) -> PathBuf {
     let dir = temp_dir.join(name);
     fs::create_dir(&dir).expect("the directory is created");
-    let mut journal =
-        Journal::begin(&dir.join(JOURNAL), &spec((1, 40), shard)).expect("the journal is created");
+    let mut journal = Journal::begin(
+        &dir.join(JOURNAL),
+        &spec((1, 40), shard),
+        &Extras::default(),
+    )
+    .expect("the journal is created");
     for run in runs {
         journal
-            .append(&Line::Run(run.clone()))
+            .append(&Line::Run(run.clone()), &Extras::default())
             .expect("the write succeeds");
     }
     dir

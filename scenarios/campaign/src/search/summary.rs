@@ -1,6 +1,6 @@
 //! The results of a search, and their text.
 
-use super::strategy::Strategy;
+use super::Strategy;
 use crate::journal::RunLine;
 use crate::seeds::hex;
 use serde::Serialize;
@@ -102,7 +102,7 @@ impl SearchSummary {
     }
 
     /// Returns the totals in one line.
-    pub(super) fn status(&self) -> String {
+    fn status(&self) -> String {
         format!(
             "{} in {}: {} at {}; {}",
             counted(self.runs, "run"),

@@ -9,8 +9,8 @@ use crate::command::saved_run::{Execution, Reopened, SavedRun, lacks_report};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{cmp, fs};
-use zabsim_campaign::internal::{Warnings, read_coverage, shown_summary};
-use zabsim_campaign::{MINIMAL, SUMMARY, merge, read_summary};
+use zabsim_campaign::internal::{Warnings, merge_with_insights, read_insights, shown_summary};
+use zabsim_campaign::{MINIMAL, SUMMARY, read_summary};
 use zabsim_format::internal::library::read_bounded;
 use zabsim_reports::internal::{CampaignPage, campaign_page_with};
 use zabsim_support::atomic_file::replace;
@@ -53,16 +53,17 @@ fn render_page(
     remarks: &mut Vec<String>,
 ) -> Result<String, String> {
     let campaign_dir = parent_dir(journal);
-    let (summary, warnings) = match campaign_dir.join(SUMMARY) {
+    let (summary, warnings, insights) = match campaign_dir.join(SUMMARY) {
         file if file.exists() => (
             read_summary(&file)?,
             Warnings::read(campaign_dir)?.messages(),
+            read_insights(campaign_dir)?,
         ),
         // The campaign is still running or was killed, so compute the summary from the journal.
         _ => {
-            let merged = merge(&[journal.to_path_buf()], None)?;
+            let (merged, insights) = merge_with_insights(&[journal.to_path_buf()], None)?;
             remarks.extend(merged.remarks.iter().cloned());
-            (merged.summary, merged.remarks)
+            (merged.summary, merged.remarks, insights)
         }
     };
     let canonical_dir = campaign_dir
@@ -87,7 +88,7 @@ fn render_page(
         true => write_run_reports(campaign_dir, &summary, execution, remarks),
         false => BTreeSet::new(),
     };
-    let coverage = read_coverage([campaign_dir])?;
+    let coverage = &insights.coverage;
     let page = CampaignPage {
         name: &name(&canonical_dir),
         minimal: &minimal.collect(),
@@ -95,11 +96,11 @@ fn render_page(
         earlier: &earlier_campaigns(&canonical_dir)
             .iter()
             .filter_map(|dir| Some((name(dir), read_summary(&dir.join(SUMMARY)).ok()?)))
-            .map(|(name, earlier)| (name, shown_summary(&earlier, &coverage)))
+            .map(|(name, earlier)| (name, shown_summary(&earlier, coverage)))
             .collect::<Vec<_>>(),
-        summary: &shown_summary(&summary, &coverage),
+        summary: &shown_summary(&summary, coverage),
     };
-    Ok(campaign_page_with(&page, &warnings, &coverage))
+    Ok(campaign_page_with(&page, &warnings, &insights))
 }
 
 /// Writes an HTML report into the directory of each saved run. Returns the fingerprints of the

@@ -6,10 +6,11 @@ use crate::command::saved_run::excerpt;
 use crate::command::saved_run::{Execution, Reopened, SavedRun};
 use std::collections::BTreeMap;
 use std::path::Path;
+use zabsim_campaign::internal::{Extras, read_with_extras};
 use zabsim_campaign::internal::{failure, measure};
 use zabsim_campaign::{
-    FailureLine, HeaderIndex, Line, Measures, RunLine, SUMMARY, is_subject_mark, read_journal,
-    read_summary, without_runs,
+    FailureLine, HeaderIndex, Line, Measures, RunLine, SUMMARY, is_subject_mark, read_summary,
+    without_runs,
 };
 use zabsim_reports::internal::{RunId, RunRow, Tables, ViolationRow, sqlite};
 use zabsim_runner::internal::run::Finished;
@@ -44,14 +45,14 @@ pub(super) fn export_campaign(
         // runs.
         let mut failed: BTreeMap<(String, String), RunId> = BTreeMap::new();
         let mut runs = 0;
-        let extent = read_journal(journal, |line| {
+        let extent = read_with_extras(journal, |line, extras| {
             match (line, &header_index) {
                 (Line::Charter(header), _) => header_index = Some(HeaderIndex::of(&header)),
                 (Line::Run(_), None) => {
                     return Err("a run precedes the journal's header".to_string());
                 }
                 (Line::Run(line), Some(header_index)) => {
-                    let row = row_of_line(&line, header_index, campaign_dir)?;
+                    let row = row_of_line(&line, &extras, header_index, campaign_dir)?;
                     let run = tables.add_run(&row)?;
                     runs += 1;
                     if line.failure.is_some() {
@@ -158,6 +159,7 @@ fn source_of(version: &str) -> String {
 /// Converts a run's line in a campaign journal to a row.
 fn row_of_line(
     line: &RunLine,
+    extras: &Extras,
     header_index: &HeaderIndex,
     campaign_dir: &Path,
 ) -> Result<RunRow, String> {
@@ -175,7 +177,7 @@ fn row_of_line(
         wall_ms: line.wall_ms as f64,
         ops: line.measures.ops,
         reproduce: header_index
-            .reproduce(line, campaign_dir)
+            .command(line, extras, campaign_dir)
             .unwrap_or_default(),
         violation: line.failure.clone().map(violation_row),
         probes: probe_rows(&line.marks, &header_index.marks, &line.measures.assertions)?,

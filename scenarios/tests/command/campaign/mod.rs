@@ -3,6 +3,7 @@
 //! that kind in the run with that seed.
 
 mod corpora;
+mod guided;
 mod invalid_input;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 mod programs;

@@ -113,3 +113,73 @@ fn shards_merge_to_the_coverage_of_the_whole_campaign() {
     );
     assert!(read("merged/report.html").contains("write &lt;b&gt;.*"));
 }
+
+/// A program whose startup has 26 steps, and which records a restart in another file.
+const STEPS: &str = r#"
+name = "steps"
+servers = 0
+duration = "2s"
+
+[[program]]
+name = "app"
+kind = "service"
+run = ["bash", "-c", "[ -e a ] && echo >>again; for f in {a..z}; do echo >>$f; done; exec sleep 999"]
+
+[random]
+profile = "standard"
+kinds = ["kill", "power-loss"]
+"#;
+
+#[test]
+fn a_guided_campaign_tries_the_pairs_that_as_many_seeds_leave_out() {
+    let test_dir = TestDir::new();
+    fs::write(test_dir.path("steps.toml"), STEPS).expect("the file is writable");
+    let tries_all = |command| {
+        let output = test_dir.assert_exit(0, command);
+        String::from_utf8_lossy(&output.stdout).contains("tried 56 of 56 pairs")
+    };
+    assert!(!tries_all("campaign steps.toml --seeds 1..110"));
+    assert!(tries_all("search steps.toml --runs 110 --jobs 1"));
+}
+
+#[test]
+fn a_goal_fires_at_its_site_unless_its_kind_is_excluded() {
+    let test_dir = TestDir::new();
+    let write = |site, kind| {
+        let goal = format!("{{ after = '0s', target = 'app', site = '{site}', kind = '{kind}' }}");
+        fs::write(
+            test_dir.path("goal.toml"),
+            format!("{STEPS}goals = [{goal}]"),
+        )
+        .expect("the file is writable");
+    };
+    for (site, kind, fires) in [("write a", "kill", true), ("any time", "pause", false)] {
+        write(site, kind);
+        let output = test_dir.assert_exit(0, "run goal.toml --seeds 1..4 --json");
+        let label = format!("random-{kind}-{}", if fires { "1\"" } else { "" });
+        for report in String::from_utf8_lossy(&output.stdout).lines() {
+            assert_eq!(report.contains(&label), fires, "{report}");
+        }
+    }
+    write("writes a", "kill");
+    test_dir.assert_rejected("run goal.toml", "unknown site");
+}
+
+#[test]
+fn a_summary_shows_the_downtime_of_each_claim() {
+    let test_dir = TestDir::new();
+    let scenario = MASTERS
+        .replace("standard", "none")
+        .replace("copies = 3", "copies = 2");
+    fs::write(
+        test_dir.path("masters.toml"),
+        scenario.replace("14", "14.05"),
+    )
+    .expect("the file is writable");
+    let output = test_dir.assert_exit(0, "campaign masters.toml --seeds 1..1");
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert!(
+        text.contains("\"office\" had no holder for up to 4 s"),
+        "{text}"
+    );
+}

@@ -8,7 +8,7 @@ use zabsim_types::ServerId;
 /// The name with which a [`FaultSelection`] refers to all ZooKeeper servers.
 pub const ALL_SERVERS: &str = "servers";
 
-/// Restricts the aimed faults. The default allows all of them.
+/// Restricts and steers the aimed faults. The default allows all of them.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct FaultSelection {
     /// Selects among the names in `AIMED_KINDS`.
@@ -17,6 +17,21 @@ pub struct FaultSelection {
     pub targets: NameFilter,
     /// The maximum number of hosts that are faulty or still restarting. `None` means no limit.
     pub failures_max: Option<u32>,
+    /// The faults that take precedence over random choices. The restrictions apply to them too.
+    pub goals: Vec<FaultGoal>,
+}
+
+/// A kind of fault to inject once, when a program reaches a site. The seed chooses its details.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct FaultGoal {
+    /// The earliest time, in microseconds since the faults began.
+    pub after_us: u64,
+    /// A program, or one of its copies.
+    pub target: String,
+    /// The name of a site, or `ANY_TIME`.
+    pub site: String,
+    /// A name in `AIMED_KINDS`.
+    pub kind: String,
 }
 
 /// A list of names to include, and a list to exclude.

@@ -45,13 +45,19 @@ impl Branch {
         let earlier = branching.points.partition_point(|it| it.at_us < at_us);
         let next_point = branching.points.get(earlier);
         let parent_seed = next_point.map(|it| it.parent_seed).or(parent.seed)?;
-        if earlier >= BRANCH_POINTS_MAX || at_us >= parent.plan.safety_us {
+        // Aimed faults can outlast the duration.
+        let has_ended = at_us >= parent.plan.safety_us && !parent.aims_faults();
+        if earlier >= BRANCH_POINTS_MAX || has_ended {
             return None;
         }
         branching.points.truncate(earlier);
         branching.points.push(BranchPoint::new(at_us, parent_seed));
         let mut scenario = parent.clone();
         scenario.plan.branching = branching;
+        scenario
+            .fault_selection
+            .goals
+            .retain(|it| it.after_us <= at_us);
 
         let mut suffixes = (1..).map(|number| format!("-search-{number}"));
         let is_used =
@@ -78,7 +84,7 @@ impl Branch {
 
     /// Returns the time from the branch point to the end of all faults, in microseconds.
     pub(super) fn remaining_us(&self) -> u64 {
-        self.scenario.plan.safety_us - self.at_us
+        self.scenario.plan.safety_us.saturating_sub(self.at_us)
     }
 
     /// Adds a random fault whose label contains `name`, and returns the label.

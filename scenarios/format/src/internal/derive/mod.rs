@@ -1,5 +1,5 @@
 //! Derives new scenarios from those that reached rare states. Each way to derive one is a *move*,
-//! and `zabsim search` chooses among the moves.
+//! and a guided campaign chooses among the moves.
 //!
 //! The *subject* is the scenario that the user asked to search. A *parent* is a scenario that was
 //! generated or derived from the subject. A [`Landmark`] is an event in a parent's run from which a
@@ -20,7 +20,7 @@ use branch::Branch;
 use std::borrow::Cow;
 use zabsim_simulator::internal::Stream;
 use zabsim_simulator::internal::spec::limits::Landmark;
-use zabsim_simulator::internal::spec::{Branching, Unsynced};
+use zabsim_simulator::internal::spec::{Branching, FaultGoal, Unsynced};
 use zabsim_support::streams;
 
 /// The maximum number of times that a move samples a branch to get a valid one.
@@ -95,9 +95,19 @@ impl<'a> Deriver<'a> {
         })
     }
 
+    /// Follows `parent` up to the time of the first of `goals`, and continues with those goals and a
+    /// new seed.
+    pub fn steer(&mut self, parent: &Scenario, goals: Vec<FaultGoal>) -> Option<Scenario> {
+        let at_us = goals.first()?.after_us;
+        let mut branch = Branch::new(&self.subject, parent, at_us, &mut self.stream)?;
+        let all = &mut branch.scenario.fault_selection.goals;
+        all.retain(|it| it.after_us < at_us);
+        all.extend(goals);
+        branch.finish(self.seed)
+    }
+
     /// Follows `parent` up to `landmark`, and injects a few faults there.
     pub fn interrupt(&mut self, parent: &Scenario, landmark: &Landmark) -> Option<Scenario> {
-        self.allows_any_fault().then_some(())?;
         self.continue_from(parent, landmark, |branch, stream| {
             interruption::add_any(branch, landmark, stream)
         })
@@ -110,7 +120,6 @@ impl<'a> Deriver<'a> {
         landmark: &Landmark,
         point: CrashPoint,
     ) -> Option<Scenario> {
-        self.allows_any_fault().then_some(())?;
         let (unsynced, delay_us) = match point {
             CrashPoint::PowerLoss => (Unsynced::Lost, 0),
             CrashPoint::Kill => (Unsynced::Kept, 0),
@@ -144,11 +153,6 @@ impl<'a> Deriver<'a> {
         branch::remove_invalid_faults(&mut crossed)?;
         crossed.plan.faults.first()?;
         if_valid(mutation::finish(crossed, &self.subject, self.seed))
-    }
-
-    /// Whether the subject leaves its random faults unrestricted, so that a move may add its own.
-    fn allows_any_fault(&self) -> bool {
-        self.subject.fault_selection == Default::default()
     }
 
     /// Returns a copy of `parent` that keeps its warm-up but has no branch points. Returns `None`

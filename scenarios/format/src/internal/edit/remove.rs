@@ -224,8 +224,9 @@ fn counts_copies(program: &ProgramSpec) -> bool {
 pub fn with_fewer_copies(scenario: &Scenario, at: usize) -> Option<Option<Scenario>> {
     let program = scenario.programs.get(at / 3)?;
     let copies = [1, program.copies / 2, program.copies - 1][at % 3];
-    // The targets of `[random]` can name a copy.
-    let has_targets = scenario.fault_selection.targets != Default::default();
+    // The targets and goals of `[random]` can name a copy.
+    let selection = &scenario.fault_selection;
+    let has_targets = selection.targets != Default::default() || !selection.goals.is_empty();
     if has_targets
         || !(1..program.copies).contains(&copies)
         || scenario.programs.iter().any(counts_copies)

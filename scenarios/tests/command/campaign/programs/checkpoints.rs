@@ -34,7 +34,8 @@ do = { crash = "store" }
 for = "100ms"
 "#;
 
-/// A program that replaces its data in two steps, and has no data if it crashes between them.
+/// A program that replaces its data in two steps, and has no data if it crashes between them. Its
+/// faults are not aimed, so only a derived run finds that moment.
 const SWAP: &str = r#"
 name = "swap"
 servers = 0
@@ -51,7 +52,7 @@ run = ["sh", "-c", """
 """]
 
 [random]
-profile = "standard"
+profile = "swarm"
 "#;
 
 /// A warm-up that all seeds share.

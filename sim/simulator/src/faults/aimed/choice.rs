@@ -65,6 +65,8 @@ pub(super) struct Chooser<'a> {
     pub(super) situation: &'a Situation<'a>,
     /// The hosts that have failed and have not recovered.
     pub(super) failed: BTreeSet<Victim>,
+    /// The severity that replaces the seed's theme in a run that has reached a goal.
+    pub(super) severity_max: Option<Severity>,
     pub(super) stream: &'a mut Stream,
 }
 
@@ -78,28 +80,38 @@ pub(super) fn take_weighted<T>(stream: &mut Stream, items: &mut Vec<(u64, T)>) -
 impl Chooser<'_> {
     /// Returns the seed's theme. A user who lists the kinds gets all of them with every seed.
     fn theme(&self) -> Theme {
-        match self.usage.selection.kinds.included.is_empty() {
-            true => THEMES[(self.situation.seed % THEMES.len() as u64) as usize],
-            false => (Severity::Process, &[]),
+        match (
+            self.severity_max,
+            self.usage.selection.kinds.included.is_empty(),
+        ) {
+            (Some(severity), _) => (severity, &[]),
+            (None, true) => THEMES[(self.situation.seed % THEMES.len() as u64) as usize],
+            (None, false) => (Severity::Process, &[]),
         }
     }
 
     /// Samples the copy for a timed fault, and prefers holders. Returns `None` if none is running.
     pub(super) fn copy(&mut self) -> Option<usize> {
         let states = self.situation.copies.iter().zip(&self.usage.copies);
+        let has_holder = self.situation.has_holder();
         let weights = states.map(|(state, usage)| match state.claims.is_empty() {
             _ if !state.is_running => 0,
             false => 6 * self.usage.copies.len() as u64,
             true if !usage.traits.contains(&Trait::Machine) => 1,
-            true if !self.situation.has_holder() && self.usage.is_latest_writer(usage) => 8,
+            true if !has_holder && self.usage.is_latest_writer(usage) => 8,
             true => 3,
         });
         take_weighted(self.stream, &mut weights.zip(0..).collect())
     }
 
     /// Samples a fault for `copy` at `site`, and prefers kinds that are untried there.
-    /// Returns `None` if no fault is possible now.
-    pub(super) fn fault(&mut self, copy: usize, site: Option<&Site>) -> Option<Choice> {
+    /// `goal` is the only allowed kind, if any. Returns `None` if no fault is possible now.
+    pub(super) fn fault(
+        &mut self,
+        copy: usize,
+        site: Option<&Site>,
+        goal: Option<&AimedKind>,
+    ) -> Option<Choice> {
         let (name, class) = site.map_or((ANY_TIME, Class::Timed), |it| (&it.name, it.class));
         let (own, (mut severity_max, favorites)) = (&self.usage.copies[copy], self.theme());
         // Without a session, the intermediate limit would only waste the seed.
@@ -112,7 +124,8 @@ impl Chooser<'_> {
             && !self.situation.copies[copy].claims.is_empty()
             && (severity_max == Severity::Session || favorites.is_empty());
         let kinds = self.usage.kinds(copy, class);
-        let kinds = kinds.filter(|kind| kind.severity <= severity_max);
+        let kinds = kinds
+            .filter(|kind| goal.map_or(kind.severity <= severity_max, |it| it.name == kind.name));
         let mut kinds = Vec::from_iter(kinds.map(|kind| {
             let tries = tried.iter().filter(|name| **name == kind.name).count() as u64;
             let weight = 60 * kind.weight(class);
@@ -137,8 +150,8 @@ impl Chooser<'_> {
         (self.usage.selection.failures_max).is_none_or(|max| count <= max as usize)
     }
 
-    /// Selects the hosts of `kind`, or returns `None` if it has none now. `receiver` is the copy to
-    /// which `copy` is sending, if any.
+    /// Selects the hosts for `kind`. Returns `None` if no host is eligible. `receiver` is the copy
+    /// to which `copy` is sending, if any.
     fn hosts(
         &mut self,
         kind: &'static AimedKind,

@@ -113,6 +113,14 @@ pub struct AimedKind {
 }
 
 impl AimedKind {
+    /// Returns the position in [`AIMED_KINDS`].
+    pub(super) fn index(&self) -> usize {
+        AIMED_KINDS
+            .iter()
+            .take_while(|it| it.name != self.name)
+            .count()
+    }
+
     pub(super) fn weight(&self, class: Class) -> u64 {
         self.weights[class as usize].into()
     }
@@ -176,3 +184,18 @@ pub const AIMED_KINDS: &[AimedKind] = kinds! {
     "reschedule"        [8, 0, 0, 0, 0, 0]   Process    Host     Downtime   Pods Machine;
     "server-reschedule" [8, 0, 0, 0, 0, 0]   Connection Server   Downtime   Pods Ensemble;
 };
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_theme_favors_only_kinds_that_it_allows() {
+        for (severity, favorites) in THEMES {
+            for name in favorites {
+                let kind = AIMED_KINDS.iter().find(|kind| kind.name == *name);
+                assert!(kind.is_some_and(|it| it.severity <= severity), "{name}");
+            }
+        }
+    }
+}

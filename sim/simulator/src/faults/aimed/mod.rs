@@ -14,23 +14,29 @@
 //! faults began.
 
 mod choice;
+mod enumeration;
 mod kinds;
 mod script;
 mod site;
+mod steering;
 mod usage;
 
 pub(crate) use choice::{CopyState, Situation};
+pub use enumeration::{Enumeration, Opportunity};
 pub use kinds::AIMED_KINDS;
 pub(crate) use kinds::Trait;
-pub(crate) use site::{Site, check_site};
+pub(crate) use site::Site;
+pub use site::check_site;
 pub(crate) use usage::Usage;
 
 use crate::spec::programs::ProgramSpec;
 use crate::spec::random::Stream;
 use crate::spec::{Aim, FaultSelection, Plan, SiteOccurrence, streams};
 use choice::{Chooser, Victim, take_weighted};
-use kinds::Length;
+use kinds::{AimedKind, Length, Severity};
+use site::Class;
 use std::collections::{BTreeMap, BTreeSet};
+use steering::{Moment, Steering};
 use usage::Novelty;
 use zabsim_types::internal::fault_coverage::ANY_TIME;
 
@@ -73,6 +79,16 @@ struct Wanted {
     skips: u64,
 }
 
+fn moment(now_us: u64, (copy, is_holder): (usize, bool), site: Option<&Site>) -> Moment<'_> {
+    let site = site.map_or((ANY_TIME, Class::Timed), |it| (&it.name, it.class));
+    Moment {
+        now_us,
+        copy,
+        site,
+        is_holder,
+    }
+}
+
 /// The state of a run's aimed faults.
 pub(crate) struct Aimer {
     pub(crate) usage: Usage,
@@ -101,6 +117,11 @@ pub(crate) struct Aimer {
     due_us: Option<u64>,
     /// The time until which each host is faulty.
     faulty_until_us: BTreeMap<Victim, u64>,
+    steering: Steering,
+    /// The kind that a goal requires of the fault that is being aimed, if any.
+    goal: Option<&'static AimedKind>,
+    /// The severity of the latest goal's fault, if any. A more severe fault could hide its damage.
+    severity_max: Option<Severity>,
 }
 
 impl Aimer {
@@ -110,7 +131,12 @@ impl Aimer {
         programs: &[ProgramSpec],
         selection: FaultSelection,
     ) -> Aimer {
+        let mut steering = Steering::default();
+        steering.goals.clone_from(&selection.goals);
         Aimer {
+            steering,
+            goal: None,
+            severity_max: None,
             usage: Usage::new(plan, programs, selection),
             stream: Stream::new(seed, streams::AIMED_FAULTS, 0),
             duration_us: plan.safety_us,
@@ -139,6 +165,18 @@ impl Aimer {
         self.previous.as_deref()
     }
 
+    /// Takes the run's opportunities for faults.
+    pub(crate) fn take_opportunities(&mut self) -> Vec<Opportunity> {
+        std::mem::take(&mut self.steering.opportunities)
+    }
+
+    /// Reports an opportunity, and returns whether a goal is due there.
+    fn reaches_goal(&mut self, at: Moment<'_>) -> bool {
+        self.steering.report(&self.usage, at, None);
+        self.goal = self.steering.take_goal(&self.usage, at, self.duration_us);
+        self.goal.is_some()
+    }
+
     /// Starts an episode, or ends its wait for a site. Returns the timed fault to inject, if any.
     pub(crate) fn poll(&mut self, now_us: u64, situation: &Situation<'_>) -> Option<Aim> {
         if now_us >= self.duration_us {
@@ -150,6 +188,15 @@ impl Aimer {
             self.begin_episode(now_us);
             self.await_recovery(900);
             return None;
+        }
+        for (copy, state) in situation.copies.iter().enumerate() {
+            if state.is_running
+                && self.reaches_goal(moment(now_us, (copy, !state.claims.is_empty()), None))
+            {
+                self.is_starting = false;
+                self.begin_episode(now_us);
+                return self.aim(now_us, copy, None, situation);
+            }
         }
         // A system that never finishes restarting does no work that a fault could disturb.
         if situation.copies.iter().any(|it| it.is_restarting) && self.stream.per_mille(750) {
@@ -173,17 +220,23 @@ impl Aimer {
     pub(crate) fn observe(
         &mut self,
         now_us: u64,
-        copy: usize,
+        (copy, is_holder): (usize, bool),
         site: &Site,
         may_fire: bool,
     ) -> bool {
         let Some(novelty) = self.usage.observe(now_us.max(1), copy, site) else {
             return false;
         };
-        if !may_fire || self.remaining == 0 || now_us < self.episode_us {
+        if !may_fire || self.due_us.is_none() || now_us < self.episode_us {
             return false;
         }
         *(self.occurrences.entry((copy, site.name.clone()))).or_default() += 1;
+        if self.reaches_goal(moment(now_us, (copy, is_holder), Some(site))) {
+            return true;
+        }
+        if self.remaining == 0 {
+            return false;
+        }
         if let Some(wanted) = &mut self.wanted
             && (wanted.program, &wanted.name) == (self.usage.copies[copy].program, &site.name)
         {
@@ -209,14 +262,27 @@ impl Aimer {
         site: Option<&Site>,
         situation: &Situation<'_>,
     ) -> Option<Aim> {
+        let goal = self.goal.take();
         let mut chooser = self.chooser(now_us, situation);
-        let choice = chooser.fault(copy, site)?;
+        if goal.is_some() {
+            chooser.severity_max = Some(Severity::Process);
+        }
+        let choice = chooser.fault(copy, site, goal)?;
         let (kind, timeout_us) = (choice.kind, chooser.timeout_us(copy));
         let lasts_us = chooser.duration_us(kind.length, timeout_us);
         let disrupts_us = match kind.length {
             Length::Background => 0,
             _ => lasts_us,
         };
+        let is_holder = !situation.copies[copy].claims.is_empty();
+        let at = moment(now_us, (copy, is_holder), site);
+        self.steering
+            .report(&self.usage, at, Some((kind, lasts_us)));
+        if goal.is_some() {
+            let expiry = (disrupts_us > timeout_us).then_some(Severity::Session);
+            self.severity_max = expiry.max(Some(kind.severity));
+            self.steering.busy_until_us = now_us + disrupts_us + REACTION_US;
+        }
         if disrupts_us > timeout_us / 2 {
             let extended_us = (self.duration_us + disrupts_us).min(TIMEOUTS_PER_RUN * timeout_us);
             self.duration_us = self.duration_us.max(extended_us);
@@ -280,6 +346,7 @@ impl Aimer {
             usage: &self.usage,
             situation,
             failed: faulty.chain(restarting.map(Victim::Copy)).collect(),
+            severity_max: self.severity_max,
             stream: &mut self.stream,
         }
     }
@@ -300,7 +367,7 @@ impl Aimer {
     fn continue_episode(&mut self, now_us: u64, lasts_us: u64, timeout_us: u64) {
         self.occurrences.clear();
         self.remaining = match now_us < self.duration_us {
-            true => self.remaining - 1,
+            true => self.remaining.saturating_sub(1),
             false => 0,
         };
         self.wanted = None;

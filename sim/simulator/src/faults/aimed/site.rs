@@ -1,8 +1,8 @@
 //! Names the *sites* of programs: the steps at which a fault can fire, such as `create /locks/*`.
 //! Scenario files refer to these names, so a step must keep its name.
 
-use serde::Deserialize;
 use serde::de::value::{Error, StrDeserializer};
+use serde::{Deserialize, Serialize};
 use zabsim_types::text::quoted;
 use zabsim_types::{ClientFrame, Op, OpKind, SessionId};
 
@@ -21,7 +21,7 @@ const COMPLETED_STEPS: [&str; 7] = [
 const DEPTH_MAX: usize = 4;
 
 /// The types of sites, which differ in the faults that apply to them.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub(crate) enum Class {
     /// No site: the fault fires at a time.
     Timed,
@@ -121,7 +121,7 @@ impl Site {
 
 /// Checks that a program can reach a site with this name, and that a fault can precede it if
 /// `is_before` is set.
-pub(crate) fn check_site(name: &str, is_before: bool) -> Result<(), String> {
+pub fn check_site(name: &str, is_before: bool) -> Result<(), String> {
     let (verb, path) = name.split_once(' ').unwrap_or((name, ""));
     let is_request = OpKind::deserialize(StrDeserializer::<Error>::new(verb)).is_ok()
         || ["connect", "reconnect", "setWatches", "send"].contains(&verb);

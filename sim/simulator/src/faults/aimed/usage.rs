@@ -1,6 +1,7 @@
-//! What a run has learned about its programs, and the faults that can therefore affect them. A
+//! Tracks the resources that programs use, which determine the faults that can affect them. A
 //! *copy* is identified by its index among the copies of all programs.
 
+use super::enumeration::hash;
 use super::kinds::{AIMED_KINDS, AimedKind, Scope, Trait};
 use super::site::{Class, Site};
 use crate::spec::programs::{Lapse, ProgramSpec};
@@ -27,6 +28,8 @@ pub(crate) struct CopyUsage {
     familiar: BTreeSet<String>,
     /// The site of its latest request.
     latest_request: String,
+    /// The hashes of its previous and its latest site.
+    pub(super) latest_sites: [u64; 2],
     /// The time of its latest update of ZooKeeper in microseconds, or zero.
     updated_us: u64,
 }
@@ -103,6 +106,7 @@ impl Usage {
                 stop_timeout_us: spec.host.stop_timeout_us.unwrap_or(STOP_TIMEOUT_US),
                 familiar: BTreeSet::new(),
                 latest_request: String::new(),
+                latest_sites: [0; 2],
                 updated_us: 0,
             }));
         }
@@ -155,6 +159,7 @@ impl Usage {
                 copy.updated_us = now_us;
             }
         }
+        copy.latest_sites = [copy.latest_sites[1], hash(&site.name)];
         let is_fresh = copy.familiar.insert(site.name.clone());
         if !is_fresh {
             known.times_us = (known.times_us.1, now_us);

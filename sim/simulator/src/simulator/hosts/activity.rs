@@ -14,6 +14,10 @@ use std::path::PathBuf;
 use zabsim_programs::{Action, Event};
 use zabsim_types::Time;
 
+/// The first new code site of a step becomes a landmark, and so does one in this many of the others.
+/// A JVM reaches too many sites to report them all.
+const SITES_PER_LANDMARK: u64 = 32;
+
 /// Records the `events` and `actions` of a step in `capture`, and returns the events that the
 /// simulator must act on, with their times. `time` converts the program's clock, in nanoseconds, to
 /// virtual time. Also passes the events to `shared_files`, and updates the numbers of threads and
@@ -25,10 +29,20 @@ pub(super) fn record_step(
     (shared_files, resources): (&mut SharedFiles, &mut (u32, u32)),
     time: impl Fn(u64) -> Time,
 ) -> Vec<(u64, Event)> {
-    for (_, event) in &events {
+    for (at_ns, event) in &events {
         shared_files.observe(event);
         match event {
-            Event::Reached { sites } => capture.update(|it| it.code_coverage.extend(sites)),
+            Event::Reached { sites } => capture.update(|it| {
+                for (position, site) in sites.iter().enumerate() {
+                    let is_sampled = position == 0 || site.is_multiple_of(SITES_PER_LANDMARK);
+                    if it.code_coverage.insert(*site)
+                        && is_sampled
+                        && capture.landmarks_from_us.is_some()
+                    {
+                        it.reached_code.push((time(*at_ns), host.into(), *site));
+                    }
+                }
+            }),
             &Event::Resources {
                 threads,
                 descriptors,

@@ -1,6 +1,6 @@
-//! Collects a run's landmarks for `zabsim search`. A *site* is a kind of event, a *state* is a site
-//! in a context, and a [`Landmark`] is the first occurrence of a state. Collecting never changes
-//! the run.
+//! Collects a run's landmarks for a guided campaign. A *site* is a kind of event, a *state* is a
+//! site in a context, and a [`Landmark`] is the first occurrence of a state. Collecting never
+//! changes the run.
 //!
 //! Sites and states omit IDs, zxids and counts, so that runs with different ensembles share them.
 //! An event has up to three states, one for each of these contexts:
@@ -114,9 +114,35 @@ impl Simulator {
     /// Stores the landmarks in the run's `Capture`, from which the caller of the run takes them.
     /// Call it at the end of the run.
     pub(crate) fn capture_landmarks(&mut self) {
-        if let Some(landmarks) = self.recorder.landmarks.take() {
-            (self.recorder.trace.capture).update(|captured| captured.landmarks = landmarks.found);
-        }
+        let Some(mut found) = self.recorder.landmarks.take().map(|it| it.found) else {
+            return;
+        };
+        self.recorder.trace.capture.update(|captured| {
+            let code = std::mem::take(&mut captured.reached_code).into_iter();
+            let code = code.filter_map(|(at, host, site)| self.code_landmark(at, &host, site));
+            found.extend(code.take(LANDMARKS_MAX - found.len()));
+            found.sort_by_key(|it| it.at_us);
+            captured.landmarks = found;
+        });
+    }
+
+    /// Returns the landmark for the first execution of some code, if a fault could fire then.
+    fn code_landmark(&self, at: Time, host: &str, site: u64) -> Option<Landmark> {
+        let at_us = at.0.checked_sub(self.faults.origin()?.0)?;
+        let period_us = self.recorder.trace.capture.landmarks_from_us?..self.plan.safety_us;
+        let servers = self.servers.iter().map(|it| it.id.to_string());
+        let mut hosts = servers.chain(self.programs().iter().map(|it| it.name().to_string()));
+        period_us.contains(&at_us).then_some(Landmark {
+            site,
+            state: site,
+            at_us,
+            // Hosts run ahead of the simulator, so estimate the number from the time.
+            events_before: self.recorder.trace.events().saturating_mul(at.0) / self.now.0.max(1),
+            process: self.process_on(hosts.position(|it| it == host)?),
+            peer: None,
+            event: LandmarkEvent::Other,
+            nth: 1,
+        })
     }
 
     /// Records the states of an event that a fault trigger can match.

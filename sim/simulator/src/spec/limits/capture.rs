@@ -7,6 +7,7 @@
 use super::activity::HostActivity;
 use super::host_directories::HostDirectories;
 use super::landmarks::Landmark;
+use crate::faults::aimed::Opportunity;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -60,6 +61,11 @@ pub struct Captured {
     /// The sites of programs, and the aimed faults that the run tried there.
     #[doc(hidden)]
     pub fault_coverage: FaultCoverage,
+    /// The moments at which an aimed fault could have fired.
+    #[doc(hidden)]
+    pub opportunities: Vec<Opportunity>,
+    /// A sample of `code_coverage` as (time, host, site), from which the run derives landmarks.
+    pub(crate) reached_code: Vec<(Time, String, u64)>,
 }
 
 /// The part of a run for which a recording has steps, messages and disk operations. Roles, server

@@ -1,4 +1,4 @@
-//! The feedback that a run gives to `zabsim search`.
+//! The feedback that a run gives to a guided campaign.
 //!
 //! A *site* is a kind of event, such as "a synchronizing follower replaces `currentEpoch`". A
 //! *state* is a site in a context, such as the roles of the other servers. A *landmark* is the

@@ -41,8 +41,10 @@ impl Simulator {
     /// Passes the tried and untried faults to the caller of the run.
     pub(crate) fn capture_fault_coverage(&mut self) {
         let seed = self.branches.run_seed;
-        if let Some(coverage) = self.aimer().map(|aimer| aimer.usage.coverage(seed)) {
-            (self.recorder.trace().capture).update(|it| it.fault_coverage = coverage);
+        if let Some(aimer) = self.aimer() {
+            let found = (aimer.usage.coverage(seed), aimer.take_opportunities());
+            (self.recorder.trace().capture)
+                .update(|it| (it.fault_coverage, it.opportunities) = found);
         }
     }
 
@@ -161,11 +163,17 @@ impl Simulator {
                 matches!(&fault.trigger, Trigger::On { event, .. } if event.is_before());
             (is_before, HostEvent::Triggered(fault.label.clone()))
         }));
+        let is_holder = !self.claims_of(self.programs()[copy].name()).is_empty();
         let (faults, origin) = (&self.faults, self.faults.origin());
         let now_us = origin.map_or(0, |origin| self.now.since(origin));
         if let Some(aimer) = self.hosts.as_mut().and_then(|it| it.aimer.as_mut())
             && let may_fire = aimer.previous().is_none_or(|label| faults.has_fired(label))
-            && aimer.observe(now_us, copy, site, may_fire && origin.is_some())
+            && aimer.observe(
+                now_us,
+                (copy, is_holder),
+                site,
+                may_fire && origin.is_some(),
+            )
             && let Some(aim) = self.with_situation(|aimer, situation| {
                 situation.copies[copy].is_running.then_some(())?;
                 aimer.aim(now_us, copy, Some(site), situation)

@@ -1,4 +1,4 @@
-//! The states that a search has reached, each with the run that reaches it in the fewest events.
+//! The states that a campaign has reached, each with the run that reaches it in the fewest events.
 //!
 //! A *site* is a kind of event, and a *state* is a site in a context, such as the roles of the
 //! other servers. A [`Landmark`] is the first occurrence of a state in a run. A *disk step* is a
@@ -16,7 +16,7 @@ use zabsim_format::internal::format::Scenario;
 use zabsim_simulator::internal::Stream;
 use zabsim_simulator::internal::spec::limits::Landmark;
 
-/// The maximum number of states. A search ignores further ones, which bounds its memory.
+/// The maximum number of states. A campaign ignores further ones, which bounds its memory.
 const STATES_MAX: usize = 200_000;
 
 /// The number of candidates in the tournament for a site.
@@ -62,13 +62,13 @@ pub(super) struct Frontier {
 }
 
 impl Frontier {
-    /// Returns the numbers of states and sites.
-    pub(super) fn size(&self) -> (usize, usize) {
-        (self.states.len(), self.sites.len())
+    /// Returns the number of sites.
+    pub(super) fn site_count(&self) -> usize {
+        self.sites.len()
     }
 
-    /// Adds the landmarks of a run of `parent`, and returns the number of new states.
-    pub(super) fn add(&mut self, parent: &Arc<Scenario>, landmarks: Vec<Landmark>) -> u64 {
+    /// Adds the landmarks of a run of `parent`, and returns the hashes of the new states.
+    pub(super) fn add(&mut self, parent: &Arc<Scenario>, landmarks: Vec<Landmark>) -> Vec<u64> {
         let known = self.states.len();
         for landmark in landmarks {
             let parent = Arc::clone(parent);
@@ -79,7 +79,11 @@ impl Frontier {
                 None => {}
             }
         }
-        (self.states.len() - known) as u64
+        Vec::from_iter(
+            self.states[known..]
+                .iter()
+                .map(|it| it.start.landmark.state),
+        )
     }
 
     /// Adds a new state. If its site is a new disk step, also queues each kind of crash there.
@@ -184,7 +188,7 @@ mod tests {
         let mut frontier = Frontier::default();
         assert!(selections(&mut frontier, 1).is_empty());
         let added =
-            [50, 20, 30].map(|events| frontier.add(&parent(), vec![landmark(1, 1, events)]));
+            [50, 20, 30].map(|events| frontier.add(&parent(), vec![landmark(1, 1, events)]).len());
         assert_eq!(added, [1, 0, 0]);
         assert_eq!(selections(&mut frontier, 1), [landmark(1, 1, 20)]);
     }

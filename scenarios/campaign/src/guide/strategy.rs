@@ -1,4 +1,4 @@
-//! Divides a search's CPU time among its strategies, in proportion to what each has recently found.
+//! Divides a campaign's CPU time among its strategies, by what each has recently found.
 //!
 //! A *state* is the search's unit of coverage: a kind of event together with its context, such as
 //! the roles of the other servers. A strategy's *yield* is the number of new states that its runs
@@ -6,7 +6,7 @@
 //! do not depend on the machine. Each strategy keeps a minimum share, because its yield may recover
 //! when another strategy reaches new states.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use zabsim_simulator::internal::Stream;
 
 /// The exponential decay of a strategy's totals. Before a run is added, each total is reduced to
@@ -24,8 +24,8 @@ const RUN_OVERHEAD_EVENTS: u64 = 2_000;
 const SCALE: u64 = 1 << 10;
 
 /// A way to obtain the scenario of a run.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
-#[serde(into = "&'static str")]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Strategy {
     /// Generate it from the seed, independently of earlier runs.
@@ -44,11 +44,21 @@ pub enum Strategy {
     Mutate,
     /// Combine one such scenario's settings with another's faults.
     Cross,
+    /// Inject a fault that has not been tried at one of a program's sites.
+    Enumerate,
 }
 
 impl Strategy {
-    /// All strategies, in the order of their declaration.
-    pub(super) const ALL: [Strategy; 8] = [
+    /// The strategies for a scenario whose faults are aimed at programs. `Enumerate` has two shares.
+    pub(super) const AIMING: [Strategy; 4] = [
+        Self::Generate,
+        Self::Branch,
+        Self::Enumerate,
+        Self::Enumerate,
+    ];
+
+    /// The strategies for a fully generated scenario.
+    pub(super) const CHANGING_SETTINGS: [Strategy; 8] = [
         Self::Generate,
         Self::Situation,
         Self::Focus,
@@ -64,7 +74,7 @@ impl Strategy {
         [Self::Generate, Self::Branch, Self::Interrupt, Self::Crash];
 
     /// Returns the name in summaries, as text and as JSON.
-    pub(super) fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Generate => "generate",
             Self::Situation => "situation",
@@ -74,6 +84,7 @@ impl Strategy {
             Self::Crash => "crash",
             Self::Mutate => "mutate",
             Self::Cross => "cross",
+            Self::Enumerate => "enumerate",
         }
     }
 }
@@ -107,7 +118,7 @@ impl RecentRuns {
 
 /// The recent yields of all strategies.
 #[derive(Default)]
-pub(super) struct Yields([RecentRuns; Strategy::ALL.len()]);
+pub(super) struct Yields([RecentRuns; Strategy::Enumerate as usize + 1]);
 
 impl Yields {
     /// Counts a run of `strategy`.
@@ -129,9 +140,13 @@ impl Yields {
         let best_yield = best_yield.unwrap_or(0).max(1);
         let lowest_cost = recent().filter_map(|(_, it)| it.mean_cost()).min();
         let weigh = |(strategy, runs): (Strategy, RecentRuns)| {
-            // Treat `Focus` as having the best yield. Its runs exercise the clients' recovery code.
-            // States barely distinguish the paths through that code, so the measured yield is low.
-            let own_yield = runs.yield_rate().filter(|_| strategy != Strategy::Focus);
+            // New states understate the value of these strategies, so they count as the best. They
+            // mostly try other faults and requests in known states.
+            let is_favored = matches!(
+                strategy,
+                Strategy::Generate | Strategy::Focus | Strategy::Enumerate
+            );
+            let own_yield = runs.yield_rate().filter(|_| !is_favored);
             let share = own_yield
                 .unwrap_or(best_yield)
                 .max(best_yield.div_ceil(SHARE_RATIO_MAX));
@@ -147,10 +162,10 @@ impl Yields {
 mod tests {
     use super::*;
 
-    /// Returns how many of 1,000 choices between `Branch` and `Generate` select `Branch`.
+    /// Returns how many of 1,000 choices between `Branch` and `Crash` select `Branch`.
     fn share_of_branch(yields: &Yields) -> usize {
         let mut stream = Stream::new(1, "test", 0);
-        let available = [Strategy::Generate, Strategy::Branch];
+        let available = [Strategy::Crash, Strategy::Branch];
         let choices = (0..1_000).map(|_| yields.choose(&available, &mut stream));
         choices.filter(|it| *it == Strategy::Branch).count()
     }
@@ -158,7 +173,7 @@ mod tests {
     #[test]
     fn runs_follow_the_recent_yield_and_no_strategy_starves() {
         let mut yields = Yields::default();
-        yields.record(Strategy::Generate, 10, 1_000);
+        yields.record(Strategy::Crash, 10, 1_000);
         assert!((450..550).contains(&share_of_branch(&yields)), "untried");
         yields.record(Strategy::Branch, 20, 1_000);
         assert!((620..720).contains(&share_of_branch(&yields)), "better");
@@ -169,7 +184,7 @@ mod tests {
     #[test]
     fn strategies_with_equal_yields_get_equal_cpu_time() {
         let mut yields = Yields::default();
-        yields.record(Strategy::Generate, 90, 90_000 - RUN_OVERHEAD_EVENTS);
+        yields.record(Strategy::Crash, 90, 90_000 - RUN_OVERHEAD_EVENTS);
         yields.record(Strategy::Branch, 10, 10_000 - RUN_OVERHEAD_EVENTS);
         assert!((870..930).contains(&share_of_branch(&yields)));
     }

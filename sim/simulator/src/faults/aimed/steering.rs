@@ -1,0 +1,100 @@
+//! A run's part in an enumeration (`enumeration.rs`): it reports its opportunities for faults, and
+//! injects the faults that the scenario's goals ask for.
+
+use super::enumeration::{Opportunity, hash};
+use super::kinds::{AIMED_KINDS, AimedKind};
+use super::site::Class;
+use super::usage::Usage;
+use crate::spec::FaultGoal;
+use std::collections::BTreeMap;
+use zabsim_collections::LookupSet;
+
+/// The maximum number of opportunities that a run reports.
+const OPPORTUNITIES_MAX: usize = 5_000;
+
+/// The time after the end of a fault in which a copy counts as recovering, in microseconds.
+const RECOVERY_US: u64 = 5_000_000;
+
+/// A copy at a site, or at a time.
+#[derive(Clone, Copy)]
+pub(super) struct Moment<'a> {
+    pub(super) now_us: u64,
+    pub(super) copy: usize,
+    pub(super) site: (&'a str, Class),
+    pub(super) is_holder: bool,
+}
+
+/// The goals and the opportunities of a run.
+#[derive(Default)]
+pub(super) struct Steering {
+    /// The goals that have not been reached.
+    pub(super) goals: Vec<FaultGoal>,
+    /// The end of the latest goal's fault. Other goals wait for it, unless their time is exact.
+    pub(super) busy_until_us: u64,
+    pub(super) opportunities: Vec<Opportunity>,
+    /// The hashes of the programs, sites and contexts in `opportunities`.
+    seen: LookupSet<u64>,
+    /// The kind of the latest fault that was aimed at each copy, and the end of its recovery.
+    latest_faults: BTreeMap<usize, (usize, u64)>,
+}
+
+impl Steering {
+    /// Reports the moment as an opportunity if it is the first of its kind, or if a fault `fired`.
+    /// A fault is given as its kind and its duration in microseconds.
+    pub(super) fn report(
+        &mut self,
+        usage: &Usage,
+        at: Moment<'_>,
+        fired: Option<(&AimedKind, u64)>,
+    ) {
+        let (own, (site, class)) = (&usage.copies[at.copy], at.site);
+        let latest = self.latest_faults.get(&at.copy);
+        let previous = latest
+            .filter(|(_, until_us)| at.now_us <= *until_us)
+            .map(|it| it.0);
+        let step = (class != Class::Timed).then_some(own.latest_sites[0]);
+        let context = hash((step, at.is_holder));
+        if let Some((kind, lasts_us)) = fired {
+            let until_us = at.now_us + lasts_us + RECOVERY_US;
+            self.latest_faults.insert(at.copy, (kind.index(), until_us));
+        }
+        if self.opportunities.len() < OPPORTUNITIES_MAX
+            && (self
+                .seen
+                .insert(hash((own.program, site, context, previous)))
+                || fired.is_some())
+        {
+            self.opportunities.push(Opportunity {
+                at_us: at.now_us,
+                program: usage.programs[own.program].0.clone(),
+                host: own.name.clone(),
+                site: site.into(),
+                class,
+                context,
+                previous,
+                kinds: usage.kinds(at.copy, class).map(AimedKind::index).collect(),
+                fired: fired.map(|(kind, _)| kind.index()),
+            });
+        }
+    }
+
+    /// Removes the goal that is due at the moment, and returns its kind. After `duration_us`, a
+    /// goal is due only at its exact time.
+    pub(super) fn take_goal(
+        &mut self,
+        usage: &Usage,
+        at: Moment<'_>,
+        duration_us: u64,
+    ) -> Option<&'static AimedKind> {
+        let own = &usage.copies[at.copy];
+        // A repeated run has its parent's goals first, and its own goal takes precedence.
+        let position = self.goals.iter().rposition(|goal| {
+            let window = goal.after_us.max(self.busy_until_us)..duration_us;
+            (at.now_us == goal.after_us || window.contains(&at.now_us))
+                && goal.site == at.site.0
+                && [&own.name, &usage.programs[own.program].0].contains(&&goal.target)
+        })?;
+        let goal = self.goals.remove(position);
+        AIMED_KINDS.iter().find(|kind| kind.name == goal.kind)
+    }
+}
