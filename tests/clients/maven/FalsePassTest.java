@@ -5,19 +5,11 @@ import static org.junit.jupiter.api.Assertions.fail;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
 import org.apache.zookeeper.ZooKeeper;
-import org.junit.jupiter.api.extension.AfterEachCallback;
-import org.junit.jupiter.api.extension.ExtendWith;
-import org.junit.jupiter.api.extension.ExtensionContext;
 import zabsim.Host;
 import zabsim.ZabsimTest;
 
 /** Failures that no caller sees. Only the tests whose names start with "broken" must fail. */
 class FalsePassTest {
-    static class Verifier implements AfterEachCallback {
-        @Override
-        public void afterEach(ExtensionContext context) {}
-    }
-
     @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 1)
     void brokenByExit() {
         System.exit(0);
@@ -51,7 +43,6 @@ class FalsePassTest {
 
     @ZabsimTest(hosts = 1, faults = "calm", duration = "4s", seeds = 1,
         scenario = "[[fault]]\nat = \"3s\"\ndo = { restart = \"host\" }")
-    @ExtendWith(Verifier.class)
     void expectedAssertionsAndARestart() throws Exception {
         Runtime.getRuntime().addShutdownHook(new Thread(() -> Runtime.getRuntime().halt(0)));
         Executors.newSingleThreadExecutor().submit(() -> {

@@ -17,13 +17,25 @@ import org.opentest4j.TestAbortedException;
  */
 public final class ZabsimExtension
         implements BeforeEachCallback, AfterTestExecutionCallback, ParameterResolver {
+    /** The system property with a host's number, which is set only inside the simulation. */
+    static final String HOST_PROPERTY = "zabsim.host";
+
+    /** A class may also have simulated tests, whose hosts must not start another ensemble. */
+    private static final boolean IS_ON_HOST = System.getProperty(HOST_PROPERTY) != null;
+
     @Override
     public void beforeEach(ExtensionContext context) {
+        if (IS_ON_HOST) {
+            return;
+        }
         ClusterPool.leaseForTest(context).begin(context.getDisplayName());
     }
 
     @Override
     public void afterTestExecution(ExtensionContext context) {
+        if (IS_ON_HOST) {
+            return;
+        }
         ZabsimCluster cluster = ClusterPool.lease(context);
         // JUnit reports a violation in addition to the test's own failure.
         cluster.end();
@@ -40,6 +52,10 @@ public final class ZabsimExtension
 
     @Override
     public Object resolveParameter(ParameterContext parameter, ExtensionContext context) {
+        if (IS_ON_HOST) {
+            throw new IllegalArgumentException("error: a simulated host has no ZabsimCluster"
+                + "\nhint: take a zabsim.Host, or move the @ZabsimTest method to another class");
+        }
         return ClusterPool.lease(context);
     }
 }

@@ -1,38 +1,54 @@
 package zabsim;
 
-import java.io.File;
 import java.lang.reflect.Method;
-import java.net.URISyntaxException;
-import java.net.URL;
-import java.net.URLClassLoader;
 import java.nio.file.Path;
 import java.util.ArrayList;
-import java.util.Arrays;
-import java.util.LinkedHashSet;
 import java.util.List;
-import java.util.Set;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
+import org.junit.jupiter.api.extension.ExtensionContext;
+import org.junit.platform.commons.support.AnnotationSupport;
 
 /** Generates the scenario file for a {@link ZabsimTest} method. */
-record Scenario(Class<?> type, Method method, ZabsimTest settings) {
+record Scenario(ExtensionContext test) {
     /** Options that make a short-lived JVM cheap to simulate. */
     private static final List<String> JVM_OPTIONS = List.of("-ea", "-XX:+UseSerialGC",
         "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-Xmx256m",
         "-Djava.net.preferIPv4Stack=true");
 
-    /** Returns the TOML text. A host that fails saves its exception to {@code exceptionFile}. */
-    String text(Path agent, Path exceptionFile) {
-        Path bin = Path.of(System.getProperty("java.home"), "bin");
-        List<String> command = new ArrayList<>(List.of(bin.resolve("java").toString()));
-        command.addAll(JVM_OPTIONS);
-        command.add("-javaagent:" + agent);
-        command.addAll(List.of(settings.jvmOptions()));
-        String parameters = Arrays.stream(method.getParameterTypes()).map(Class::getName)
-            .collect(Collectors.joining(","));
-        command.addAll(List.of("-cp", classPath(), HostMain.class.getName(), type.getName(),
-            method.getName(), parameters));
-        command.replaceAll(Scenario::literal);
-        command.addAll(List.of("{servers}", "{host.index}", literal(exceptionFile.toString())));
+    /** Settings that a build may pass to JUnit outside of {@code junit-platform.properties}. */
+    private static final List<String> JUNIT_SETTINGS = List.of(
+        "junit.jupiter.testinstance.lifecycle.default",
+        "junit.jupiter.extensions.autodetection.enabled",
+        "junit.jupiter.extensions.autodetection.include",
+        "junit.jupiter.extensions.autodetection.exclude",
+        "junit.jupiter.extensions.testinstantiation.extensioncontextscope.default");
+
+    private static final Path BIN = Path.of(System.getProperty("java.home"), "bin");
+
+    Class<?> type() {
+        return test.getRequiredTestClass();
+    }
+
+    Method method() {
+        return test.getRequiredTestMethod();
+    }
+
+    ZabsimTest settings() {
+        return AnnotationSupport.findAnnotation(method(), ZabsimTest.class).get();
+    }
+
+    /** Returns a name that also distinguishes the invocations of a parameterized class. */
+    String name() {
+        return type().getName() + "." + method().getName()
+            + Pattern.compile(":#(\\d+)]").matcher(test.getUniqueId()).results()
+                .map(index -> "-" + index.group(1)).collect(Collectors.joining());
+    }
+
+    /** Returns the TOML text for a run in {@code directory}, with JVM options for coverage. */
+    String text(Path directory, Path agent, List<String> coverage) {
+        ZabsimTest settings = settings();
+        List<String> command = command(directory, agent, coverage);
         // A fixed PATH makes the run independent of the caller's shell. The grace period covers
         // the 100 ms by which Apache's client delays reporting a lost connection.
         return String.join("\n",
@@ -48,36 +64,39 @@ record Scenario(Class<?> type, Method method, ZabsimTest settings) {
             "name = \"host\"",
             "copies = " + settings.hosts(),
             command.stream().map(Scenario::quote).collect(Collectors.joining(", ", "run = [", "]")),
-            "environment = { PATH = " + quote(literal(bin + ":/usr/bin:/bin")) + " }",
+            "environment = { PATH = " + quote(literal(BIN + ":/usr/bin:/bin")) + " }",
             settings.mustFinish() ? "kind = \"job\"" : "",
             "claims = { from = '" + Host.HOLDS + "(?<what>.+) at .+$', until = '" + Host.RELEASES
                 + "(?<what>.+)$', grace = \"200ms\", framework = true }",
+            files(),
             settings.program(),
             "");
     }
 
-    private String classPath() {
-        Set<Path> entries = new LinkedHashSet<>();
-        // JUnit's console launcher and some build tools load the tests with their own loader.
-        for (ClassLoader at = type.getClassLoader(); at != null; at = at.getParent()) {
-            if (at instanceof URLClassLoader loader) {
-                Arrays.stream(loader.getURLs()).map(Scenario::path).forEach(entries::add);
-            }
+    private List<String> command(Path directory, Path agent, List<String> coverage) {
+        List<String> command = new ArrayList<>(List.of(BIN.resolve("java").toString()));
+        command.addAll(JVM_OPTIONS);
+        command.add("-javaagent:" + agent);
+        command.addAll(coverage);
+        for (String key : JUNIT_SETTINGS) {
+            test.getConfigurationParameter(key)
+                .ifPresent(value -> command.add("-D" + key + "=" + value));
         }
-        for (String property : List.of("jdk.module.path", "java.class.path")) {
-            Arrays.stream(System.getProperty(property, "").split(File.pathSeparator))
-                .filter(entry -> !entry.isEmpty())
-                .forEach(entry -> entries.add(Path.of(entry).toAbsolutePath()));
-        }
-        return entries.stream().map(Path::toString).collect(Collectors.joining(File.pathSeparator));
+        command.addAll(List.of(settings().jvmOptions()));
+        command.addAll(List.of("-cp", ClassPath.of(type())));
+        command.replaceAll(Scenario::literal);
+        // In a @Suite, the ID starts with the suite's engine, which hosts do not run.
+        String id = test.getUniqueId().substring(test.getUniqueId().lastIndexOf("[engine:"));
+        command.addAll(List.of("-D" + ZabsimExtension.HOST_PROPERTY + "={host.index}",
+            HostMain.class.getName(), literal(id), "{servers}", literal(directory.toString())));
+        return command;
     }
 
-    private static Path path(URL url) {
-        try {
-            return Path.of(url.toURI());
-        } catch (URISyntaxException unescaped) {
-            return Path.of(url.getPath());
-        }
+    private String files() {
+        return ProjectFiles.select(settings()).stream()
+            .map(path -> "files." + quote(path) + " = { copy = "
+                + quote(literal(Path.of(path).toAbsolutePath().toString())) + " }")
+            .collect(Collectors.joining("\n"));
     }
 
     /** Escapes text that zabsim would otherwise treat as a placeholder. */

@@ -11,11 +11,14 @@ import org.junit.jupiter.api.extension.ExtendWith;
 /**
  * Runs a test method in the deterministic simulation, once for each seed. Requires x86-64 Linux.
  *
- * <p>Each host is a separate JVM that creates the test class and calls the method, with its
- * lifecycle methods. These methods can take a {@link Host}. Other JUnit extensions do not run on
- * the hosts. The test fails if a host throws in any thread or exits, if claims overlap, or if any
- * other check fails. An assertion also counts in a watcher or an executor's task, unless a caller
- * catches {@link AssertionError} by name.
+ * <p>Each host is a separate JVM in which JUnit runs the method, with its lifecycle methods and
+ * extensions. The method, {@code @BeforeEach} and {@code @AfterEach} can take a {@link Host}.
+ * Constructors, extensions, {@code @BeforeAll} and {@code @AfterAll} also run in the build's JVM,
+ * where the system property {@code zabsim.host} is unset.
+ *
+ * <p>The test fails if a host throws in any thread or exits, if claims overlap, or if any other
+ * check fails. An assertion also counts in a watcher or an executor's task, unless a caller catches
+ * {@link AssertionError} by name. A failed assumption skips the seed.
  *
  * <p>The system properties or environment variables {@code ZABSIM_SEED} (one seed) and {@code
  * ZABSIM_SEEDS} (a range such as {@code 1..500}) override {@link #seeds}.
@@ -52,6 +55,13 @@ public @interface ZabsimTest {
 
     /** Additional JVM options for the hosts, which inherit no system properties. */
     String[] jvmOptions() default {};
+
+    /**
+     * Files and directories of the project to copy into each host's working directory. The default
+     * is {@code pom.xml}, {@code src/main/resources} and {@code src/test/resources}, each if it has
+     * at most 16 MiB. There is no default if {@link #program} sets {@code files}.
+     */
+    String[] files() default {};
 
     /** Additional lines for the scenario file: top-level keys, then tables such as faults. */
     String scenario() default "";

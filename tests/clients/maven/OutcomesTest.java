@@ -1,0 +1,75 @@
+import static org.junit.jupiter.api.Assertions.fail;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+
+import java.nio.file.Files;
+import java.nio.file.Path;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.extension.AfterEachCallback;
+import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.api.extension.ExtensionContext;
+import zabsim.Host;
+import zabsim.ZabsimTest;
+
+/** How a host's result becomes the test's. A name starts with "broken", "skipped" or "passes". */
+class OutcomesTest {
+    static class Verifier implements AfterEachCallback {
+        @Override
+        public void afterEach(ExtensionContext context) {
+            assert System.getProperty("zabsim.host") == null : "verified on the host";
+        }
+    }
+
+    private long teardownMillis;
+
+    @AfterEach
+    void tearDown() throws InterruptedException {
+        Thread.sleep(teardownMillis);
+    }
+
+    @ZabsimTest(faults = "calm", duration = "2s", seeds = 1)
+    void skippedWhileAnotherHostWaits(Host host) throws InterruptedException {
+        assumeTrue(host.getIndex() == 1, "needs a \"GPU\"");
+        Thread.sleep(999_000);
+    }
+
+    @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 2)
+    void passesWithOneSkippedSeed() {
+        assumeTrue(System.getProperty("sun.java.command").endsWith("seed-1"));
+    }
+
+    @ZabsimTest(faults = "calm", duration = "2s", seeds = 1)
+    void brokenByClaimsBeforeASkip(Host host) throws InterruptedException {
+        host.claim("lock");
+        Thread.sleep(1000);
+        assumeTrue(false);
+    }
+
+    @ZabsimTest(faults = "calm", duration = "2s", seeds = 1)
+    void brokenAfterAnotherHostSkips(Host host) throws InterruptedException {
+        assumeTrue(host.getIndex() == 2);
+        Thread.sleep(1000);
+        fail("after the skip");
+    }
+
+    @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 1, mustFinish = false)
+    void brokenBeforeATeardownThatHangs() {
+        teardownMillis = 999_000;
+        fail("before the teardown");
+    }
+
+    @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 1)
+    @ExtendWith(Verifier.class)
+    void brokenByAnExtension() {}
+
+    @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 1, files = "src/main")
+    void brokenByAnUnlistedFile() throws Exception {
+        Files.readString(Path.of("src/main/java/Lock.java"));
+        Files.readString(Path.of("build.gradle"));
+    }
+
+    @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 1,
+        program = "files = { own = 'text' }")
+    void passesWithTheProgramsFiles() throws Exception {
+        Files.readString(Path.of("own"));
+    }
+}
