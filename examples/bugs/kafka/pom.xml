@@ -1,23 +1,21 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>zabsim.examples</groupId>
-  <artifactId>bugs</artifactId>
+  <artifactId>bugs-kafka</artifactId>
   <version>0.1.0</version>
   <dependencies>
-    <!-- `check` sets curator.version to each version in bugs.toml. -->
+    <!-- `check` sets tested.version to each version in bugs.toml. -->
     <dependency>
-      <groupId>org.apache.curator</groupId>
-      <artifactId>curator-recipes</artifactId>
-      <version>${curator.version}</version>
-    </dependency>
-    <!-- All versions of Curator get the same client, so that it cannot explain a difference. -->
-    <dependency>
-      <groupId>org.apache.zookeeper</groupId>
-      <artifactId>zookeeper</artifactId>
-      <version>3.8.4</version>
+      <groupId>org.apache.kafka</groupId>
+      <artifactId>kafka_2.13</artifactId>
+      <version>${tested.version}</version>
       <exclusions>
         <exclusion>
           <groupId>ch.qos.logback</groupId>
+          <artifactId>*</artifactId>
+        </exclusion>
+        <exclusion>
+          <groupId>org.slf4j</groupId>
           <artifactId>*</artifactId>
         </exclusion>
       </exclusions>

@@ -1,0 +1,1 @@
+../../kafka/Records.java
