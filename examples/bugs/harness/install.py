@@ -5,6 +5,7 @@ import shlex
 import shutil
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 from .catalog import ROOT, CheckError, Release
@@ -13,13 +14,26 @@ INSTALLED = ROOT / "target/examples/bugs"
 COPY_DEPENDENCIES = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies"
 
 
-def execute(*command: str | Path) -> None:
-    subprocess.run(command, cwd=ROOT, check=True)
+def execute(*command: str | Path, cwd: str | Path = ROOT) -> None:
+    subprocess.run(command, cwd=cwd, check=True)
+
+
+def find_python(release: Release) -> str | Path:
+    """Returns the interpreter that the project's file `python-version` names, or the system's."""
+    file = release.sources / "python-version"
+    if not file.exists():
+        return "/usr/bin/python3"
+    name = f"python{file.read_text().strip()}"
+    # pyenv's shims in PATH fail unless their version is selected.
+    pyenv = Path(os.environ.get("PYENV_ROOT", Path.home() / ".pyenv"))
+    if found := max(pyenv.glob(f"versions/*/bin/{name}"), default=None) or shutil.which(name):
+        return found
+    raise CheckError(f"cannot find {name}\nhint: add it to PATH, or install it with pyenv")
 
 
 def install_python(release: Release, directory: Path) -> None:
     """Creates a virtual environment with the package that the project is named after."""
-    execute("/usr/bin/python3", "-m", "venv", "--without-pip", directory)
+    execute(find_python(release), "-m", "venv", "--without-pip", directory)
     execute(sys.executable, "-m", "pip", "--python", directory, "install", "--quiet", "--no-deps",
             f"{release.project}=={release.version}", "-r", release.sources / "requirements.txt")
 
@@ -42,6 +56,33 @@ def install_jvm(release: Release, directory: Path) -> None:
     launcher.chmod(0o755)
 
 
+def install_go(release: Release, directory: Path) -> None:
+    """Builds `bin/PROJECT-workload`. go-zookeeper had another import path before v1."""
+    current = package = module = "github.com/go-zookeeper/zk"
+    if release.version.startswith("v0."):
+        module = "github.com/samuel/go-zookeeper"
+        package = f"{module}/zk"
+    with tempfile.TemporaryDirectory() as build:
+        shutil.copytree(release.sources, build, dirs_exist_ok=True)
+        for file in Path(build).glob("*.go"):
+            file.write_text(file.read_text().replace(current, package))
+        execute("go", "mod", "edit", f"-require={module}@{release.version}", cwd=build)
+        execute("go", "build", "-trimpath", "-o", directory / f"bin/{release.project}-workload",
+                cwd=build)
+
+
+def install_rust(release: Release, directory: Path) -> None:
+    """Builds `bin/PROJECT-workload` with the release's feature, such as `v0_10_1`."""
+    target = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "examples/bugs/cargo"
+    # Outside the repository, zabsim's own Cargo configuration does not apply.
+    with tempfile.TemporaryDirectory() as build:
+        shutil.copytree(release.sources, build, dirs_exist_ok=True)
+        execute("cargo", "build", "--quiet", "--locked", "--target-dir", target,
+                "--features", f"v{release.version.replace('.', '_')}", cwd=build)
+    (directory / "bin").mkdir(parents=True, exist_ok=True)
+    shutil.copy(target / f"debug/{release.project}-workload", directory / "bin")
+
+
 def link_postgresql(directory: Path) -> None:
     newest = max(Path("/usr/lib/postgresql").glob("*/bin"), default="/usr/lib/postgresql")
     source = Path(os.environ.get("POSTGRESQL_BIN", newest)).resolve()
@@ -53,7 +94,12 @@ def link_postgresql(directory: Path) -> None:
         link.symlink_to(executable)
 
 
-INSTALLERS = {"pom.xml": install_jvm, "requirements.txt": install_python}
+INSTALLERS = {
+    "Cargo.toml": install_rust,
+    "go.mod": install_go,
+    "pom.xml": install_jvm,
+    "requirements.txt": install_python,
+}
 
 
 def install(release: Release) -> Path:
