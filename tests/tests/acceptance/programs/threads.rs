@@ -368,3 +368,17 @@ fn a_scenario_sets_the_number_of_cpus() {
         ["2", "12"]
     );
 }
+
+/// A preemption between the two halves of a `vfork` could leave no thread running.
+#[test]
+fn a_child_of_vfork_is_not_preempted_before_it_exists() {
+    let script = "import subprocess\ntime.sleep(0.2)\nsubprocess.run('true')";
+    let action = "preempt = 'app', site = 'after vfork()', by = '500ms'";
+    let scenario = format!(
+        "servers = 0\n{}{}",
+        python("app", "", script),
+        fault("0s", action, None)
+    );
+    let stdout = Outcome::passing(&scenario).stdout;
+    assert!(stdout.contains("stopped no thread"), "{stdout}");
+}

@@ -74,8 +74,12 @@ impl Task {
         if self.setup.has_simulator && self.may_be_irreversible(call, a) {
             self.await_simulator();
         }
-        let last_wait = self.thread().wait_serial;
+        let (caller, last_wait) = (self.tid, self.thread().wait_serial);
         let result = self.io_call(call, a, context);
+        // After `vfork`, the running thread is a child that does not exist yet. It cannot block.
+        if self.tid != caller {
+            return result;
+        }
         self.release_held_files();
         if self.thread().wait_serial != last_wait {
             self.pass_call_site(call, true);
