@@ -338,6 +338,24 @@ fn a_lost_watch_must_be_set_again() {
 }
 
 #[test]
+fn a_former_leader_needs_no_watch_that_it_set_as_the_leader() {
+    let start: Script = |app| {
+        app.request(0, create("/leader", Ephemeral));
+        app.request(0, children(true));
+        app.replace_session(0);
+        app.wait(90);
+    };
+    assert_raised(
+        Hint::LostWatch,
+        start,
+        &[
+            (false, |app| app.request(1, create("/leader", Ephemeral))),
+            (true, |app| app.request(0, create("/leader", Ephemeral))),
+        ],
+    );
+}
+
+#[test]
 fn a_herd_is_reported_only_with_many_contenders() {
     /// Lets hosts 0 to `contenders` try to create the lock node, and makes all hosts except 0 send
     /// `watch`. Host 0 then releases the lock.

@@ -34,8 +34,8 @@ pub(super) fn detect_lost<'a>(activity: &Activity<'a>) -> Findings<'a> {
     let misuses = watches
         .pending
         .into_iter()
-        .filter_map(|((session, path, _), set_at)| {
-            let session = &activity.sessions[&session];
+        .filter_map(|((id, path, _), set_at)| {
+            let session = &activity.sessions[&id];
             let (host, loss) = (
                 session.host,
                 *session.disconnects.iter().find(|at| **at >= set_at)?,
@@ -46,7 +46,8 @@ pub(super) fn detect_lost<'a>(activity: &Activity<'a>) -> Findings<'a> {
                 && reads
                     .get(&(host, path_shape(path)))
                     .is_none_or(|read| *read <= loss)
-                && still_needs_watch(activity, host, path);
+                && still_needs_watch(activity, host, path)
+                && !was_set_in_lost_role(activity, id, path, set_at);
             is_stale.then(|| Misuse {
                 host,
                 at: activity.end,
@@ -73,6 +74,29 @@ fn still_needs_watch(activity: &Activity<'_>, host: usize, path: &str) -> bool {
         node.removal.is_none() && owner.is_none_or(|owner| owner.host != host)
     });
     path == "/" || exists && !is_sequential
+}
+
+/// Whether `session` set its watch on `path` after it won an election, which another host has won
+/// since. A former leader no longer needs a leader's watches, except the one on the election's node.
+fn was_set_in_lost_role(
+    activity: &Activity<'_>,
+    session: SessionId,
+    path: &str,
+    set_at: Time,
+) -> bool {
+    let host_of = |owner: Option<SessionId>| Some(activity.sessions.get(&owner?)?.host);
+    let mut owned = activity
+        .nodes()
+        .filter(|node| node.owner == Some(session) && node.path != path);
+    owned.any(|node| {
+        let successor = activity
+            .latest_node(node.path)
+            .and_then(|it| host_of(it.owner));
+        let mut earlier = activity.calls.iter().take_while(|call| call.at <= set_at);
+        successor.is_some()
+            && successor != host_of(node.owner)
+            && earlier.any(|call| call.txn.is_some_and(|txn| txn.zxid == node.created))
+    })
 }
 
 impl<'a> Watches<'a> {
