@@ -31,6 +31,8 @@ pub const SWARM_EXPIRIES: &str = "swarm expiries";
 pub const SWARM_FAMILY: &str = "swarm family";
 /// The settings, workload and faults of a focused `swarm` scenario.
 pub const SWARM_FOCUSED: &str = "swarm focused";
+/// The operations and the changed faults of a bursty `swarm` scenario.
+pub const SWARM_BURSTY: &str = "swarm bursty";
 /// Choice of a corpus entry, and its mutations. A corpus entry is a saved scenario that reached new
 /// coverage.
 pub const CORPUS: &str = "corpus";
@@ -38,6 +40,8 @@ pub const CORPUS: &str = "corpus";
 pub const SEARCH_PLANNER: &str = "search planner";
 /// How a run of a search differs from the run that it is derived from.
 pub const SEARCH_DERIVATION: &str = "search derivation";
+/// How a variation of a failure differs from it.
+pub const VERIFICATION: &str = "verification";
 /// Which runs of a campaign are executed twice.
 pub const CAMPAIGN_RECHECK: &str = "campaign recheck";
 /// Variants of a scenario that exposes an injected bug. They are generated while searching for a

@@ -54,7 +54,9 @@ impl Planner {
             false if subject.aims_faults() => Strategy::AIMING.to_vec(),
             false => Strategy::KEEPING_SETTINGS.to_vec(),
         };
-        strategies.retain(|it| *it != Strategy::Focus || subject.may_be_focused());
+        strategies.retain(|it| {
+            !matches!(it, Strategy::Focus | Strategy::Burst) || subject.may_be_focused()
+        });
         let mut enumeration = Enumeration::default();
         for program in &subject.programs {
             if let Some(sites) = coverage
@@ -110,6 +112,7 @@ impl Planner {
             }
             Strategy::Situation => Some(self.subject.generate_from(Family::Situation, seed)),
             Strategy::Focus => Some(self.subject.generate_from(Family::Focused, seed)),
+            Strategy::Burst => Some(self.subject.generate_from(Family::Bursty, seed)),
             Strategy::Branch => {
                 let start = frontier.select(stream)?;
                 deriver.branch(&start.parent, &start.landmark)

@@ -46,6 +46,8 @@ pub enum Strategy {
     Cross,
     /// Inject a fault that has not been tried at one of a program's sites.
     Enumerate,
+    /// Generate a short run with bursts of requests to an irregular tree, and idle periods.
+    Burst,
 }
 
 impl Strategy {
@@ -58,10 +60,11 @@ impl Strategy {
     ];
 
     /// The strategies for a fully generated scenario.
-    pub(super) const CHANGING_SETTINGS: [Strategy; 8] = [
+    pub(super) const CHANGING_SETTINGS: [Strategy; 9] = [
         Self::Generate,
         Self::Situation,
         Self::Focus,
+        Self::Burst,
         Self::Branch,
         Self::Interrupt,
         Self::Crash,
@@ -85,6 +88,7 @@ impl Strategy {
             Self::Mutate => "mutate",
             Self::Cross => "cross",
             Self::Enumerate => "enumerate",
+            Self::Burst => "burst",
         }
     }
 }
@@ -118,7 +122,7 @@ impl RecentRuns {
 
 /// The recent yields of all strategies.
 #[derive(Default)]
-pub(super) struct Yields([RecentRuns; Strategy::Enumerate as usize + 1]);
+pub(super) struct Yields([RecentRuns; Strategy::Burst as usize + 1]);
 
 impl Yields {
     /// Counts a run of `strategy`.
@@ -144,7 +148,7 @@ impl Yields {
             // mostly try other faults and requests in known states.
             let is_favored = matches!(
                 strategy,
-                Strategy::Generate | Strategy::Focus | Strategy::Enumerate
+                Strategy::Generate | Strategy::Focus | Strategy::Burst | Strategy::Enumerate
             );
             let own_yield = runs.yield_rate().filter(|_| !is_favored);
             let share = own_yield

@@ -27,6 +27,8 @@ pub enum Family {
     Situation,
     /// Run one workload on a small ensemble for a few seconds, and disturb its clients often.
     Focused,
+    /// Send bursts of requests to an irregular tree, with idle periods in between.
+    Bursty,
 }
 
 impl Scenario {
@@ -54,13 +56,16 @@ impl Scenario {
     }
 
     /// Like [`generate`](Scenario::generate), but a fully generated scenario uses `family` instead
-    /// of the family that the seed selects. [`Family::Focused`] falls back to [`Family::General`]
-    /// if the scenario cannot be focused.
+    /// of the family that the seed selects. [`Family::Focused`] and [`Family::Bursty`] fall back to
+    /// [`Family::General`] if the scenario cannot be focused.
     pub fn generate_from(&self, family: Family, seed: u64) -> Scenario {
         self.generate_with(seed, |seed| match family {
             Family::Situation => situations::sample_any(self, seed),
             Family::Focused if self.may_be_focused() => random::focused::generate(self, seed),
-            Family::Focused | Family::General => random::generate_scenario(self, seed),
+            Family::Bursty if self.may_be_focused() => random::bursty::generate(self, seed),
+            Family::Focused | Family::Bursty | Family::General => {
+                random::generate_scenario(self, seed)
+            }
         })
     }
 

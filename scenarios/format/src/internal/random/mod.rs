@@ -11,6 +11,7 @@
 //! Every generated scenario must be survivable. Timeouts exceed link delays so that a healed
 //! ensemble can elect a leader, and sessions last several ticks so that clients can finish.
 
+pub(crate) mod bursty;
 mod ensemble;
 pub(crate) mod focused;
 mod operations;
