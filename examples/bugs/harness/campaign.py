@@ -53,6 +53,8 @@ class Campaign:
         self._log = Path(f"{out}.log")
         # Programs inherit PATH and JAVA_HOME, so the caller's environment would change the runs.
         environment = {"PATH": f"{executables}:{SYSTEM_PATH}", "TMPDIR": tempfile.gettempdir()}
+        self._environment = environment
+        self._resume = [str(zabsim), "campaign", "--resume", "--out", str(out), "--no-shrink"]
         with self._log.open("x") as log:
             # In its own process group, the campaign receives Ctrl-C only once, from `close`.
             self._process = subprocess.Popen(
@@ -87,10 +89,14 @@ class Campaign:
         return lines
 
     def close(self) -> None:
-        """Interrupts the campaign, so that it writes its summary."""
+        """Interrupts the campaign, and lets it write its summary and save its failures."""
         self._process.send_signal(signal.SIGINT)
         try:
             self._process.wait(SHUTDOWN_TIMEOUT_S)
         except subprocess.TimeoutExpired:
             os.killpg(self._process.pid, signal.SIGKILL)
             self._process.wait()
+        # An interrupted campaign has too little time to save the run of a large system.
+        with self._log.open("a") as log:
+            subprocess.run([*self._resume, "--for", "1ms"], cwd=ROOT, env=self._environment,
+                           stdin=subprocess.DEVNULL, stdout=log, stderr=log, check=False)
