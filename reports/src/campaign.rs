@@ -15,6 +15,7 @@ use crate::text::wrapped_list;
 use crate::violation::format_message;
 use std::fmt::Write;
 use zabsim_types::campaign::{Failure, Summary};
+use zabsim_types::fingerprint::EnsemblePhase;
 use zabsim_types::internal::insights::Insights;
 use zabsim_types::visible::shown;
 
@@ -162,12 +163,12 @@ fn render_failure(
         1 => "one run".to_string(),
         n => format!("{} runs", grouped(n)),
     };
+    let phase = phase_label(failure).map_or(String::new(), |it| format!("; {it}"));
     line!(
         out,
-        "\n{number}. {new_marker}{} ({}), in {runs}; phase: {}; fingerprint {}",
+        "\n{number}. {new_marker}{} ({}), in {runs}{phase}; fingerprint {}",
         failure.check,
         failure.verdict,
-        failure.phase,
         failure.fingerprint
     );
     for text in failure.message.lines() {
@@ -197,6 +198,11 @@ fn render_failure(
     if let Some(saved) = &failure.saved {
         line!(out, "   Saved     {saved}, in the campaign directory");
     }
+}
+
+/// Names the ensemble's phase at a failure, unless it is unknown or irrelevant.
+fn phase_label(failure: &Failure) -> Option<String> {
+    (failure.phase != EnsemblePhase::Unknown.word()).then(|| format!("phase: {}", failure.phase))
 }
 
 /// Formats the duration of a campaign, which can be days, rounded down to a whole unit.

@@ -4,7 +4,7 @@
 
 use crate::causes::{HOLDER_CHECKS, likely_cause};
 use crate::hosts::lanes::client_name;
-use crate::lead_up::{ClientHistory, lead_up, names_error};
+use crate::lead_up::{ClientHistory, lead_up, names_error, relevant_faults};
 use crate::server_status::{ServerStatus, StateCursor};
 use crate::simplify::{format_operation, simplify};
 use crate::text::{PROGRAM, unexercised_parts};
@@ -17,7 +17,7 @@ use std::fmt::Write;
 use zabsim_types::Time;
 use zabsim_types::internal::facts::{Facts, writes_at};
 use zabsim_types::internal::run::{RunReport, TimelineEntry, Topic, Verdict, Violation};
-use zabsim_types::recording::{Evidence, Lane, Operation, Recording};
+use zabsim_types::recording::{Evidence, FaultSpan, Lane, Operation, Recording};
 use zabsim_types::text::by_name;
 use zabsim_types::timeline::TimelineEvent;
 
@@ -262,7 +262,10 @@ fn describe_context(
     if let Some(cut) = cut_links(recording, at) {
         push_line(out, &cut);
     }
-    list_recent_faults(recording, at, out);
+    match relevant_faults(report, violation, recording) {
+        (_, faults) if faults.is_empty() => list_recent_faults(recording, at, out),
+        (hosts, faults) => list_relevant_faults(&hosts, &faults, at, out),
+    }
     list_preemptions(report, at, out);
     // `evidence` lists the conflicting client events that a check found. It already includes the
     // holders and writes, so list those separately only if it is empty.
@@ -400,6 +403,33 @@ fn cut_links(recording: &Recording, at: Time) -> Option<String> {
         })
         .collect();
     (!text.is_empty()).then(|| format!("Links cut: {}.", text.join(", ")))
+}
+
+/// Lists the last of the `faults` that reached `hosts` by `at`.
+fn list_relevant_faults(hosts: &[String], faults: &[&FaultSpan], at: Time, out: &mut String) {
+    push_line(
+        out,
+        &visible(&format!("Faults that reached {}:", hosts.join(", "))),
+    );
+    let omitted = faults.len().saturating_sub(LINES_MAX);
+    if omitted > 0 {
+        push_line(out, &format!("  {omitted} earlier, and then"));
+    }
+    for FaultSpan {
+        since,
+        until,
+        what,
+        label,
+        ..
+    } in &faults[omitted..]
+    {
+        let end = match *until {
+            until if until > at => ", still active".into(),
+            until if until > *since => format!(", until {until}"),
+            _ => String::new(),
+        };
+        push_line(out, &visible(&format!("  {since} {what}{end} ({label})")));
+    }
 }
 
 /// Lists the last [`FAULTS_MAX`] faults that started by `at`, and marks those that are still

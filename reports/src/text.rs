@@ -273,23 +273,18 @@ fn notes(report: &RunReport) -> impl Iterator<Item = &String> {
     notes.map(|check| &check.detail)
 }
 
-/// Returns the last lines that a failed program wrote to stderr, or to stdout if there are none.
+/// Returns the last lines that a failed program printed.
 fn failed_program_output(report: &RunReport) -> Vec<&TimelineEntry> {
     let Some(violation) = report.violation.as_ref().filter(|v| v.check == PROGRAM) else {
         return Vec::new();
     };
     let name = failed_process(report);
-    let last = |topic| {
-        let entries = report.timeline.iter().rev().filter(|entry| {
-            let is_from_program = name.as_ref() == Some(&entry.who);
-            entry.topic == topic && is_from_program && entry.at.as_ms() <= violation.at_ms
-        });
-        entries.take(LAST_LINES_MAX).collect::<Vec<_>>()
-    };
-    let mut entries = last(Topic::ErrorOutput);
-    if entries.is_empty() {
-        entries = last(Topic::Output);
-    }
+    let entries = report.timeline.iter().rev().filter(|entry| {
+        matches!(entry.topic, Topic::Output | Topic::ErrorOutput)
+            && name.as_ref() == Some(&entry.who)
+            && entry.at.as_ms() <= violation.at_ms
+    });
+    let mut entries = Vec::from_iter(entries.take(LAST_LINES_MAX));
     entries.reverse();
     entries
 }
@@ -376,6 +371,9 @@ fn describe_verdict(report: &RunReport) -> String {
         return "FAIL: the run is not what this scenario expects".to_string();
     }
     let headline = match report.verdict {
+        Verdict::Crashed if is_program_failure && has_failed_check_command(report) => {
+            "FAIL: a check command failed"
+        }
         Verdict::Crashed if is_program_failure => "CRASHED: a program failed",
         Verdict::Stuck if is_program_failure => "STUCK: a program stopped making progress",
         Verdict::Stuck if is_vacant => "STUCK: a required claim has no holder",
@@ -408,6 +406,14 @@ fn describe_verdict(report: &RunReport) -> String {
         text += &format!("; liveness was {}", liveness.detail);
     }
     text
+}
+
+/// Whether the failed program has the kind `check`, so that its exit reports a violated property.
+fn has_failed_check_command(report: &RunReport) -> bool {
+    report
+        .checks
+        .iter()
+        .any(|it| !it.ok && it.name.starts_with("check:"))
 }
 
 /// Describes the simulation speed, the only output that differs between two runs of a seed.

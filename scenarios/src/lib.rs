@@ -19,6 +19,23 @@ pub use zabsim_runner::{run, shrink};
 pub use zabsim_support as support;
 pub use zabsim_workloads as workload;
 
+/// Runs `zabsim verify` on a failure or a directory of them, as a regression test.
+///
+/// # Panics
+/// Unless every failure is fixed.
+#[track_caller]
+pub fn verify(failures: impl AsRef<std::path::Path>) {
+    let (mut out, mut err) = (Vec::new(), Vec::new());
+    let words = ["zabsim", "verify", "--"].map(Into::into).into_iter();
+    let arguments = words.chain([failures.as_ref().into()]);
+    let code = command::run_with(arguments, &mut command::Output::new(&mut out, &mut err));
+    assert!(
+        code == 0,
+        "{}",
+        String::from_utf8_lossy(&[out, err].concat())
+    );
+}
+
 // Paths of the first release.
 #[doc(hidden)]
 pub use run as runner;

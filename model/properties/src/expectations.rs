@@ -8,6 +8,7 @@ use crate::spec::{Expectation, ITEM};
 use crate::znodes;
 use regex::Regex;
 use std::collections::BTreeMap;
+use zabsim_types::internal::normalized;
 use zabsim_types::text::duration;
 use zabsim_types::timeline::deadline_after;
 use zabsim_types::{Time, diagnosis};
@@ -92,6 +93,8 @@ fn check_never_printed(run: &Observed<'_>, program: &str, pattern: &Regex) -> Ev
             "{who} printed {text}, which matches {quoted_pattern}"
         )
         .about_host(who);
+        // One pattern, such as `ERROR`, can match the messages of several bugs.
+        let found = found.with("line", normalized(&text));
         (line.at, found.with("pattern", pattern))
     });
     Evaluation::new(

@@ -10,8 +10,11 @@
 
 pub(crate) mod facts;
 mod last_output;
+pub(crate) mod normalization;
+mod stack_frames;
 
-pub use last_output::{LastOutput, without_copy_number};
+pub use last_output::LastOutput;
+pub use normalization::without_copy_number;
 
 use crate::presentation::{MissingWrite, PREFIX, Presentation};
 use crate::text_shape::generalized;

@@ -1,5 +1,5 @@
 //! Identifies a failure independently of the seed that found it: by the check, the code and fields
-//! of the violation ([`Cause`]), and the phase of the ensemble.
+//! of the violation ([`Cause`]), and, for ZooKeeper's own checks, the phase of the ensemble.
 //!
 //! A campaign counts runs with the same fingerprint as one failure, and a shrunk scenario must keep
 //! the fingerprint. A fingerprint depends only on the run's report, is the same on every machine,
@@ -35,7 +35,7 @@ pub enum EnsemblePhase {
     Synchronization,
     /// A leader is established.
     Broadcast,
-    /// The run produced no report from which to determine the phase.
+    /// The run produced no report, or the phase is irrelevant to its check.
     Unknown,
 }
 
@@ -87,7 +87,11 @@ impl Fingerprint {
         Fingerprint {
             check: check.to_string(),
             shape: cause.shape(),
-            phase,
+            phase: if is_application_check(check) {
+                EnsemblePhase::Unknown
+            } else {
+                phase
+            },
         }
     }
 
@@ -103,14 +107,45 @@ impl Fingerprint {
 
     /// An ID for file names and keys: the FNV-1a hash of all fields, in 16 hexadecimal digits.
     pub fn id(&self) -> String {
-        crate::cause::digest([&self.check, &self.shape, self.phase.word()])
+        // Earlier releases recorded the phase for all checks. Most of their IDs stay valid this way.
+        let phase = if self.ignores_phase() {
+            EnsemblePhase::Broadcast
+        } else {
+            self.phase
+        };
+        crate::cause::digest([&self.check, &self.shape, phase.word()])
+    }
+
+    /// Whether the failure is an application's, and is the same in each phase of the ensemble.
+    #[doc(hidden)]
+    pub fn ignores_phase(&self) -> bool {
+        self.phase == EnsemblePhase::Unknown
+            && is_application_check(&self.check)
+            && self.shape.starts_with('[')
     }
 }
 
 impl fmt::Display for Fingerprint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} ({}): {}", self.check, self.phase.word(), self.shape)
+        match self.ignores_phase() {
+            true => write!(f, "{}: {}", self.check, self.shape),
+            false => write!(f, "{} ({}): {}", self.check, self.phase.word(), self.shape),
+        }
     }
+}
+
+/// Whether `check` verifies an application. A program's property has the name `property:program`.
+fn is_application_check(check: &str) -> bool {
+    let names = [
+        "program",
+        "one-holder",
+        "no-holder",
+        "holders",
+        "fencing-tokens",
+        "assertions",
+        "sanitizers",
+    ];
+    names.contains(&check) || check.contains(':')
 }
 
 /// The ensemble's phase at `at_ms`, according to the timeline.

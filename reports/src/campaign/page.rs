@@ -172,7 +172,7 @@ fn failure_entry(failure: &Failure, page: &CampaignPage<'_>) -> Markup {
             h3.theirs { (visible(&failure.check)) }
             div.tags {
                 span { (visible(&failure.verdict)) " in " (runs) }
-                span { "phase: " (visible(&failure.phase)) }
+                @if let Some(phase) = super::phase_label(failure) { span { (visible(&phase)) } }
                 span { "fingerprint " (visible(&failure.fingerprint)) }
             }
             p.message.theirs { (visible(&format_message(&failure.message))) }

@@ -245,7 +245,7 @@ fn add_output(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
 
 /// Whether a line of a program's output looks like an error message, and not like a stack frame.
 pub(crate) fn names_error(line: &str) -> bool {
-    let is_frame = line.contains("\tat ");
+    let is_frame = line.contains("\tat ") || line.contains("    at ");
     let line = line.to_lowercase();
     !is_frame && ERROR_WORDS.iter().any(|word| line.contains(word))
 }

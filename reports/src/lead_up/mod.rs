@@ -7,6 +7,7 @@
 
 mod calls;
 mod facts;
+mod faults;
 mod host_events;
 mod nodes;
 mod replicas;
@@ -21,7 +22,7 @@ pub(crate) use host_events::names_error;
 use facts::Facts;
 use run::Run;
 use zabsim_types::internal::run::{RunReport, Violation};
-use zabsim_types::recording::Recording;
+use zabsim_types::recording::{FaultSpan, Recording};
 
 /// Renders the timeline and the state, each after an empty line. Returns an empty string if no
 /// recorded fact qualifies.
@@ -38,4 +39,21 @@ pub(crate) fn lead_up(
     nodes::add(&run, &subjects, &mut facts);
     replicas::add(&run, &subjects, &mut facts);
     facts.render()
+}
+
+/// Returns the programs that the violation concerns, and the earlier faults that reached them.
+pub(crate) fn relevant_faults<'a>(
+    report: &RunReport,
+    violation: &Violation,
+    recording: &'a Recording,
+) -> (Vec<String>, Vec<&'a FaultSpan>) {
+    let run = Run::new(report, violation, recording, ClientHistory::default());
+    let subjects = subjects::subjects(&run);
+    let faults = recording.faults.iter().filter(|fault| {
+        fault.since <= run.at && subjects.iter().any(|it| faults::reached(&run, fault, it))
+    });
+    (
+        subjects.iter().map(|it| it.name.into()).collect(),
+        faults.collect(),
+    )
 }

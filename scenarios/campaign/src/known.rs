@@ -1,6 +1,6 @@
 //! Decides which failures of a campaign are new, by comparing it with earlier campaigns.
 //!
-//! A failure is identified by its fingerprint. Campaigns older than schema 3 computed fingerprints
+//! A failure is identified by its fingerprint. Campaigns of earlier releases computed fingerprints
 //! differently, so this module recomputes the fingerprints of their failures. An old failure whose
 //! fingerprint cannot be recomputed is called *coarse*. A current failure that resembles a coarse
 //! one gets a note, but still counts as new.
@@ -15,6 +15,7 @@ use zabsim_format::internal::library::read_bounded;
 use zabsim_runner::internal::stored;
 use zabsim_types::campaign::{Failure, Summary};
 use zabsim_types::cause::Cause;
+use zabsim_types::fingerprint::EnsemblePhase;
 
 /// The maximum size of a summary, which needs a few kilobytes per failure.
 const BYTES_MAX: u64 = 64 << 20;
@@ -67,10 +68,6 @@ impl Known {
     /// Adds a failure of an earlier campaign. If its fingerprint is outdated, tries to recompute
     /// it, using the runs in `saved` if necessary.
     fn add(&mut self, failure: Failure, saved: &SavedRuns) {
-        if !failure.is_coarse() {
-            self.fingerprints.insert(failure.fingerprint);
-            return;
-        }
         let line = FailureLine {
             fingerprint: failure.fingerprint.clone(),
             check: failure.check.clone(),
@@ -83,7 +80,8 @@ impl Known {
             Some(line) => {
                 self.fingerprints.insert(line.fingerprint);
             }
-            None => self.coarse.push(failure),
+            None if failure.is_coarse() => self.coarse.push(failure),
+            None => _ = self.fingerprints.insert(failure.fingerprint),
         }
     }
 
@@ -120,7 +118,8 @@ impl Known {
 
 /// Whether `new` agrees with everything that is known of the coarse failure `old`.
 fn resembles(new: &Failure, old: &Failure) -> bool {
-    if (&new.check, &new.phase) != (&old.check, &old.phase) {
+    let has_other_phase = new.phase != old.phase && new.phase != EnsemblePhase::Unknown.word();
+    if new.check != old.check || has_other_phase {
         return false;
     }
     let Some(cause) = Cause::parse(&new.shape) else {

@@ -4,6 +4,7 @@
 //! run whose worker exits is `crashed`. Both are recorded like any other result, and a new worker
 //! takes over. A worker has a memory limit on Linux, and exits when its supervisor does.
 
+use super::files::is_saved;
 use super::journal::RunLine;
 use super::run_metrics::Measures;
 use super::seeds::Item;
@@ -194,7 +195,13 @@ pub(super) fn save(
         Outcome::Exited => Ok(Some(worker.diagnose_exit().message)),
         Outcome::TimedOut | Outcome::Stopped => {
             worker.kill();
-            Ok(Some("the run timed out".to_string()))
+            // The run's files are written before its stacks are collected.
+            let reason = if is_saved(dir) {
+                "only its stacks are missing"
+            } else {
+                "the run timed out\nhint: save it with --resume"
+            };
+            Ok(Some(reason.into()))
         }
     }
 }

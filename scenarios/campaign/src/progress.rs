@@ -129,10 +129,16 @@ fn status_line(totals: &Totals, rate_milli: u64, left_ms: u64) -> String {
         1 => "1 failure".to_string(),
         n => format!("{n} distinct failures"),
     };
+    let runs = totals.runs();
+    let (rate_milli, unit) = if rate_milli < 1_000 {
+        (rate_milli * 60, "min")
+    } else {
+        (rate_milli, "s")
+    };
     let left_s = left_ms.div_ceil(1_000);
     format!(
-        "{} runs ({}.{}/s), {} left; {}; {failures}; {reached} of {marks} marks",
-        totals.runs(),
+        "{runs} run{} ({}.{}/{unit}), {} left; {}; {failures}; {reached} of {marks} marks",
+        if runs == 1 { "" } else { "s" },
         rate_milli / 1_000,
         rate_milli % 1_000 / 100,
         match left_s {

@@ -235,6 +235,7 @@ fn to_attempt(
     Attempt::Shows(Box::new(FailingRun {
         preemptions: Vec::new(),
         aims: Vec::new(),
+        situation: Default::default(),
         violation: Violation {
             check: fingerprint.check.clone(),
             at_ms: candidate.plan.safety_us / 1_000,

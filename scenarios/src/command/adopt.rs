@@ -9,11 +9,12 @@ use zabsim_format::internal::format::{BYTES_MAX, Scenario};
 use zabsim_format::internal::library::{has_extension, read_bounded};
 use zabsim_reports::internal::in_words;
 use zabsim_runner::internal::run::shell_word;
-use zabsim_runner::internal::shrink::CAUSE_REMARK;
 use zabsim_runner::internal::shrink::{
     Attempt, FailingRun, Runner, Threads, comment, header_fingerprint, remarks,
 };
+use zabsim_runner::internal::shrink::{CAUSE_REMARK, SITUATION_REMARK, remark};
 use zabsim_runner::internal::stored::legacy_header_describes;
+use zabsim_runner::internal::verify::situation_comment;
 use zabsim_simulator::internal::parse_seed;
 use zabsim_support::atomic_file::replace;
 
@@ -67,6 +68,7 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     let FailingRun {
         fingerprint,
         violation,
+        situation,
         ..
     } = match attempt(&scenario, seed, output)? {
         Attempt::Shows(failure) => *failure,
@@ -101,8 +103,12 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     if let Some(about) = &arguments.about {
         scenario.plan.about.clone_from(about);
     }
+    let mut body = scenario.to_toml();
+    if remark(&remarks, SITUATION_REMARK).is_none() {
+        body.insert_str(0, &situation_comment(&situation));
+    }
     let regression = match remarks.is_empty() {
-        false => format!("{}{}", remarks, scenario.to_toml()),
+        false => remarks + &body,
         true => format!(
             "{}# Fingerprint {}.\n{}{}",
             comment(&format!(
@@ -112,9 +118,13 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
             )),
             fingerprint.id(),
             comment(&format!("{CAUSE_REMARK}{}.", fingerprint.shape)),
-            scenario.to_toml()
+            body
         ),
     };
+    // The programs were found, so this is the root of their project.
+    if !scenario.programs.is_empty() {
+        let _ = std::fs::create_dir_all(&arguments.into);
+    }
     let target = regression_path(&arguments.into, &scenario.plan.name)?;
     if target.exists() {
         let existing = read_bounded(&target, BYTES_MAX, "scenario")
@@ -135,9 +145,9 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     output.print(&format!(
         "Adopted    {}\n\
          Failure    {fingerprint}\n\
-         The scenario must pass once the bug is fixed. Run it with `cargo test -p zabsim-tests \
-         library::`.\n",
-        target.display()
+         The scenario must pass once the bug is fixed. Check that with `zabsim verify {}`.\n",
+        target.display(),
+        shell_word(&arguments.into)
     ));
     Ok(0)
 }

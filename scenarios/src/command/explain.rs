@@ -67,12 +67,14 @@ pub(super) fn explain(arguments: &Arguments, output: &mut Output<'_>) -> Result<
     ));
     if report.violation.is_some() && !saved.has_external_clients() && !saved.is_from_test() {
         output.print(&format!(
-            "Shrink     zabsim shrink {run}    minimal scenario with the same failure\n"
+            "Shrink     zabsim shrink {run}    minimal scenario with the same failure\n\
+             Verify     zabsim verify {run}    after a fix: run variations of the failure\n"
         ));
     }
     if saved.scenario.has_processes() {
         output.print(&format!(
-            "Debug      zabsim debug {run}     stacks, commands and debuggers at any time\n"
+            "Logs       zabsim logs {run}      the output of all hosts\n\
+             Debug      zabsim debug {run}     stacks, commands and debuggers at any time\n"
         ));
     }
     output.print(&format!("Reproduce  {}\n", typed(&report.reproduce)));

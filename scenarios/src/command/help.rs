@@ -3,15 +3,18 @@
 use clap::Command;
 
 /// The headings of `zabsim --help` with their commands, in display order.
-const GROUPS: [(&str, &[&str]); 5] = [
+const GROUPS: [(&str, &[&str]); 6] = [
     (
         "Run scenarios",
         &["init", "run", "campaign", "search", "merge", "list"],
     ),
     (
         "Debug a failure",
-        &["explain", "report", "shrink", "replay", "debug", "diff"],
+        &[
+            "explain", "logs", "report", "shrink", "replay", "debug", "diff",
+        ],
     ),
+    ("Check a fix", &["verify", "adopt"]),
     (
         "Test external clients and live ensembles",
         &[
@@ -19,7 +22,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
         ],
     ),
     ("Test a server implementation", &["compare", "conform"]),
-    ("Maintainer tools", &["adopt", "bugs", "explore"]),
+    ("Maintainer tools", &["bugs", "explore"]),
 ];
 
 /// Lists the subcommands under [`GROUPS`]. clap itself supports only one heading for them.

@@ -50,6 +50,7 @@ pub(super) struct Execution {
 
 impl Execution {
     pub(super) const ALLOWED: Execution = Execution { execute: true };
+    pub(super) const FORBIDDEN: Execution = Execution { execute: false };
 }
 
 /// The files that commands read from a saved run.

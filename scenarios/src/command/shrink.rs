@@ -155,14 +155,17 @@ fn format_summary(shrunk: &Shrunk, file: &Path, is_saved: bool) -> String {
         false => "Not saved  the existing file is smaller and has the same failure: ",
     };
     format!(
-        "Fails      {}, {}: {}\n\
+        "Fails      {}{}: {}\n\
          From       {}\n\
          To         {} ({minimal}, {} runs)\n\
          Fingerprint {}\n\
          {saved}{}\n\
          Reproduce  zabsim run {}\n",
         violation.check,
-        shrunk.fingerprint.phase.word(),
+        match shrunk.fingerprint.ignores_phase() {
+            true => String::new(),
+            false => format!(", {}", shrunk.fingerprint.phase.word()),
+        },
         in_words(violation),
         shrunk.origin.size,
         sizes(&shrunk.scenario),

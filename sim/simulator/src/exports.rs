@@ -48,6 +48,7 @@ pub use crate::simulator::hosts::{
     zookeeper::find_servers,
 };
 pub use crate::simulator::{Checkpoints, LAST_READS, put_in_order};
+pub use crate::spec::programs::readable_line;
 pub use crate::spec::programs::{
     COPIES_MAX, ClaimSpec, InvalidProgram, InvalidTarget, Lapse, ProgramSpec, RequiredHolder, WHAT,
     validate_fault_hosts, validate_host_targets, validate_programs,

@@ -5,6 +5,8 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.net.ConnectException;
 import java.net.Socket;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CyclicBarrier;
@@ -16,9 +18,11 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.RepeatedTest;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.api.parallel.Execution;
 import org.junit.jupiter.api.parallel.ExecutionMode;
 import zabsim.Host;
+import zabsim.Regressions;
 import zabsim.ZabsimCluster;
 import zabsim.ZabsimExtension;
 import zabsim.ZabsimTest;
@@ -73,6 +77,16 @@ class IntegrationTest {
         try (var server = new TestingServer(port); var client = connect(server)) {
             assertNull(client.checkExists().forPath("/kept"));
         }
+    }
+
+    @Test
+    void aRegressionFailsUntilItIsFixed(@TempDir Path directory) throws Exception {
+        String scenario = "name = 'bug'\nseed = 1\nduration = '1s'\n";
+        Files.writeString(directory.resolve("bug.toml"), scenario + "bugs = ['fear#5']");
+        var error = assertThrows(AssertionError.class, () -> Regressions.verify("" + directory));
+        assertTrue(error.getMessage().contains("NOT FIXED"), error.getMessage());
+        Files.writeString(directory.resolve("bug.toml"), scenario);
+        Regressions.verify(directory.toString());
     }
 
     private static CuratorFramework connect(TestingServer server) {

@@ -58,7 +58,12 @@ def test_the_guide_finds_reproduces_and_fixes_a_flawed_lock() -> None:
     run(*command, code=1, ZABSIM_SEED=seed)
     assert json.loads(report.read_text())["trace_hash"] == first["trace_hash"]
 
+    regression = f"def test_fixed(): zabsim.verify({explain[-1]!r})"
+    assert "NOT FIXED" in run_source(regression, "test_it.py", code=1)
+    Path("test_it.py").unlink()
+
     Path("test_lock.py").write_text(re.sub(r".*# Bug.*\n", "", source))
+    run("zabsim", "verify", explain[-1], "--runs=2", code=0)
     run("pytest", code=0, ZABSIM_SEEDS=f"1..{max(int(seed), int(os.environ['FIXED_SEEDS']))}")
 
 

@@ -1,6 +1,8 @@
-//! Finds the error in the last lines that a failed program printed, so that different crashes of
+//! Finds the reason in the last lines that a failed program printed, so that different crashes of
 //! one program get different fingerprints while the same crash gets the same one in every seed.
 
+use super::normalization::{normalized, without_colors};
+use super::stack_frames::Frame;
 use crate::Time;
 use std::collections::VecDeque;
 
@@ -21,6 +23,9 @@ const CHARS_MAX: usize = 300;
 /// A line that contains one of these words, in any letter case, is treated as an error message.
 const ERROR_WORDS: [&str; 6] = ["error", "exception", "panic", "fatal", "assert", "abort"];
 
+/// The log levels of lines that do not explain an exit, even if they mention an error.
+const MINOR_LEVELS: [&str; 5] = ["TRACE", "DEBUG", "INFO", "WARN", "WARNING"];
+
 /// The last lines that a program printed since it started.
 #[derive(Clone, Debug, Default)]
 pub struct LastOutput {
@@ -39,44 +44,107 @@ impl LastOutput {
         self.stderr.push(at, line);
     }
 
-    /// The normalized error of a program that ended at `end`. It is empty if the program printed no
-    /// candidate line.
-    ///
-    /// The error consists of the last line that names an error and the last line of the same
-    /// stream. Recent lines are preferred to older ones, and within each age range stderr is
-    /// preferred to stdout. If no line names an error, the error is the last recent line, or else
-    /// the last line of stderr.
+    /// The error of a program that ended at `end`, with its first application frame, and without the
+    /// parts that vary between seeds. It is empty if the program printed no candidate line.
     pub fn error(&self, end: Time) -> String {
-        let streams = [&self.stderr, &self.stdout];
-        let find_error = |window_us| {
-            streams.iter().find_map(|stream| {
-                let lines = stream.recent(end, window_us);
-                let at = lines.iter().rposition(|line| names_error(line))?;
-                Some(match &lines[at..] {
-                    [error, .., last] => format!("{error} | {last}"),
-                    _ => lines[at].clone(),
-                })
-            })
-        };
-        find_error(RECENT_WINDOW_US)
-            .or_else(|| find_error(SHUTDOWN_WINDOW_US))
-            .or_else(|| {
-                streams
-                    .iter()
-                    .find_map(|stream| stream.recent(end, RECENT_WINDOW_US).pop())
-            })
-            .or_else(|| self.stderr.lines.back().map(Line::normalized))
-            .unwrap_or_default()
+        let lines = self.select(end).into_iter().map(|line| match &line.frame {
+            Some(frame) => format!("{} @ {}", normalized(&line.text), normalized(&frame.text)),
+            None => normalized(&line.text),
+        });
+        lines.collect::<Vec<_>>().join(" | ")
     }
+
+    /// The lines of [`Self::error`] as the program printed them, or `None` if there are none.
+    #[doc(hidden)]
+    pub fn reason(&self, end: Time) -> Option<String> {
+        let lines = self.select(end).into_iter().map(|line| line.text.clone());
+        lines.reduce(|first, last| format!("{first} … {last}"))
+    }
+
+    /// Returns the most telling line, and the last line of its stream if that may add to it.
+    fn select(&self, end: Time) -> Vec<&Line> {
+        // Among equal candidates, the last one wins.
+        let streams = [&self.stdout, &self.stderr].into_iter();
+        let lines =
+            streams.flat_map(|it| it.fatal.iter().chain(&it.lines).map(move |line| (it, line)));
+        let ranked = lines.filter_map(|(stream, line)| {
+            let is_recent = line.at.plus(RECENT_WINDOW_US) >= end;
+            let is_in_shutdown = line.at.plus(SHUTDOWN_WINDOW_US) >= end;
+            let tier = match line.kind {
+                Kind::GoPanic | Kind::MainException => 5,
+                Kind::GoTest => 4,
+                Kind::Uncaught | Kind::Error if is_recent => 3,
+                Kind::Uncaught | Kind::Error if is_in_shutdown => 2,
+                _ if is_recent => 1,
+                _ => return None,
+            };
+            let is_stderr = std::ptr::eq(stream, &self.stderr);
+            Some(((tier, line.kind, is_stderr), stream, line))
+        });
+        let Some((_, stream, line)) = ranked.max_by_key(|(rank, ..)| *rank) else {
+            return Vec::from_iter(self.stderr.lines.back());
+        };
+        let last = stream.lines.iter().rfind(|it| it.kind > Kind::Minor);
+        let adds = |last: &&Line| line.kind == Kind::Error && !std::ptr::eq(*last, line);
+        [line].into_iter().chain(last.filter(adds)).collect()
+    }
+}
+
+/// How strongly a line explains an exit.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+enum Kind {
+    /// A log line with one of [`MINOR_LEVELS`], or the exception that it reports.
+    Minor,
+    Plain,
+    /// A line with one of [`ERROR_WORDS`].
+    Error,
+    /// A Python traceback, a Rust panic, or an exception that ended a Java thread.
+    Uncaught,
+    /// A failed Go test, with its last message.
+    GoTest,
+    /// The exception that ended Java's main thread.
+    MainException,
+    GoPanic,
+}
+
+impl Kind {
+    fn of(line: &str) -> Kind {
+        let mut words = line
+            .split(|c: char| !c.is_ascii_alphabetic())
+            .filter(|it| !it.is_empty())
+            .take(8);
+        let level = words.find(|it| MINOR_LEVELS.contains(it) || ["ERROR", "FATAL"].contains(it));
+        let lowercase = line.to_lowercase();
+        match line {
+            _ if line.starts_with("panic: ") || line.starts_with("fatal error: ") => Kind::GoPanic,
+            _ if line.starts_with("--- FAIL: ") => Kind::GoTest,
+            _ if line.starts_with("Exception in thread \"main\"") => Kind::MainException,
+            _ if line.starts_with("Exception in thread \"") || is_rust_panic(line) => {
+                Kind::Uncaught
+            }
+            _ if level.is_some_and(|it| MINOR_LEVELS.contains(&it)) => Kind::Minor,
+            _ if ERROR_WORDS.iter().any(|word| lowercase.contains(word)) => Kind::Error,
+            _ => Kind::Plain,
+        }
+    }
+}
+
+fn is_rust_panic(line: &str) -> bool {
+    line.starts_with("thread '") && line.contains(" panicked at ")
 }
 
 /// The last lines of stdout or stderr.
 #[derive(Clone, Debug, Default)]
 struct Stream {
     lines: VecDeque<Line>,
-    /// The innermost frame of the Python traceback that is being read. Python prints the traceback
-    /// before the error message.
-    traceback: Option<String>,
+    /// The last line that dropped out of `lines` although it decides the exit status.
+    fatal: Option<Line>,
+    /// The best frame of the Python traceback that is being read, which precedes its message.
+    traceback: Option<Frame>,
+    /// Whether the next indented line is the source statement of `traceback`.
+    awaits_statement: bool,
+    /// The last message of the running Go test. With `-v`, it precedes the test's result.
+    test_message: Option<String>,
 }
 
 /// A line of output, with the time at which it was printed.
@@ -84,171 +152,129 @@ struct Stream {
 struct Line {
     at: Time,
     text: String,
-    /// The innermost stack frame, if the line has a stack trace. It distinguishes errors that have
-    /// no message, such as two failed assertions.
-    frame: Option<String>,
+    kind: Kind,
+    /// The innermost application frame of the line's stack trace, or else its innermost frame. It
+    /// distinguishes errors that have no message, such as two failed assertions.
+    frame: Option<Frame>,
 }
 
 impl Line {
-    fn normalized(&self) -> String {
-        match &self.frame {
-            Some(frame) => normalized(&format!("{} @ {frame}", self.text)),
-            None => normalized(&self.text),
+    /// Adds a frame that is further out than the earlier ones.
+    fn add_frame(&mut self, frame: Frame) {
+        if self
+            .frame
+            .as_ref()
+            .is_none_or(|it| frame.is_own && !it.is_own)
+        {
+            self.frame = Some(frame);
         }
     }
 }
 
 impl Stream {
     fn push(&mut self, at: Time, line: &str) {
-        let text: String = line.trim().chars().take(CHARS_MAX).collect();
+        let line = without_colors(&line.chars().take(CHARS_MAX).collect::<String>());
+        let (text, is_indented) = (line.trim(), line.starts_with([' ', '\t']));
         // Skip the note about `RUST_BACKTRACE`, which ends every Rust panic and identifies nothing.
-        if text.is_empty() || text.starts_with("note: run with") {
+        if text.is_empty()
+            || text.starts_with("note: run with")
+            || self.continues_panic(text)
+            || is_indented && self.take_detail(text)
+        {
             return;
         }
-        if line.starts_with([' ', '\t']) && (self.take_frame(&text) || !names_error(&text)) {
-            return;
+        let mut line = Line {
+            at,
+            text: text.into(),
+            kind: Kind::of(text),
+            frame: self.traceback.take(),
+        };
+        let previous = self.lines.back().filter(|it| it.at == at).map(|it| it.kind);
+        match line.kind {
+            Kind::Minor | Kind::Plain if is_indented => return,
+            Kind::GoTest => {
+                line.text = text["--- ".len()..]
+                    .split(" (")
+                    .next()
+                    .unwrap_or(text)
+                    .into();
+                line.text
+                    .extend(self.test_message.iter().map(|it| format!(" at {it}")));
+            }
+            _ if line.frame.is_some() => line.kind = Kind::Uncaught,
+            // A logger prints its exception in the same write.
+            Kind::Error if previous == Some(Kind::Minor) && text.contains("Exception") => {
+                line.kind = Kind::Minor
+            }
+            _ if text.starts_with("=== RUN") => self.test_message = None,
+            _ => {}
         }
         if self.lines.len() == LINES_MAX {
-            self.lines.pop_front();
+            self.fatal = self
+                .lines
+                .pop_front()
+                .filter(|it| it.kind >= Kind::GoTest)
+                .or(self.fatal.take());
         }
-        let frame = self.traceback.take();
-        self.lines.push_back(Line { at, text, frame });
+        self.lines.push_back(line);
     }
 
-    /// Consumes an indented line if it is part of a stack trace, and returns whether it was.
-    fn take_frame(&mut self, text: &str) -> bool {
-        if text.starts_with("File \"") {
-            let function = text.rsplit_once(", in ").map_or("", |(_, name)| name);
-            self.traceback = Some(function.to_owned());
-        } else if let Some(frame) = &mut self.traceback {
-            // Python prints the source statement below each frame. Keep only the statement's first
-            // line. A colon in `frame` shows that this line is already there.
-            if !frame.contains(':') {
-                *frame = format!("{frame}: {text}");
+    /// Consumes a line if it is the message of a Rust panic or follows a Go panic, and returns
+    /// whether it did.
+    fn continues_panic(&mut self, text: &str) -> bool {
+        match self.lines.back_mut() {
+            Some(line) if is_rust_panic(&line.text) && line.text.ends_with(':') => {
+                line.text.extend([" ", text.trim_end_matches(':')]);
+                true
             }
-        } else if let Some(frame) = text.strip_prefix("at ") {
-            // The JVM and Node.js print the innermost frame first.
-            if let Some(line) = self.lines.back_mut() {
-                line.frame.get_or_insert_with(|| frame.to_owned());
+            Some(line) if line.kind == Kind::GoPanic => {
+                Frame::of_go(text)
+                    .map(|frame| line.add_frame(frame))
+                    .is_some()
+                    || ["goroutine ", "[signal ", "panic: "]
+                        .iter()
+                        .any(|it| text.starts_with(it))
+            }
+            _ => false,
+        }
+    }
+
+    /// Consumes an indented line if it is part of a stack trace or a Go test's message, and returns
+    /// whether it was.
+    fn take_detail(&mut self, text: &str) -> bool {
+        let location = text.split(": ").next().unwrap_or(text);
+        if let Some(frame) = Frame::of_python(text) {
+            // Python prints the innermost frame last.
+            self.awaits_statement =
+                frame.is_own || self.traceback.as_ref().is_none_or(|it| !it.is_own);
+            if self.awaits_statement {
+                self.traceback = Some(frame);
+            }
+        } else if let Some(frame) = &mut self.traceback {
+            if std::mem::take(&mut self.awaits_statement) {
+                frame.text.extend([": ", text]);
+            }
+        } else if let (Some(frame), Some(line)) = (Frame::of_jvm(text), self.lines.back_mut()) {
+            // A Rust panic already names its source line.
+            if !is_rust_panic(&line.text) {
+                line.add_frame(frame);
+            }
+        } else if location.contains(".go:") && !location.contains(['/', ' ']) {
+            match self.lines.back_mut().filter(|it| it.kind == Kind::GoTest) {
+                Some(line) => {
+                    line.text
+                        .truncate(line.text.find(" at ").unwrap_or(line.text.len()));
+                    line.text.extend([" at ", text]);
+                }
+                None => self.test_message = Some(text.into()),
             }
         } else {
             // Go's frames start with a path, and Rust's with an index.
-            let index = text.split_once(": ").map(|(index, _)| index.parse::<u32>());
-            return text.starts_with('/') || matches!(index, Some(Ok(_)));
+            return text.starts_with('/') || location.parse::<u32>().is_ok();
         }
         true
-    }
-
-    /// The normalized lines that are at most `window_us` old at `end`.
-    fn recent(&self, end: Time, window_us: u64) -> Vec<String> {
-        let recent = self
-            .lines
-            .iter()
-            .filter(|line| line.at.plus(window_us) >= end);
-        recent.map(Line::normalized).collect()
-    }
-}
-
-fn names_error(line: &str) -> bool {
-    let line = line.to_lowercase();
-    ERROR_WORDS.iter().any(|word| line.contains(word))
-}
-
-/// The line without colors, directories, numbers, times and IDs.
-fn normalized(line: &str) -> String {
-    // Remove the ANSI escape sequences, each of which ends at its first letter.
-    let mut parts = line.split("\x1b[");
-    let mut plain = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        let text = part.split_once(|c: char| c.is_ascii_alphabetic());
-        plain.push_str(text.map_or("", |(_, text)| text));
-    }
-    let is_token = |c: char| c.is_alphanumeric() || "-_/".contains(c);
-    let mut out = String::new();
-    for piece in plain.split_inclusive(|c| !is_token(c)) {
-        let (token, delimiter) = piece.split_at(piece.trim_end_matches(|c| !is_token(c)).len());
-        // Keep only the last component of a path. A period ends a token, so `/home/a/.venv/b`
-        // counts as two paths.
-        let token = match token.starts_with('/') {
-            true => token.rsplit('/').next().unwrap_or(token),
-            false => token,
-        };
-        // Keep a name such as `Utf8Error`, although it contains a digit.
-        let is_type_name = token.starts_with(char::is_uppercase)
-            && token.chars().all(char::is_alphanumeric)
-            && token.contains(char::is_lowercase);
-        match token.contains(|c: char| c.is_ascii_digit()) && !is_type_name {
-            true => out.push('#'),
-            false => out.push_str(token),
-        }
-        out.push_str(delimiter);
-    }
-    out.split_whitespace().collect::<Vec<_>>().join(" ")
-}
-
-/// The name of a program or client without its trailing number: `app` for `app-2`, `client` for
-/// `client 3`.
-pub fn without_copy_number(name: &str) -> &str {
-    let stem = name.trim_end_matches(|c: char| c.is_ascii_digit());
-    match stem.len() < name.len() {
-        true => stem.strip_suffix(['-', ' ']).unwrap_or(stem),
-        false => name,
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn error(stderr: &str) -> String {
-        let mut output = LastOutput::default();
-        for line in stderr.lines() {
-            output.stderr(Time::ZERO, line);
-        }
-        output.error(Time::ZERO)
-    }
-
-    #[test]
-    fn the_error_is_found_in_the_stack_traces_of_common_languages() {
-        for (stderr, expected) in [
-            (
-                "Traceback (most recent call last):\n  File \"a.py\", line 3, in f\n    x[k]\n    ~^^^\nKeyError: 'owner'",
-                "KeyError: 'owner' @ f: x[k]",
-            ),
-            (
-                "Exception in thread \"main\" java.io.IOException: full\n\tat A.main(A.java:3)",
-                "Exception in thread \"main\" java.io.IOException: full @ A.main(A.java:#)",
-            ),
-            (
-                "thread 'main' panicked at a.rs:3:5:\nno owner\nnote: run with `RUST_BACKTRACE=1`",
-                "thread 'main' panicked at a.rs:#:#: | no owner",
-            ),
-            (
-                "panic: no owner\n\ngoroutine 1 [running]:\nmain.main()\n\t/src/a.go:5",
-                "panic: no owner | main.main()",
-            ),
-            ("starting\nno owner", "no owner"),
-            ("", ""),
-        ] {
-            assert_eq!(error(stderr), expected);
-        }
-    }
-
-    #[test]
-    fn what_varies_between_seeds_is_removed() {
-        assert_eq!(
-            error("12:00:01 \x1b[31mUtf8Error\x1b[0m: session 0x1a at /tmp/a1/lock-0007"),
-            error("9:13:59 Utf8Error: session 0x2ffb at /var/b/lock-0012")
-        );
-        assert_ne!(error("Utf8Error"), error("Base64Error"));
-    }
-
-    #[test]
-    fn an_old_warning_does_not_hide_a_recent_error_on_stdout() {
-        let mut output = LastOutput::default();
-        output.stderr(Time::ZERO, "deprecated option");
-        output.stdout(Time::from_ms(5_000), "FATAL no owner");
-        assert_eq!(output.error(Time::from_ms(5_000)), "FATAL no owner");
-        assert_eq!(output.error(Time::from_ms(16_000)), "deprecated option");
-    }
-}
+mod tests;

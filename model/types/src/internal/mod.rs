@@ -9,6 +9,7 @@ pub mod insights;
 pub mod released;
 pub mod write_error;
 
+pub use crate::cause::normalization::normalized;
 pub use crate::fault_labels::{RANDOM_PREFIX, implies_generated};
 
 /// The engine's report of a run.

@@ -1,4 +1,4 @@
-//! Recomputes the fingerprints of failures in journals older than schema 3.
+//! Recomputes the fingerprints of failures in the journals of earlier releases.
 //!
 //! A fingerprint identifies a kind of failure. It can usually be recomputed from the failure's
 //! message. For a failed program, the saved run is needed too. If recomputing is impossible, the
@@ -20,7 +20,6 @@ use zabsim_format::internal::library::read_bounded;
 use zabsim_model::intake::json;
 use zabsim_reports::internal::RUN_BYTES_MAX;
 use zabsim_runner::internal::stored;
-use zabsim_types::cause::Cause;
 use zabsim_types::fingerprint::EnsemblePhase;
 use zabsim_types::internal::run::RunReport;
 
@@ -68,20 +67,25 @@ impl SavedRuns {
         seed: &str,
         identity: &str,
     ) -> Option<FailureLine> {
-        let is_current = Cause::parse(&failure.shape).is_some();
-        if is_current {
+        let phase = EnsemblePhase::from_word(&failure.phase);
+        let from_shape =
+            stored::fingerprint_of_shape(&failure.check, (&failure.shape, &failure.message), phase);
+        // An application's failure has a phase only in the journal of an earlier release.
+        if from_shape.as_ref().is_some_and(|it| it.phase == phase) {
             return None;
         }
-        let phase = EnsemblePhase::from_word(&failure.phase);
         let from_report = || {
             let key = format!("{seed}-{}", identity.get(..IDENTITY_DIGITS)?);
             let dir = self.dirs_by_run_key.get(&key)?;
             let report = read_report(dir)?;
-            let is_this_failure = report.fingerprint()?.id() == failure.fingerprint;
+            let is_this_failure = report.fingerprint()?.shape == failure.shape;
             stored::fingerprint_of_report(&report).filter(|_| is_this_failure)
         };
-        let fingerprint = stored::fingerprint_of_message(&failure.check, &failure.message, phase);
-        let fingerprint = fingerprint.or_else(from_report)?;
+        let fingerprint = match from_shape {
+            Some(from_shape) => from_report().unwrap_or(from_shape),
+            None => stored::fingerprint_of_message(&failure.check, &failure.message, phase)
+                .or_else(from_report)?,
+        };
         Some(failure_of(fingerprint, failure.message.clone()))
     }
 }

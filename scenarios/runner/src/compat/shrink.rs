@@ -62,6 +62,7 @@ impl Released for Shrunk {
             violation: self.violation.clone(),
             origin: self.origin.clone(),
             runs: self.runs,
+            situation: Default::default(),
             state: self.state,
         }
     }

@@ -4,6 +4,19 @@
 /// The prefix of the comment that gives the failure's cause. Older files lack that comment.
 pub const CAUSE_REMARK: &str = "Cause ";
 
+/// The prefix of the comment that gives the failure's situation as JSON. Older files lack it.
+pub const SITUATION_REMARK: &str = "Situation ";
+
+/// Returns the rest of the leading comment that starts with `prefix`, without its final period.
+pub fn remark<'a>(text: &'a str, prefix: &str) -> Option<&'a str> {
+    remarks(text).find_map(|line| {
+        line.trim_end()
+            .strip_prefix("# ")?
+            .strip_prefix(prefix)?
+            .strip_suffix('.')
+    })
+}
+
 /// Returns the comment lines at the start of a scenario file.
 pub fn remarks(text: &str) -> impl Iterator<Item = &str> {
     text.lines().take_while(|line| line.starts_with('#'))

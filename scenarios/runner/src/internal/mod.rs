@@ -8,4 +8,5 @@ pub mod run;
 pub mod saved_recording;
 pub mod shrink;
 pub mod stored;
+pub mod verify;
 pub mod version;

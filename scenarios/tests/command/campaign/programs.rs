@@ -3,8 +3,21 @@
 mod checkpoints;
 mod fingerprints;
 mod properties;
+mod reasons;
+mod verification;
 
 use super::*;
+
+impl TestDir {
+    fn write_file(&self, name: &str, text: &str) {
+        fs::write(self.path(name), text).expect("the file is writable");
+    }
+
+    /// Runs the command, asserts its exit code, and returns its stdout.
+    fn printed(&self, code: i32, arguments: &str) -> String {
+        String::from_utf8_lossy(&self.assert_exit(code, arguments).stdout).into_owned()
+    }
+}
 
 /// A scenario in which the copies of a program lead one after another. Their terms overlap only if
 /// a fault delays the first copy.

@@ -17,9 +17,10 @@ from typing import Any
 
 from .failure import commands
 from .host import Host
+from .regressions import verify
 from .simulation import simulate
 
-__all__ = ["Ensemble", "Host", "Refused", "Violation", "command", "simulate"]
+__all__ = ["Ensemble", "Host", "Refused", "Violation", "command", "simulate", "verify"]
 
 # The shell removes the saved run even if the test process is killed. It keeps a run that failed or
 # that `Ensemble.keep_run` has marked.

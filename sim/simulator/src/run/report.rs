@@ -115,11 +115,7 @@ pub(super) fn conclude(mut simulator: Simulator, ending: Ending, started: Instan
             Some(violation_of("liveness", at_ms, diagnosis)),
         ),
         (None, Ending::Finished { .. } | Ending::LivenessWaived(_)) => {
-            match simulator
-                .failed_program()
-                .filter(|(_, (failure, _))| !simulator.has_deadlock_by(failure.at_ms))
-                .or_else(|| simulator.unmet_program())
-            {
+            match simulator.first_program_failure() {
                 Some((verdict, violation)) => (verdict, Some(violation)),
                 None if undecided.is_some() => (Verdict::Undecided, undecided),
                 None => (Verdict::Pass, None),

@@ -161,6 +161,11 @@ pub(crate) fn regex(pattern: &str) -> Regex {
     super::limits::compiled(pattern).expect("the pattern was validated")
 }
 
+/// Returns a printed line without colors, and with spaces for its tabs.
+pub fn readable_line(line: &str) -> String {
+    zabsim_types::visible::expand_tabs(&without_escapes(line))
+}
+
 /// Removes ANSI escape sequences (ECMA-48) from a line.
 pub(crate) fn without_escapes(line: &str) -> Cow<'_, str> {
     static ESCAPES: LazyLock<Regex> = LazyLock::new(|| {

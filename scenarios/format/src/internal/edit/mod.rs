@@ -3,4 +3,5 @@
 
 pub(crate) mod hosts;
 pub mod remove;
+pub mod vary;
 pub mod visit;

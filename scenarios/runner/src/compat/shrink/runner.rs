@@ -47,6 +47,7 @@ impl Released for Attempt {
                 history: run.history,
                 preemptions: Vec::new(),
                 aims: Vec::new(),
+                situation: Default::default(),
             })),
             Attempt::Otherwise(unmet) => engine::Attempt::Otherwise(unmet),
             Attempt::NoRun => engine::Attempt::NoRun,

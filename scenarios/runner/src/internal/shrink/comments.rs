@@ -2,9 +2,10 @@
 //! those comments back.
 
 use super::{Shrunk, State};
-use crate::internal::header::{CAUSE_REMARK, remarks};
+use crate::internal::header::{CAUSE_REMARK, remark};
 use crate::internal::run::display_seed;
 use crate::internal::run::fingerprint::EnsemblePhase;
+use crate::internal::verify::situation_comment;
 use zabsim_format::internal::format::{Expect, Scenario};
 use zabsim_reports::internal::{in_words, visible};
 
@@ -27,6 +28,10 @@ pub fn text(shrunk: &Shrunk) -> String {
     let (violation, origin) = (&shrunk.violation, &shrunk.origin);
     let (check, phase) = (&violation.check, shrunk.fingerprint.phase);
     let headline = match phase {
+        _ if shrunk.fingerprint.ignores_phase() => format!(
+            "Reproduces a violation of {check}, {} ms into the run",
+            violation.at_ms
+        ),
         EnsemblePhase::Unknown => format!("Reproduces a run that ended without a report ({check})"),
         _ => format!(
             "Reproduces a violation of {check}, {} ms into the run ({})",
@@ -56,7 +61,7 @@ pub fn text(shrunk: &Shrunk) -> String {
             super::SEEDS,
             match (shrunk.scenario.workloads.is_empty(), phase) {
                 (true, _) => "",
-                (false, EnsemblePhase::Unknown) =>
+                (false, EnsemblePhase::Unknown) if !shrunk.fingerprint.ignores_phase() =>
                     "; the workload remains because the run left no history",
                 (false, _) => "; neither does replacing the workload with explicit operations",
             }
@@ -64,6 +69,7 @@ pub fn text(shrunk: &Shrunk) -> String {
         State::Spent => "May not be minimal: the budget of runs was exhausted.".into(),
         State::UnderWay => format!("{UNFINISHED}the search is in progress or was interrupted."),
     });
+    out += &situation_comment(&shrunk.situation);
     let mut scenario = shrunk.scenario.clone();
     scenario.plan.name = name(shrunk);
     scenario.plan.about = about_text(shrunk);
@@ -80,7 +86,7 @@ pub fn text(shrunk: &Shrunk) -> String {
 
 /// Returns the fingerprint named in the leading comments, if any.
 pub fn header_fingerprint(text: &str) -> Option<&str> {
-    remarks(text).find_map(|line| line.strip_prefix("# Fingerprint ")?.strip_suffix('.'))
+    remark(text, "Fingerprint ")
 }
 
 /// The maximum length of the violation message in a comment. Longer messages, such as a list of all

@@ -46,6 +46,7 @@
 //! - Explicit operations come from the history of the last run. They do not capture everything that
 //!   a recipe does, so if a recipe check fails, the workload may stay and be reduced instead.
 
+mod aims;
 mod branching;
 mod comments;
 mod expectations;
@@ -59,7 +60,7 @@ mod simplify;
 #[cfg(test)]
 mod tests;
 
-pub use crate::internal::header::{CAUSE_REMARK, remarks};
+pub use crate::internal::header::{CAUSE_REMARK, SITUATION_REMARK, remark, remarks};
 pub use comments::comment;
 pub use comments::{header_fingerprint, name, sizes, text};
 pub use first_failing::SEEDS;
@@ -68,6 +69,7 @@ pub use output_file::{is_final, is_minimal};
 pub use runner::{Attempt, FailingRun, Runner, Threads, attempt};
 
 use crate::internal::run::fingerprint::Fingerprint;
+use crate::internal::verify::Situation;
 use first_failing::{FailingCandidate, Search};
 use simplify::Simplification;
 use std::cell::RefCell;
@@ -120,6 +122,8 @@ pub struct Shrunk {
     pub fingerprint: Fingerprint,
     /// The violation in the shrunk scenario's run.
     pub violation: Violation,
+    /// The conditions under which that run failed.
+    pub situation: Situation,
     /// The run that shrinking started from.
     pub origin: Origin,
     /// The number of runs used so far.
@@ -243,6 +247,7 @@ pub fn shrink(
     };
     let shrunk = Shrunk {
         violation: failure.violation,
+        situation: failure.situation,
         scenario: Scenario {
             seed: Some(seed),
             ..generated
@@ -303,22 +308,6 @@ struct Shrinker<'a> {
 }
 
 impl Shrinker<'_> {
-    /// Tries to keep only the last aimed faults before the violation of the `original` run, which
-    /// usually cause it. Runs with programs are expensive, so each candidate gets one seed.
-    fn remove_aims(&mut self, original: &FailingRun) {
-        let aims = &original.aims;
-        let end = aims.partition_point(|(at, _)| at.as_ms() <= original.violation.at_ms);
-        let counts = [1, 2, 4].into_iter().filter(|count| *count < end);
-        let mut candidates = Vec::from_iter(counts.chain([end]).map(|count| {
-            let removed = aims[..end - count].iter().chain(&aims[end..]);
-            remove::without_aims(&self.best.scenario, removed.map(|(_, aim)| aim))
-        }));
-        candidates.retain(|candidate| self.is_worth_trying(candidate));
-        if let Some(found) = self.search.first_failing(&candidates, self.best.seed, 1) {
-            self.accept(candidates.swap_remove(found.index), found);
-        }
-    }
-
     /// Runs the whole search, and leaves the result in `self.best`. `has_checkpoints` specifies
     /// whether runs are cheaper if they share their beginning.
     fn shrink(&mut self, has_checkpoints: bool) {
@@ -408,17 +397,12 @@ impl Shrinker<'_> {
             return;
         }
         let listed = |all| preemptions::with_listed(&self.best.scenario, all);
-        let mut candidates = vec![listed(&[]), listed(&self.preemptions)];
-        candidates.retain(|candidate| self.is_worth_trying(candidate));
-        for seeds in [1, SEEDS_FOR_SIMPLER] {
-            if let Some(found) = self
-                .search
-                .first_failing(&candidates, self.best.seed, seeds)
-            {
-                self.accept(candidates.swap_remove(found.index), found);
-                // Few of them matter, and the same seed is the most likely to fail again.
-                return self.remove_chunks(|_| 1, preemptions::count, preemptions::without);
-            }
+        let candidates = vec![listed(&[]), listed(&self.preemptions)];
+        if self.accept_first(candidates.clone(), 1)
+            || self.accept_first(candidates, SEEDS_FOR_SIMPLER)
+        {
+            // Few of them matter, and the same seed is the most likely to fail again.
+            self.remove_chunks(|_| 1, preemptions::count, preemptions::without);
         }
     }
 
@@ -565,6 +549,18 @@ impl Shrinker<'_> {
         found_any
     }
 
+    /// Accepts the first of `candidates` that fails with one of `seeds` seeds. Returns whether there
+    /// is one.
+    fn accept_first(&mut self, mut candidates: Vec<Scenario>, seeds: u64) -> bool {
+        candidates.retain(|candidate| self.is_worth_trying(candidate));
+        let found = self
+            .search
+            .first_failing(&candidates, self.best.seed, seeds);
+        found
+            .map(|found| self.accept(candidates.swap_remove(found.index), found))
+            .is_some()
+    }
+
     /// Whether the candidate is valid and differs from the best scenario.
     fn is_worth_trying(&self, candidate: &Scenario) -> bool {
         let (new, old) = (candidate, &self.best.scenario);
@@ -580,6 +576,7 @@ impl Shrinker<'_> {
         self.best.scenario.seed = Some(found.seed);
         self.best.seed = found.seed;
         self.best.violation = found.failure.violation;
+        self.best.situation = found.failure.situation;
         self.best.runs = self.search.runs;
         (self.history, self.preemptions) = (found.failure.history, found.failure.preemptions);
         if !(self.on_improved)(&self.best) {

@@ -4,6 +4,7 @@
 use crate::internal::run::expectations::EXPECTATION;
 use crate::internal::run::fingerprint::Fingerprint;
 use crate::internal::run::{RunSettings, run_as};
+use crate::internal::verify::{Situation, situation_of_failure};
 use serde::{Deserialize, Serialize};
 use zabsim_format::internal::format::Scenario;
 use zabsim_simulator::internal::spec::Aim;
@@ -76,6 +77,8 @@ pub struct FailingRun {
     pub preemptions: Vec<(String, Preemption)>,
     /// The aimed faults, each with the time at which the run chose it.
     pub aims: Vec<(Time, Aim)>,
+    /// The conditions under which the run failed.
+    pub situation: Situation,
 }
 
 /// Runs `candidate` with `seed` in the current process. See [`Runner::attempt`].
@@ -90,7 +93,7 @@ pub fn attempt(
         ..RunSettings::default()
     };
     let finished = run_as(candidate, &candidate.plan.name, seed, settings);
-    let report = finished.report;
+    let report = &finished.report;
     // Do not shrink a run that failed only because something did not happen, such as a coverage
     // mark or an expected violation. Even an empty scenario would fail in the same way, so the
     // result would show nothing.
@@ -101,7 +104,7 @@ pub fn attempt(
     let fingerprint = report
         .fingerprint()
         .filter(|found| !is_absence(&found.check));
-    let Some((fingerprint, violation)) = fingerprint.zip(report.violation) else {
+    let Some((fingerprint, violation)) = fingerprint.zip(report.violation.clone()) else {
         let unmet = (!report.unmet.is_empty()).then(|| report.unmet.join("; "));
         return Attempt::Otherwise(unmet);
     };
@@ -112,6 +115,7 @@ pub fn attempt(
     let preemptions =
         entries.filter_map(|entry| Some((entry.who.clone(), entry.preemption()?.clone())));
     let preemptions = preemptions.filter(|(_, it)| it.random.is_some()).collect();
+    let situation = situation_of_failure(&finished);
     let mut history = match finished.generated.workloads.is_empty() {
         true => Vec::new(),
         false => finished.history,
@@ -128,6 +132,7 @@ pub fn attempt(
         violation,
         history,
         preemptions,
+        situation,
     }))
 }
 

@@ -1,16 +1,17 @@
-//! Recomputes the fingerprints of failures that were stored before violations had codes. A
+//! Recomputes the fingerprints of failures that earlier releases stored, some without codes. A
 //! fingerprint identifies a failure independently of the seed. A recomputed one equals the
 //! fingerprint that this build gives the same failure.
 //!
 //! This is the only place where the message of a violation is parsed for a fingerprint. The
 //! patterns in `messages.tsv` describe stored data and are independent of the current wording.
 
-use crate::internal::header::{CAUSE_REMARK, remarks};
+use crate::internal::header::{CAUSE_REMARK, remark, remarks};
 use regex::Regex;
 use std::sync::{LazyLock, OnceLock};
 use zabsim_types::Time;
 use zabsim_types::cause::{Cause, Diagnosis, LastOutput, without_copy_number};
 use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
+use zabsim_types::internal::normalized;
 use zabsim_types::internal::run::{RunReport, Topic};
 
 /// The name of the check that reports a failed program. The fingerprint of such a failure depends
@@ -94,14 +95,56 @@ pub fn fingerprint_of_message(
     Some(Fingerprint::of_cause(check, &cause, phase))
 }
 
+/// The current fingerprint of a stored cause, or `None` if `shape` is not one. An error that an
+/// earlier release selected from a program's output may still differ from today's.
+pub fn fingerprint_of_shape(
+    check: &str,
+    (shape, message): (&str, &str),
+    phase: EnsemblePhase,
+) -> Option<Fingerprint> {
+    let mut cause = Cause::parse(shape)?;
+    if cause.code == "forbidden-line"
+        && !cause.fields.contains_key("line")
+        && let Some((_, rest)) = message.split_once(" printed ")
+        && let Some((line, _)) = rest.rsplit_once(", which matches ")
+    {
+        cause = cause.with("line", normalized(line));
+    }
+    if has_program_error(check, &cause) {
+        cause
+            .fields
+            .entry("error".into())
+            .and_modify(|it| *it = normalized(it));
+    }
+    Some(Fingerprint::of_cause(check, &cause, phase))
+}
+
+fn has_program_error(check: &str, cause: &Cause) -> bool {
+    check == PROGRAM && ["exited", "killed", "restarted"].contains(&&*cause.code)
+}
+
 /// The current fingerprint of a saved run of any version. Returns `None` if the run did not fail,
 /// or if its report is not enough to compute the fingerprint.
 pub fn fingerprint_of_report(report: &RunReport) -> Option<Fingerprint> {
     let stored = report.fingerprint()?;
-    if report.cause().is_some() {
-        return Some(stored);
-    }
     let violation = report.violation.as_ref()?;
+    if let Some(mut cause) = report.cause() {
+        // Releases that recorded no `reason` selected a program's error by other rules.
+        if has_program_error(&stored.check, &cause) && !cause.context.contains_key("reason") {
+            let error = cause
+                .context
+                .get("process")
+                .and_then(|name| program_error(report, name, violation.at_ms));
+            cause.fields.extend(error.map(|it| ("error".into(), it)));
+        } else if cause.code != "forbidden-line" {
+            return Some(stored);
+        }
+        return fingerprint_of_shape(
+            &stored.check,
+            (&cause.shape(), &violation.message),
+            stored.phase,
+        );
+    }
     let mut cause = cause(&violation.check, &violation.message)?;
     if violation.check == PROGRAM {
         let (name, _) = violation.message.split_once(' ')?;
@@ -121,7 +164,7 @@ pub fn has_same_failure(saved: &RunReport, now: &RunReport) -> bool {
 }
 
 /// Whether `scenario` is the text of an old shrunk scenario whose header comments describe the
-/// failure with this fingerprint. A file is old if no header comment gives a cause.
+/// failure with this fingerprint.
 ///
 /// The header comments abbreviate the violation's message. If that message is not recognized, only
 /// the names of the checks are compared.
@@ -133,17 +176,17 @@ pub fn legacy_header_describes(scenario: &str, fingerprint: &Fingerprint) -> boo
         );
         Regex::new(pattern).expect("a valid pattern")
     });
-    let is_cause = |line: &str| {
-        line.strip_prefix("# ")
-            .is_some_and(|line| line.starts_with(CAUSE_REMARK))
-    };
-    if remarks(scenario).any(is_cause) {
-        return false;
+    let code = Cause::parse(&fingerprint.shape).map(|cause| cause.code);
+    if let Some(shape) = remark(scenario, CAUSE_REMARK) {
+        // Earlier releases included the phase, and selected a program's error by other rules.
+        let old = Cause::parse(shape)
+            .filter(|it| has_program_error(&fingerprint.check, it) || it.code == "forbidden-line");
+        return fingerprint.ignores_phase()
+            && (shape == fingerprint.shape || old.map(|it| it.code) == code);
     }
     let Some(shows) = remarks(scenario).find_map(|line| OLD_HEADER.captures(line)) else {
         return false;
     };
-    let code = Cause::parse(&fingerprint.shape).map(|cause| cause.code);
     shows[1] == fingerprint.check
         && cause(&shows[1], &shows[2]).is_none_or(|old| Some(old.code) == code)
 }

@@ -76,6 +76,11 @@ fn each_error_exit_status_and_claim_has_its_own_fingerprint() {
         ("true", "[expect]\ntree = { '/a' = true }"),
         ("true", "[expect]\ntree = { '/a' = true, '/b' = true }"),
         ("echo timeout at $(date +%N) >&2; exit 1", ""),
+        (
+            "echo bad lock $(date +%N)",
+            "expect = [{ never_prints = 'bad' }]",
+        ),
+        ("echo bad queue", "expect = [{ never_prints = 'bad' }]"),
         ("echo own cache; sleep 1", CLAIMS),
         ("echo own shard1; sleep 1", CLAIMS),
         ("echo own shard2; sleep 1", CLAIMS),

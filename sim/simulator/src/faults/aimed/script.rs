@@ -40,6 +40,11 @@ impl Aim {
         format!("{RANDOM_PREFIX}{}-{}", self.kind, self.number)
     }
 
+    /// Returns the copy that the fault is meant to disturb.
+    pub fn host(&self) -> &str {
+        &self.host
+    }
+
     /// Whether the fault fires before the request or data of its site is sent.
     pub(crate) fn fires_before(&self) -> bool {
         matches!(

@@ -18,7 +18,7 @@ const COMPLETED_STEPS: [&str; 7] = [
 ];
 
 /// The number of a path's components that distinguish sites.
-const DEPTH_MAX: usize = 4;
+const DEPTH_MAX: usize = 6;
 
 /// The types of sites, which differ in the faults that apply to them.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
@@ -172,7 +172,7 @@ mod tests {
             ("/", "/"),
             ("/locks/_c_7f3a-lock-0000000012", "/locks/*"),
             ("/brokers/3/state", "/brokers/*/state"),
-            ("/a/b/c/d/e/f", "/a/b/c/d/"),
+            ("/a/b/c/d/e/f/g/h", "/a/b/c/d/e/f/"),
             ("000017.log.tmp", "*.log.tmp"),
             ("état\u{1b}.db", "*.db"),
         ] {

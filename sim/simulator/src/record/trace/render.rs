@@ -4,6 +4,7 @@
 use super::Entry;
 use crate::environment::external::{ProgramEnd, ProgramEvent};
 use crate::environment::host_event::HostEvent;
+use crate::spec::programs::readable_line;
 use std::fmt::Write;
 use xxhash_rust::xxh3::xxh3_64;
 use zab::Message;
@@ -49,8 +50,10 @@ pub(crate) fn program_event(event: &ProgramEvent) -> String {
     match event {
         ProgramEvent::Host(event) => host_event(event),
         ProgramEvent::Starts(_) => "starts".to_string(),
-        ProgramEvent::Prints(line) => format!("prints: {}", short(line.clone(), LINE_MAX)),
-        ProgramEvent::PrintsError(line) => format!("stderr: {}", short(line.clone(), LINE_MAX)),
+        ProgramEvent::Prints(line) => format!("prints: {}", short(readable_line(line), LINE_MAX)),
+        ProgramEvent::PrintsError(line) => {
+            format!("stderr: {}", short(readable_line(line), LINE_MAX))
+        }
         ProgramEvent::Misses(address) => {
             format!("cannot connect to {address}: no simulated host has that address")
         }

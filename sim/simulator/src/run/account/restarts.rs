@@ -32,6 +32,8 @@ struct Failure<'a> {
     how: String,
     /// The error that the copy printed, in normalized form.
     error: String,
+    /// The error as the copy printed it, if any.
+    reason: Option<String>,
     /// Whether the program is a service that a fault may have disconnected.
     may_be_intended: bool,
 }
@@ -68,6 +70,13 @@ pub fn check_restarts(
             .with("end", how)
             .with("error", &first.error);
         found.cause.context.insert("process".into(), name.clone());
+        found
+            .cause
+            .context
+            .insert("reason".into(), first.reason.clone().unwrap_or_default());
+        found
+            .message
+            .extend(first.reason.iter().map(|reason| format!(": {reason}")));
         report.record_violation_with("program", first.at, found, Verdict::Crashed);
         report.as_expected = false;
         return;
@@ -141,6 +150,7 @@ fn hidden_failures<'a>(events: &'a RunEvents<'_>) -> Vec<Failure<'a>> {
             program: &program.name,
             how,
             error: current.output.error(at),
+            reason: current.output.reason(at),
             may_be_intended: program.host.kind == Some(ProgramKind::Service)
                 && connected.contains(&index)
                 && earlier().any(|(_, it)| is_recent(it) && may_disconnect(&it.fault.action)),

@@ -2,17 +2,19 @@
 //! view is built from recorded inputs alone, so it is the same in a replay without the programs.
 //! The processes themselves are in `hosts`.
 
+mod failures;
+
 use super::claims::{Claimant, Terms};
 use crate::environment::external::{ConnectionId, ProgramEnd, ProgramEvent, ProgramOrder};
-use crate::environment::host_event::{HostEvent, Impairment, PeerPeriod, WATCHDOG_HINT};
+use crate::environment::host_event::{HostEvent, Impairment, PeerPeriod};
 use crate::environment::network::Node;
 use crate::record::trace::{Actor, Entry, describe_program_event};
-use crate::simulator::Finding;
 use crate::simulator::Simulator;
 use crate::spec::programs::Lapse;
+use failures::{CrashLoop, Exit};
 use std::sync::Arc;
-use zabsim_types::cause::{Cause, Diagnosis, LastOutput, without_copy_number};
-use zabsim_types::internal::run::{TimelineEntry, Topic, Verdict, Violation};
+use zabsim_types::cause::LastOutput;
+use zabsim_types::internal::run::{TimelineEntry, Topic};
 use zabsim_types::recording::ProgramLane;
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{ClaimEnd, ProcessId, ProgramId, Time};
@@ -42,21 +44,13 @@ pub(crate) struct ProgramProcess {
     /// When and how the program last failed. A restart clears this, unless `failures_since_heal`
     /// has reached `FAILURES_MAX`.
     last_failure: Option<Exit>,
+    crash_loop: Option<CrashLoop>,
     /// The last lines that the program printed since its latest start.
     output: LastOutput,
     /// Number of failures since all faults ended.
     failures_since_heal: u32,
     /// The faults that are active on the program.
     pub(in crate::simulator) faults: ActiveFaults,
-}
-
-/// When and how a program's processes ended.
-#[derive(Debug)]
-struct Exit {
-    at: Time,
-    how: ProgramEnd,
-    /// The error that the program printed, in normalized form.
-    error: String,
 }
 
 /// The faults that are active on a program.
@@ -156,21 +150,15 @@ impl Simulator {
             }
             ProgramEvent::Stops(end) => {
                 if !program.is_crashed() {
-                    program.last_failure = Some(Exit {
-                        at: now,
-                        how: end.clone(),
-                        error: program.output.error(now),
-                    });
+                    let exit = Exit::new(now, end, &program.output);
+                    program.crash_loop = Some(CrashLoop::with(program.crash_loop.take(), &exit));
+                    program.last_failure = Some(exit);
                     program.failures_since_heal += u32::from(is_healed);
                 }
                 Topic::Process
             }
             ProgramEvent::Ends(end) => {
-                program.end = Some(Exit {
-                    at: now,
-                    how: end.clone(),
-                    error: program.output.error(now),
-                });
+                program.end = Some(Exit::new(now, end, &program.output));
                 Topic::Process
             }
             ProgramEvent::Claims {
@@ -308,36 +296,6 @@ impl Simulator {
         self.record(Actor::Program(id.0), &Entry::Program(recorded));
     }
 
-    /// Returns the verdict and violation for the first program that deadlocked, or that was not
-    /// ready, not running or not finished when it had to be.
-    pub(crate) fn unmet_program(&self) -> Option<(Verdict, Finding)> {
-        let unmet = self
-            .programs()
-            .iter()
-            .filter_map(|program| Some((program.unmet_requirement.as_ref()?, program)));
-        let ((at, event), program) = unmet.min_by_key(|((at, _), _)| *at)?;
-        let (verdict, code) = match event {
-            HostEvent::Deadlocked { .. } => (Verdict::Stuck, "deadlock"),
-            HostEvent::NeverReady => (Verdict::Stuck, "never-ready"),
-            HostEvent::NotFinished => (Verdict::Stuck, "not-finished"),
-            _ => (Verdict::Crashed, "not-running"),
-        };
-        let violation = Violation {
-            check: PROGRAM_CHECK.to_string(),
-            at_ms: at.as_ms(),
-            message: format!(
-                "{} {}",
-                program.name,
-                describe_program_event(&event.clone().into())
-            ),
-        };
-        let mut cause = Cause::new(code).with("program", &program.program);
-        cause
-            .context
-            .insert("process".into(), program.name.to_string());
-        Some((verdict, (violation, cause)))
-    }
-
     /// Returns the condition that ends a program's new claim to hold a resource. Returns `None` if
     /// the claim depends on a session that has already ended.
     fn claim_end(&mut self, id: ProgramId, lapse: Option<Lapse>) -> Option<ClaimEnd> {
@@ -435,105 +393,4 @@ impl Simulator {
             periods.map(|period| period.entry(&program.name, self.now))
         })
     }
-
-    /// Whether a program had deadlocked by the millisecond `at_ms`. A failure at that time may be a
-    /// consequence.
-    pub(crate) fn has_deadlock_by(&self, at_ms: u64) -> bool {
-        let mut unmet = self.programs().iter().flat_map(|it| &it.unmet_requirement);
-        unmet
-            .any(|(at, event)| at.as_ms() <= at_ms && matches!(event, HostEvent::Deadlocked { .. }))
-    }
-
-    /// Returns the verdict and violation for the first program that failed, if any.
-    pub(crate) fn failed_program(&self) -> Option<(Verdict, Finding)> {
-        let programs = self
-            .clients
-            .external
-            .as_ref()
-            .map(|external| &external.programs)?;
-        let ended = programs.iter().enumerate().filter_map(|(index, program)| {
-            // A program that still restarts after failures counts as failed if it never reached a
-            // server or another host.
-            let unrecovered = (program.last_failure.as_ref())
-                .filter(|_| !program.has_peers && self.clients_of(index).is_empty());
-            let exit = program.end.as_ref().or(unrecovered)?;
-            (exit.how != ProgramEnd::Exited(0)).then_some((program, exit))
-        });
-        let (program, exit) = ended.clone().min_by_key(|(_, exit)| exit.at)?;
-        let verdict = match exit.how {
-            ProgramEnd::Hung(_) => Verdict::Stuck,
-            _ => Verdict::Crashed,
-        };
-        let ending = describe_program_event(&ProgramEvent::Ends(exit.how.clone()));
-        let again = match program.end {
-            Some(_) => "",
-            None => "; despite restarts, it never connected to a server or another host",
-        };
-        let violation = Violation {
-            check: PROGRAM_CHECK.to_string(),
-            at_ms: exit.at.as_ms(),
-            message: format!("{} {ending}{again}", program.name),
-        };
-        let all = ended.map(|(program, exit)| failure_cause(&program.name, exit));
-        let mut cause = failure_cause(&program.name, exit).with_other_causes(all);
-        cause
-            .context
-            .insert("process".into(), program.name.to_string());
-        Some((verdict, (violation, cause)))
-    }
-}
-
-/// Returns the failure cause for the exit of the program `name`.
-fn failure_cause(name: &str, exit: &Exit) -> Cause {
-    let error = exit.error.as_str();
-    let cause = match &exit.how {
-        ProgramEnd::Exited(status) => Cause::new("exited")
-            .with("status", status)
-            .with("error", error),
-        ProgramEnd::Killed(signal) => Cause::new("killed")
-            .with("signal", signal)
-            .with("error", error),
-        ProgramEnd::Failed(reason) => {
-            Diagnosis::new("not-runnable", String::new())
-                .with_error(fingerprint_text(reason))
-                .cause
-        }
-        ProgramEnd::Hung(reason) => {
-            Diagnosis::new("hung", String::new())
-                .with_error(fingerprint_text(reason))
-                .cause
-        }
-    };
-    cause.with("program", without_copy_number(name))
-}
-
-/// The check name for the failure of an unmodified program.
-const PROGRAM_CHECK: &str = "program";
-
-/// Phrases in the reasons for a program's end, as (current wording, original wording). A failure's
-/// fingerprint uses the original wording, so that rewording a message does not change the identity
-/// of stored failures.
-const FINGERPRINT_TEXTS: [(&str, &str); 8] = [
-    (WATCHDOG_HINT, ""),
-    ("cannot continue", "cannot go on"),
-    (
-        "was killed: it exceeded the output limit",
-        "was ended: it prints without end",
-    ),
-    (
-        "is blocked outside the simulation",
-        "waits for what no simulated time can bring",
-    ),
-    ("exceeded the CPU watchdog", "computes without end"),
-    ("makes no system calls", "asks for nothing any more"),
-    ("never blocks", "never waits"),
-    ("is in a busy loop", "goes on without end"),
-];
-
-/// Returns `reason` in the original wording that fingerprints use.
-fn fingerprint_text(reason: &str) -> String {
-    let phrases = FINGERPRINT_TEXTS.iter();
-    phrases.fold(reason.to_string(), |text, (current, original)| {
-        text.replace(current, original)
-    })
 }

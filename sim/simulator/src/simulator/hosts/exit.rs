@@ -49,7 +49,7 @@ impl Limitations {
 /// if a limitation of zabsim may have ended the process.
 ///
 /// These messages are part of the fingerprints that identify failures. If you reword one, also
-/// update `FINGERPRINT_TEXTS` in `simulator/clients/program_events.rs`.
+/// update `FINGERPRINT_TEXTS` in `simulator/clients/program_events/failures.rs`.
 pub(super) fn program_end(
     end: End,
     at_ns: u64,

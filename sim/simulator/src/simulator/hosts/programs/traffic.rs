@@ -61,7 +61,8 @@ impl Traffic {
     pub(crate) fn warnings(&self) -> Vec<String> {
         let refused = self.refusals.iter().filter_map(|(to, count)| {
             Some(format!(
-                "every connection to {to} was refused ({} in all); check the address and port",
+                "every connection to {to} was refused ({} in all); check the port, and that a \
+                 program was listening",
                 (*count)?
             ))
         });

@@ -1,0 +1,25 @@
+//! Selects the faults that reached the programs that a violation concerns.
+
+use super::run::{Run, program_lane};
+use super::subjects::Subject;
+use zabsim_types::recording::{FaultSpan, Lane};
+
+/// The time after a server's fault in which a lost connection is attributed to it, in microseconds.
+const FAILOVER_US: u64 = 1_000_000;
+
+/// Whether `fault` targeted the subject or its server, or cost it a connection by a failover.
+pub(super) fn reached(run: &Run<'_>, fault: &FaultSpan, subject: &Subject<'_>) -> bool {
+    if run.targets(fault, program_lane(subject.host)) {
+        return true;
+    }
+    // A partition between another program and the servers does not affect the subject.
+    let is_among_servers = fault.lanes.iter().all(|it| matches!(it, Lane::Server(_)));
+    let sessions = run.hosts[subject.host].sessions.iter();
+    is_among_servers
+        && sessions.flat_map(|it| &it.connections).any(|open| {
+            open.since <= fault.until
+                && fault.since <= open.until
+                && (fault.lanes.contains(&Lane::Server(open.server))
+                    || open.until <= fault.until.plus(FAILOVER_US))
+        })
+}

@@ -1,0 +1,186 @@
+//! Describes what the faults of a run did, in terms that also apply to another version of the code.
+
+use crate::internal::header::SITUATION_REMARK;
+use crate::internal::run::Finished;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::fmt;
+use zabsim_model::holders::terms;
+use zabsim_simulator::internal::RecordedInputs;
+use zabsim_simulator::internal::spec::{Action, EventPattern, Fault, Trigger};
+use zabsim_types::cause::without_copy_number;
+use zabsim_types::text::quoted;
+use zabsim_types::timeline::TimelineEvent;
+use zabsim_types::visible::visible_json;
+use zabsim_types::{HistoryKind, SessionChange, SessionId, Time};
+
+/// The number of faults before a violation that belong to its situation. An unshrunk run has many
+/// more, and no variation would repeat them all.
+const FAULTS_MAX: usize = 3;
+
+/// One thing that happened in a run. Shrunk scenarios store it.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Condition {
+    /// A fault of this kind fired.
+    Fault(String),
+    /// A fault of this kind fired at this site of a program.
+    FaultAt(String, String),
+    /// A thread was preempted in this function.
+    Preemption(String),
+    /// A session of this program expired.
+    Expiry(String),
+    /// A session expired whose owner held this resource when it lost contact.
+    HolderExpiry(String),
+    /// A host held this resource.
+    Held(String),
+}
+
+/// The conditions that a run must meet before its pass says anything about a failure.
+pub type Situation = BTreeSet<Condition>;
+
+impl fmt::Display for Condition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Condition::Fault(kind) => write!(f, "the fault {kind} fires"),
+            Condition::FaultAt(kind, site) => {
+                write!(f, "the fault {kind} fires at {}", quoted(site))
+            }
+            Condition::Preemption(function) => write!(f, "a thread is preempted in {function}"),
+            Condition::Expiry(program) => write!(f, "a session of {program} expires"),
+            Condition::HolderExpiry(what) => {
+                write!(f, "the holder of {} loses its session", quoted(what))
+            }
+            Condition::Held(what) => write!(f, "{} has a holder", quoted(what)),
+        }
+    }
+}
+
+impl Condition {
+    /// Returns the condition that `fault` takes effect.
+    pub(super) fn of_fault(fault: &Fault) -> Condition {
+        let kind = fault.action.kind().to_string();
+        match (&fault.action, &fault.trigger) {
+            (
+                Action::Preempt {
+                    site: Some(site), ..
+                },
+                _,
+            ) if site.contains('+') => Condition::of_preemption(site),
+            (
+                _,
+                Trigger::On {
+                    event: EventPattern::Site { site, .. },
+                    ..
+                },
+            ) => Condition::FaultAt(kind, site.clone()),
+            _ => Condition::Fault(kind),
+        }
+    }
+
+    fn of_preemption(site: &str) -> Condition {
+        Condition::Preemption(
+            site.rsplit_once('+')
+                .map_or(site, |(function, _)| function)
+                .into(),
+        )
+    }
+}
+
+/// Formats a situation as a leading comment of a scenario file.
+pub fn situation_comment(situation: &Situation) -> String {
+    match serde_json::to_string(situation) {
+        Ok(json) if !situation.is_empty() => {
+            format!("# {SITUATION_REMARK}{}.\n", visible_json(&json))
+        }
+        _ => String::new(),
+    }
+}
+
+/// Returns the last faults before a run's violation, and the expiries that followed them.
+pub fn situation_of_failure(finished: &Finished) -> Situation {
+    let end_ms = finished.report.violation.as_ref().map_or(0, |it| it.at_ms);
+    let claim = finished
+        .report
+        .cause()
+        .and_then(|mut it| it.fields.remove("claim"));
+    let (mut situation, mut faults) = (Situation::new(), 0);
+    for (at, condition) in conditions(finished, claim.as_deref(), false)
+        .into_iter()
+        .rev()
+    {
+        if at.as_ms() <= end_ms && (faults < FAULTS_MAX || matches!(condition, Condition::Held(_)))
+        {
+            faults += usize::from(matches!(
+                condition,
+                Condition::Fault(_) | Condition::FaultAt(..) | Condition::Preemption(_)
+            ));
+            situation.insert(condition);
+        }
+    }
+    situation
+}
+
+/// Returns the conditions that a run met, in order of time. `claim` is the resource of interest.
+pub(super) fn conditions(
+    finished: &Finished,
+    claim: Option<&str>,
+    has_random_preemptions: bool,
+) -> Vec<(Time, Condition)> {
+    let aims = finished.inputs.iter().flat_map(RecordedInputs::aims);
+    let aimed = Vec::from_iter(aims.flat_map(|(_, aim)| aim.faults()));
+    let faults = || finished.generated.plan.faults.iter().chain(&aimed);
+    let terms = claim.map_or(Vec::new(), |what| terms(&finished.history, what));
+    let held = terms
+        .first()
+        .zip(claim)
+        .map(|(term, what)| (term.from, Condition::Held(what.into())));
+    let mut met = Vec::from_iter(held);
+    for entry in &finished.report.timeline {
+        let mut add = |condition: Option<Condition>| met.extend(condition.map(|it| (entry.at, it)));
+        match entry.event() {
+            TimelineEvent::FaultInjected { label, .. } => {
+                let condition = faults()
+                    .find(|it| it.label == label)
+                    .map(Condition::of_fault);
+                // A `preempt` fault only arms its site.
+                add(condition.filter(|it| !matches!(it, Condition::Preemption(_))));
+            }
+            TimelineEvent::Preempted(it) if has_random_preemptions || it.random.is_none() => {
+                add(Some(Condition::of_preemption(&it.site)));
+            }
+            TimelineEvent::LeaderExpiredSession {
+                session,
+                owner: Some(owner),
+                ..
+            } if !finished.generated.programs.is_empty() => {
+                add(Some(Condition::Expiry(without_copy_number(&owner).into())));
+                // A correct holder steps down before the expiry.
+                let silence_us = silence_us(finished, session);
+                let has_held = terms.iter().any(|it| {
+                    it.who == owner
+                        && it.from <= entry.at
+                        && it.until.is_none_or(|end| entry.at.since(end) <= silence_us)
+                });
+                add(claim
+                    .filter(|_| has_held)
+                    .map(|what| Condition::HolderExpiry(what.into())));
+            }
+            _ => {}
+        }
+    }
+    met.sort();
+    met
+}
+
+/// Returns the longest time from a session's last contact to its expiry, in microseconds.
+fn silence_us(finished: &Finished, session: SessionId) -> u64 {
+    let timeout_ms = finished.history.iter().find_map(|event| match event.kind {
+        HistoryKind::Session {
+            change: SessionChange::Connected { timeout_ms, .. },
+        } if event.session == session => Some(timeout_ms),
+        _ => None,
+    });
+    (u64::from(timeout_ms.unwrap_or(0)) + 2 * u64::from(finished.generated.plan.ensemble.tick_ms))
+        * 1_000
+}

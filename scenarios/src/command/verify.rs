@@ -1,0 +1,221 @@
+//! `zabsim verify`: checks whether failures are fixed, by running variations of them.
+
+use super::saved_run::{Execution, SavedRun};
+use super::{Output, cores};
+use serde_json::json;
+use std::num::{NonZeroU64, NonZeroUsize};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use zabsim_campaign::{MINIMAL, WHY, journal_in};
+use zabsim_format::internal::format::{BYTES_MAX, Scenario};
+use zabsim_format::internal::library::{has_extension, read_bounded};
+use zabsim_runner::internal::run::{RunSettings, commands, shell_word};
+use zabsim_runner::internal::verify::{self, KnownFailure, Situation, Verification};
+use zabsim_support::atomic_file::replace;
+use zabsim_support::clock;
+use zabsim_types::internal::run::Verdict;
+
+const EXIT_CODES: &str = "\
+Exit codes:
+  0  every failure is fixed
+  1  a failure still occurs
+  2  invalid usage or input
+  6  undecided: no variation reached a failure's situation, or one failed in another way";
+
+/// The interval between progress messages.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
+
+#[derive(clap::Args)]
+#[command(after_help = EXIT_CODES)]
+pub(super) struct Arguments {
+    /// Verify these saved runs, shrunk or adopted scenarios, directories of them, or campaigns
+    #[arg(value_name = "FAILURE", required = true)]
+    failures: Vec<PathBuf>,
+    /// Stop when this number of variations has reached the failure's situation, or after three times
+    /// as many attempts
+    #[arg(long, value_name = "N", default_value = "32")]
+    runs: NonZeroU64,
+    /// Execute this number of runs in parallel, which does not affect the result [default: one per
+    /// core]
+    #[arg(long, value_name = "N")]
+    jobs: Option<NonZeroUsize>,
+    /// Write the scenario of the first variation that fails to this new file
+    #[arg(long, value_name = "FILE")]
+    out: Option<PathBuf>,
+    /// Print one JSON object per failure
+    #[arg(long)]
+    json: bool,
+}
+
+pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+    let mut out = arguments.out.as_deref();
+    if let Some(file) = out.filter(|file| file.exists()) {
+        return Err(format!(
+            "{} already exists\nhint: choose another file with --out",
+            file.display()
+        ));
+    }
+    let mut failures = Vec::new();
+    for path in &arguments.failures {
+        for path in expand(path)? {
+            let failure = load(&path)?;
+            commands::resolve(&failure.scenario).map_err(|error| error.to_string())?;
+            failure.scenario.load_tree()?;
+            failures.push((path, failure));
+        }
+    }
+    let (threads, mut verdicts) = (
+        arguments.jobs.map_or_else(cores, NonZeroUsize::get),
+        Vec::new(),
+    );
+    for (path, failure) in &failures {
+        let mut logged_at = clock::now();
+        let result = verify::verify(failure, arguments.runs.get(), threads, &mut |so_far| {
+            if logged_at.elapsed() >= PROGRESS_INTERVAL {
+                logged_at = clock::now();
+                output.progress(&format!("{}: {}", path.display(), counts(so_far)));
+            }
+        });
+        let mut reproduce = format!(
+            "zabsim verify {} --out again.toml; zabsim run again.toml",
+            shell_word(path)
+        );
+        if let Some(failed) = result.failures.first()
+            && let Some(file) = out.take()
+        {
+            replace(file, &failed.scenario.to_toml())?;
+            reproduce = format!("zabsim run {}", shell_word(file));
+        }
+        match arguments.json {
+            true => output.print_json(&to_json(path, &result)),
+            false => output.print(&render(path, failure, &result, &reproduce)),
+        };
+        verdicts.push(result.verdict());
+    }
+    let worst = [Verdict::Fail, Verdict::Undecided]
+        .into_iter()
+        .find(|it| verdicts.contains(it));
+    Ok(worst.unwrap_or(Verdict::Pass).exit_code())
+}
+
+fn is_saved_run(path: &Path) -> bool {
+    path.join("run.json").exists() || path.join(WHY).exists()
+}
+
+/// Returns the failures in a directory of failures or a campaign, or else `path` itself.
+fn expand(path: &Path) -> Result<Vec<PathBuf>, String> {
+    if !path.is_dir() || is_saved_run(path) {
+        return Ok(vec![path.into()]);
+    }
+    let dir = if journal_in(path).exists() {
+        &path.join("failures")
+    } else {
+        path
+    };
+    let entries = std::fs::read_dir(dir).into_iter().flatten().flatten();
+    let mut paths = Vec::from_iter(entries.map(|entry| entry.path()));
+    paths.retain(|path| has_extension(path, "toml") || is_saved_run(path));
+    paths.sort();
+    match paths.is_empty() {
+        true => Err(format!(
+            "{} contains no failure to verify\nhint: pass a saved run, or store one with `zabsim adopt`",
+            path.display()
+        )),
+        false => Ok(paths),
+    }
+}
+
+/// Loads a scenario file, or a saved run. Prefers the run's shrunk scenario, whose situation has
+/// only the faults that matter.
+fn load(path: &Path) -> Result<KnownFailure, String> {
+    let name = path.display();
+    if path.join(MINIMAL).exists() && !path.join(WHY).exists() {
+        return load(&path.join(MINIMAL));
+    }
+    if !path.is_dir() && !has_extension(path, "json") {
+        let text =
+            read_bounded(path, BYTES_MAX, "scenario").map_err(|it| format!("{name}: {it}"))?;
+        let scenario = Scenario::parse(&name.to_string(), &text).map_err(|it| it.to_string())?;
+        if scenario.seed.is_none() || scenario.has_random_faults() {
+            return Err(format!(
+                "{name} is not a failure, because it does not list its seed and faults\n\
+                 hint: pass a saved run, or a file from `zabsim shrink` or `zabsim adopt`"
+            ));
+        }
+        return KnownFailure::of_file(scenario, &text).map_err(|it| format!("{name}: {it}"));
+    }
+    let saved = SavedRun::read(path, Execution::FORBIDDEN)?;
+    saved.require_scenario()?;
+    if saved.report.violation.is_none() {
+        return Err(format!(
+            "{name} passed, so there is nothing to verify\nhint: pass a failed run"
+        ));
+    }
+    if saved.has_external_clients() {
+        return Err(format!(
+            "{name}: cannot run its external clients\nhint: run their test again"
+        ));
+    }
+    let mut finished = saved.reopen(RunSettings::default()).finished;
+    finished.generated = saved.scenario.generate(saved.seed);
+    if saved.inputs.as_ref().is_some_and(|it| !it.aims_faults()) {
+        finished.generated.list_bursts(saved.seed);
+    }
+    finished.inputs = saved.inputs;
+    Ok(KnownFailure::of_run(&finished))
+}
+
+/// Returns the numbers of the variations with the same failure, and with another.
+fn failure_counts(result: &Verification) -> (usize, usize) {
+    let same = result.failures.iter().filter(|it| it.is_same).count();
+    (same, result.failures.len() - same)
+}
+
+fn counts(result: &Verification) -> String {
+    let (same, others) = failure_counts(result);
+    let mut text = format!(
+        "{} of {} variations reached the situation, and {same} of them failed",
+        result.reached, result.runs
+    );
+    text.extend((others > 0).then(|| format!("; {others} failed in another way")));
+    text
+}
+
+fn to_json(path: &Path, result: &Verification) -> String {
+    let (failed, failed_otherwise) = failure_counts(result);
+    let value = json!({
+        "failure": path.to_string_lossy(),
+        "verdict": result.verdict().word(),
+        "runs": result.runs,
+        "reached": result.reached,
+        "failed": failed,
+        "failed_otherwise": failed_otherwise,
+        "violation": result.failures.first().map(|it| &it.reason),
+    });
+    value.to_string()
+}
+
+fn render(path: &Path, failure: &KnownFailure, result: &Verification, reproduce: &str) -> String {
+    let answer = match result.verdict() {
+        Verdict::Pass => "fixed",
+        Verdict::Fail => "NOT FIXED",
+        _ => "undecided",
+    };
+    let list = |label: &str, conditions: &Situation| {
+        let texts = Vec::from_iter(conditions.iter().map(ToString::to_string));
+        (!texts.is_empty()).then(|| format!("{label:<10} {}\n", texts.join("; ")))
+    };
+    let mut text = format!(
+        "{}\nVerdict    {answer}: {}\n",
+        path.display(),
+        counts(result)
+    );
+    text.extend(list("Situation", &failure.situation));
+    if let Some(failed) = result.failures.first() {
+        text += &format!("Violation  {}\nReproduce  {reproduce}\n", failed.reason);
+    } else if result.reached == 0 {
+        text.extend(list("Never met", &result.never_met));
+        text += "Next       if the fix removed that situation, test the new code with `zabsim campaign`\n";
+    }
+    text + "\n"
+}

@@ -1,0 +1,135 @@
+//! Tests that a failure leads with the program's own reason, and that `logs` shows the rest.
+
+use crate::campaign::TestDir;
+
+/// Returns a `[[program]]` that runs `script`, with further `keys`.
+fn program(name: &str, script: &str, keys: &str) -> String {
+    format!("[[program]]\nname = '{name}'\nrun = ['sh', '-c', {script:?}]\n{keys}\n")
+}
+
+fn with_scenario(tables: &str) -> TestDir {
+    let test_dir = TestDir::new();
+    test_dir.write_file(
+        "app.toml",
+        &format!("name = 'app'\nduration = '20s'\n{tables}"),
+    );
+    test_dir
+}
+
+#[test]
+fn the_violation_quotes_the_reason_from_either_stream() {
+    let script = "echo banner >&2; sleep 10; echo FATAL: the reason; exit 1";
+    let text = with_scenario(&program("app", script, "")).printed(5, "run app.toml");
+    assert!(
+        text.contains("app failed with exit code 1: FATAL: the reason\n"),
+        "{text}"
+    );
+}
+
+#[test]
+fn a_check_command_reports_one_failed_property_however_much_is_lost() {
+    let script = "echo lost $(seq -s ', ' $(shuf -i 1-12 -n 1)); exit 1";
+    let test_dir = with_scenario(&program("audit", script, "kind = 'check'"));
+    assert!(
+        test_dir
+            .printed(5, "run app.toml")
+            .contains("FAIL: a check command failed")
+    );
+    assert!(
+        test_dir
+            .printed(5, "campaign app.toml --seeds 1..6 --no-shrink")
+            .contains("One failure")
+    );
+}
+
+#[test]
+fn a_crash_loop_precedes_the_check_that_it_breaks() {
+    let script = "mkdir lock 2>&- || { echo FATAL: stale lock; exit 1; }; \
+                  bash -c ': </dev/tcp/s1/2181'; sleep 999";
+    let tables = program("db", script, "kind = 'service'\nrestart = '2s'")
+        + &program("audit", "exit 1", "kind = 'check'")
+        + "[[fault]]\nat = '5s'\ndo = { crash = 'db', unsynced = 'kept' }";
+    let text = with_scenario(&tables).printed(5, "run app.toml");
+    assert!(
+        text.contains("times in a row), and is not running at the end: FATAL: stale"),
+        "{text}"
+    );
+}
+
+#[test]
+fn the_phase_of_the_ensemble_does_not_split_a_failure() {
+    let crash = program("app", "sleep 5; echo no owner; exit 1", "");
+    let test_dir = with_scenario(&crash);
+    let outage = "[[fault]]\nat = '2s'\ndo = { crash = ['s1', 's2', 's3'] }\nfor = '9s'";
+    test_dir.write_file("outage.toml", &format!("name = 'outage'\n{crash}{outage}"));
+    let text = test_dir.printed(5, "campaign app.toml outage.toml --seeds 1..1 --no-shrink");
+    assert!(
+        text.contains("One failure") && !text.contains("phase"),
+        "{text}"
+    );
+}
+
+/// The released campaign missed the reason of a Go test, and recorded ZooKeeper's phase.
+#[test]
+fn a_released_campaign_knows_only_the_go_test_that_failed_in_it() {
+    let test_dir = TestDir::new();
+    let released = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../tests/data/released-0efd9edc/go-test"
+    );
+    std::os::unix::fs::symlink(released, test_dir.path("old")).expect("the link is created");
+    let known = std::fs::read_to_string(format!("{released}.toml")).expect("the sample exists");
+    for (text, code) in [
+        (known.clone(), 0),
+        (known.replace("duplicate item", "negative"), 5),
+    ] {
+        test_dir.write_file("ids.toml", &text);
+        test_dir.assert_exit(
+            code,
+            "campaign ids.toml --seeds 1..1 --no-shrink --after old --allow-known",
+        );
+    }
+}
+
+#[test]
+fn explain_lists_only_the_faults_that_reached_the_failed_host() {
+    let pause =
+        |(at, host)| format!("[[fault]]\nat = '{at}s'\ndo = {{ pause = '{host}' }}\nfor = '1s'\n");
+    let tables = program("app", "sleep 15; exit 1", "")
+        + &program("other", "sleep 99", "")
+        + &[(2, "app"), (8, "other"), (10, "other"), (12, "other")]
+            .map(pause)
+            .concat();
+    let test_dir = with_scenario(&tables);
+    test_dir.assert_exit(5, "run app.toml --out saved");
+    let text = test_dir.printed(0, "explain saved");
+    assert!(
+        text.contains("Faults that reached app:\n  2.000s") && !text.contains("pauses other"),
+        "{text}"
+    );
+}
+
+#[test]
+fn logs_merges_whole_lines_in_virtual_time_and_renders_them_safely() {
+    let script =
+        r"printf '\033[32mINFO\033[0m\tup\007 ##[error]\n'; sleep 2; printf '%0500d\n' 7 >&2";
+    let test_dir = with_scenario(
+        &(program("app", script, "") + &program("db", "sleep 1; echo ready", "copies = 2")),
+    );
+    test_dir.assert_exit(0, "run app.toml --out saved");
+    let lines = |hosts: &str| {
+        let text = test_dir.printed(0, &format!("logs saved {hosts}"));
+        let lines = text.lines().filter(|line| !line.contains(" * "));
+        Vec::from_iter(lines.map(|line| line.split_once("s  ").expect("a time").1.to_string()))
+    };
+    assert_eq!(
+        lines("db-2 app"),
+        [
+            "app  | INFO    up␇ ⌗⌗[error]",
+            "db-2 | ready",
+            &format!("app  ! {:0500}", 7)
+        ]
+    );
+    assert_eq!([lines("").len(), lines("db").len()], [4, 2]);
+    test_dir.assert_rejected("logs saved web", "hint: use app, db-1, db-2");
+}

@@ -1,0 +1,96 @@
+//! Tests `zabsim verify`.
+
+use crate::campaign::TestDir;
+
+const SCENARIO: &str = r#"
+name = "app"
+servers = 0
+duration = "10s"
+
+[[program]]
+name = "app"
+run = ["sh", "{here}/app.sh"]
+
+[[fault]]
+when = { site = "write lease" }
+do = { pause = "app" }
+for = "4s"
+"#;
+
+/// Fails if it loses more than its timeout while it holds a lease.
+const FLAWED: &str = "sleep 1; began=$(date +%s); echo >lease; sleep 1
+    [ $(($(date +%s) - began)) -le 3 ] || { echo ERROR: expired lease; exit 1; }; sleep 99";
+
+/// Returns a directory with the failure `saved`.
+fn with_failure() -> TestDir {
+    let test_dir = TestDir::new();
+    test_dir.write_file("app.toml", SCENARIO);
+    test_dir.write_file("app.sh", FLAWED);
+    test_dir.assert_exit(5, "run app.toml --out saved");
+    test_dir
+}
+
+#[test]
+fn a_longer_timeout_passes_the_old_run_but_is_no_fix() {
+    let test_dir = with_failure();
+    test_dir.write_file("app.sh", &FLAWED.replace("-le 3", "-le 6"));
+    test_dir.assert_exit(0, "run saved/scenario.toml");
+    let text = test_dir.printed(1, "verify saved --out again.toml");
+    assert!(
+        text.contains("NOT FIXED") && text.contains("expired lease"),
+        "{text}"
+    );
+    test_dir.assert_exit(5, "run again.toml");
+    let [one, three] =
+        [1, 3].map(|jobs| test_dir.printed(1, &format!("verify saved --json --jobs {jobs}")));
+    assert_eq!(one, three);
+}
+
+#[test]
+fn an_adopted_failure_passes_only_if_its_situation_recurs_without_a_failure() {
+    let test_dir = with_failure();
+    test_dir.assert_exit(0, "shrink saved --budget 5");
+    test_dir.assert_exit(0, "adopt saved");
+    for ((old, new), code, expected) in [
+        (("", ""), 1, "NOT FIXED"),
+        (("exit 1", ":"), 0, "fixed: 6 of "),
+        (
+            (">lease", ""),
+            6,
+            "Never met  the fault pause fires at \"write lease\"",
+        ),
+        (("expired lease", "no renewal"), 6, "failed in another way"),
+    ] {
+        test_dir.write_file("app.sh", &FLAWED.replace(old, new));
+        let text = test_dir.printed(code, "verify scenarios/regressions --runs 6");
+        assert!(text.contains(expected), "{text}");
+    }
+}
+
+#[test]
+fn only_failures_can_be_verified() {
+    let test_dir = TestDir::new();
+    test_dir.assert_exit(0, "run small.toml --out passed");
+    test_dir.assert_exit(0, "campaign small.toml --seeds 1..1 --out clean");
+    test_dir.assert_rejected("verify passed", "nothing to verify");
+    test_dir.assert_rejected("verify clean", "contains no failure");
+    test_dir.assert_rejected("verify small.toml", "is not a failure");
+    test_dir.assert_exit(
+        1,
+        "campaign small.toml --seeds 1..1 --bug fear#5 --no-shrink --out failed",
+    );
+    test_dir.assert_exit(1, "verify failed");
+}
+
+#[test]
+fn a_cargo_test_fails_until_its_regression_is_fixed() {
+    let test_dir = TestDir::new();
+    let (file, head) = (
+        test_dir.path("bug.toml"),
+        "name = 'bug'\nseed = 1\nduration = '1s'\n",
+    );
+    test_dir.write_file("bug.toml", &format!("{head}bugs = ['fear#5']"));
+    std::panic::catch_unwind(|| zabsim_scenarios::verify(&file)).expect_err("the bug is present");
+    test_dir.write_file("bug.toml", head);
+    zabsim_scenarios::verify(&file);
+}
