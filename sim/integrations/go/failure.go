@@ -79,10 +79,13 @@ func flags() string {
 
 // commands returns the commands that reproduce and examine the run in the directory saved.
 func commands(t *testing.T, seed, saved string) string {
-	return fmt.Sprintf(`reproduce with: ZABSIM_SEED=%s go test -C %s%s -run %s
-explain with: zabsim explain %[5]s
-HTML report: zabsim report %[5]s
-replay with: (cd %[2]s && zabsim replay %[5]s)
-debug with: (cd %[2]s && zabsim debug %[5]s)`,
-		seed, shellWord(packageDirectory), flags(), shellWord(runPattern(t.Name())), shellWord(saved))
+	return fmt.Sprintf("reproduce with: ZABSIM_SEED=%s go test -C %s%s -run %s\n%s", seed,
+		shellWord(packageDirectory), flags(), shellWord(runPattern(t.Name())), savedRunCommands(saved))
+}
+
+func savedRunCommands(saved string) string {
+	return fmt.Sprintf(`explain with: zabsim explain %[2]s
+HTML report: zabsim report %[2]s
+replay with: (cd %[1]s && zabsim replay %[2]s)
+debug with: (cd %[1]s && zabsim debug %[2]s)`, shellWord(packageDirectory), shellWord(saved))
 }

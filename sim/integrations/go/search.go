@@ -121,5 +121,8 @@ func search(t *testing.T, options Options) error {
 		return errors.New(orDefault(summary, "error: "+err.Error()))
 	}
 	t.Log(summary)
+	if chosen.hasCampaign {
+		return w.campaign(t, chosen.last+1, chosen.deadline)
+	}
 	return nil
 }

@@ -4,7 +4,6 @@ package zabsim
 
 import (
 	"fmt"
-	"math"
 	"os"
 	"strconv"
 	"strings"
@@ -18,6 +17,8 @@ type seeds struct {
 	// deadline is the time after which no run starts, or zero for no limit.
 	deadline     time.Time
 	isOverridden bool
+	// hasCampaign is set if a campaign uses the time that the range leaves.
+	hasCampaign bool
 }
 
 func chooseSeeds(count int) (seeds, error) {
@@ -35,7 +36,7 @@ func chooseSeeds(count int) (seeds, error) {
 			return chosen, fmt.Errorf(
 				"error: ZABSIM_FOR: invalid duration %q\nhint: add a unit, as in 90s", limit)
 		}
-		chosen.last, chosen.deadline = math.MaxUint64, time.Now().Add(duration)
+		chosen.hasCampaign, chosen.deadline = span == "", time.Now().Add(duration)
 	}
 	if span != "" {
 		from, to, _ := strings.Cut(span, "..")

@@ -21,8 +21,8 @@ type Options struct {
 	// Strict fails the test, instead of logging a warning, if the hosts never connect, check
 	// nothing or meet no fault.
 	Strict bool
-	// Seeds is the number of runs. The default is 20. The variables ZABSIM_SEED, ZABSIM_SEEDS and
-	// ZABSIM_FOR override it.
+	// Seeds is the number of runs. The default is 20. The variables ZABSIM_SEED and ZABSIM_SEEDS
+	// override it, and ZABSIM_FOR continues with a guided campaign.
 	Seeds int
 	// Servers is the size of the ensemble. The default is 3.
 	Servers int

@@ -37,6 +37,13 @@ class OutcomesTest {
         assumeTrue(System.getProperty("sun.java.command").endsWith("seed-1"));
     }
 
+    @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 1)
+    void failsOnlyInACampaign() {
+        if (System.getProperty("sun.java.command").endsWith("campaign")) {
+            fail("a later seed");
+        }
+    }
+
     @ZabsimTest(faults = "calm", duration = "2s", seeds = 1)
     void brokenByClaimsBeforeASkip(Host host) throws InterruptedException {
         host.claim("lock");

@@ -455,3 +455,18 @@ def test_weak():
 
 def test_the_package_is_typed() -> None:
     assert (importlib.resources.files("zabsim") / "py.typed").is_file()
+
+
+def test_a_time_limit_continues_with_a_campaign() -> None:
+    source = """
+@quick(hosts=1)
+def test_it(host):
+    import random
+    value = random.random()
+    assert value == FIRST
+"""
+    first = re.findall(r"assert (0\.\d+) ==", run_source(source.replace("FIRST", "2"), code=1))[0]
+    output = run_source(source.replace("FIRST", first), code=1, ZABSIM_FOR="1h")
+    replay = printed("replay with", output)
+    assert "/campaign/failures/" in replay[-1]
+    run(*replay, code=0)

@@ -19,7 +19,7 @@ from typing import Any
 
 import pytest
 
-from . import command, fixtures, host_coverage, skips
+from . import campaign, command, fixtures, host_coverage, skips
 from .account import Account
 from .failure import commands, describe
 from .scenario import SetupError, render
@@ -28,19 +28,26 @@ from .simulation import Simulation
 SECONDS = {"ms": 0.001, "s": 1, "m": 60, "h": 3600}
 
 
+def _deadline() -> float | None:
+    """Return the monotonic time at which `ZABSIM_FOR` ends, or `None` if it is not set."""
+    if not (limit := os.environ.get("ZABSIM_FOR")):
+        return None
+    if not (found := re.fullmatch(r"([1-9]\d*)(ms|s|m|h)", limit)):
+        raise SetupError(f"ZABSIM_FOR: invalid duration {limit!r}\nhint: add a unit, as in 90s")
+    return time.monotonic() + int(found[1]) * SECONDS[found[2]]
+
+
+def _jobs() -> int:
+    return max(1, (os.cpu_count() or 1) // int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1")))
+
+
 def choose_seeds(own: Iterable[int]) -> Iterator[str]:
     """Yield the seeds that the environment selects, or else the test's `own`."""
     if seed := os.environ.get("ZABSIM_SEED"):
         yield seed
         return
-    seeds, limit = os.environ.get("ZABSIM_SEEDS"), os.environ.get("ZABSIM_FOR")
-    deadline = float("inf")
-    if limit:
-        if not (found := re.fullmatch(r"([1-9]\d*)(ms|s|m|h)", limit)):
-            raise SetupError(f"ZABSIM_FOR: invalid duration {limit!r}\nhint: add a unit, as in 90s")
-        deadline = time.monotonic() + int(found[1]) * SECONDS[found[2]]
-        own = range(1, 2**64)
-    if seeds:
+    deadline = _deadline()
+    if seeds := os.environ.get("ZABSIM_SEEDS"):
         if not (found := re.fullmatch(r"(\d+)\.\.(\d+)", seeds)):
             raise SetupError(f"ZABSIM_SEEDS: invalid range {seeds!r}\nhint: write it as in 1..100")
         own = range(int(found[1]), int(found[2]) + 1)
@@ -48,7 +55,7 @@ def choose_seeds(own: Iterable[int]) -> Iterator[str]:
         raise SetupError("no seeds: the test would pass without running\nhint: pass at least one")
     for number in own:
         yield str(number)
-        if time.monotonic() >= deadline:
+        if deadline and time.monotonic() >= deadline:
             return
 
 
@@ -83,8 +90,7 @@ def _runs(
     scenario: Path, seeds: Iterator[str], scratch: str, cwd: Path
 ) -> Generator[Run, None, None]:
     """Yield the runs in seed order, while later ones execute. Closing kills those."""
-    workers = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
-    jobs = max(1, (os.cpu_count() or 1) // workers)
+    jobs = _jobs()
     pending: deque[Run] = deque()
     try:
         while True:
@@ -141,6 +147,8 @@ def _search(
         account = Account(Path(scratch, "account.jsonl"))
         failure = None
         seeds, skipped = [], []
+        has_exact_seeds = os.environ.get("ZABSIM_SEED") or os.environ.get("ZABSIM_SEEDS")
+        deadline = None if has_exact_seeds else _deadline()
         runs = _runs(scenario, choose_seeds(simulation.seeds), scratch, root)
         try:
             for run in runs:
@@ -168,6 +176,8 @@ def _search(
             host_coverage.save(coverage, recording, item)
         if skipped and not failure:
             skips.conclude(item, skipped, len(seeds))
+        if deadline and not failure and (seconds := deadline - time.monotonic()) > 0:
+            failure = campaign.search(item, scenario, len(seeds) + 1, seconds, _jobs())
         return account.conclude(item, scenario, failure)
 
 

@@ -81,6 +81,12 @@ func TestCase(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
+	add("later", options{}, func(t *testing.T, _ host) {
+		// The seed determines this number. It is even for seed 1, and odd for seed 2.
+		if os.Getenv("PYTHONHASHSEED")[9]%2 == 1 {
+			t.Error("odd")
+		}
+	})
 	if os.Getenv("OUTSIDE") != "" {
 		add("missing", options{}, func(*testing.T, host) {})
 	}

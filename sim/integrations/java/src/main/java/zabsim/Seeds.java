@@ -25,6 +25,11 @@ record Seeds(long first, long last) {
         return !setting("ZABSIM_SEED").isEmpty() || !setting("ZABSIM_SEEDS").isEmpty();
     }
 
+    /** Returns the duration of the campaign that follows a test's own seeds, or "" for none. */
+    static String campaignDuration() {
+        return areOverridden() ? "" : setting("ZABSIM_FOR");
+    }
+
     private static String setting(String name) {
         return System.getProperty(name, System.getenv().getOrDefault(name, "")).strip();
     }

@@ -50,6 +50,22 @@ final class Simulation {
         } finally {
             Files.delete(account);
         }
+        if (!Seeds.campaignDuration().isEmpty()) {
+            runCampaign(seeds.last() + 1);
+        }
+    }
+
+    /** Runs a guided campaign, and throws for its first failure. */
+    private void runCampaign(long firstSeed) throws IOException, InterruptedException {
+        Path directory = runs.resolve("campaign");
+        Path out = directory.resolve("results");
+        writeScenario(directory, List.of());
+        Result result = zabsim("campaign", directory, "output.txt", List.of("--out=" + out,
+            "--seeds=" + firstSeed + "..", "--for=" + Seeds.campaignDuration(), "--fail-fast",
+            "--no-shrink"));
+        if (result.code() != 0) {
+            CampaignResult.check(out, result.output(), this::log);
+        }
     }
 
     /**
@@ -121,12 +137,16 @@ final class Simulation {
     /** Runs one seed in {@code directory}, with JVM options for coverage. */
     private Result run(long seed, Path directory, List<String> coverage)
             throws IOException, InterruptedException {
+        writeScenario(directory, coverage);
+        return zabsim("run", directory, "output.txt", List.of("--seed=" + seed, "--out",
+            directory.toString(), "--force", "--account", directory.resolve(ACCOUNT).toString()));
+    }
+
+    private void writeScenario(Path directory, List<String> coverage) throws IOException {
         delete(directory);
         Files.createDirectories(directory);
         String text = scenario.text(directory, AgentJar.write(directory), coverage);
         Files.writeString(directory.resolve(SCENARIO), text);
-        return zabsimRun(directory, "output.txt", List.of("--seed", Long.toString(seed), "--out",
-            directory.toString(), "--force", "--account", directory.resolve(ACCOUNT).toString()));
     }
 
     /** Lets zabsim report what the runs so far exercised, and decide whether that suffices. */
@@ -136,14 +156,14 @@ final class Simulation {
         if (!Seeds.areOverridden()) {
             options.add("--all-seeds");
         }
-        return zabsimRun(directory, "summary.txt", options);
+        return zabsim("run", directory, "summary.txt", options);
     }
 
-    /** Executes {@code zabsim run} for the scenario in {@code directory}. */
-    private static Result zabsimRun(Path directory, String log, List<String> options)
+    /** Executes a subcommand of zabsim for the scenario in {@code directory}. */
+    private static Result zabsim(String name, Path directory, String log, List<String> options)
             throws IOException, InterruptedException {
         List<String> command = new ArrayList<>(
-            List.of(Binary.find(), "run", directory.resolve(SCENARIO).toString()));
+            List.of(Binary.find(), name, directory.resolve(SCENARIO).toString()));
         command.addAll(options);
         Path output = directory.resolve(log);
         Process process = start(
