@@ -1,8 +1,8 @@
 //! The part of a journal line that the released [`Line`](crate::Line) has no fields for. It is
 //! stored under the key `extras` of the header or the run.
 
-use super::guide::Strategy;
 use super::seeds::hex;
+use super::strategy::Strategy;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use zabsim_simulator::internal::seed_text;

@@ -20,7 +20,7 @@ pub use crate::environment::server_status::ServerStatus;
 pub use crate::environment::setup_error::SetupError;
 pub use crate::environment::starting_tree::StartingTree;
 pub use crate::environment::{panics, real_time as wall};
-pub use crate::faults::aimed::{AIMED_KINDS, Enumeration, Opportunity, check_site};
+pub use crate::faults::aimed::{AIMED_KINDS, Enumeration, check_site};
 pub use crate::faults::{
     DISK_OPS, FAULT_KINDS, Invalid, MESSAGES, NOTES, PROFILES, Part, PlanEntry, SERVERS_MAX,
     fault_free_start_us, generate_faults, generate_host_faults, generate_program_faults, validate,
@@ -48,6 +48,7 @@ pub use crate::simulator::hosts::{
     zookeeper::find_servers,
 };
 pub use crate::simulator::{Checkpoints, LAST_READS, put_in_order};
+pub use crate::spec::limits::opportunity::Opportunity;
 pub use crate::spec::programs::readable_line;
 pub use crate::spec::programs::{
     COPIES_MAX, ClaimSpec, InvalidProgram, InvalidTarget, Lapse, ProgramSpec, RequiredHolder, WHAT,

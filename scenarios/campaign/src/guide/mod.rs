@@ -12,9 +12,7 @@
 
 mod frontier;
 mod planner;
-mod strategy;
-
-pub use strategy::Strategy;
+mod yields;
 
 use super::extras::Derived;
 use super::pool::Job;

@@ -4,8 +4,9 @@
 //! seeds and the order of the results.
 
 use super::frontier::Frontier;
-use super::strategy::{Strategy, Yields};
+use super::yields::Yields;
 use crate::insights::program_key;
+use crate::strategy::Strategy;
 use crate::worker::RunResult;
 use std::mem::take;
 use std::sync::Arc;
@@ -105,7 +106,7 @@ impl Planner {
         let (frontier, stream) = (&mut self.frontier, &mut self.stream);
         let mut deriver = Deriver::new(&self.subject, seed);
         match strategy {
-            Strategy::Generate => None,
+            Strategy::Generate | Strategy::Cross => None,
             Strategy::Enumerate => {
                 let (parent, goals) = self.enumeration.next(stream)?;
                 deriver.steer(&parent, goals)
@@ -128,10 +129,6 @@ impl Planner {
             Strategy::Mutate => {
                 let (start, donor) = (frontier.select(stream)?, frontier.select(stream)?);
                 deriver.mutate(&start.parent, &donor.parent)
-            }
-            Strategy::Cross => {
-                let (start, donor) = (frontier.select(stream)?, frontier.select(stream)?);
-                deriver.cross(&start.parent, &donor.parent)
             }
         }
     }

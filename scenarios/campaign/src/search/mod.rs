@@ -3,7 +3,7 @@
 pub(crate) mod engine;
 mod summary;
 
-pub use crate::guide::Strategy;
+pub use crate::strategy::Strategy;
 pub use summary::{SearchFailure, SearchSummary, StrategyTotals};
 
 use super::CampaignScenario;

@@ -12,8 +12,8 @@ use super::choice::take_weighted;
 use super::kinds::{AIMED_KINDS, AimedKind};
 use super::site::Class;
 use crate::spec::FaultGoal;
+use crate::spec::limits::opportunity::Opportunity;
 use crate::spec::random::Stream;
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::hash::Hash;
 use xxhash_rust::xxh3::Xxh3Builder;
@@ -34,26 +34,6 @@ const PAIR_WEIGHTS: [u64; 4] = [32, 8, 8, 1];
 
 pub(super) fn hash(value: impl Hash) -> u64 {
     std::hash::BuildHasher::hash_one(&Xxh3Builder::new(), value)
-}
-
-/// A moment of a run at which a fault could fire. Kinds are indices in [`AIMED_KINDS`].
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Opportunity {
-    /// The time in microseconds since the faults began.
-    pub(super) at_us: u64,
-    pub(super) program: String,
-    /// The copy of the program.
-    pub(super) host: String,
-    pub(super) site: String,
-    pub(super) class: Class,
-    /// A hash of the copy's previous site, and of whether it holds a claim.
-    pub(super) context: u64,
-    /// The kind of the fault that the copy is suffering or recovering from, if any.
-    pub(super) previous: Option<usize>,
-    /// The kinds that can fire.
-    pub(super) kinds: Vec<usize>,
-    /// The kind that fired, if any.
-    pub(super) fired: Option<usize>,
 }
 
 impl Opportunity {

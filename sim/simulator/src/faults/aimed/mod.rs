@@ -22,13 +22,14 @@ mod steering;
 mod usage;
 
 pub(crate) use choice::{CopyState, Situation};
-pub use enumeration::{Enumeration, Opportunity};
+pub use enumeration::Enumeration;
 pub use kinds::AIMED_KINDS;
 pub(crate) use kinds::Trait;
 pub(crate) use site::Site;
 pub use site::check_site;
 pub(crate) use usage::Usage;
 
+use crate::spec::limits::opportunity::Opportunity;
 use crate::spec::programs::ProgramSpec;
 use crate::spec::random::Stream;
 use crate::spec::{Aim, FaultSelection, Plan, SiteOccurrence, streams};

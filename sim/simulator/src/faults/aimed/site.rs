@@ -1,8 +1,9 @@
 //! Names the *sites* of programs: the steps at which a fault can fire, such as `create /locks/*`.
 //! Scenario files refer to these names, so a step must keep its name.
 
+pub(super) use crate::spec::limits::opportunity::Class;
+use serde::Deserialize;
 use serde::de::value::{Error, StrDeserializer};
-use serde::{Deserialize, Serialize};
 use zabsim_types::text::quoted;
 use zabsim_types::{ClientFrame, Op, OpKind, SessionId};
 
@@ -19,23 +20,6 @@ const COMPLETED_STEPS: [&str; 7] = [
 
 /// The number of a path's components that distinguish sites.
 const DEPTH_MAX: usize = 6;
-
-/// The types of sites, which differ in the faults that apply to them.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
-pub(crate) enum Class {
-    /// No site: the fault fires at a time.
-    Timed,
-    /// A request that changes ZooKeeper's state.
-    Update,
-    /// Any other request, or a handshake.
-    Read,
-    /// A watch notification, or the start of a claim.
-    Event,
-    /// A file operation.
-    Disk,
-    /// A send to another program.
-    Send,
-}
 
 impl Class {
     /// The relative probability that a fault fires at a site of this class.

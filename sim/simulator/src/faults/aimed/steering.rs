@@ -1,11 +1,12 @@
 //! A run's part in an enumeration (`enumeration.rs`): it reports its opportunities for faults, and
 //! injects the faults that the scenario's goals ask for.
 
-use super::enumeration::{Opportunity, hash};
+use super::enumeration::hash;
 use super::kinds::{AIMED_KINDS, AimedKind};
 use super::site::Class;
 use super::usage::Usage;
 use crate::spec::FaultGoal;
+use crate::spec::limits::opportunity::Opportunity;
 use std::collections::BTreeMap;
 use zabsim_collections::LookupSet;
 

@@ -7,7 +7,7 @@
 use super::activity::HostActivity;
 use super::host_directories::HostDirectories;
 use super::landmarks::Landmark;
-use crate::faults::aimed::Opportunity;
+use super::opportunity::Opportunity;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};

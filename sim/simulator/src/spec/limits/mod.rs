@@ -7,6 +7,7 @@ mod activity;
 mod capture;
 mod host_directories;
 mod landmarks;
+pub(crate) mod opportunity;
 mod patterns;
 
 pub use activity::{HOST_ACTIONS_MAX, HostAction, HostActivity};

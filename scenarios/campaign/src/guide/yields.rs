@@ -6,7 +6,7 @@
 //! do not depend on the machine. Each strategy keeps a minimum share, because its yield may recover
 //! when another strategy reaches new states.
 
-use serde::{Deserialize, Serialize};
+use crate::strategy::Strategy;
 use zabsim_simulator::internal::Stream;
 
 /// The exponential decay of a strategy's totals. Before a run is added, each total is reduced to
@@ -22,82 +22,6 @@ const RUN_OVERHEAD_EVENTS: u64 = 2_000;
 
 /// The factor by which the totals are scaled, so that integer arithmetic keeps their precision.
 const SCALE: u64 = 1 << 10;
-
-/// A way to obtain the scenario of a run.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-#[non_exhaustive]
-pub enum Strategy {
-    /// Generate it from the seed, independently of earlier runs.
-    Generate,
-    /// Start from one of the hand-written scenarios in `scenarios/situations`.
-    Situation,
-    /// Generate a short run of one workload with many client faults.
-    Focus,
-    /// Continue from a rare state with a new seed and new random faults.
-    Branch,
-    /// Inject faults exactly at a rare state.
-    Interrupt,
-    /// Crash a process at a disk operation. Each kind of operation gets each kind of crash in turn.
-    Crash,
-    /// Change the faults or settings of a scenario that reached a rare state.
-    Mutate,
-    /// Combine one such scenario's settings with another's faults.
-    Cross,
-    /// Inject a fault that has not been tried at one of a program's sites.
-    Enumerate,
-    /// Generate a short run with bursts of requests to an irregular tree, and idle periods.
-    Burst,
-}
-
-impl Strategy {
-    /// The strategies for a scenario whose faults are aimed at programs. `Enumerate` has two shares.
-    pub(super) const AIMING: [Strategy; 4] = [
-        Self::Generate,
-        Self::Branch,
-        Self::Enumerate,
-        Self::Enumerate,
-    ];
-
-    /// The strategies for a fully generated scenario.
-    pub(super) const CHANGING_SETTINGS: [Strategy; 9] = [
-        Self::Generate,
-        Self::Situation,
-        Self::Focus,
-        Self::Burst,
-        Self::Branch,
-        Self::Interrupt,
-        Self::Crash,
-        Self::Mutate,
-        Self::Cross,
-    ];
-
-    /// The strategies that leave a scenario's settings unchanged.
-    pub(super) const KEEPING_SETTINGS: [Strategy; 4] =
-        [Self::Generate, Self::Branch, Self::Interrupt, Self::Crash];
-
-    /// Returns the name in summaries, as text and as JSON.
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::Generate => "generate",
-            Self::Situation => "situation",
-            Self::Focus => "focus",
-            Self::Branch => "branch",
-            Self::Interrupt => "interrupt",
-            Self::Crash => "crash",
-            Self::Mutate => "mutate",
-            Self::Cross => "cross",
-            Self::Enumerate => "enumerate",
-            Self::Burst => "burst",
-        }
-    }
-}
-
-impl From<Strategy> for &'static str {
-    fn from(strategy: Strategy) -> &'static str {
-        strategy.name()
-    }
-}
 
 /// The scaled and decaying totals of one strategy's runs.
 #[derive(Clone, Copy, Default)]
