@@ -99,7 +99,7 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     scenario.plan.name = arguments
         .name
         .clone()
-        .unwrap_or_else(|| scenario.plan.name.clone());
+        .unwrap_or_else(|| scenario.plan.name.replace(':', "-"));
     if let Some(about) = &arguments.about {
         scenario.plan.about.clone_from(about);
     }
@@ -121,8 +121,8 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
             body
         ),
     };
-    // The programs were found, so this is the root of their project.
-    if !scenario.programs.is_empty() {
+    if arguments.into == Path::new(REGRESSIONS) {
+        // `regression_path` reports a missing directory.
         let _ = std::fs::create_dir_all(&arguments.into);
     }
     let target = regression_path(&arguments.into, &scenario.plan.name)?;

@@ -6,11 +6,12 @@ use serde_json::json;
 use std::num::{NonZeroU64, NonZeroUsize};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use zabsim_campaign::{MINIMAL, WHY, journal_in};
+use zabsim_campaign::{MINIMAL, SUMMARY, WHY, journal_in, read_summary};
 use zabsim_format::internal::format::{BYTES_MAX, Scenario};
 use zabsim_format::internal::library::{has_extension, read_bounded};
 use zabsim_runner::internal::run::{RunSettings, commands, shell_word};
 use zabsim_runner::internal::verify::{self, KnownFailure, Situation, Verification};
+use zabsim_simulator::internal::NOT_EXERCISED;
 use zabsim_support::atomic_file::replace;
 use zabsim_support::clock;
 use zabsim_types::internal::run::Verdict;
@@ -39,6 +40,9 @@ pub(super) struct Arguments {
     /// core]
     #[arg(long, value_name = "N")]
     jobs: Option<NonZeroUsize>,
+    /// Never lengthen a fault, because your system tolerates only faults up to some length
+    #[arg(long)]
+    no_stretch: bool,
     /// Write the scenario of the first variation that fails to this new file
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
@@ -58,7 +62,8 @@ pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     let mut failures = Vec::new();
     for path in &arguments.failures {
         for path in expand(path)? {
-            let failure = load(&path)?;
+            let mut failure = load(&path)?;
+            failure.may_stretch = !arguments.no_stretch;
             commands::resolve(&failure.scenario).map_err(|error| error.to_string())?;
             failure.scenario.load_tree()?;
             failures.push((path, failure));
@@ -76,15 +81,14 @@ pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
                 output.progress(&format!("{}: {}", path.display(), counts(so_far)));
             }
         });
-        let mut reproduce = format!(
-            "zabsim verify {} --out again.toml; zabsim run again.toml",
-            shell_word(path)
-        );
+        let mut reproduce = "rerun with --out FILE, then: zabsim run FILE".to_string();
         if let Some(failed) = result.failures.first()
             && let Some(file) = out.take()
         {
-            replace(file, &failed.scenario.to_toml())?;
-            reproduce = format!("zabsim run {}", shell_word(file));
+            match replace(file, &failed.scenario.to_toml()) {
+                Ok(()) => reproduce = format!("zabsim run {}", shell_word(file)),
+                Err(reason) => output.warning(&reason),
+            }
         }
         match arguments.json {
             true => output.print_json(&to_json(path, &result)),
@@ -107,14 +111,16 @@ fn expand(path: &Path) -> Result<Vec<PathBuf>, String> {
     if !path.is_dir() || is_saved_run(path) {
         return Ok(vec![path.into()]);
     }
-    let dir = if journal_in(path).exists() {
-        &path.join("failures")
-    } else {
-        path
+    let mut paths = match journal_in(path).exists() {
+        true => failures_of_campaign(path)?,
+        false => {
+            let entries = std::fs::read_dir(path).into_iter().flatten().flatten();
+            let paths = entries.map(|entry| entry.path());
+            paths
+                .filter(|path| has_extension(path, "toml") || is_saved_run(path))
+                .collect()
+        }
     };
-    let entries = std::fs::read_dir(dir).into_iter().flatten().flatten();
-    let mut paths = Vec::from_iter(entries.map(|entry| entry.path()));
-    paths.retain(|path| has_extension(path, "toml") || is_saved_run(path));
     paths.sort();
     match paths.is_empty() {
         true => Err(format!(
@@ -123,6 +129,27 @@ fn expand(path: &Path) -> Result<Vec<PathBuf>, String> {
         )),
         false => Ok(paths),
     }
+}
+
+/// Returns the saved run of each failure. A missing one is an error, because it may not be fixed.
+fn failures_of_campaign(dir: &Path) -> Result<Vec<PathBuf>, String> {
+    let hint = format!(
+        "\nhint: complete the campaign with `zabsim campaign --resume --out {}`",
+        shell_word(dir)
+    );
+    let summary = read_summary(&dir.join(SUMMARY)).map_err(|reason| reason + &hint)?;
+    let failures = summary
+        .failures
+        .into_iter()
+        .filter(|it| it.check != NOT_EXERCISED);
+    let paths = failures.map(|failure| {
+        let saved = failure
+            .saved
+            .map(|it| dir.join(it))
+            .filter(|it| is_saved_run(it));
+        saved.ok_or_else(|| format!("failure {} has no saved run{hint}", failure.fingerprint))
+    });
+    paths.collect()
 }
 
 /// Loads a scenario file, or a saved run. Prefers the run's shrunk scenario, whose situation has
@@ -202,7 +229,11 @@ fn render(path: &Path, failure: &KnownFailure, result: &Verification, reproduce:
         _ => "undecided",
     };
     let list = |label: &str, conditions: &Situation| {
-        let texts = Vec::from_iter(conditions.iter().map(ToString::to_string));
+        let texts = Vec::from_iter(
+            conditions
+                .iter()
+                .map(|it| it.to_string().replace('\n', " ")),
+        );
         (!texts.is_empty()).then(|| format!("{label:<10} {}\n", texts.join("; ")))
     };
     let mut text = format!(
@@ -213,6 +244,10 @@ fn render(path: &Path, failure: &KnownFailure, result: &Verification, reproduce:
     text.extend(list("Situation", &failure.situation));
     if let Some(failed) = result.failures.first() {
         text += &format!("Violation  {}\nReproduce  {reproduce}\n", failed.reason);
+        if failed.is_stretched {
+            text +=
+                "Note       this variation has longer faults; --no-stretch keeps their length\n";
+        }
     } else if result.reached == 0 {
         text.extend(list("Never met", &result.never_met));
         text += "Next       if the fix removed that situation, test the new code with `zabsim campaign`\n";

@@ -61,7 +61,8 @@ impl LastOutput {
         lines.reduce(|first, last| format!("{first} … {last}"))
     }
 
-    /// Returns the most telling line, and the last line of its stream if that may add to it.
+    /// Returns the most telling line, and the other lines that may be the real reason. Too many
+    /// lines split one failure, but too few would let a known failure hide a new one.
     fn select(&self, end: Time) -> Vec<&Line> {
         // Among equal candidates, the last one wins.
         let streams = [&self.stdout, &self.stderr].into_iter();
@@ -73,8 +74,8 @@ impl LastOutput {
             let tier = match line.kind {
                 Kind::GoPanic | Kind::MainException => 5,
                 Kind::GoTest => 4,
-                Kind::Uncaught | Kind::Error if is_recent => 3,
-                Kind::Uncaught | Kind::Error if is_in_shutdown => 2,
+                Kind::Error if is_recent => 3,
+                Kind::Error if is_in_shutdown => 2,
                 _ if is_recent => 1,
                 _ => return None,
             };
@@ -84,9 +85,18 @@ impl LastOutput {
         let Some((_, stream, line)) = ranked.max_by_key(|(rank, ..)| *rank) else {
             return Vec::from_iter(self.stderr.lines.back());
         };
-        let last = stream.lines.iter().rfind(|it| it.kind > Kind::Minor);
-        let adds = |last: &&Line| line.kind == Kind::Error && !std::ptr::eq(*last, line);
-        [line].into_iter().chain(last.filter(adds)).collect()
+        let all = stream.fatal.iter().chain(&stream.lines);
+        match line.kind {
+            Kind::GoTest => all.filter(|it| it.kind == Kind::GoTest).collect(),
+            Kind::Error => {
+                let later = self.stderr.last().filter(|it| it.at > line.at);
+                let mut lines =
+                    Vec::from_iter([Some(line), stream.last(), later].into_iter().flatten());
+                lines.dedup_by(|one, other| std::ptr::eq(*one, *other));
+                lines
+            }
+            _ => vec![line],
+        }
     }
 }
 
@@ -96,10 +106,8 @@ enum Kind {
     /// A log line with one of [`MINOR_LEVELS`], or the exception that it reports.
     Minor,
     Plain,
-    /// A line with one of [`ERROR_WORDS`].
+    /// A line with one of [`ERROR_WORDS`], or the message of a Python traceback.
     Error,
-    /// A Python traceback, a Rust panic, or an exception that ended a Java thread.
-    Uncaught,
     /// A failed Go test, with its last message.
     GoTest,
     /// The exception that ended Java's main thread.
@@ -119,9 +127,6 @@ impl Kind {
             _ if line.starts_with("panic: ") || line.starts_with("fatal error: ") => Kind::GoPanic,
             _ if line.starts_with("--- FAIL: ") => Kind::GoTest,
             _ if line.starts_with("Exception in thread \"main\"") => Kind::MainException,
-            _ if line.starts_with("Exception in thread \"") || is_rust_panic(line) => {
-                Kind::Uncaught
-            }
             _ if level.is_some_and(|it| MINOR_LEVELS.contains(&it)) => Kind::Minor,
             _ if ERROR_WORDS.iter().any(|word| lowercase.contains(word)) => Kind::Error,
             _ => Kind::Plain,
@@ -137,8 +142,8 @@ fn is_rust_panic(line: &str) -> bool {
 #[derive(Clone, Debug, Default)]
 struct Stream {
     lines: VecDeque<Line>,
-    /// The last line that dropped out of `lines` although it decides the exit status.
-    fatal: Option<Line>,
+    /// The first lines that dropped out of `lines` although they decide the exit status.
+    fatal: Vec<Line>,
     /// The best frame of the Python traceback that is being read, which precedes its message.
     traceback: Option<Frame>,
     /// Whether the next indented line is the source statement of `traceback`.
@@ -172,13 +177,18 @@ impl Line {
 }
 
 impl Stream {
+    /// Returns the last line that is not a minor log line.
+    fn last(&self) -> Option<&Line> {
+        self.lines.iter().rfind(|it| it.kind > Kind::Minor)
+    }
+
     fn push(&mut self, at: Time, line: &str) {
         let line = without_colors(&line.chars().take(CHARS_MAX).collect::<String>());
         let (text, is_indented) = (line.trim(), line.starts_with([' ', '\t']));
         // Skip the note about `RUST_BACKTRACE`, which ends every Rust panic and identifies nothing.
         if text.is_empty()
             || text.starts_with("note: run with")
-            || self.continues_panic(text)
+            || self.continues_error(text)
             || is_indented && self.take_detail(text)
         {
             return;
@@ -189,6 +199,10 @@ impl Stream {
             kind: Kind::of(text),
             frame: self.traceback.take(),
         };
+        let starts_with_exception = text
+            .split([' ', ':'])
+            .next()
+            .is_some_and(|it| it.contains('.') && it.ends_with("Exception"));
         let previous = self.lines.back().filter(|it| it.at == at).map(|it| it.kind);
         match line.kind {
             Kind::Minor | Kind::Plain if is_indented => return,
@@ -201,30 +215,34 @@ impl Stream {
                 line.text
                     .extend(self.test_message.iter().map(|it| format!(" at {it}")));
             }
-            _ if line.frame.is_some() => line.kind = Kind::Uncaught,
+            _ if line.frame.is_some() => line.kind = Kind::Error,
             // A logger prints its exception in the same write.
-            Kind::Error if previous == Some(Kind::Minor) && text.contains("Exception") => {
+            Kind::Error if previous == Some(Kind::Minor) && starts_with_exception => {
                 line.kind = Kind::Minor
             }
             _ if text.starts_with("=== RUN") => self.test_message = None,
             _ => {}
         }
         if self.lines.len() == LINES_MAX {
-            self.fatal = self
-                .lines
-                .pop_front()
-                .filter(|it| it.kind >= Kind::GoTest)
-                .or(self.fatal.take());
+            let is_kept = |it: &Line| it.kind >= Kind::GoTest && self.fatal.len() < LINES_MAX;
+            let dropped = self.lines.pop_front().filter(is_kept);
+            self.fatal.extend(dropped);
         }
         self.lines.push_back(line);
     }
 
-    /// Consumes a line if it is the message of a Rust panic or follows a Go panic, and returns
+    /// Consumes a line if it continues a panic or is the cause of a Java exception, and returns
     /// whether it did.
-    fn continues_panic(&mut self, text: &str) -> bool {
+    fn continues_error(&mut self, text: &str) -> bool {
         match self.lines.back_mut() {
             Some(line) if is_rust_panic(&line.text) && line.text.ends_with(':') => {
                 line.text.extend([" ", text.trim_end_matches(':')]);
+                true
+            }
+            Some(line) if text.starts_with("Caused by: ") && line.kind != Kind::Plain => {
+                line.text = text.into();
+                // The wrapper's frame remains only if the cause has no application frame.
+                line.frame.iter_mut().for_each(|it| it.is_own = false);
                 true
             }
             Some(line) if line.kind == Kind::GoPanic => {

@@ -51,7 +51,7 @@ fn push_number(out: &mut String) {
 }
 
 /// Replaces the contents of each list in square brackets that starts with a quote or has a comma.
-/// An index, as in `table["key"]`, is not a list.
+/// An index, as in `table["key"]`, is not a list. Phrases are kept, because they may be reasons.
 fn without_list_items(text: &str) -> String {
     let mut parts = text.split('[');
     let mut out = parts.next().unwrap_or_default().to_owned();
@@ -59,7 +59,8 @@ fn without_list_items(text: &str) -> String {
         let (items, rest) = part.split_at(part.find(']').unwrap_or(part.len()));
         let is_list = !out.ends_with(|c: char| c.is_alphanumeric() || "_])".contains(c))
             && (items.starts_with(['\'', '"']) || items.contains(", "));
-        out.extend(["[", if is_list { "#" } else { items }, rest]);
+        let has_phrases = items.split(", ").any(|item| item.trim().contains(' '));
+        out.extend(["[", if is_list && !has_phrases { "#" } else { items }, rest]);
     }
     out
 }

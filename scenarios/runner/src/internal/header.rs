@@ -10,8 +10,7 @@ pub const SITUATION_REMARK: &str = "Situation ";
 /// Returns the rest of the leading comment that starts with `prefix`, without its final period.
 pub fn remark<'a>(text: &'a str, prefix: &str) -> Option<&'a str> {
     remarks(text).find_map(|line| {
-        line.trim_end()
-            .strip_prefix("# ")?
+        line.strip_prefix("# ")?
             .strip_prefix(prefix)?
             .strip_suffix('.')
     })
@@ -19,5 +18,8 @@ pub fn remark<'a>(text: &'a str, prefix: &str) -> Option<&'a str> {
 
 /// Returns the comment lines at the start of a scenario file.
 pub fn remarks(text: &str) -> impl Iterator<Item = &str> {
-    text.lines().take_while(|line| line.starts_with('#'))
+    text.lines()
+        .map(str::trim)
+        .filter(|line| !line.is_empty())
+        .take_while(|line| line.starts_with('#'))
 }

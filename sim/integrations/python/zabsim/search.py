@@ -177,7 +177,8 @@ def _search(
         if skipped and not failure:
             skips.conclude(item, skipped, len(seeds))
         if deadline and not failure and (seconds := deadline - time.monotonic()) > 0:
-            failure = campaign.search(item, scenario, len(seeds) + 1, seconds, _jobs())
+            first_seed = (max(map(int, seeds)) + 1) % 2**64
+            failure = campaign.search(item, scenario, first_seed, seconds, _jobs())
         return account.conclude(item, scenario, failure)
 
 

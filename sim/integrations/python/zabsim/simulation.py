@@ -94,7 +94,7 @@ def simulate(
         copies: The number of hosts that run the test function, under the name `host`.
         endless: Whether the test function may still be running when the run ends.
         hosts: Other functions, which need not return, each with its number of hosts.
-        seeds: The seeds, or their number. ZABSIM_SEED, ZABSIM_SEEDS and ZABSIM_FOR override it.
+        seeds: The seeds, or their number. ZABSIM_SEED and ZABSIM_SEEDS override it.
         servers: The size of the ensemble.
         duration: The length of the fault period, in virtual time.
         faults: A fault profile (`zabsim list profiles`).

@@ -460,7 +460,7 @@ fn a_failure_is_explained_with_the_programs_last_output() {
     assert!(ran.out.contains("CRASHED: a program failed"), "{}", ran.out);
     let explained = zabsim(["explain", path_str(&dir)]).out;
     assert!(
-        explained.contains("s, worker failed with exit code 3."),
+        explained.contains("s, worker failed with exit code 3: no configuration."),
         "{explained}"
     );
     assert!(

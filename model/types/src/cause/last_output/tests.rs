@@ -30,7 +30,7 @@ fn the_error_is_found_in_the_stack_traces_of_common_languages() {
             "panic: no owner @ main.main",
         ),
         (
-            "Traceback (most recent call last):\n  File \"a.py\", line 3, in f\n    get(k)\n  File \"/v/site-packages/k.py\", line 9, in get\n    raise e\nNoNode\nclosing",
+            "Traceback (most recent call last):\n  File \"a.py\", line 3, in f\n    get(k)\n  File \"/v/site-packages/k.py\", line 9, in get\n    raise e\nNoNode\nINFO closing",
             "NoNode @ f: get(k)",
         ),
         (
@@ -98,4 +98,24 @@ fn a_long_dump_does_not_hide_the_fatal_line() {
         error(&format!("fatal error: deadlock\n{dump}")),
         "fatal error: deadlock @ main.wait"
     );
+}
+
+#[test]
+fn known_noise_does_not_hide_another_reason() {
+    for text in [
+        "Traceback:\n  File \"a.py\", line 3, in f\nConnectionError\nREASON",
+        "Exception in thread \"main\" Wrapper\n\tat A.f(A.java:3)\nCaused by: Bad: REASON",
+        "INFO closing\nERROR NullPointerException: REASON\nbye",
+        "ERROR range [1, 5): REASON",
+        "AssertionError: ['REASON']",
+        "--- FAIL: TestA (1s)\n    a_test.go:1: REASON\n--- FAIL: TestZ (1s)",
+    ] {
+        let [one, other] =
+            ["lost data", "two leaders"].map(|it| error(&text.replace("REASON", it)));
+        assert_ne!(one, other);
+    }
+    let (mut output, end) = (LastOutput::default(), Time::from_ms(5_000));
+    output.stdout(Time::ZERO, "errors: 0");
+    output.stderr(end, "lost data");
+    assert_eq!(output.error(end), "errors: # | lost data");
 }

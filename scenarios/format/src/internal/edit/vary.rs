@@ -1,7 +1,7 @@
 //! Builds variations of a failing scenario, which still expose its bug after the code has changed.
 //!
 //! A shrunk scenario is fragile: its faults last just long enough, and name the copy that happened to
-//! lead. A variation therefore has another seed, stretches and delays the faults, and moves them to
+//! lead. A variation therefore has another seed, stretches and shifts the faults, and moves them to
 //! other copies. It adds no fault, because the system may not promise to survive other kinds.
 
 use super::hosts::rename_hosts;
@@ -20,11 +20,19 @@ const STRETCHED_US_MIN: u64 = 200_000;
 /// The limits among which a variation chooses for the delay of its faults, in microseconds.
 const DELAYS_US_MAX: [u64; 5] = [0, 0, 100_000, 2_000_000, 8_000_000];
 
+/// The longest time by which a variation moves its faults earlier, in microseconds.
+const ADVANCE_US_MAX: u64 = 4_000_000;
+
+/// The time that some variations add, in microseconds. The shrinker ends a run as early as it can,
+/// but a changed program may fail later.
+const EXTENSION_US: u64 = 60_000_000;
+
 /// The time that a variation adds for the events that faults wait for, in microseconds.
 const PATIENCE_US: u64 = 10_000_000;
 
 /// Returns the variation with this number, which includes its seed. Number 0 is the failed run.
-pub fn variation(failed: &Scenario, number: u64) -> Scenario {
+/// Faults last longer only if `may_stretch` is set.
+pub fn variation(failed: &Scenario, number: u64, may_stretch: bool) -> Scenario {
     let (mut out, seed) = (failed.clone(), failed.seed.unwrap_or(1));
     out.seed = Some(seed);
     if number == 0 {
@@ -41,7 +49,19 @@ pub fn variation(failed: &Scenario, number: u64) -> Scenario {
     // The site of a listed preemption moves when the code changes.
     let mut faults = failed.plan.faults.iter();
     out.plan.has_random_preemptions |= faults.any(|it| matches!(it.action, Action::Preempt { .. }));
-    let varied = with_varied_faults(&out, number);
+    let percent = STRETCHES[number as usize % STRETCHES.len()];
+    let mut varied = with_varied_faults(
+        &out,
+        number,
+        if may_stretch {
+            percent
+        } else {
+            percent.min(100)
+        },
+    );
+    if number % 8 == 3 && !failed.programs.is_empty() {
+        varied.plan.safety_us += EXTENSION_US;
+    }
     if validate(&varied.plan).is_ok() && varied != *failed {
         return varied;
     }
@@ -49,13 +69,12 @@ pub fn variation(failed: &Scenario, number: u64) -> Scenario {
     out
 }
 
-fn with_varied_faults(scenario: &Scenario, number: u64) -> Scenario {
+fn with_varied_faults(scenario: &Scenario, number: u64, percent: u64) -> Scenario {
     let mut out = scenario.clone();
     // Scripted operations and their expected results depend on the times of scripted faults.
     let has_operations = !(scenario.plan.ops.is_empty() && scenario.holds.is_empty());
     let is_varied = |fault: &Fault| fault.generated || !has_operations;
     let mut stream = Stream::new(number, streams::VERIFICATION, 0);
-    let percent = STRETCHES[number as usize % STRETCHES.len()];
     let stretch = |us: u64| {
         if us < STRETCHED_US_MIN {
             us
@@ -69,7 +88,11 @@ fn with_varied_faults(scenario: &Scenario, number: u64) -> Scenario {
     let Some(first) = faults.filter_map(|it| it.trigger.start_time()).min() else {
         return out;
     };
-    let moved = |at_us: u64| first.0 + delay_us + stretch(at_us.saturating_sub(first.0));
+    let start_us = match number % 5 {
+        3 => stream.range((first.0.saturating_sub(ADVANCE_US_MAX), first.0)),
+        _ => first.0 + delay_us,
+    };
+    let moved = |at_us: u64| start_us + stretch(at_us.saturating_sub(first.0));
     let rotation = if stream.per_mille(400) {
         0
     } else {

@@ -109,7 +109,7 @@ fn shorten_message(message: &str) -> String {
 pub fn name(shrunk: &Shrunk) -> String {
     format!(
         "{}-{}",
-        shrunk.violation.check,
+        shrunk.violation.check.replace(':', "-"),
         &shrunk.fingerprint.id()[..8]
     )
 }

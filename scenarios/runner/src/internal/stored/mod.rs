@@ -110,13 +110,20 @@ pub fn fingerprint_of_shape(
     {
         cause = cause.with("line", normalized(line));
     }
-    if has_program_error(check, &cause) {
-        cause
-            .fields
-            .entry("error".into())
-            .and_modify(|it| *it = normalized(it));
+    if check == PROGRAM {
+        cause = with_current_error(cause);
     }
     Some(Fingerprint::of_cause(check, &cause, phase))
+}
+
+/// Normalizes the error of a failed program as this release does.
+pub(crate) fn with_current_error(mut cause: Cause) -> Cause {
+    if has_program_error(PROGRAM, &cause)
+        && let Some(error) = cause.fields.get_mut("error")
+    {
+        *error = normalized(error);
+    }
+    cause
 }
 
 fn has_program_error(check: &str, cause: &Cause) -> bool {

@@ -10,6 +10,7 @@ pub use situation::{Condition, Situation, situation_comment, situation_of_failur
 
 use super::header::{CAUSE_REMARK, SITUATION_REMARK, remark};
 use super::run::{Finished, RunSettings, run_as};
+use super::stored::with_current_error;
 use std::sync::{Mutex, PoisonError};
 use zabsim_format::internal::edit::vary::variation;
 use zabsim_format::internal::format::Scenario;
@@ -34,6 +35,8 @@ pub struct KnownFailure {
     cause: Option<Cause>,
     /// The conditions under which the failure occurred.
     pub situation: Situation,
+    /// Whether variations may make faults last longer.
+    pub may_stretch: bool,
 }
 
 impl KnownFailure {
@@ -44,8 +47,9 @@ impl KnownFailure {
             scenario: finished
                 .generated
                 .with_listed_aims(aims.map(|(_, aim)| aim)),
-            cause: finished.report.cause(),
+            cause: finished.report.cause().map(with_current_error),
             situation: situation_of_failure(finished),
+            may_stretch: true,
         }
     }
 
@@ -63,11 +67,14 @@ impl KnownFailure {
                 .map(Condition::of_fault)
                 .collect(),
         };
-        let cause = remark(text, CAUSE_REMARK).and_then(Cause::parse);
+        let cause = remark(text, CAUSE_REMARK)
+            .and_then(Cause::parse)
+            .map(with_current_error);
         Ok(KnownFailure {
             scenario,
             cause,
             situation,
+            may_stretch: true,
         })
     }
 
@@ -81,7 +88,7 @@ impl KnownFailure {
     }
 
     fn run_variation(&self, number: u64, checkpoints: &Checkpoints) -> Outcome {
-        let mut scenario = variation(&self.scenario, number);
+        let mut scenario = variation(&self.scenario, number, self.may_stretch);
         scenario.expect.verdict = Verdict::Pass;
         let finished = RunContext::with_checkpoints(Some(checkpoints), |context| {
             let settings = RunSettings {
@@ -103,11 +110,14 @@ impl KnownFailure {
         {
             let is_same = report.verdict != Verdict::Undecided
                 && self.matches(&report.cause().unwrap_or_default());
+            let mut pairs = scenario.plan.faults.iter().zip(&self.scenario.plan.faults);
+            let is_stretched = pairs.any(|(varied, original)| varied.lasts_us > original.lasts_us);
             let reason = reason(report);
             return Outcome::Failed(Box::new(FailedVariation {
                 scenario,
                 reason,
                 is_same,
+                is_stretched,
             }));
         }
         let claim = self.cause.as_ref().and_then(|it| it.fields.get("claim"));
@@ -139,6 +149,8 @@ pub struct FailedVariation {
     pub reason: String,
     /// Whether this is the failure that is being verified.
     pub is_same: bool,
+    /// Whether its faults last longer than those of the original failure.
+    pub is_stretched: bool,
 }
 
 /// The results of a failure's variations.
@@ -211,7 +223,9 @@ pub fn verify(
                 }
             }
         }
-        result.failures.sort_by_key(|it| !it.is_same);
+        result
+            .failures
+            .sort_by_key(|it| (!it.is_same, it.is_stretched));
     }
     result
 }

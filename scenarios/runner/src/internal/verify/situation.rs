@@ -8,7 +8,6 @@ use std::fmt;
 use zabsim_model::holders::terms;
 use zabsim_simulator::internal::RecordedInputs;
 use zabsim_simulator::internal::spec::{Action, EventPattern, Fault, Trigger};
-use zabsim_types::cause::without_copy_number;
 use zabsim_types::text::quoted;
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::visible::visible_json;
@@ -17,6 +16,9 @@ use zabsim_types::{HistoryKind, SessionChange, SessionId, Time};
 /// The number of faults before a violation that belong to its situation. An unshrunk run has many
 /// more, and no variation would repeat them all.
 const FAULTS_MAX: usize = 3;
+
+/// The program in a [`Condition::Expiry`] of a built-in client.
+const BUILT_IN: &str = "a client";
 
 /// One thing that happened in a run. Shrunk scenarios store it.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -153,8 +155,12 @@ pub(super) fn conditions(
                 session,
                 owner: Some(owner),
                 ..
-            } if !finished.generated.programs.is_empty() => {
-                add(Some(Condition::Expiry(without_copy_number(&owner).into())));
+            } => {
+                let mut programs = finished.generated.programs.iter();
+                let program = programs.find(|it| it.names().contains(&owner));
+                add(Some(Condition::Expiry(
+                    program.map_or(BUILT_IN, |it| &it.name).into(),
+                )));
                 // A correct holder steps down before the expiry.
                 let silence_us = silence_us(finished, session);
                 let has_held = terms.iter().any(|it| {

@@ -41,6 +41,7 @@ fn a_longer_timeout_passes_the_old_run_but_is_no_fix() {
         "{text}"
     );
     test_dir.assert_exit(5, "run again.toml");
+    test_dir.assert_exit(0, "verify saved --no-stretch --runs 8");
     let [one, three] =
         [1, 3].map(|jobs| test_dir.printed(1, &format!("verify saved --json --jobs {jobs}")));
     assert_eq!(one, three);
@@ -80,6 +81,8 @@ fn only_failures_can_be_verified() {
         "campaign small.toml --seeds 1..1 --bug fear#5 --no-shrink --out failed",
     );
     test_dir.assert_exit(1, "verify failed");
+    std::fs::remove_dir_all(test_dir.path("failed/failures")).expect("the directory exists");
+    test_dir.assert_rejected("verify failed", "has no saved run");
 }
 
 #[test]
@@ -93,4 +96,30 @@ fn a_cargo_test_fails_until_its_regression_is_fixed() {
     std::panic::catch_unwind(|| zabsim_scenarios::verify(&file)).expect_err("the bug is present");
     test_dir.write_file("bug.toml", head);
     zabsim_scenarios::verify(&file);
+}
+
+#[test]
+fn a_bug_that_moves_in_time_is_not_fixed() {
+    let test_dir = TestDir::new();
+    let timed = SCENARIO.replace("when = { site = \"write lease\" }", "at = '1500ms'");
+    test_dir.write_file("app.toml", &format!("seed = 1{timed}"));
+    for script in [
+        &FLAWED.replacen("sleep 1", "sleep 0", 1),
+        "sleep 95; exit 1",
+    ] {
+        test_dir.write_file("app.sh", script);
+        test_dir.assert_exit(0, "run app.toml");
+        test_dir.assert_exit(1, "verify app.toml --no-stretch");
+    }
+}
+
+#[test]
+fn a_stored_situation_and_an_older_cause_apply_after_a_blank_line() {
+    let test_dir = TestDir::new();
+    let header = "\n# Cause [exited error=\"lost #, #\"].\n# Situation [{\"expiry\":\"app\"}].\n";
+    test_dir.write_file("app.toml", &format!("{header}seed = 1{SCENARIO}"));
+    for (script, code) in [("echo lost 1, 2; exit 1", 1), ("echo >lease; sleep 9", 6)] {
+        test_dir.write_file("app.sh", script);
+        test_dir.assert_exit(code, "verify app.toml --runs 2");
+    }
 }
