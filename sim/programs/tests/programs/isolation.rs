@@ -236,6 +236,7 @@ fn read_only_directories_can_be_removed() {
 fn under_seccomp() {
     the_program_sees_the_same_host_on_every_machine();
     let mut host = Host::new();
+    println!("{}", host.run(&format!("'{}'", compiled("addresses"))));
     for name in ["ipc", "messages"] {
         host.run(&format!("'{}'", compiled(name)));
     }
@@ -251,11 +252,18 @@ fn a_restrictive_container_causes_only_a_warning() {
     for name in ["ipc", "messages"] {
         compiled(name);
     }
+    let addresses = Host::new().run(&format!("'{}'", compiled("addresses")));
     let output = Command::new(compiled("restrict"))
         .arg(std::env::current_exe().expect("the test has a path"))
-        .args(["--exact", "isolation::under_seccomp", "--ignored"])
+        .args([
+            "--exact",
+            "isolation::under_seccomp",
+            "--ignored",
+            "--nocapture",
+        ])
         .output()
         .expect("the test starts");
     let printed = String::from_utf8_lossy(&output.stdout);
     assert!(printed.contains("ok. 1 passed"), "{printed}");
+    assert!(printed.contains(&addresses), "{addresses}: {printed}");
 }

@@ -450,14 +450,12 @@ impl Task {
             sysinfo => self.sysinfo(a[0]),
             getrandom => self.getrandom(a[0], a[1], a[2]),
             getcpu => user::write_optional(a[0], 0u32).and(user::write_optional(a[1], 0u32)),
+            brk => self.brk(a[0]),
 
             // These never block and do not depend on the machine.
-            brk
-            | madvise
-            | arch_prctl
-            | umask
-            | sched_get_priority_max
-            | sched_get_priority_min => arch::syscall(call, a),
+            madvise | arch_prctl | umask | sched_get_priority_max | sched_get_priority_min => {
+                arch::syscall(call, a)
+            }
             // These have no observable effect when one thread runs at a time, in virtual time.
             mlock | mlock2 | munlock | mlockall | munlockall | membarrier | ioprio_get
             | ioprio_set | personality => Ok(0),

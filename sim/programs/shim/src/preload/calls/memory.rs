@@ -2,9 +2,9 @@
 //! it can identify a futex that processes map at different addresses.
 
 use crate::preload::prelude::*;
+use crate::preload::sys::PAGE;
 use crate::preload::sys::context::Stack;
 use crate::preload::sys::fs::InodeKey;
-use crate::preload::sys::{PAGE, arch};
 use crate::protocol::{HEAP_ADDRESS, HEAP_BYTES, MEMORY_LIMIT};
 
 /// The size of the stack on which the shim handles one thread's system calls, in bytes.
@@ -117,8 +117,9 @@ impl Task {
             }
             Backing::Private(self.pid)
         };
-        let start =
-            native!(mmap, at, length, protection, flags, fd, offset).inspect_err(|error| {
+        let start = self
+            .map_memory([at, length, protection, flags, fd, offset])
+            .inspect_err(|error| {
                 if *error == ENOMEM && protection & PROT_WRITE != 0 {
                     self.report_memory_limit();
                 }
@@ -162,7 +163,7 @@ impl Task {
     }
 
     pub fn munmap(self, at: usize, length: usize) -> SysResult {
-        native!(munmap, at, length)?;
+        self.unmap_memory(at, length)?;
         self.on_unmapped(at..at + length);
         self.record_mapping(at, length, None);
         Ok(0)
@@ -170,7 +171,7 @@ impl Task {
 
     pub fn mremap(self, arguments @ [at, old_length, length, ..]: [usize; 6]) -> SysResult {
         let location = self.locate_memory(at, true);
-        let start = arch::syscall(nr::mremap, arguments)?;
+        let start = self.remap_memory(arguments)?;
         self.record_mapping(at, old_length, None);
         self.record_mapping(
             start,
@@ -191,8 +192,8 @@ impl Task {
         if let Some(stack) = self.process().image.free_stacks.pop() {
             return Ok(stack);
         }
-        let flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK | MAP_GROWSDOWN;
-        let base = PAGE + native!(mmap, 0, PAGE + SHIM_STACK_SIZE, PROT_NONE, flags, -1i32)?;
+        let flags = MAP_STACK | MAP_GROWSDOWN;
+        let base = PAGE + self.map_anonymous(PAGE + SHIM_STACK_SIZE, PROT_NONE, flags)?;
         native!(mprotect, base, SHIM_STACK_SIZE, PROT_READ | PROT_WRITE)?;
         Ok(Stack {
             base,

@@ -9,6 +9,7 @@ pub mod fs;
 mod futex;
 pub mod io;
 pub mod ipc;
+pub mod layout;
 pub mod memory;
 pub mod net;
 pub mod process;

@@ -138,9 +138,10 @@ fn create_first_process(mut task: Task) -> SysResult<()> {
     task.open_emulated(Kind::Console(2), O_WRONLY)?;
 
     const ADDR_NO_RANDOMIZE: usize = 0x4_0000;
-    if native!(personality, ADDR_NO_RANDOMIZE).is_err() {
+    // A warning would change the simulator's trace hash, so a saved run records ASLR instead.
+    if native!(personality, ADDR_NO_RANDOMIZE).is_err() && !task.setup.has_simulator {
         let message = "personality(2) is blocked, so ASLR stays enabled; a program that depends \
-                       on memory addresses may not reproduce";
+                       on the addresses of its code or stack may not reproduce";
         task.queue_event(Event::Warning {
             message: message.into(),
         });

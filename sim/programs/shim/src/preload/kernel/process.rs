@@ -5,6 +5,7 @@
 
 use super::clock::Deadline;
 use super::file::FileId;
+use crate::preload::calls::layout::Layout;
 use crate::preload::calls::memory::{Location, SharedMapping};
 use crate::preload::calls::process::credentials::Credentials;
 use crate::preload::calls::signal::SignalInfo;
@@ -133,6 +134,7 @@ pub struct Image {
     pub linker: std::ops::Range<usize>,
     /// The initial stack pointer.
     pub stack_start: usize,
+    pub layout: Layout,
     pub shared_mappings: Vec<SharedMapping>,
     /// Shim stacks left by exited threads. New threads reuse them.
     pub free_stacks: Vec<Stack>,

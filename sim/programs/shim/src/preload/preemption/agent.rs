@@ -114,8 +114,7 @@ impl Task {
         if let Some(address) = self.instrumentation().flags {
             return Ok(address);
         }
-        let (protection, flags) = (PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS);
-        let address = native!(mmap, 0, FLAGS_MAX, protection, flags, -1i32)?;
+        let address = self.map_anonymous(FLAGS_MAX, PROT_READ | PROT_WRITE, 0)?;
         let state = self.instrumentation();
         (state.flags, state.applied_changes) = (Some(address), 0);
         Ok(address)

@@ -59,16 +59,10 @@ impl Task {
             };
         let placement = if at == 0 { 0 } else { MAP_FIXED_NOREPLACE };
         let file = stash::get(segment.ticket)?;
-        let start = native!(
-            mmap,
-            at,
-            segment.size,
-            protection,
-            MAP_SHARED | placement,
-            file.0
-        )
-        .or(Err(EINVAL))?;
-        self.record_mapping(start, segment.size, Some((Backing::Segment(id), 0)));
+        let (size, flags) = (segment.size, MAP_SHARED | placement);
+        let mapped = self.map_memory([at, size, protection, flags, file.0 as usize, 0]);
+        let start = mapped.or(Err(EINVAL))?;
+        self.record_mapping(start, size, Some((Backing::Segment(id), 0)));
         Ok(start)
     }
 
