@@ -19,7 +19,12 @@ pub(super) struct Arguments {
 pub(super) fn replay(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
     let run = SavedRun::read(&arguments.file, Execution::ALLOWED)?;
     run.require_scenario()?;
-    commands::resolve(&run.pinned_scenario()).map_err(|error| error.to_string())?;
+    let scenario = run.pinned_scenario();
+    let relocation = &scenario.plan.relocation;
+    if let Some(note) = relocation.note() {
+        output.note(&note);
+    }
+    commands::resolve(&scenario).map_err(|error| error.to_string())?;
     let saved = &run.report;
     let trace_file = run.file.with_file_name("trace.txt");
     let capture = excerpt::trace_file().host_activity();
@@ -49,8 +54,10 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
         "DIVERGED: saved trace hash {} ({} events), now {} ({} events)\n",
         saved.trace_hash, saved.events, finished.report.trace_hash, finished.report.events
     ));
+    output.print(&relocation.mismatches);
     let hosts_file = run.file.with_file_name(divergence::FILE);
-    let host_difference = divergence::explain(&hosts_file, &captured.host_activity);
+    let host_difference =
+        divergence::explain_relocated(&hosts_file, &captured.host_activity, relocation);
     output.print(&host_difference);
     if !run.is_from_this_build() {
         output.print(&format!("{reason}\n"));

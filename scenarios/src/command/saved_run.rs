@@ -22,8 +22,8 @@ use zabsim_reports::internal::RUN_BYTES_MAX;
 use zabsim_runner::internal::run::znodes::znodes;
 use zabsim_runner::internal::run::{Finished, InputSource, RunSettings, run_as, shell_word};
 use zabsim_runner::internal::run::{commands, inputs};
-use zabsim_runner::internal::saved_recording;
 use zabsim_runner::internal::version::build;
+use zabsim_runner::internal::{divergence, saved_recording};
 use zabsim_simulator::internal::PICTURE;
 use zabsim_simulator::internal::RunContext;
 use zabsim_simulator::internal::spec::limits::{
@@ -70,8 +70,11 @@ pub(super) struct SavedRun {
     /// The path of `run.json`.
     pub(super) file: PathBuf,
     pub(super) report: RunReport,
-    /// The scenario as written, before its random parts were generated.
+    /// The scenario as written, before its random parts were generated. If the run may be executed,
+    /// its paths lead to the current checkout.
     pub(super) scenario: Scenario,
+    /// The scenario for a replay, in which programs see the paths of the saved run.
+    replayed: Scenario,
     pub(super) seed: u64,
     /// The recorded input from external clients or programs. `None` if the run had neither.
     pub(super) inputs: Option<RecordedInputs>,
@@ -162,7 +165,14 @@ impl SavedRun {
             Some(count) => Some(inputs::read(&file.with_file_name(inputs::FILE), count)?),
             None => None,
         };
+        let mut replayed = scenario.clone();
+        if execution.execute && scenario.has_processes() {
+            let relocation = divergence::relocation(&file)?;
+            relocation.prepare_replay(&mut replayed.plan, &mut replayed.programs);
+            relocation.prepare_new_runs(&mut scenario.plan, &mut scenario.programs);
+        }
         Ok(SavedRun {
+            replayed,
             inputs,
             execution,
             file,
@@ -184,7 +194,7 @@ impl SavedRun {
 
     /// The scenario, with the `PATH` and tool variables that its processes had in the saved run.
     pub(super) fn pinned_scenario(&self) -> Scenario {
-        commands::pinned(&self.scenario, &self.file.with_file_name(commands::FILE))
+        commands::pinned(&self.replayed, &self.file.with_file_name(commands::FILE))
     }
 
     /// Executes the run again and compares the results. Replays the recorded external input unless

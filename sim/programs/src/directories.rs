@@ -3,6 +3,7 @@
 
 use crate::launch::Launch;
 use crate::options::Options;
+use std::ffi::OsStr;
 use std::fs::{self, Permissions};
 use std::io::{self, ErrorKind};
 use std::os::unix::ffi::OsStrExt;
@@ -73,6 +74,13 @@ pub fn mounts(launch: &Launch, options: &Options, executable: &Path) -> io::Resu
         texts.extend(launch.environment.iter().map(|(_, value)| value.as_str()));
         for (visible, name) in TEMPORARY {
             let named = texts.iter().flat_map(|text| named_entries(text, visible));
+            // A moved directory is visible at both of its paths, of which one may not exist.
+            let moves = options.relocation.moves.iter();
+            let moved = moves.flat_map(|(old, new)| [old, new]).filter_map(|path| {
+                let mut parents = Path::new(OsStr::from_bytes(path)).ancestors();
+                parents.find(|it| it.parent() == Some(Path::new(visible)))
+            });
+            let named = named.chain(moved.map(Path::to_owned));
             mounts.extend(named.map(|path| {
                 Mount {
                     reports_writes: !options

@@ -5,7 +5,7 @@
 
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
-use zabsim_shim::protocol::IpFamily;
+use zabsim_shim::protocol::{IpFamily, Relocation};
 
 /// The output stream number of the first file in [`Options::tapped_files`]. Streams 1 and 2 are
 /// stdout and stderr.
@@ -74,4 +74,8 @@ pub struct Options {
     /// Whether the program's code gets sites at which zabsim can preempt its threads.
     #[doc(hidden)]
     pub instruments: bool,
+    /// How to show this machine's files to the replay of a saved run. The executable and `PATH`
+    /// must have this machine's paths, and all other settings those of the saved run.
+    #[doc(hidden)]
+    pub relocation: Relocation,
 }

@@ -77,13 +77,21 @@ mod linux {
         }
     }
 
+    /// The argument with which `personality` returns the current value without changing it.
+    const QUERY: u64 = 0xffff_ffff;
+    const ADDR_NO_RANDOMIZE: i32 = 0x4_0000;
+
+    /// Whether this machine lets zabsim disable ASLR for programs.
+    pub fn can_disable_aslr() -> bool {
+        // SAFETY: a query changes nothing.
+        let current = without_random_addresses(|| unsafe { personality(QUERY) });
+        current >= 0 && current & ADDR_NO_RANDOMIZE != 0
+    }
+
     /// Disables ASLR for the processes that `start` spawns.
     ///
     /// If a container blocks `personality(2)`, the processes still start, but their addresses vary.
     pub fn without_random_addresses<T>(start: impl FnOnce() -> T) -> T {
-        /// The argument with which `personality` returns the current value without changing it.
-        const QUERY: u64 = 0xffff_ffff;
-        const ADDR_NO_RANDOMIZE: i32 = 0x4_0000;
         // SAFETY: the personality belongs to this thread, affects only `execve`, and is restored.
         let before = unsafe { personality(QUERY) };
         if before >= 0 {

@@ -15,6 +15,7 @@
 //! | `run.rs`, `run` | one run from plan to verdict (start reading here) |
 //! | `simulator` | the event loop and its subsystems, such as servers, clients, hosts and faults |
 //! | `debugging.rs` | the interface through which `zabsim debug` stops a run |
+//! | `origin` | where a run was saved, to replay it in another checkout |
 //! | `divergence` | what hosts read and did, to explain a replay that diverges |
 //! | `record` | the trace and its hash, the recording, the committed log and the timeline |
 //! | `faults` | fault kinds, triggers, targets, random generation and the damage budget |
@@ -39,6 +40,8 @@ pub mod divergence;
 mod environment;
 mod exports;
 mod faults;
+#[doc(hidden)]
+pub mod origin;
 mod record;
 mod run;
 mod simulator;

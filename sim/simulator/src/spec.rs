@@ -21,6 +21,7 @@ pub mod limits;
 pub(crate) mod programs;
 mod properties;
 pub(crate) mod random;
+mod relocation;
 pub(crate) mod seed;
 pub mod settings;
 pub(crate) mod streams;
@@ -36,6 +37,7 @@ pub use file_system::FileSystem;
 pub use hints::{Hint, HintLevel, hint_warnings};
 pub use host_options::{FileSource, HostOptions, ProgramKind, Readiness, RestartPolicy};
 pub use host_target::HostTarget;
+pub use relocation::Relocation;
 pub use settings::{Ensemble, Environment};
 pub use zabsim_properties::{ClaimOptions, Expectation, HistorySpec, Poll, PollSource, ViewedPart};
 pub use zabsim_security::{Requirement, Settings as SecuritySettings};
@@ -96,6 +98,8 @@ pub struct Plan {
     pub deployment: Deployment,
     /// Whether the seed preempts the threads of programs and real servers.
     pub has_random_preemptions: bool,
+    /// How a replay sees this machine's files. It is not part of the scenario format.
+    pub relocation: Relocation,
 }
 
 /// The settings for real servers: unmodified ZooKeeper or compatible servers that replace the
@@ -423,6 +427,7 @@ impl Plan {
             client_options: ClientOptions::default(),
             deployment: Deployment::default(),
             has_random_preemptions: true,
+            relocation: Default::default(),
         }
     }
 

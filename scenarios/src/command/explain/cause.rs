@@ -66,8 +66,10 @@ pub(super) fn explain(
         ShrinkRuns::with_workers(jobs, MEMORY_MIB, &stop),
         Threads(jobs),
     );
-    // A library caller has no `zabsim` binary to spawn as a worker, so use threads.
-    let runner: &dyn Runner = if output.is_binary { &workers } else { &threads };
+    // A library caller has no `zabsim` binary to spawn as a worker, and a worker would not
+    // receive the relocation.
+    let uses_workers = output.is_binary && !scenario.plan.relocation.is_needed();
+    let runner: &dyn Runner = if uses_workers { &workers } else { &threads };
     let budget = options.budget.unwrap_or_else(|| default_budget(&scenario));
     let request = Request {
         scenario: &scenario,
@@ -86,12 +88,14 @@ pub(super) fn explain(
     if let Some(reason) = workers.broken() {
         return Err(reason.to_string());
     }
-    let analysis = analysis.map_err(|reason| format!("{}: {reason}", saved.file.display()))?;
+    let mut analysis = analysis.map_err(|reason| format!("{}: {reason}", saved.file.display()))?;
     if analysis.curve.is_partial {
         output.warning("the search was interrupted, so this result is incomplete");
     }
     output.print(&text::render(&run.report, &analysis));
     output.print("\n");
+    let branch = &mut analysis.example.scenario;
+    (scenario.plan.relocation).prepare_new_runs(&mut branch.plan, &mut branch.programs);
     save_example(&analysis, &saved.file.with_file_name(BRANCH_FILE), output);
     output.print(&format!(
         "Report     zabsim report {}    interactive timeline of every message\n",

@@ -71,6 +71,7 @@ impl Released for Plan {
             client_options: self.client_options(),
             deployment: Default::default(),
             has_random_preemptions: true,
+            relocation: Default::default(),
         }
     }
 

@@ -22,9 +22,9 @@ pub(super) type Listings = BTreeMap<String, u64>;
 
 /// The properties of a file that are compared between two runs.
 #[derive(Clone, Serialize, Deserialize)]
-pub(super) struct Version {
+pub(crate) struct Version {
     /// The XXH3 digest of the contents, in hexadecimal.
-    xxh3: String,
+    pub(crate) xxh3: String,
     /// The size of the file.
     bytes: u64,
     /// The modification time, in seconds since the Unix epoch. It can affect a run, because
@@ -35,7 +35,7 @@ pub(super) struct Version {
 impl Version {
     /// Reads the current version of a file. Returns `None` unless `path` is a readable regular
     /// file.
-    fn of(path: &Path) -> Option<Version> {
+    pub(crate) fn of(path: &Path) -> Option<Version> {
         let metadata = fs::metadata(path).ok().filter(fs::Metadata::is_file)?;
         let mut contents = File::open(path)
             .ok()?
@@ -60,7 +60,7 @@ impl Version {
 
 /// Returns the current versions of `paths`. For a directory, returns the versions of all files
 /// below it.
-pub(super) fn versions(paths: &BTreeSet<PathBuf>) -> Versions {
+pub(crate) fn versions(paths: &BTreeSet<PathBuf>) -> Versions {
     let mut pending: Vec<PathBuf> = paths.iter().cloned().collect();
     let mut versions = Versions::new();
     while let Some(path) = pending.pop() {

@@ -5,8 +5,9 @@
 //! collects the same data, and this module compares it with the saved file.
 
 mod actions;
-mod files;
+pub(crate) mod files;
 
+use crate::spec::Relocation;
 use crate::spec::limits::{HostAction, HostActivity};
 use serde::de::Error as _;
 use serde::{Deserialize, Serialize};
@@ -45,6 +46,15 @@ pub fn to_json(activity: HostActivity) -> Option<Vec<u8>> {
 /// Compares the activity of a replay with the contents of a saved [`FILE`]. Returns one line for
 /// each changed file, followed by the first differing action. The text is empty if nothing differs.
 pub fn compare(saved_json: &str, replay: &HostActivity) -> serde_json::Result<String> {
+    compare_relocated(saved_json, replay, &Relocation::default())
+}
+
+/// Like [`compare`], for a replay with `relocation`. Files are named by their current paths.
+pub fn compare_relocated(
+    saved_json: &str,
+    replay: &HostActivity,
+    relocation: &Relocation,
+) -> serde_json::Result<String> {
     let saved: Record = serde_json::from_str(saved_json)?;
     if saved.schema != SCHEMA {
         return Err(serde_json::Error::custom(format!(
@@ -52,9 +62,16 @@ pub fn compare(saved_json: &str, replay: &HostActivity) -> serde_json::Result<St
             saved.schema
         )));
     }
-    Ok(
-        files::changes(&saved.files, &files::versions(&replay.files))
-            + &files::changed_listings(&saved.listings, &replay.listings)
-            + &actions::first_difference(&saved.actions, &replay.actions).unwrap_or_default(),
-    )
+    let read = replay.files.iter().map(|it| relocation.current_path(it));
+    let (mut old, mut new) = (files::Versions::new(), files::versions(&read.collect()));
+    for (path, version) in saved.files {
+        let current = relocation.current_path(&path).display().to_string();
+        match relocation.restores(path.as_ref()) {
+            true => new.remove(&current),
+            false => old.insert(current, version),
+        };
+    }
+    Ok(files::changes(&old, &new)
+        + &files::changed_listings(&saved.listings, &replay.listings)
+        + &actions::first_difference(&saved.actions, &replay.actions).unwrap_or_default())
 }

@@ -53,13 +53,17 @@ pub(crate) fn to_json(scenario: &Scenario) -> Option<Vec<u8>> {
 pub fn pinned(scenario: &Scenario, file: &Path) -> Scenario {
     let text = read_bounded(file, BYTES_MAX, "list of commands").ok();
     let recorded = text.and_then(|text| serde_json::from_str::<File>(&text).ok());
-    let recorded = recorded.map(|file| file.resolved).unwrap_or_else(|| {
+    let mut recorded = recorded.map(|file| file.resolved).unwrap_or_else(|| {
         let mut former = ResolvedCommands::default();
         former
             .environment
             .insert("PATH".to_string(), FORMER_PATH.to_string());
         former
     });
+    let relocation = &scenario.plan.relocation;
+    if let Some(path) = recorded.environment.get_mut("PATH") {
+        *path = relocation.current_list(path);
+    }
     let mut pinned = scenario.clone();
     pin_commands(
         &recorded,
@@ -69,7 +73,7 @@ pub fn pinned(scenario: &Scenario, file: &Path) -> Scenario {
     let are_present = recorded
         .commands
         .iter()
-        .all(|command| command.path.exists());
+        .all(|command| relocation.current_path(&command.path).exists());
     match are_present && resolve(&pinned).is_ok() {
         true => pinned,
         false => scenario.clone(),

@@ -6,6 +6,7 @@ use super::host::{Epoch, IpFamily};
 use super::inspection;
 use super::messages::{Control, Event, Input, Output};
 use super::preemption::Query;
+use super::relocation::Relocation;
 use std::net::Ipv4Addr;
 
 /// The configuration that the shim receives at startup.
@@ -52,6 +53,8 @@ pub struct Setup {
     pub user: Option<u32>,
     /// The mount table. The first mount that contains a path applies.
     pub mounts: Vec<Mount>,
+    /// The differences between this machine's files and those of the saved run that is replayed.
+    pub relocation: Relocation,
     /// Whether to report [`Event::Read`].
     pub report_reads: bool,
     /// Whether the caller is zabsim's simulator, and not a user of the library. A step then ends
@@ -67,7 +70,7 @@ pub struct Setup {
 encode_struct!(Setup {
     command environment seed switches processors processes threads memory_bytes file_bytes busy
     address ip_family name_server machine_id host names disk user mounts report_reads has_simulator
-    tapped_files pause_before instruments
+    tapped_files pause_before instruments relocation
 });
 
 impl Setup {

@@ -15,6 +15,7 @@ pub mod inspection;
 mod messages;
 mod preemption;
 mod ranges;
+mod relocation;
 
 pub use checkpoint::{Freezing, FrozenProcess, InodeKey, LockCall, Restore};
 pub use codec::{Field, frame};
@@ -27,6 +28,7 @@ pub use preemption::{
     source_location,
 };
 pub use ranges::Ranges;
+pub use relocation::Relocation;
 
 /// Maximum number of bytes on a connection that are sent but not yet read.
 pub const WINDOW: usize = 256 << 10;

@@ -155,6 +155,7 @@ fn adopt_glibc(mut task: Task, environment: usize) -> SysResult<()> {
             task.process().image.linker = library.base..library.dynamic_section;
         }
         let name = user::string(library.name)?;
+        task.reject_old_library(&name);
         if task.setup.report_reads && fs::stat_at(AT_FDCWD, &name, 0).is_ok() {
             task.report_read(&task.visible_path(&name));
         }

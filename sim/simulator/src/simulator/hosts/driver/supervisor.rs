@@ -150,6 +150,7 @@ impl Simulator {
     fn prepare_command(&mut self, host: HostId) -> std::io::Result<()> {
         let capture = self.recorder.trace().capture.clone();
         let servers = self.servers.len();
+        let relocation = self.plan.relocation.clone();
         let hosts = self.hosts();
         let machine = hosts.machines[host]
             .as_mut()
@@ -162,7 +163,7 @@ impl Simulator {
             (&*hosts.names[host], unit.index),
             (machine.options.ip_family).first_address(hosts.network.address(host)),
         );
-        let placeholders = Placeholders::new(specs, servers, copy, address);
+        let placeholders = Placeholders::new(specs, servers, copy, address).relocated(&relocation);
         if std::mem::take(&mut unit.has_moved) && unit.is_set_up {
             // Detaching a volume from the old machine syncs it.
             machine.disk.flush();

@@ -5,7 +5,7 @@ pub(crate) mod environment;
 mod placeholders;
 mod resolve;
 
-pub(crate) use placeholders::{escape_unknown, expand};
+pub(crate) use placeholders::{escape_unknown, expand, relocate};
 pub(crate) use resolve::resolve;
 
 use super::disk::{Disk, Files};
@@ -17,7 +17,7 @@ use crate::spec::random::Stream;
 use crate::spec::{Action, FileSystem, Plan};
 use std::path::Path;
 use std::time::Duration;
-use std::{env, fs, io};
+use std::{fs, io};
 use zabsim_programs::{DiskSetup, IpFamily, Launch, Options};
 
 /// The client port of every ZooKeeper server.
@@ -74,7 +74,9 @@ pub(super) fn new_host(
     };
     options.visible_directory = Some(HOST_DIRECTORY.into());
     options.scratch_directory = Some(scratch.clone());
-    options.shared_directories.extend(env::current_dir());
+    let here = Some(plan.relocation.here()).filter(|here| here.is_absolute());
+    options.shared_directories.extend(here);
+    options.relocation = plan.relocation.for_programs();
     let files = Files {
         directory,
         preserved: kept,

@@ -1,5 +1,6 @@
 //! Placeholders such as `{servers}` in commands and environment variables.
 
+use crate::spec::Relocation;
 use regex::Regex;
 use std::sync::LazyLock;
 
@@ -15,6 +16,13 @@ pub(crate) fn expand(text: &str, placeholders: &[(&str, String)]) -> String {
         .iter()
         .fold(text.to_string(), fill)
         .replace(LEFT_BRACE, "{")
+}
+
+/// Gives `{here}` the value that it had in the saved run, if this run is a replay.
+pub(crate) fn relocate(placeholders: &mut [(&str, String)], relocation: &Relocation) {
+    if let Some((_, value)) = placeholders.iter_mut().find(|(name, _)| *name == "{here}") {
+        *value = relocation.here().display().to_string();
+    }
 }
 
 /// Returns the first `{word}` in `text` that is not one of `placeholders`.

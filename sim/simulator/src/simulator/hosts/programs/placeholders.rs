@@ -1,7 +1,10 @@
 //! The placeholders in a program's commands, environment and files.
 
 use crate::environment::setup_error::SetupError;
-use crate::simulator::hosts::launch::{CLIENT_PORT, HOST_DIRECTORY, check_placeholders, expand};
+use crate::simulator::hosts::launch::{
+    CLIENT_PORT, HOST_DIRECTORY, check_placeholders, expand, relocate,
+};
+use crate::spec::Relocation;
 use crate::spec::programs::ProgramSpec;
 use regex::{Captures, Regex};
 use std::env;
@@ -54,6 +57,12 @@ impl<'a> Placeholders<'a> {
     /// is the name and one-based index of the copy.
     pub(crate) fn before_run(programs: &'a [ProgramSpec], copy: (&str, u32)) -> Self {
         Placeholders::new(programs, 0, copy, Ipv4Addr::UNSPECIFIED.into())
+    }
+
+    /// Gives `{here}` the value that it had in the saved run, if this run is a replay.
+    pub(crate) fn relocated(mut self, relocation: &Relocation) -> Self {
+        relocate(&mut self.values, relocation);
+        self
     }
 
     /// Replaces all placeholders in `text` by their values.

@@ -87,6 +87,13 @@ pub(crate) fn tap_files(host: &mut Host, options: &HostOptions, placeholders: &P
 /// Wraps the host's command in a shell script that first starts a background polling loop for each
 /// polled claim. The loops are not children of the program, and they pause and end with the host.
 pub(crate) fn add_pollers(host: &mut Host, options: &HostOptions, placeholders: &Placeholders<'_>) {
+    // The shell starts the executables, so a replay must name them as the saved run did.
+    let relocate = |argv: &mut [String]| {
+        if let Some(path) = argv.first_mut() {
+            let saved = host.options.relocation.saved_path(path.as_bytes());
+            *path = String::from_utf8_lossy(&saved).into_owned();
+        }
+    };
     let mut script = String::new();
     for (index, claim) in options.claims.iter().enumerate() {
         let Some(poll) = &claim.poll else { continue };
@@ -95,11 +102,12 @@ pub(crate) fn add_pollers(host: &mut Host, options: &HostOptions, placeholders: 
             .iter()
             .map(|word| placeholders.expand_lists(word))
             .collect();
-        let argv = command(
+        let mut argv = command(
             &argv,
             &placeholders.values,
             &env::current_dir().unwrap_or_default(),
         );
+        relocate(&mut argv);
         let argv: Vec<_> = argv
             .iter()
             .map(|word| format!("'{}'", word.replace('\'', r"'\''")))
@@ -115,6 +123,7 @@ pub(crate) fn add_pollers(host: &mut Host, options: &HostOptions, placeholders: 
     if script.is_empty() {
         return;
     }
+    relocate(&mut host.launch.command);
     script += "exec \"$0\" \"$@\"";
     let mut wrapper = vec!["/bin/sh".to_string(), "-c".into(), script];
     // dash drops variables with names such as `node.name`, so `env` sets them again.

@@ -5,7 +5,7 @@
 //! change the run.
 
 use crate::environment::program::Program;
-use crate::spec::{Plan, RealServerSettings, ServerProgram};
+use crate::spec::{Plan, RealServerSettings, Relocation, ServerProgram};
 use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::fs::{self, File};
@@ -13,8 +13,10 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::time::Duration;
 use xxhash_rust::xxh3::xxh3_64;
 use zabsim_client::{Client, ClientError, Multi, MultiRead};
+use zabsim_programs::{End, Launch, Options};
 use zabsim_types::{AddWatchMode, CreateMode};
 
 /// Length of the training run that collects the class list, in microseconds.
@@ -31,19 +33,26 @@ pub(crate) type RunOnce = fn(&Plan, Program);
 pub(super) fn archive(
     command: &[String],
     class_path: &str,
+    relocation: &Relocation,
     home: &Path,
     run: RunOnce,
 ) -> Option<PathBuf> {
-    let archive = home.join(format!(
-        "classes-{:016x}.jsa",
-        cache_key(&command[0], class_path)?
-    ));
+    // An archive is valid only for the paths and modification times that the JVM sees.
+    let visible = relocation.saved_list(class_path);
+    let times = Vec::from_iter(visible.split(':').map(|jar| relocation.saved_time_ns(jar)));
+    let is_relocated = visible != class_path || times.iter().any(Option::is_some);
+    let mut key = cache_key(&command[0], class_path)?;
+    if is_relocated {
+        key ^= xxh3_64(format!("{visible} {times:?}").as_bytes());
+    }
+    let relocation = is_relocated.then_some(relocation);
+    let archive = home.join(format!("classes-{key:016x}.jsa"));
     // Concurrent runs wait here until the archive exists.
     let lock = File::create(archive.with_extension("lock")).ok()?;
     lock.lock().ok()?;
     if !archive.exists() {
         let new_archive = archive.with_extension("new");
-        if create_archive(command, class_path, &new_archive, run).is_err() {
+        if create_archive(command, &visible, relocation, &new_archive, run).is_err() {
             // An empty file records the failure, so that later runs do not retry.
             fs::write(&new_archive, "").ok()?;
         }
@@ -77,31 +86,59 @@ fn cache_key(java: &str, class_path: &str) -> Option<u64> {
 fn create_archive(
     command: &[String],
     class_path: &str,
+    relocation: Option<&Relocation>,
     archive: &Path,
     run: RunOnce,
 ) -> io::Result<()> {
     let list = archive.with_extension("classes");
     fs::write(&list, loaded_classes(command, &list, run)?)?;
+    let dump = [
+        &command[0],
+        "-Xshare:dump",
+        // Use G1 so that the archive includes heap objects. The serial collector, which the servers
+        // use, would omit them.
+        "-XX:+UseG1GC",
+        "-Xmx256m",
+        &format!("-XX:SharedClassListFile={}", list.display()),
+        &format!("-XX:SharedArchiveFile={}", archive.display()),
+        "-cp",
+        class_path,
+    ];
+    let has_succeeded = match relocation {
+        Some(relocation) => run_relocated(&dump, archive.parent().unwrap_or(archive), relocation),
+        None => run_natively(&dump),
+    };
+    fs::remove_file(&list)?;
+    match has_succeeded? && archive.exists() {
+        true => Ok(()),
+        false => Err(io::Error::other("Java makes no archive")),
+    }
+}
+
+/// Runs a JVM, and returns whether it succeeded.
+fn run_natively(command: &[&str]) -> io::Result<bool> {
     // Raise the address space limit, because the JVM reserves more than the worker processes of a
     // campaign are allowed.
     let status = Command::new("sh")
         .args(["-c", r#"ulimit -S -v "$(ulimit -H -v)"; exec "$0" "$@""#])
-        .arg(&command[0])
-        // Use G1 so that the archive includes heap objects. The serial collector, which the servers
-        // use, would omit them.
-        .args(["-Xshare:dump", "-XX:+UseG1GC", "-Xmx256m"])
-        .arg(format!("-XX:SharedClassListFile={}", list.display()))
-        .arg(format!("-XX:SharedArchiveFile={}", archive.display()))
-        .args(["-cp", class_path])
+        .args(command)
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .status();
-    fs::remove_file(&list)?;
-    match status?.success() && archive.exists() {
-        true => Ok(()),
-        false => Err(io::Error::other("Java makes no archive")),
-    }
+    Ok(status?.success())
+}
+
+/// Runs a JVM in `directory` with a replay's view of the files, and returns whether it succeeded.
+fn run_relocated(command: &[&str], directory: &Path, relocation: &Relocation) -> io::Result<bool> {
+    const LIMIT: Duration = Duration::from_secs(120);
+    let mut launch = Launch::new(command.iter().copied(), directory);
+    (launch.limits.silence, launch.limits.busy) = (LIMIT, LIMIT);
+    let mut options = Options::default();
+    options.relocation = relocation.for_programs();
+    let step = zabsim_programs::Program::start_with(&launch, &options)
+        .and_then(|mut jvm| jvm.step(0, LIMIT.as_nanos() as u64, &[]));
+    Ok(step.map_err(io::Error::other)?.end == Some(End::Exited(0)))
 }
 
 /// Runs three servers through an election and typical requests, and returns the classes that they

@@ -7,7 +7,7 @@ use super::placeholders::placeholders;
 use super::release::{executable, resolve_class_path};
 use crate::simulator::hosts::host::Host;
 use crate::simulator::hosts::launch::{
-    CLIENT_PORT, command, new_host, set_cpu_limits, set_environment,
+    CLIENT_PORT, command, new_host, relocate, set_cpu_limits, set_environment,
 };
 use crate::spec::random::Stream;
 use crate::spec::streams;
@@ -51,7 +51,8 @@ pub(crate) fn server_hosts(
             directory.join("zoo.cfg"),
             to_properties(&zoo_cfg_entries(plan, settings, server)),
         )?;
-        let values = placeholders(directory, server);
+        let mut values = placeholders(directory, server);
+        relocate(&mut values, &plan.relocation);
         host.launch.seed = Stream::new(seed, streams::REAL_SERVER, server as u64).next_u64();
         host.launch.limits.output_bytes = u64::MAX;
         set_cpu_limits(&mut host.launch, plan, settings.cpus, settings.watchdog_us);
@@ -185,7 +186,11 @@ fn command_of(
             if let Some(java) = executable(settings).map_err(|error| error.to_string())? {
                 argv[0] = java.display().to_string();
             }
-            if let Some(archive) = class_archive::archive(&argv, &class_path, home, run) {
+            let archive = class_archive::archive(&argv, &class_path, &plan.relocation, home, run);
+            if let Some(word) = argv.iter_mut().find(|word| **word == class_path) {
+                *word = plan.relocation.saved_list(&class_path);
+            }
+            if let Some(archive) = archive {
                 argv.insert(1, format!("-XX:SharedArchiveFile={}", archive.display()));
             }
             Ok(argv)

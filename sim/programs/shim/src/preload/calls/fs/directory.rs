@@ -10,6 +10,9 @@ use crate::preload::sys::fs;
 /// The offset of the name in `struct linux_dirent64`.
 const NAME_OFFSET: usize = 19;
 
+/// The directories that test tools create in a project. A fresh checkout lacks them.
+const TOOL_DIRECTORIES: [&[u8]; 3] = [b"__pycache__", b".pytest_cache", b".zabsim"];
+
 /// An entry of a directory.
 struct Entry {
     name: Vec<u8>,
@@ -128,6 +131,7 @@ impl Task {
         // directory of its script, and each additional name changes the addresses of the objects
         // that Python allocates later.
         if directory.area == Area::Shared {
+            entries.retain(|entry| !TOOL_DIRECTORIES.contains(&&entry.name[..]));
             entries.retain(|entry| !is_saved_run(fd, entry));
         }
         self.report_listing(directory, &entries);

@@ -111,7 +111,7 @@ impl Kernel {
 
 impl Task {
     /// Replaces the parts of native metadata that would differ between runs.
-    pub fn virtualize(mut self, native: Stat, path: &[u8], area: Area) -> Stat {
+    pub fn virtualize(mut self, mut native: Stat, path: &[u8], area: Area) -> Stat {
         let (initial_owner, stamp) = (self.initial_owner(), stamped_owner(&native));
         // The inodes of `/proc` are unstable, so they must not enter the table.
         let inode = if area == Area::System && path.starts_with(b"/proc") {
@@ -136,11 +136,17 @@ impl Task {
         let keeps_native_mtime =
             matches!(area, Area::Shared | Area::Machine) && !native.is(S_IFDIR);
         let modified = inode.modified.unwrap_or(if keeps_native_mtime {
-            native.modified
+            self.saved_time(path).unwrap_or(native.modified)
         } else {
             INITIAL_TIME
         });
         let is_real_users = native.owner[0] == self.fs.native_owner[0];
+        if let Some(owner) = self.setup.relocation.owner
+            && is_real_users
+            && self.moved_directory(path).is_some()
+        {
+            native.owner = owner.into();
+        }
         let is_own = match area {
             // A project's files must look the same to every user who runs its scenario.
             Area::Shared => true,

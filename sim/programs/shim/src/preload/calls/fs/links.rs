@@ -55,6 +55,6 @@ impl Task {
             return None;
         }
         let native = fs::read_link(AT_FDCWD, &fs::descriptor_path(fd)).ok()?;
-        (self.storage_of(&native) == Storage::Machine).then_some(native)
+        (self.storage_of(&native) == Storage::Machine).then(|| self.visible_path(&native))
     }
 }

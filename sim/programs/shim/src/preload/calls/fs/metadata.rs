@@ -142,6 +142,10 @@ impl Task {
                 self.virtualize(path.stat(0)?, target, self.area_of(target))
             }
             Some(Node::Link(_)) => generated(S_IFDIR | 0o555),
+            // Python's attempt to write a cache must fail in the same way in every checkout.
+            None if path.area == Area::Shared && path.visible.ends_with(b"/__pycache__") => {
+                return Err(ENOENT);
+            }
             None => {
                 let mut stat = match self.look_up(path, flags)? {
                     Target::Native(stat) => stat?,

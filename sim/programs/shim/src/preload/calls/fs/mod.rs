@@ -17,6 +17,7 @@ pub mod metadata;
 pub mod open;
 pub mod path;
 mod procfs;
+mod relocation;
 mod sync;
 
 use crate::preload::kernel::file::FileId;

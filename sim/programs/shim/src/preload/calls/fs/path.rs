@@ -207,13 +207,13 @@ impl Kernel {
     /// first path inside them is translated, because many programs never need them.
     pub fn native_path(&self, visible: &[u8]) -> Vec<u8> {
         match self.mount_of(visible) {
-            Some(mount) => {
+            Some(mount) if mount.private => {
                 if mount.volatile && !self.fs.has_temporary_directories.replace(true) {
                     self.create_temporary_directories();
                 }
                 [&mount.native, &visible[mount.visible.len()..]].concat()
             }
-            None => visible.to_vec(),
+            _ => (self.setup.relocation.current_path(visible)).unwrap_or_else(|| visible.to_vec()),
         }
     }
 
@@ -226,9 +226,10 @@ impl Kernel {
             .filter(|mount| mount.visible != mount.native);
         let matches = moved
             .filter_map(|mount| Some([&mount.visible, strip_directory(native, &mount.native)?]));
-        matches
-            .min_by_key(|[_, rest]| rest.len())
-            .map_or_else(|| native.to_vec(), |parts| parts.concat())
+        matches.min_by_key(|[_, rest]| rest.len()).map_or_else(
+            || self.setup.relocation.saved_path(native),
+            |parts| parts.concat(),
+        )
     }
 }
 
@@ -285,6 +286,7 @@ impl Task {
             self.mount_of(path)
                 .filter(|mount| mount.visible != mount.native)
                 .map(|mount| &mount.visible)
+                .or_else(|| self.moved_directory(path))
         };
         let is_normalized = is_absolute && name.len() == visible.len();
         let leaves_mount = || {
@@ -318,6 +320,8 @@ impl Task {
         };
         if area == Area::System || path.visible.starts_with(b"/etc/") {
             path.node = self.generated_node(&mut path)?;
+        } else if matches!(area, Area::Shared | Area::Machine) {
+            self.supply_saved_file(&mut path)?;
         }
         Ok(path)
     }

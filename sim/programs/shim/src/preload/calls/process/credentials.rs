@@ -224,6 +224,7 @@ impl Kernel {
 
     /// Returns the user and group with which the host's first process starts.
     pub fn initial_owner(&self) -> [u32; 2] {
-        self.setup.user.map_or(self.fs.native_owner, |id| [id; 2])
+        let real = (self.setup.relocation.owner).map_or(self.fs.native_owner, Into::into);
+        self.setup.user.map_or(real, |id| [id; 2])
     }
 }

@@ -206,6 +206,7 @@ impl Task {
         if is_sanitized {
             add_default_options(&mut environment);
         }
+        self.relocate_libraries(&mut environment);
         let is_preloaded = self.can_preload(&executable, &environment)? && !is_sanitized;
         match (is_jvm && self.setup.instruments, is_preloaded) {
             (true, true) => self.add_jvm_agent(&mut arguments, &environment),

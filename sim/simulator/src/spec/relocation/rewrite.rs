@@ -1,0 +1,116 @@
+//! Points the paths in a saved run's scenario at the current checkout.
+
+use super::Relocation;
+use crate::spec::programs::ProgramSpec;
+use crate::spec::{FileSource, Plan, ServerProgram};
+use std::env;
+use std::path::Path;
+
+/// The strings of a scenario that can contain paths.
+#[derive(Default)]
+struct Strings<'a> {
+    /// The paths and lists of paths that zabsim itself opens.
+    opened: Vec<&'a mut String>,
+    /// The texts that only programs interpret.
+    passed: Vec<&'a mut String>,
+}
+
+impl<'a> Strings<'a> {
+    fn of(plan: &'a mut Plan, programs: &'a mut [ProgramSpec]) -> Self {
+        let mut strings = Strings::default();
+        for program in programs {
+            strings.add_command(&mut program.run);
+            strings.add_command(&mut program.host.setup);
+            strings.add_environment(&mut program.environment);
+            for (_, source) in &mut program.host.files {
+                match source {
+                    FileSource::Text(text) => strings.passed.push(text),
+                    FileSource::Template(path) | FileSource::Copy(path) => {
+                        strings.opened.push(path)
+                    }
+                }
+            }
+        }
+        if let Some(servers) = &mut plan.ensemble.real_servers {
+            strings.add_environment(&mut servers.environment);
+            match &mut servers.program {
+                ServerProgram::ZooKeeper(release) => strings.opened.push(release),
+                ServerProgram::Command(argv) => strings.add_command(argv),
+            }
+        }
+        strings
+    }
+
+    fn add_command(&mut self, argv: &'a mut [String]) {
+        let mut words = argv.iter_mut();
+        self.opened.extend(words.next());
+        self.passed.extend(words);
+    }
+
+    fn add_environment(&mut self, variables: &'a mut [(String, String)]) {
+        for (name, value) in variables {
+            match name.as_str() {
+                "PATH" => self.opened.push(value),
+                _ => self.passed.push(value),
+            }
+        }
+    }
+}
+
+impl Relocation {
+    /// Prepares a saved scenario for a replay, in which programs see the saved run's paths.
+    pub fn prepare_replay(&self, plan: &mut Plan, programs: &mut [ProgramSpec]) {
+        plan.relocation = self.clone();
+        for list in Strings::of(plan, programs).opened {
+            *list = self.current_list(&list.replace("{here}", &self.here().to_string_lossy()));
+        }
+    }
+
+    /// Prepares a saved scenario for new runs, in which programs see the current paths.
+    pub fn prepare_new_runs(&self, plan: &mut Plan, programs: &mut [ProgramSpec]) {
+        let Strings { opened, passed } = Strings::of(plan, programs);
+        for list in opened {
+            *list = self.current_list(&self.expand_here(list));
+        }
+        for text in passed {
+            *text = self.current_text(&self.expand_here(text));
+        }
+    }
+
+    /// Expands `{here}` if the checkout is not the working directory.
+    fn expand_here(&self, text: &str) -> String {
+        let here = self.current_path(self.here());
+        match here == env::current_dir().unwrap_or_default() {
+            true => text.into(),
+            false => text.replace("{here}", &here.to_string_lossy()),
+        }
+    }
+
+    /// Translates a colon-separated list of the saved run's paths.
+    pub fn current_list(&self, list: &str) -> String {
+        let current = |path| self.current_path(path).display().to_string();
+        Vec::from_iter(list.split(':').map(current)).join(":")
+    }
+
+    /// Translates the paths in an argument or script. A word that names nothing in either checkout
+    /// is kept, because it may be the path of a znode.
+    fn current_text(&self, text: &str) -> String {
+        let is_separator = |c: char| c.is_whitespace() || ":;,='\"()<>|&@*{$".contains(c);
+        let mut text = text.to_string();
+        for old in self.moves.iter().filter_map(|(old, _)| old.to_str()) {
+            let starts = Vec::from_iter(text.rmatch_indices(old).map(|(start, _)| start));
+            for start in starts {
+                let (before, rest) = (&text[..start], &text[start + old.len()..]);
+                let prefix = before.rsplit(is_separator).next().unwrap_or_default();
+                let end = start + old.len() + rest.find(is_separator).unwrap_or(rest.len());
+                let saved = Path::new(&text[start..end]);
+                let current = self.current_path(saved);
+                let is_whole = !prefix.trim_end_matches('/').contains(['/', '}']);
+                if is_whole && (saved.exists() || current.exists()) {
+                    text.replace_range(start..end, &current.to_string_lossy());
+                }
+            }
+        }
+        text
+    }
+}
