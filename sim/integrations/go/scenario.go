@@ -29,6 +29,13 @@ func literal(text string) string {
 	return strings.ReplaceAll(string(quoted), "\x7f", `\u007f`)
 }
 
+// projectPath is like literal for a path in the package's directory. The result works in any
+// checkout, because zabsim runs in that directory.
+func projectPath(path string) string {
+	rest := strings.TrimPrefix(path, strings.TrimSuffix(packageDirectory, "/"))
+	return `"{here}` + literal(rest)[1:]
+}
+
 // runPattern returns the value of -run that selects only test and its subtests.
 func runPattern(test string) string {
 	return "^" + strings.ReplaceAll(regexp.QuoteMeta(test), "/", "$/^") + "$"
@@ -44,7 +51,7 @@ func environment(test string, own map[string]string) string {
 	}
 	testdata := filepath.Join(packageDirectory, "testdata")
 	if _, err := os.Stat(testdata); err == nil {
-		variables["ZABSIM_TESTDATA"] = literal(testdata)
+		variables["ZABSIM_TESTDATA"] = projectPath(testdata)
 	}
 	for name, value := range own {
 		variables[name] = literal(value)
@@ -72,7 +79,7 @@ func renderScenario(name, test, binary string, options Options) string {
 		fmt.Sprint("copies = ", orDefault(options.Copies, 1)),
 		// Without -test.v, a test prints its messages only when it ends.
 		fmt.Sprintf(`run = [%s, "-test.v", "-test.short=%t", "-test.run", %s]`,
-			literal(binary), testing.Short(), literal(runPattern(test))),
+			projectPath(binary), testing.Short(), literal(runPattern(test))),
 		"environment = { " + environment(test, options.Environment) + " }",
 	}
 	if !options.Endless {

@@ -1,6 +1,7 @@
 """Checks that assertion values, skips, patches and coverage reach the simulated hosts."""
 
 import json
+import shutil
 from pathlib import Path
 
 import pytest
@@ -39,6 +40,21 @@ def test_values():
     output = run("pytest", "--assert=plain", code=1)
     assert "31 == 30" not in output
     assert "--assert=plain" in printed("reproduce with", output)
+
+
+def test_a_failure_travels_to_another_checkout(
+    tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    output = run_source("@quick()\ndef test_total():\n    assert 31 == 30\n", code=1)
+    replay = printed("replay with", output)
+    other = tmp_path_factory.mktemp("other") / "checkout"
+    monkeypatch.chdir(shutil.copytree(".", other, copy_function=shutil.copy))
+    assert "same: " in run(*replay, code=0)
+
+    source = Path("test_it.py")
+    source.write_text(source.read_text().replace("31", "30"))
+    assert "changed file" in run(*replay, code=4)
+    run("zabsim", "run", f"{replay[-1]}/scenario.toml", code=0)
 
 
 def test_a_skip_ends_its_run_and_hides_no_failure() -> None:

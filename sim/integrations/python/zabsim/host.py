@@ -110,9 +110,10 @@ def _import(name: str, file: str, patterns: list[str]) -> ModuleType:
 
 def _run(program: str, host: Host) -> None:
     test = pickle.loads(base64.b64decode(os.environ["ZABSIM_TEST"]))
-    lost_failures.watch(test["file"])
-    # Scenarios that older versions saved lack the key.
-    owner: Any = _import(test["module"], test["file"], test.get("rewrite", []))
+    # Scenarios that older versions saved have the key "file", and lack "rewrite".
+    file = test.get("file") or os.environ["ZABSIM_TEST_FILE"]
+    lost_failures.watch(file)
+    owner: Any = _import(test["module"], file, test.get("rewrite", []))
     # pytest's process has already measured the import.
     tracer.start()
     for name in test["classes"]:

@@ -28,6 +28,16 @@ def _literal(text: str) -> str:
     return _string(text.replace("{", "{lbrace}"))
 
 
+def _paths(text: str, root: str) -> str:
+    """Quote a list of paths. Those in `root` start with `{here}`, to work in any checkout."""
+    entries = []
+    for path in text.split(os.pathsep):
+        is_inside = f"{path}/".startswith(f"{root}/")
+        start, rest = ("{here}", path[len(root):]) if is_inside else ("", path)
+        entries.append(start + rest.replace("{", "{lbrace}"))
+    return _string(os.pathsep.join(entries))
+
+
 def _describe(item: pytest.Function, arguments: Mapping[str, object]) -> str:
     """Encode what a host needs to find the test function and call it."""
     parameters = item.callspec.params if hasattr(item, "callspec") else {}
@@ -47,7 +57,6 @@ def _describe(item: pytest.Function, arguments: Mapping[str, object]) -> str:
     rewrites = item.config.getoption("assertmode") == "rewrite"
     test = {
         "module": item.module.__name__,
-        "file": item.module.__file__,
         "classes": [node.name for node in item.listchain() if isinstance(node, pytest.Class)],
         "function": item.originalname,
         "rewrite": ["conftest.py", *item.config.getini("python_files")] if rewrites else [],
@@ -65,13 +74,15 @@ def render(
     # directory to the path, and the `pytest` script adds its own directory.
     scripts = os.path.dirname(sys.executable)
     paths = dict.fromkeys(os.path.abspath(path) for path in sys.path if path != scripts)
+    root = os.path.realpath(item.config.rootpath)
     environment = {
-        "PATH": f"{scripts}:/usr/local/bin:/usr/bin:/bin",
-        "PYTHONPATH": os.pathsep.join(paths),
-        "ZABSIM_TEST": _describe(item, arguments),
-        **simulation.environment,
+        "PATH": _paths(f"{scripts}:/usr/local/bin:/usr/bin:/bin", root),
+        "PYTHONPATH": _paths(os.pathsep.join(paths), root),
+        "ZABSIM_TEST": _literal(_describe(item, arguments)),
+        "ZABSIM_TEST_FILE": _paths(item.module.__file__, root),
+        **{name: _literal(value) for name, value in simulation.environment.items()},
     }
-    variables = ", ".join(f"{_string(k)} = {_literal(v)}" for k, v in environment.items())
+    variables = ", ".join(f"{_string(k)} = {v}" for k, v in environment.items())
     lines = [
         f"name = {_string(name)}",
         f"servers = {simulation.servers}",
@@ -82,12 +93,13 @@ def render(
         f"profile = {_string(simulation.faults)}",
     ]
     for program, (_, copies) in simulation.programs.items():
-        command = [sys.executable, "-c", "import zabsim.host; zabsim.host.main()", program]
+        options = ["-c", "import zabsim.host; zabsim.host.main()", program]
+        command = [_paths(sys.executable, root), *map(_literal, options)]
         lines += [
             "[[program]]",
             f"name = {_string(program)}",
             f"copies = {copies}",
-            f'run = [{", ".join(map(_literal, command))}, "{{name}}", "{{servers}}"]',
+            f'run = [{", ".join(command)}, "{{name}}", "{{servers}}"]',
             f"environment = {{ {variables} }}",
             # A test that blocks before its assertions must not pass.
             'kind = "job"' if program == "host" and not simulation.endless else "",
