@@ -5,6 +5,7 @@ import os
 import re
 import shutil
 import subprocess
+import tempfile
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -52,6 +53,16 @@ def take_trace_hash(output: str) -> str:
     trace_hash = json.loads((directory / "run.json").read_text())["trace_hash"]
     shutil.rmtree(directory)
     return str(trace_hash)
+
+
+def check_travel(zabsim: Path, directory: Path, test: str) -> None:
+    """Require that a test's failure reproduces in a copy of the project, even under a debugger."""
+    with tempfile.TemporaryDirectory() as other:
+        shutil.copytree(directory, other, copy_function=shutil.copy, dirs_exist_ok=True)
+        (saved,) = Path(other, "target/zabsim", test).glob("seed-*")
+        done = subprocess.run([zabsim.resolve(), "debug", saved, "--jdb"], cwd=other, input="",
+                              capture_output=True, text=True)
+    assert "identical to the saved one" in done.stderr, done.stderr
 
 
 def covered_methods(report: Path) -> set[str]:

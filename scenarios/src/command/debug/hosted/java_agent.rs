@@ -3,6 +3,7 @@
 //! HotSpot supports breakpoints only if the agent is loaded at startup. In JDK 12 to 23, the option
 //! `onjcmd` keeps the agent dormant, without threads or sockets, until a diagnostic command starts
 //! it. That usually leaves the run unchanged. Other JDKs start the agent immediately.
+//! The JUnit integration passes the same option to every run (`Scenario.java`).
 
 use super::target::Target;
 use super::tool::failed;

@@ -36,7 +36,11 @@ pub(super) fn debug(
     arguments: &Arguments,
     output: &mut Output<'_>,
 ) -> Result<u8, String> {
-    commands::resolve(&saved.pinned_scenario()).map_err(|error| error.to_string())?;
+    let scenario = saved.pinned_scenario();
+    if let Some(note) = scenario.plan.relocation.note() {
+        output.note(&note);
+    }
+    commands::resolve(&scenario).map_err(|error| error.to_string())?;
     let is_java = arguments.jdb || arguments.jdwp.is_some();
     let is_for_one_host =
         is_java || arguments.gdb || arguments.pdb || !arguments.command.is_empty();
@@ -53,6 +57,11 @@ pub(super) fn debug(
         Some(target) if is_java => Some(java_agent::variable(target, &stop.processes)),
         _ => None,
     };
+    // A JUnit host already loads the agent, and even an additional variable can change its run.
+    let variable = variable.filter(|agent| {
+        let mut programs = scenario.programs.iter();
+        !programs.any(|it| it.names().contains(&agent.host) && it.run.contains(&agent.value))
+    });
     let session = Arc::new(Mutex::new(Session {
         tool,
         console,

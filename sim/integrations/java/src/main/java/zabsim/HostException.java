@@ -7,6 +7,7 @@ import java.io.ObjectInputStream;
 import java.io.ObjectOutputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.util.Arrays;
 
 /** Passes a host's exception to the build's JVM, through a file in the run's directory. */
@@ -16,6 +17,11 @@ final class HostException {
     private static final int DEPTH_MAX = 20;
 
     private HostException() {}
+
+    /** Creates the empty file. If a host created it, a replay would differ by finding it there. */
+    static void prepare(Path directory) throws IOException {
+        Files.createFile(directory.resolve(FILE));
+    }
 
     /** Prints {@code error}, and saves it in {@code directory}. */
     static void save(Throwable error, Path directory) throws IOException {
@@ -29,13 +35,14 @@ final class HostException {
         try (ObjectOutputStream out = new ObjectOutputStream(bytes)) {
             out.writeObject(serializableCopy(error, DEPTH_MAX));
         }
-        Files.write(directory.resolve(FILE), bytes.toByteArray());
+        // Truncating the file would take time only in a replay. The reader ignores extra bytes.
+        Files.write(directory.resolve(FILE), bytes.toByteArray(), StandardOpenOption.CREATE);
     }
 
     /** Returns the exception that a host saved in {@code directory}, or null if there is none. */
     static Throwable load(Path directory) {
         Path file = directory.resolve(FILE);
-        if (!Files.exists(file)) {
+        if (file.toFile().length() == 0) {
             return null;
         }
         try (ObjectInputStream in = new ObjectInputStream(Files.newInputStream(file))) {

@@ -1,6 +1,7 @@
 package zabsim;
 
 import java.lang.reflect.Method;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -23,6 +24,15 @@ record Scenario(ExtensionContext test) {
         "junit.jupiter.extensions.autodetection.include",
         "junit.jupiter.extensions.autodetection.exclude",
         "junit.jupiter.extensions.testinstantiation.extensioncontextscope.default");
+
+    /**
+     * The dormant agent that {@code zabsim debug} starts. Every run loads it, because adding it
+     * later would change the run. The text must match the one in {@code java_agent.rs}.
+     */
+    private static final String DEBUG_AGENT = "-agentlib:jdwp=transport=dt_socket,server=y,"
+        + "suspend=n,quiet=y,address=127.0.0.1:31517,onjcmd=y";
+    /** The last JDK whose debugging agent can be dormant. */
+    private static final int ONJCMD_VERSION_MAX = 23;
 
     private static final Path BIN = Path.of(System.getProperty("java.home"), "bin");
 
@@ -76,6 +86,9 @@ record Scenario(ExtensionContext test) {
     private List<String> command(Path directory, Path agent, List<String> coverage) {
         List<String> command = new ArrayList<>(List.of(BIN.resolve("java").toString()));
         command.addAll(JVM_OPTIONS);
+        if (canLoadDebugAgent()) {
+            command.add(DEBUG_AGENT);
+        }
         command.add("-javaagent:" + agent);
         command.addAll(coverage);
         for (String key : JUNIT_SETTINGS) {
@@ -84,19 +97,31 @@ record Scenario(ExtensionContext test) {
         }
         command.addAll(List.of(settings().jvmOptions()));
         command.addAll(List.of("-cp", ClassPath.of(type())));
-        command.replaceAll(Scenario::literal);
+        command.replaceAll(Scenario::portable);
         // In a @Suite, the ID starts with the suite's engine, which hosts do not run.
         String id = test.getUniqueId().substring(test.getUniqueId().lastIndexOf("[engine:"));
         command.addAll(List.of("-D" + ZabsimExtension.HOST_PROPERTY + "={host.index}",
-            HostMain.class.getName(), literal(id), "{servers}", literal(directory.toString())));
+            HostMain.class.getName(), literal(id), "{servers}", portable(directory.toString())));
         return command;
+    }
+
+    private boolean canLoadDebugAgent() {
+        return Runtime.version().feature() <= ONJCMD_VERSION_MAX
+            && Files.exists(BIN.resolveSibling("lib/libjdwp.so"))
+            && !String.join(" ", settings().jvmOptions()).contains("jdwp");
     }
 
     private String files() {
         return ProjectFiles.select(settings()).stream()
             .map(path -> "files." + quote(path) + " = { copy = "
-                + quote(literal(Path.of(path).toAbsolutePath().toString())) + " }")
+                + quote(portable(Path.of(path).toAbsolutePath().toString())) + " }")
             .collect(Collectors.joining("\n"));
+    }
+
+    /** Escapes text, and starts the project's paths with {here} so that any checkout works. */
+    private static String portable(String text) {
+        String project = literal(Path.of("").toAbsolutePath() + "/");
+        return literal(text).replaceAll("(?<=^|[:=])" + Pattern.quote(project), "{here}/");
     }
 
     /** Escapes text that zabsim would otherwise treat as a placeholder. */

@@ -145,6 +145,7 @@ final class Simulation {
     private void writeScenario(Path directory, List<String> coverage) throws IOException {
         delete(directory);
         Files.createDirectories(directory);
+        HostException.prepare(directory);
         String text = scenario.text(directory, AgentJar.write(directory), coverage);
         Files.writeString(directory.resolve(SCENARIO), text);
     }
