@@ -184,7 +184,9 @@ fn load(path: &Path) -> Result<KnownFailure, String> {
         ));
     }
     let mut finished = saved.reopen(RunSettings::default()).finished;
-    finished.generated = saved.scenario.generate(saved.seed);
+    // Only a run that may be executed has its paths moved to this checkout.
+    let relocated = SavedRun::read(path, Execution::ALLOWED)?.scenario;
+    finished.generated = relocated.generate(saved.seed);
     if saved.inputs.as_ref().is_some_and(|it| !it.aims_faults()) {
         finished.generated.list_bursts(saved.seed);
     }

@@ -113,6 +113,15 @@ fn a_shrunk_scenario_runs_the_current_code() {
 }
 
 #[test]
+fn verification_runs_the_current_code() {
+    let checkouts = Checkouts::new();
+    let verify = "cd new/app; $ZABSIM verify saved --runs 2";
+    checkouts.assert_prints(verify, "Verdict    NOT FIXED");
+    checkouts.shell("echo 'REASON = 0' >new/lib/library.py");
+    checkouts.assert_prints(verify, "Verdict    fixed");
+}
+
+#[test]
 fn a_run_replays_with_aslr_and_a_divergence_names_the_machine_first() {
     let checkouts = Checkouts::new();
     let filter =
