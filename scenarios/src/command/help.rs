@@ -6,7 +6,9 @@ use clap::Command;
 const GROUPS: [(&str, &[&str]); 6] = [
     (
         "Run scenarios",
-        &["init", "run", "campaign", "search", "merge", "list"],
+        &[
+            "init", "run", "campaign", "search", "merge", "list", "complete",
+        ],
     ),
     (
         "Debug a failure",

@@ -2,16 +2,17 @@
 
 use super::Output;
 use zabsim_bugs::internal::Bug;
-use zabsim_format::internal::format::{OUTCOMES, TARGETS, spelling};
+use zabsim_format::internal::format::{OUTCOMES, TARGETS, json_schema, spelling};
 use zabsim_format::internal::library::LIBRARY;
 use zabsim_simulator::internal::{DISK_OPS, FAULT_KINDS, MESSAGES, NOTES, PROFILES};
 use zabsim_workloads::WorkloadKind;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
-    /// Print only this list. `format` prints an example scenario with every key
+    /// Print only this list. `format` prints an example scenario with every key, and `schema` the
+    /// JSON Schema of scenarios
     #[arg(value_parser = [
-        "scenarios", "workloads", "faults", "targets", "triggers", "operations", "profiles", "checks", "marks", "bugs", "format"
+        "scenarios", "workloads", "faults", "targets", "triggers", "operations", "profiles", "checks", "marks", "bugs", "format", "schema"
     ])]
     what: Option<String>,
 }
@@ -42,6 +43,10 @@ pub(super) fn list(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
     let wanted = arguments.what.as_deref();
     if wanted == Some("format") {
         output.print(spelling::EVERY_KEY);
+        return Ok(0);
+    }
+    if wanted == Some("schema") {
+        output.print_json(&json_schema().to_string());
         return Ok(0);
     }
     let mut out = String::new();

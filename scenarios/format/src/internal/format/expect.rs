@@ -65,7 +65,7 @@ pub enum HoldOutcome {
 }
 
 impl HoldOutcome {
-    const KEYWORDS: [(&'static str, HoldOutcome); 3] = [
+    pub(super) const KEYWORDS: [(&'static str, HoldOutcome); 3] = [
         ("held", HoldOutcome::Held),
         ("interrupted", HoldOutcome::Interrupted),
         ("never", HoldOutcome::Never),
@@ -100,7 +100,7 @@ pub enum FaultOutcome {
 }
 
 impl FaultOutcome {
-    const KEYWORDS: [(&'static str, FaultOutcome); 2] = [
+    pub(super) const KEYWORDS: [(&'static str, FaultOutcome); 2] = [
         ("triggered", FaultOutcome::Triggered),
         ("never", FaultOutcome::Never),
     ];
@@ -132,16 +132,18 @@ pub enum ExpectedNode {
     With(String),
 }
 
+/// The verdicts that a scenario can expect.
+pub(super) const VERDICTS: [Verdict; 4] = [
+    Verdict::Pass,
+    Verdict::Fail,
+    Verdict::Stuck,
+    Verdict::Crashed,
+];
+
 /// Reads `[expect]` into `scenario`, keeping the expectations already read from operations, holds
 /// and faults.
 pub(super) fn read(table: Table<'_>, scenario: &mut Scenario) -> Result<(), FormatError> {
-    let verdicts = [
-        Verdict::Pass,
-        Verdict::Fail,
-        Verdict::Stuck,
-        Verdict::Crashed,
-    ]
-    .map(|v| (v.word(), v));
+    let verdicts = VERDICTS.map(|v| (v.word(), v));
     let names = |key, known: Vec<(&'static str, &'static str)>| match table.get(key) {
         None => Ok(Vec::new()),
         Some(value) => {

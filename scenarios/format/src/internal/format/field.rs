@@ -7,7 +7,7 @@ use zabsim_simulator::internal::spec::{Target, Unsynced};
 
 /// The keywords of a crash's `unsynced` key, which selects what happens to unsynced writes. If a
 /// value has several keywords, the first is written.
-const UNSYNCED: [(&str, Unsynced); 5] = [
+pub(super) const UNSYNCED: [(&str, Unsynced); 5] = [
     ("random", Unsynced::Drawn),
     ("drawn", Unsynced::Drawn),
     ("lost", Unsynced::Lost),

@@ -4,7 +4,7 @@
 use super::reader::{FormatError, Value};
 use zabsim_simulator::internal::spec::{Hint, HintLevel};
 
-const LEVELS: [(&str, HintLevel); 3] = [
+pub(super) const LEVELS: [(&str, HintLevel); 3] = [
     ("off", HintLevel::Off),
     ("warn", HintLevel::Warn),
     ("error", HintLevel::Error),

@@ -10,7 +10,7 @@ use zabsim_simulator::internal::spec::{
 };
 
 /// The keywords of `restart_on`. The first is the default.
-const POLICIES: [(&str, RestartPolicy); 4] = [
+pub(super) const POLICIES: [(&str, RestartPolicy); 4] = [
     ("failure", RestartPolicy::Failure),
     ("success", RestartPolicy::Success),
     ("signal", RestartPolicy::Signal),
@@ -18,7 +18,7 @@ const POLICIES: [(&str, RestartPolicy); 4] = [
 ];
 
 /// The keywords of `kind`.
-const KINDS: [(&str, ProgramKind); 3] = [
+pub(super) const KINDS: [(&str, ProgramKind); 3] = [
     ("service", ProgramKind::Service),
     ("job", ProgramKind::Job),
     ("check", ProgramKind::Check),

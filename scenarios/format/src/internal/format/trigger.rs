@@ -129,7 +129,7 @@ fn keywords(names: &[&'static str]) -> Vec<(&'static str, &'static str)> {
 
 /// The values that `when = { note = … }` accepts: the events that servers report, and the coverage
 /// marks.
-fn notes() -> Vec<(&'static str, &'static str)> {
+pub(super) fn notes() -> Vec<(&'static str, &'static str)> {
     let marks = zabsim_simulator::internal::marks();
     let marks = marks.iter().map(|(name, _)| *name);
     keywords(&NOTES.iter().copied().chain(marks).collect::<Vec<_>>())
