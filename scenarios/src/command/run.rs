@@ -1,5 +1,6 @@
 //! `zabsim run`: runs one scenario with one seed or a range of seeds.
 
+mod parallel;
 mod untested;
 
 pub(super) use untested::report_line;
@@ -8,7 +9,7 @@ use super::scenario_setup::{inject_bugs, remarks, select_servers};
 use super::{Output, options};
 use std::collections::BTreeMap;
 use std::ffi::OsString;
-use std::ops::RangeInclusive;
+use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use untested::RunSet;
 use zabsim_format::internal::corpus::Corpus;
@@ -19,7 +20,8 @@ use zabsim_runner::internal::run::checklist::Checklist;
 use zabsim_runner::internal::run::{Finished, RunSettings, run_as, shell_word};
 use zabsim_runner::internal::{divergence, host_files, saved_recording};
 use zabsim_simulator::internal::account::{Conclusion, Warning};
-use zabsim_simulator::internal::{Checkpoints, RunContext, parse_seeds, seed_text, unchecked_lock};
+use zabsim_simulator::internal::{RunContext, parse_seeds, seed_text, unchecked_lock};
+use zabsim_support::clock;
 use zabsim_types::internal::run::Verdict;
 
 #[derive(clap::Args)]
@@ -45,6 +47,9 @@ pub(super) struct Arguments {
     /// summary
     #[arg(long, value_name = "FIRST..LAST")]
     seeds: Option<String>,
+    /// Execute this number of --seeds in parallel, which does not affect the results [default: 1]
+    #[arg(long, value_name = "N", requires = "seeds")]
+    jobs: Option<NonZeroUsize>,
     /// Generate runs from the corpus in this directory too. To reproduce a campaign's run, use the
     /// copy of the corpus that the campaign saved
     #[arg(long, value_name = "DIR")]
@@ -118,12 +123,14 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, 
     };
     match &arguments.seeds {
         Some(range) => {
-            let checkpoints = Checkpoints::new(1);
-            let run = |seed| {
-                RunContext::with_checkpoints(Some(&checkpoints), |context| run(seed, context))
-            };
-            let code = run_several(arguments, &scenario, &run, parse_seeds(range)?, output);
-            if let Some(reason) = checkpoints.take_refusal() {
+            let (seeds, threads) = (
+                parse_seeds(range)?,
+                arguments.jobs.map_or(1, NonZeroUsize::get),
+            );
+            let (code, refusal) = parallel::in_order(seeds, threads, &run, |runs| {
+                report_several(arguments, &scenario, runs, output)
+            })?;
+            if let Some(reason) = refusal {
                 output.warning(&Warning::of_refused_checkpoint(&reason).message);
             }
             code
@@ -258,28 +265,25 @@ pub(super) fn json(finished: &Finished) -> Result<String, String> {
         .map_err(|error| format!("cannot serialize the report: {error}"))
 }
 
-/// Runs a range of seeds, and prints the unexpected results and a summary. Returns the exit code of
+/// Prints the unexpected results of a range of seeds, and a summary. Returns the exit code of
 /// the first unexpected result. If every result is as expected, returns 1 if the runs left too much
 /// untested, and otherwise 0.
-fn run_several(
+fn report_several(
     arguments: &Arguments,
     scenario: &Scenario,
-    run: &dyn Fn(u64) -> Finished,
-    seeds: RangeInclusive<u64>,
+    finished_runs: &mut dyn Iterator<Item = Finished>,
     output: &mut Output<'_>,
 ) -> Result<u8, String> {
     let mut first_failure_code = 0;
     let mut verdicts: BTreeMap<&str, u64> = BTreeMap::new();
     let mut set = RunSet::new(scenario);
-    let (mut events, mut wall_ms, mut runs, mut unexpected) = (0, 0.0, 0, 0);
+    let (started, mut events, mut runs, mut unexpected) = (clock::now(), 0, 0, 0);
     // The command that reproduces the first unexpected result.
     let mut reproduce_command: Option<String> = None;
-    for seed in seeds {
-        let finished = run(seed);
+    for finished in finished_runs {
         let report = &finished.report;
         runs += 1;
         events += report.events;
-        wall_ms += report.wall_ms;
         *verdicts.entry(report.verdict.word()).or_default() += 1;
         unexpected += u64::from(!report.as_expected);
         set.add(&finished, output);
@@ -304,6 +308,7 @@ fn run_several(
         }
     }
     if !arguments.json {
+        let seconds = started.elapsed().as_secs_f64().max(1e-6);
         let counts: Vec<_> = verdicts
             .iter()
             .map(|(word, count)| format!("{count} {word}"))
@@ -314,8 +319,8 @@ fn run_several(
             arguments.name.to_string_lossy(),
             if runs == 1 { "" } else { "s" },
             counts.join(", "),
-            events as f64 / wall_ms.max(0.001) * 1_000.0,
-            runs as f64 / wall_ms.max(0.001) * 1_000.0
+            events as f64 / seconds,
+            runs as f64 / seconds
         ));
         if let Some(again) = reproduce_command {
             output.print(&format!(

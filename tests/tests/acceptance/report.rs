@@ -75,6 +75,27 @@ fn several_seeds_print_one_object_per_line() {
     assert_eq!(seeds.collect::<Vec<_>>(), expected);
 }
 
+#[test]
+fn parallel_seeds_give_the_same_runs_in_the_same_order() {
+    let hashes = |jobs| {
+        let ran = zabsim([
+            "run",
+            "zookeeper-335",
+            "--seeds",
+            "1..5",
+            "--json",
+            "--jobs",
+            jobs,
+        ]);
+        let runs = ran.out.lines().map(serde_json::from_str::<Value>);
+        Vec::from_iter(runs.map(|run| run.expect("an object")["trace_hash"].take()))
+    };
+    let expected = hashes("1");
+    assert_eq!(expected.len(), 5);
+    assert_eq!(hashes("3"), expected);
+    assert_eq!(hashes("8"), expected);
+}
+
 /// `-v` shows each check, the trace hash and the speed. `outputs.rs` covers the default output.
 #[test]
 fn verbose_output_has_each_check_and_the_trace_hash() {
