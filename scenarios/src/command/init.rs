@@ -1,15 +1,17 @@
-//! `zabsim init`: runs a command once without faults, and writes a starter scenario for it.
+//! `zabsim init`: runs a command without faults, and writes a starter scenario for it.
 
 mod command_line;
+mod configuration;
 mod observations;
 mod starter;
 
 use super::Output;
+use configuration::Configuration;
 use observations::Observations;
-use starter::DURATION;
-use std::path::PathBuf;
+use starter::{COPIES, DURATION};
+use std::path::{Path, PathBuf};
 use zabsim_format::internal::format::Scenario;
-use zabsim_runner::internal::run::{run_scenario, shell_word};
+use zabsim_runner::internal::run::{Finished, run_scenario, shell_word};
 use zabsim_simulator::internal::ProgramSpec;
 use zabsim_types::internal::run::Verdict;
 use zabsim_types::text::quoted;
@@ -39,7 +41,7 @@ fn parse_variable(text: &str) -> Result<(String, String), &'static str> {
     Ok((name.into(), value.into()))
 }
 
-/// Runs the command once as a trial, writes the scenario and returns the trial run's exit code. The
+/// Runs the command as a trial, writes the scenario and returns the trial run's exit code. The
 /// scenario is written even if that run fails.
 pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
     if arguments.command[0].is_empty() {
@@ -55,20 +57,40 @@ pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
         .out
         .clone()
         .unwrap_or_else(|| format!("{name}.toml").into());
-    if !arguments.force && file.symlink_metadata().is_ok() {
-        return Err(format!(
-            "{} already exists\nhint: choose another file with --out, or pass --force",
+    let require_new = |file: &Path, option: &str| match file.symlink_metadata() {
+        Ok(_) if !arguments.force => Err(format!(
+            "{} already exists\nhint: choose another file with {option}, or pass --force",
             file.display()
-        ));
+        )),
+        _ => Ok(()),
+    };
+    require_new(&file, "--out")?;
+    let (mut program, mut configurations) =
+        command_line::program_table(&name, &arguments.command, &arguments.environment);
+    let is_guessing = configurations.is_empty() && !program.contains("{servers}");
+    if is_guessing {
+        configurations = Configuration::find_usual();
     }
-    let program = command_line::program_table(&name, &arguments.command, &arguments.environment);
-    // Run the trial for as long as the starter scenario. A shorter trial could end before a slow
-    // job exits, and would mistake the job for a service.
-    let trial = format!("name = \"{name}\"\nduration = \"{DURATION}\"\n{program}");
-    let trial = Scenario::parse("the command", &trial).map_err(|error| error.to_string())?;
-    ProgramSpec::check_all(&trial.programs).map_err(|error| error.to_string())?;
-    let finished = run_scenario(&trial, &name, 1, false);
-    let seen = Observations::of(&finished);
+    for configuration in &configurations {
+        require_new(configuration.template_path(&name).as_ref(), "--name")?;
+    }
+    let inline = String::from_iter(configurations.iter().map(Configuration::inline_entry));
+    let finished = run_trial(&name, &format!("{program}{inline}"))?;
+    let alone = Observations::of(&finished, 1);
+    let replicated = alone
+        .coordinates()
+        .then(|| run_trial(&name, &format!("{program}{inline}copies = {COPIES}\n")));
+    let replicated = replicated.transpose()?;
+    let seen = match &replicated {
+        Some(replicated) => alone.compare(Observations::of(replicated, COPIES)),
+        None => alone,
+    };
+    if is_guessing && !seen.uses_zookeeper && seen.failure.is_none() {
+        configurations.clear();
+    }
+    for configuration in &configurations {
+        program += &configuration.write_template(&name)?;
+    }
     std::fs::write(&file, starter::scenario(&name, &program, &seen)).map_err(|error| {
         format!(
             "cannot write {}: {error}\nhint: choose another file with --out",
@@ -81,6 +103,12 @@ pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
     }
     let file = shell_word(&file);
     output.print(&format!("Wrote      {file}\n"));
+    for it in &configurations {
+        let (template, path) = (shell_word(it.template_path(&name)), shell_word(&it.path));
+        output.print(&format!(
+            "           {template}: {path} with {{servers}} as its ZooKeeper address\n"
+        ));
+    }
     if finished.report.verdict == Verdict::Pass {
         output.print(&format!(
             "Next       review it, then: zabsim run {file} --seeds 1..20\n"
@@ -93,4 +121,14 @@ pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
         ));
     }
     Ok(finished.report.verdict.exit_code())
+}
+
+/// Runs the `[[program]]` table `program` without faults.
+fn run_trial(name: &str, program: &str) -> Result<Finished, String> {
+    // Run the trial for as long as the starter scenario. A shorter trial could end before a slow
+    // job exits, and would mistake the job for a service.
+    let trial = format!("name = \"{name}\"\nduration = \"{DURATION}\"\n{program}");
+    let trial = Scenario::parse("the command", &trial).map_err(|error| error.to_string())?;
+    ProgramSpec::check_all(&trial.programs).map_err(|error| error.to_string())?;
+    Ok(run_scenario(&trial, name, 1, false))
 }

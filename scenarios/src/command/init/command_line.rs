@@ -1,6 +1,7 @@
 //! Adapts a command that works in the user's shell to a simulated host, for `zabsim init`. Local
 //! paths get the placeholder `{here}`, and local ZooKeeper addresses become `{servers}`.
 
+use super::configuration::Configuration;
 use regex::Regex;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -33,17 +34,19 @@ pub(super) fn program_name(command: &[String]) -> String {
         .to_string()
 }
 
-/// Formats a `[[program]]` table with the keys `name`, `run` and `environment`.
+/// Formats a `[[program]]` table with the keys `name`, `run` and `environment`. Also returns the
+/// configuration files with a ZooKeeper address that the table refers to.
 pub(super) fn program_table(
     name: &str,
     command: &[String],
     environment: &[(String, String)],
-) -> String {
+) -> (String, Vec<Configuration>) {
+    let mut files = Vec::new();
     let to_toml = |text: &str| quoted(&ProgramSpec::escape_braces(text));
     // The executable needs no `{here}`, because zabsim resolves its relative path.
     let arguments = command.iter().enumerate().map(|(index, word)| match index {
         0 => to_toml(word),
-        _ => to_toml(&insert_placeholders(word)),
+        _ => to_toml(&insert_placeholders(word, &mut files)),
     });
     let run = arguments.collect::<Vec<_>>().join(", ");
     let mut table = format!("[[program]]\nname = \"{name}\"\nrun = [{run}]\n");
@@ -51,14 +54,15 @@ pub(super) fn program_table(
         table += &format!(
             "environment.{} = {}\n",
             quoted(&name),
-            to_toml(&insert_placeholders(&value))
+            to_toml(&insert_placeholders(&value, &mut files))
         );
     }
-    table
+    (table, files)
 }
 
-/// Replaces local ZooKeeper addresses and relative paths in an argument with placeholders.
-fn insert_placeholders(argument: &str) -> String {
+/// Replaces local ZooKeeper addresses and relative paths in an argument with placeholders. Adds
+/// the configuration files that it names to `files`.
+fn insert_placeholders(argument: &str, files: &mut Vec<Configuration>) -> String {
     let argument = LOCAL_ENSEMBLE.replace_all(argument, "${before}{servers}");
     // A path can follow `option=`, or the `@` of a Java argument file.
     let value_start = match argument.find('=') {
@@ -68,10 +72,18 @@ fn insert_placeholders(argument: &str) -> String {
     };
     let (prefix, value) = argument.split_at(value_start);
     // A class path has several entries.
-    let entries = value.split(':').map(|entry| match is_local_path(entry) {
-        true => format!("{{here}}/{}", entry.trim_start_matches("./")),
-        false => entry.to_string(),
-    });
+    let entries = value
+        .split(':')
+        .map(|entry| match Configuration::read(entry) {
+            Some(file) => {
+                let path = file.path_on_host();
+                files.retain(|other| other.path_on_host() != path);
+                files.push(file);
+                format!("{{host.directory}}/{path}")
+            }
+            None if is_local_path(entry) => format!("{{here}}/{}", entry.trim_start_matches("./")),
+            None => entry.to_string(),
+        });
     format!("{prefix}{}", entries.collect::<Vec<_>>().join(":"))
 }
 
@@ -102,7 +114,7 @@ mod tests {
             ("my-localhost:2181", "my-localhost:2181"),
             ("localhost:21810", "localhost:21810"),
         ] {
-            assert_eq!(insert_placeholders(word), adapted);
+            assert_eq!(insert_placeholders(word, &mut Vec::new()), adapted);
         }
     }
 

@@ -24,6 +24,10 @@ const TIMED_JOB_US_MIN: u64 = 1_000_000;
 /// The facts about a program from which `zabsim init` derives its starter scenario.
 #[derive(Default)]
 pub(super) struct Observations<'a> {
+    /// The number of copies that ran.
+    pub(super) copies: usize,
+    /// The number of copies that exited with code 0.
+    exits: usize,
     pub(super) uses_zookeeper: bool,
     /// Whether the servers responded to an operation of the program.
     pub(super) has_operations: bool,
@@ -46,9 +50,10 @@ pub(super) struct Observations<'a> {
 }
 
 impl<'a> Observations<'a> {
-    pub(super) fn of(finished: &'a Finished) -> Self {
+    pub(super) fn of(finished: &'a Finished, copies: usize) -> Self {
         let report = &finished.report;
         let mut seen = Observations {
+            copies,
             failure: report.violation.as_ref().map(|_| reason(report)),
             has_operations: report.client_ops.ok + report.client_ops.failed > 0,
             ..Observations::default()
@@ -68,15 +73,41 @@ impl<'a> Observations<'a> {
         seen
     }
 
+    /// Whether the program works and creates ephemeral nodes, which suggests that it runs as several
+    /// copies.
+    pub(super) fn coordinates(&self) -> bool {
+        self.failure.is_none() && !(self.ephemerals.is_empty() && self.lock_parents.is_empty())
+    }
+
+    /// Returns the trial with several copies if each ended as the single copy did, or else `self`.
+    pub(super) fn compare(mut self, replicated: Self) -> Self {
+        let Self { copies, exits, .. } = replicated;
+        let problem = match &replicated.failure {
+            None if exits == self.exits * copies => return replicated,
+            None => format!("{exits} exited with code 0"),
+            Some(failure) => failure.clone(),
+        };
+        self.warnings
+            .insert(0, format!("with {copies} copies, {problem}"));
+        self
+    }
+
     /// Records a start, a listening port, a warning, a line of output or a successful exit.
     fn add_event(&mut self, at: Time, event: &'a ProgramEvent) {
         match event {
-            ProgramEvent::Host(HostEvent::Listening(port)) if *port < FIRST_DYNAMIC_PORT => {
+            ProgramEvent::Host(HostEvent::Listening(port))
+                if *port < FIRST_DYNAMIC_PORT && !self.ports.contains(port) =>
+            {
                 self.ports.push(*port)
             }
-            ProgramEvent::Host(HostEvent::Warning(warning)) => self.warnings.push(warning.clone()),
+            ProgramEvent::Host(HostEvent::Warning(warning)) if !self.warnings.contains(warning) => {
+                self.warnings.push(warning.clone())
+            }
             ProgramEvent::Prints(line) | ProgramEvent::PrintsError(line) => self.lines.push(line),
-            ProgramEvent::Ends(ProgramEnd::Exited(0)) => self.finished_at = Some(at),
+            ProgramEvent::Ends(ProgramEnd::Exited(0)) => {
+                self.finished_at = Some(at);
+                self.exits += 1;
+            }
             ProgramEvent::Starts(_) => self.started_at = at,
             _ => {}
         }
@@ -130,6 +161,7 @@ impl<'a> Observations<'a> {
             false => "did not connect to ZooKeeper; if it should, pass it {servers}",
         };
         let mut facts = vec![end, zookeeper.into()];
+        facts.extend((self.copies > 1).then(|| format!("also worked as {} copies", self.copies)));
         let ports = self.ports.iter().take(LISTED_MAX);
         facts.extend(ports.map(|port| format!("listened on port {port}")));
         let nodes = self.ephemerals.iter().take(LISTED_MAX);

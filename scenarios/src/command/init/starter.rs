@@ -8,6 +8,9 @@ use zabsim_types::text::quoted;
 /// The `duration` of the starter scenario and of the trial run.
 pub(super) const DURATION: &str = "60s";
 
+/// The number of copies that the starter scenario proposes.
+pub(super) const COPIES: usize = 3;
+
 /// The maximum duration of a job that is required to finish, in milliseconds. A *job* is a program
 /// that exits when its work is done. Programs get 30 s after the faults end, and a longer job could
 /// not restart and finish in that time.
@@ -53,7 +56,8 @@ pub(super) fn scenario(name: &str, program: &str, seen: &Observations<'_>) -> St
          profile = \"{profile}\"\n\n\
          {program}\
          # Each copy is a host. Use {{name}} and {{hosts:{name}}} to tell the copies apart.\n\
-         # copies = 3\n",
+         {}copies = {COPIES}\n",
+        if seen.copies > 1 { "" } else { "# " },
     );
     let is_long_job = seen.finished_at.is_some_and(|at| at.as_ms() > JOB_MAX_MS);
     if !has_failed {
@@ -93,11 +97,24 @@ pub(super) fn scenario(name: &str, program: &str, seen: &Observations<'_>) -> St
 /// leadership.
 fn suggest_claim(name: &str, lines: &[&str]) -> String {
     let release = |line: &&str| phrase_around_keyword(name, line, &RELEASE_WORDS);
-    let mut rest = lines.iter();
     let start = |line: &&str| {
         phrase_around_keyword(name, line, &CLAIM_WORDS).filter(|_| release(line).is_none())
     };
-    let Some(from) = rest.find_map(start) else {
+    // Every copy may print "waiting for the lock", but only the holder prints that it has the lock.
+    // A tie goes to the later phrase, because waiting comes first.
+    let mut counts: Vec<(String, usize)> = Vec::new();
+    let mut rest = lines.iter().skip_while(|line| start(line).is_none());
+    for phrase in rest
+        .clone()
+        .take_while(|line| release(line).is_none())
+        .filter_map(start)
+    {
+        match counts.iter_mut().find(|(known, _)| *known == phrase) {
+            Some((_, count)) => *count += 1,
+            None => counts.push((phrase, 1)),
+        }
+    }
+    let Some((from, _)) = counts.iter().rev().min_by_key(|(_, count)| *count) else {
         return String::new();
     };
     let until = rest
@@ -153,7 +170,7 @@ fn suggest_znode_expectation(seen: &Observations<'_>) -> String {
             (
                 parent,
                 format!(
-                    "# children = {}    # multiply by `copies`\n",
+                    "# children = {}    # depends on `copies`\n",
                     siblings.count()
                 ),
             )
@@ -185,5 +202,13 @@ mod tests {
             "{suggestion}"
         );
         assert_eq!(suggest_claim("app", &lines[..2]), "");
+        let contended = [
+            "wants the lock",
+            "has the lock",
+            "wants the lock",
+            "lock is busy",
+            "lock is busy",
+        ];
+        assert!(suggest_claim("app", &contended).contains("from = 'has the lock' }"));
     }
 }

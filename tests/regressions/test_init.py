@@ -1,0 +1,50 @@
+"""`zabsim init` adapts a kazoo program that reads its address from a configuration file."""
+
+import os
+import subprocess
+
+import pytest
+
+APP = """
+import json, sys, time
+from kazoo.client import KazooClient
+settings = json.load(open((sys.argv + ["config/app.json"])[1]))
+assert settings["label"] == "${name}"
+client = KazooClient(settings["zookeeper"])
+client.start()
+print("waiting for leadership")
+ELECT
+print("became leader")
+time.sleep(999)
+"""
+SETTINGS = '{"zookeeper": "zk1.example:2181,zk2.example:2181", "label": "${name}"}'
+
+
+def init(directory, elect, *arguments):
+    (directory / "config").mkdir()
+    (directory / "config/app.json").write_text(SETTINGS)
+    (directory / "config/app.json").chmod(0o600)
+    (directory / "app.py").write_text(APP.replace("ELECT", elect))
+    command = [os.environ["ZABSIM"], "init", "--", "python3", "app.py", *arguments]
+    subprocess.run(command, cwd=directory, check=True)
+    return (directory / "app.toml").read_text()
+
+
+@pytest.mark.parametrize("arguments", [[], ["./config/app.json"]])
+def test_the_starter_scenario_finds_a_split_brain(tmp_path, arguments):
+    scenario = init(tmp_path, 'client.Lock("/leader").acquire()', *arguments)
+    assert "\ncopies = 3\n" in scenario
+    assert "from = 'became leader'" in scenario
+    assert (tmp_path / "config/app.json").read_text() == SETTINGS
+    assert (tmp_path / "app.config.app.json.in").stat().st_mode & 0o777 == 0o600
+
+    (tmp_path / "app.toml").write_text(scenario.replace("# claims", "claims"))
+    command = [os.environ["ZABSIM"], "run", "app.toml", "--seeds", "1..8", "--jobs", "2"]
+    ran = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert "one-holder" in ran.stdout
+
+
+def test_a_program_that_must_be_alone_keeps_one_copy(tmp_path):
+    scenario = init(tmp_path, 'client.create("/only", ephemeral=True)')
+    assert "\n# copies = 3\n" in scenario
+    assert "with 3 copies" in scenario
