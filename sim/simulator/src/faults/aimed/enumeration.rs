@@ -10,13 +10,11 @@
 
 use super::choice::take_weighted;
 use super::kinds::{AIMED_KINDS, AimedKind};
-use super::site::Class;
+use super::site::{Class, hash};
 use crate::spec::FaultGoal;
 use crate::spec::limits::opportunity::Opportunity;
 use crate::spec::random::Stream;
 use std::collections::BTreeMap;
-use std::hash::Hash;
-use xxhash_rust::xxh3::Xxh3Builder;
 use zabsim_collections::Lookup;
 use zabsim_types::internal::fault_coverage::{SiteCoverage, Trial};
 
@@ -31,10 +29,6 @@ const FURTHER_GOALS: usize = 3;
 
 /// The importance of each of [`Opportunity::pairs`].
 const PAIR_WEIGHTS: [u64; 4] = [32, 8, 8, 1];
-
-pub(super) fn hash(value: impl Hash) -> u64 {
-    std::hash::BuildHasher::hash_one(&Xxh3Builder::new(), value)
-}
 
 impl Opportunity {
     /// Identifies the opportunities that are interchangeable.

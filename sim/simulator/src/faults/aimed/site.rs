@@ -4,6 +4,8 @@
 pub(super) use crate::spec::limits::opportunity::Class;
 use serde::Deserialize;
 use serde::de::value::{Error, StrDeserializer};
+use std::hash::Hash;
+use xxhash_rust::xxh3::Xxh3Builder;
 use zabsim_types::text::quoted;
 use zabsim_types::{ClientFrame, Op, OpKind, SessionId};
 
@@ -144,6 +146,11 @@ fn template(path: &str) -> String {
         template += &part[name.len()..];
     }
     template
+}
+
+/// Identifies a site, or a combination with one. The result is the same in every process.
+pub(super) fn hash(value: impl Hash) -> u64 {
+    std::hash::BuildHasher::hash_one(&Xxh3Builder::new(), value)
 }
 
 #[cfg(test)]

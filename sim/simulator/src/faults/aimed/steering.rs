@@ -1,9 +1,8 @@
 //! A run's part in an enumeration (`enumeration.rs`): it reports its opportunities for faults, and
 //! injects the faults that the scenario's goals ask for.
 
-use super::enumeration::hash;
 use super::kinds::{AIMED_KINDS, AimedKind};
-use super::site::Class;
+use super::site::{Class, hash};
 use super::usage::Usage;
 use crate::spec::FaultGoal;
 use crate::spec::limits::opportunity::Opportunity;

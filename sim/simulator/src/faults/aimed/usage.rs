@@ -1,9 +1,8 @@
 //! Tracks the resources that programs use, which determine the faults that can affect them. A
 //! *copy* is identified by its index among the copies of all programs.
 
-use super::enumeration::hash;
 use super::kinds::{AIMED_KINDS, AimedKind, Scope, Trait};
-use super::site::{Class, Site};
+use super::site::{Class, Site, hash};
 use crate::spec::programs::{Lapse, ProgramSpec};
 use crate::spec::{ALL_SERVERS, FaultSelection, Plan, RestartPolicy, STOP_TIMEOUT_US};
 use std::collections::{BTreeMap, BTreeSet};
