@@ -36,16 +36,18 @@ class Hosts {
       const stream = host && OUTPUT_STREAMS[topic];
       // The timeline names a fault that ends only by its label.
       const action = event.type === "fault-ended" && event.action ? ` (${event.action})` : "";
+      // A run has hundreds of random preemptions. Those that a shrunk run lists remain events.
+      const isFrequent = event.type === "preempted" && event.random;
       const line = {
         index, at, host,
         who: who || (topic.startsWith("fault") ? "fault" : ""),
-        category: stream ?? (host || !who ? "events" : "servers"),
+        category: isFrequent ? "preemptions" : stream ?? (host || !who ? "events" : "servers"),
         text: stream ? printed(text) : text + action,
         isFailure: event.type === "program-failed",
         isAlarming: ["fault", "violation", "expiry"].includes(topic)
           || ["program-failed", "leader-expired-session"].includes(event.type),
       };
-      host?.lines.push(line);
+      if (!isFrequent) host?.lines.push(line);
       return line;
     });
   }

@@ -61,6 +61,21 @@ for delay in 1, 2:
 time.sleep(5)''']
 "#;
 
+/// Hosts with several threads each. The default seed never has preemptions.
+const THREADS: &str = r#"
+name = 'threads'
+seed = 2
+servers = 0
+duration = '8s'
+
+[[program]]
+name = 'pool'
+copies = 4
+run = ['python3', '-BSc', '''
+import concurrent.futures, time
+list(concurrent.futures.ThreadPoolExecutor(3).map(time.sleep, [0.1] * 100))''']
+"#;
+
 /// Runs `scenario`, and opens its report at the initial view.
 fn open(browser: &mut Browser, scenario: &str) -> Page {
     let dir = tempfile::tempdir().expect("a temporary directory");
@@ -128,6 +143,17 @@ fn a_run_with_programs_opens_on_its_hosts() {
     assert!(is_visible(&mut browser, "hosts"));
     assert_eq!(browser.text("#host-clock"), "5.000 s");
     assert_no_errors(&mut browser, "two leaders");
+}
+
+#[test]
+fn random_preemptions_appear_only_on_request() {
+    let Some(mut browser) = Browser::start("random_preemptions_appear_only_on_request") else {
+        return;
+    };
+    let _page = open(&mut browser, THREADS);
+    assert!(!browser.text("#log").contains("is preempted"));
+    browser.click("#log-categories [value=preemptions]");
+    browser.wait_for("document.getElementById('log').textContent.includes('is preempted')");
 }
 
 #[test]
