@@ -96,7 +96,10 @@ fn attach(stack: usize) -> (Task, usize) {
     let argument_count = task.finish_exec();
     task.process().image.stack_start = stack;
     if traps::install(task).is_err() {
-        task.fail("syscall user dispatch is unavailable; it requires Linux 5.11 or newer");
+        task.fail(
+            "syscall user dispatch is unavailable; it requires Linux 5.11 or newer, \
+             outside gVisor and user-mode emulators",
+        );
     }
     if vdso::patch(getauxval(AT_SYSINFO_EHDR)).is_err() {
         task.fail("the shim cannot patch the vDSO, which this kernel seals");
