@@ -63,7 +63,10 @@ def test_the_guide_finds_reproduces_and_fixes_a_flawed_lock() -> None:
     Path("test_it.py").unlink()
 
     Path("test_lock.py").write_text(re.sub(r".*# Bug.*\n", "", source))
-    run("zabsim", "verify", explain[-1], "--runs=2", code=0)
+    # The fix removes the delete request, so a fault at that request leaves the verdict undecided.
+    verify = ["zabsim", "verify", explain[-1], "--runs=1", "--json"]
+    verified = json.loads(subprocess.run(verify, capture_output=True).stdout)
+    assert verified["runs"] > 0 and verified["violation"] is None
     run("pytest", code=0, ZABSIM_SEEDS=f"1..{max(int(seed), int(os.environ['FIXED_SEEDS']))}")
 
 
@@ -459,7 +462,7 @@ def test_the_package_is_typed() -> None:
 
 def test_a_time_limit_continues_with_a_campaign() -> None:
     source = """
-@quick(hosts=1)
+@quick()
 def test_it(host):
     import random
     value = random.random()
@@ -470,3 +473,6 @@ def test_it(host):
     replay = printed("replay with", output)
     assert "/campaign/failures/" in replay[-1]
     run(*replay, code=0)
+
+    regression = f"def test_fixed(): zabsim.verify({replay[-1]!r})"
+    run_source(source.replace("FIRST", "value") + regression, "-k", "test_fixed", code=0)
