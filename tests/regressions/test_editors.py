@@ -4,11 +4,11 @@ import json
 import os
 import re
 import subprocess
+import tomllib
 from pathlib import Path
 
 import jsonschema
 import pytest
-import tomllib
 
 ROOT = Path(__file__).parents[2]
 PROGRAM = '[[program]]\nname = "app"\nrun = ["true"]\n'
