@@ -9,6 +9,7 @@ use std::time::Duration;
 use zabsim_campaign::{MINIMAL, SUMMARY, WHY, journal_in, read_summary};
 use zabsim_format::internal::format::{BYTES_MAX, Scenario};
 use zabsim_format::internal::library::{has_extension, read_bounded};
+use zabsim_runner::internal::divergence;
 use zabsim_runner::internal::run::{RunSettings, commands, shell_word};
 use zabsim_runner::internal::verify::{self, KnownFailure, Situation, Verification};
 use zabsim_simulator::internal::NOT_EXERCISED;
@@ -184,9 +185,13 @@ fn load(path: &Path) -> Result<KnownFailure, String> {
         ));
     }
     let mut finished = saved.reopen(RunSettings::default()).finished;
-    // Only a run that may be executed has its paths moved to this checkout.
-    let relocated = SavedRun::read(path, Execution::ALLOWED)?.scenario;
-    finished.generated = relocated.generate(saved.seed);
+    let mut scenario = saved.scenario;
+    if scenario.has_processes() {
+        let relocation = divergence::relocation(&saved.file)?;
+        relocation.prepare_new_runs(&mut scenario.plan, &mut scenario.programs);
+    }
+    scenario.load_tree()?;
+    finished.generated = scenario.generate(saved.seed);
     if saved.inputs.as_ref().is_some_and(|it| !it.aims_faults()) {
         finished.generated.list_bursts(saved.seed);
     }
