@@ -18,7 +18,9 @@
 //! | `ZABSIM_SEEDS=1..100000` | Search that range |
 //! | `ZABSIM_FOR=8h` | Search for that much wall-clock time |
 //!
-//! A search uses all CPUs, continues after a failure, and reports each distinct failure once.
+//! A search uses all CPUs, continues after a failure, and reports each distinct failure once. With
+//! `ZABSIM_FOR`, a test of [`programs()`] under `standard` faults is guided like a campaign, unless
+//! its seeds have an end. The command of a guided failure also sets `ZABSIM_BRANCH`.
 //!
 //! # madsim
 //!

@@ -1,4 +1,4 @@
-//! The section of a campaign's HTML report that shows the sites of programs against faults.
+//! The section of a campaign's HTML report that shows sites against faults.
 
 use crate::visible;
 use maud::{Markup, html};
@@ -8,7 +8,7 @@ use zabsim_types::internal::fault_coverage::{FaultCoverage, SiteCoverage, Trial}
 /// A program with more sites than this starts collapsed.
 const EXPANDED_SITES_MAX: usize = 30;
 
-/// Renders one table for each program, or nothing if no fault was aimed.
+/// Renders one table for each program, and one for the servers' disk steps.
 pub(super) fn section(coverage: &FaultCoverage) -> Markup {
     html! {
         @if let Some(summary) = coverage.summary() {

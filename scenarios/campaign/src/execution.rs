@@ -1,6 +1,6 @@
 //! Executes the pending runs of a campaign, and journals their results.
 
-use super::extras::DERIVED;
+use super::extras::{DERIVED, Derived};
 use super::guide::Guide;
 use super::insights::{add_coverage, read_insights};
 use super::pool::{self, Job};
@@ -97,8 +97,15 @@ impl Campaign {
                 let (line, warnings) = (&run.line, &run.warnings);
                 let (name, seed) = (&self.spec.scenarios[line.scenario].name, line.seed);
                 for warning in warnings.iter().filter(|warning| reported.insert(warning)) {
+                    let file = run
+                        .extras
+                        .derived
+                        .map(|it| save_derived(dir, it, &run.derived_toml));
+                    let file = file
+                        .transpose()?
+                        .map_or(String::new(), |it| format!(" (in the run of {it})"));
                     self.warnings
-                        .push(format!("{name}, seed {seed}: {}", warning.message));
+                        .push(format!("{name}, seed {seed}: {}{file}", warning.message));
                 }
                 self.record_run(dir, run)?;
             }
@@ -126,9 +133,7 @@ impl Campaign {
                 .totals
                 .is_notable_failure(&self.spec.scenarios[line.scenario].name, &line)
         {
-            // `replace` reports a missing directory.
-            let _ = std::fs::create_dir(dir.join(DERIVED));
-            replace(&dir.join(derived.file()), &run.derived_toml)?;
+            save_derived(dir, derived, &run.derived_toml)?;
         }
         line.at_ms = self.elapsed_ms();
         let line = Line::Run(line);
@@ -138,6 +143,13 @@ impl Campaign {
         };
         self.totals.add(&self.header_index, &line, extras)
     }
+}
+
+/// Writes the scenario of a derived run, and returns its path relative to `dir`.
+fn save_derived(dir: &Path, derived: Derived, toml: &str) -> Result<String, String> {
+    // `replace` reports a missing directory.
+    let _ = std::fs::create_dir(dir.join(DERIVED));
+    replace(&dir.join(derived.file()), toml).map(|()| derived.file())
 }
 
 /// Whether a run is executed twice. The decision depends only on its seed.

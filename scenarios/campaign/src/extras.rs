@@ -2,9 +2,9 @@
 //! stored under the key `extras` of the header or the run.
 
 use super::seeds::hex;
-use super::strategy::Strategy;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use zabsim_simulator::guide::Strategy;
 use zabsim_simulator::internal::seed_text;
 
 /// The key of the [`Extras`] in a line.
@@ -14,7 +14,7 @@ pub(super) const KEY: &str = "extras";
 /// earlier releases can read them.
 pub(super) const EXTRAS_SCHEMA: u32 = 4;
 
-/// The subdirectory with the scenarios of derived runs that failed.
+/// The subdirectory with the scenarios of derived runs that failed or had a new warning.
 pub(super) const DERIVED: &str = "derived";
 
 /// Further data of a header or a run.
@@ -40,7 +40,7 @@ pub struct Extras {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(super) struct Derived {
     pub(super) strategy: Strategy,
-    /// The hash of the scenario's text.
+    /// The hash of the scenario's text, or of the inputs that generate it.
     #[serde(with = "hex")]
     pub(super) id: u64,
 }

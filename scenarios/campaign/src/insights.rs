@@ -1,7 +1,7 @@
 //! Computes and stores the results of a campaign that its summary has no fields for.
 //!
 //! `insights.json` is derived from the journal, like the summary. `coverage.json` has the faults
-//! that the campaign tried at its programs' sites, which the journal does not have.
+//! that the campaign tried at its sites and disk steps, which the journal does not have.
 
 use super::extras::Extras;
 use super::journal::RunLine;
@@ -134,7 +134,7 @@ pub(super) fn add_coverage(dir: &Path, mut more: FaultCoverage) -> Result<(), St
 /// because those of zabsim's servers say nothing about an application.
 pub fn shown_summary(summary: &Summary, coverage: &FaultCoverage) -> Summary {
     let mut shown = summary.clone();
-    if !coverage.0.is_empty() {
+    if coverage.has_programs() {
         for (mark, _) in zabsim_simulator::internal::marks() {
             shown.probes.remove(mark);
             shown.never_reached.retain(|it| it != mark);

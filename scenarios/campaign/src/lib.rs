@@ -53,7 +53,6 @@ mod seeds;
 mod shrink_runs;
 mod spec;
 pub mod stop;
-mod strategy;
 mod subject_marks;
 mod test_failure;
 mod totals;

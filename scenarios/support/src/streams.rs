@@ -36,7 +36,7 @@ pub const SWARM_BURSTY: &str = "swarm bursty";
 /// Choice of a corpus entry, and its mutations. A corpus entry is a saved scenario that reached new
 /// coverage.
 pub const CORPUS: &str = "corpus";
-/// The strategy and the starting state of each run of a search.
+/// The strategy and the starting state of each run of a search. Kept for compatibility.
 pub const SEARCH_PLANNER: &str = "search planner";
 /// How a run of a search differs from the run that it is derived from.
 pub const SEARCH_DERIVATION: &str = "search derivation";

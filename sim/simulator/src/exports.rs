@@ -20,7 +20,7 @@ pub use crate::environment::server_status::ServerStatus;
 pub use crate::environment::setup_error::SetupError;
 pub use crate::environment::starting_tree::StartingTree;
 pub use crate::environment::{panics, real_time as wall};
-pub use crate::faults::aimed::{AIMED_KINDS, Enumeration, check_site};
+pub use crate::faults::aimed::{AIMED_KINDS, check_site};
 pub use crate::faults::{
     DISK_OPS, FAULT_KINDS, Invalid, MESSAGES, NOTES, PROFILES, Part, PlanEntry, SERVERS_MAX,
     fault_free_start_us, generate_faults, generate_host_faults, generate_program_faults, validate,

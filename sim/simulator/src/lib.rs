@@ -41,6 +41,8 @@ mod environment;
 mod exports;
 mod faults;
 #[doc(hidden)]
+pub mod guide;
+#[doc(hidden)]
 pub mod origin;
 mod record;
 mod run;

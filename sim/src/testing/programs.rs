@@ -3,6 +3,7 @@
 use super::child_process::{
     CALL_COUNT, HOLDS, NAME, PROCESS, Process, RELEASES, SERVERS, run_process, this_test,
 };
+mod guide;
 mod hosts;
 mod properties;
 
@@ -10,6 +11,7 @@ use super::reporter::Reporter;
 use super::search::search;
 use super::seeds::{Seeds, choose_seeds, env_var, has_overrides};
 use super::{Setup, ensemble};
+use guide::{Branch, Guide};
 use std::error::Error;
 use std::future::Future;
 use std::sync::Mutex;
@@ -18,15 +20,14 @@ use std::time::Duration;
 use zabsim_simulator::internal::account::{
     Account, Goal, Rule, TestSetup, check_restarts, missed_goals, warnings_of_programs,
 };
-use zabsim_simulator::internal::spec::Plan;
-use zabsim_simulator::internal::spec::aims_faults;
 use zabsim_simulator::internal::spec::limits::{PROCESSES_MAX, PatternBudget, RESTART_US_MIN};
+use zabsim_simulator::internal::spec::{FaultSelection, Plan, aims_faults};
 use zabsim_simulator::internal::{
     COPIES_MAX, ClaimSpec, ProgramSpec, RequiredHolder, check_properties, check_required_holders,
     run_with_programs,
 };
 use zabsim_simulator::internal::{
-    Lapse, generate_host_faults, validate_host_targets, validate_programs,
+    Lapse, fault_free_start_us, generate_host_faults, validate_host_targets, validate_programs,
 };
 use zabsim_simulator::internal::{RunContext, RunOptions, RunOutcome, ambient, generate_faults};
 use zabsim_types::Time;
@@ -346,14 +347,37 @@ impl Programs {
         let setup = self.test_setup();
         let goals = [setup.declared_goals(), setup.implied_goals()].concat();
         let account = Mutex::new(Account::default());
-        let run = |seed| {
-            let outcome = reporter.run_with_hosts(seed, |context| self.execute(seed, context));
+        let guide = self.guide(&wanted);
+        let faults_from_us = fault_free_start_us(&self.setup.profile, &self.setup.plan);
+        let run_branch = |seed, branch: &Branch| {
+            let outcome = reporter.run_with_hosts(seed, branch.text(), |mut capture| {
+                if guide.is_some() {
+                    capture = capture.landmarks(faults_from_us);
+                }
+                self.execute(seed, branch, RunContext::default().capturing(capture))
+            });
             let (report, inputs) = (&outcome.report, outcome.inputs.as_ref());
             reporter.warn_of_run(seed, warnings_of_programs(report, &outcome.history, inputs));
             let of_run = self.account(&goals, seed, &outcome);
             let mut account = account.lock().expect("the mutex is not poisoned");
             account.merge(of_run);
             outcome
+        };
+        let selected = Branch::selected();
+        for target in selected.goals.iter().map(|it| &it.target) {
+            if !self
+                .specs
+                .iter()
+                .any(|it| it.name == *target || it.names().contains(target))
+            {
+                reporter.warn(&format!(
+                    "warning: ZABSIM_BRANCH names the unknown program {target:?}"
+                ));
+            }
+        }
+        let run = |seed| match &guide {
+            Some(guide) => guide.run(seed, |branch| run_branch(seed, branch)),
+            None => run_branch(seed, &selected),
         };
         match wanted {
             Seeds::List(seeds) => {
@@ -372,6 +396,15 @@ impl Programs {
             has_all_seeds: !has_overrides(),
         };
         reporter.conclude(&account, rule);
+    }
+
+    /// Returns a guide if the faults are aimed and the seeds have no end.
+    fn guide(&self, wanted: &Seeds) -> Option<Guide> {
+        let Seeds::Search { seeds, .. } = wanted else {
+            return None;
+        };
+        let is_guided = *seeds.end() == u64::MAX && aims_faults(&self.setup.profile, &self.specs);
+        is_guided.then(|| Guide::new(*seeds.start()))
     }
 
     /// Returns the parts of the test that determine what its runs should exercise.
@@ -412,17 +445,22 @@ impl Programs {
 
     /// Runs the test with one seed, and returns the outcome instead of panicking on a failure.
     pub fn outcome(&self, seed: u64) -> crate::RunOutcome {
-        self.execute(seed, ambient::context()).into()
+        self.execute(seed, &Branch::default(), ambient::context())
+            .into()
     }
 
-    fn execute(&self, seed: u64, context: RunContext) -> RunOutcome {
-        let plan = self.plan(seed);
+    fn execute(&self, seed: u64, branch: &Branch, context: RunContext) -> RunOutcome {
+        let mut plan = self.plan(seed);
+        plan.branching.points.clone_from(&branch.points);
         let options = RunOptions {
             context,
             ..RunOptions::default()
         };
         let specs = self.specs.clone();
-        let aimed = aims_faults(&self.setup.profile, &specs).then(Default::default);
+        let aimed = aims_faults(&self.setup.profile, &specs).then(|| FaultSelection {
+            goals: branch.goals.clone(),
+            ..FaultSelection::default()
+        });
         let mut outcome =
             run_with_programs(&plan, seed, Vec::new(), options, specs, &self.held, aimed);
         check_restarts(&self.specs, &plan, self.is_strict, &mut outcome);

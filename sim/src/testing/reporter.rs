@@ -1,19 +1,19 @@
 //! Produces a test's output: failure messages, saved runs, and warnings about what was not checked.
 
 use super::assertions::{checks_no_client, source};
-use super::seeds::{SEED_VARIABLE, env_var};
+use super::seeds::{BRANCH_VARIABLE, SEED_VARIABLE, env_var};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::panic::Location;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, OnceLock};
+use std::sync::{Mutex, MutexGuard, OnceLock};
 use zabsim_model::znode;
 use zabsim_simulator::internal::account::{Account, ReportedWarnings, Rule, Warning, warnings_of};
 use zabsim_simulator::internal::spec::limits::{Capture, HostActivity};
 use zabsim_simulator::internal::{
-    PICTURE, RunContext, RunOutcome, divergence, parse_seed, short_seed, unchecked_lock,
+    PICTURE, RunOutcome, divergence, parse_seed, short_seed, unchecked_lock,
 };
 use zabsim_types::internal::run::{RunReport, TimelineEntry, Verdict};
 use zabsim_types::text::by_name;
@@ -38,6 +38,8 @@ pub(super) struct Reporter {
     /// The inputs and effects of the programs in each failed run that has not been saved yet, by
     /// seed. They are saved with the run, so that a later run can be compared with them.
     unsaved_activity: Mutex<BTreeMap<u64, HostActivity>>,
+    /// The value of [`BRANCH_VARIABLE`] for each derived run that is being reported, by seed.
+    branches: Mutex<BTreeMap<u64, String>>,
 }
 
 /// A run that failed.
@@ -72,6 +74,7 @@ impl Reporter {
             has_warned: AtomicBool::new(false),
             reported: Mutex::default(),
             unsaved_activity: Mutex::default(),
+            branches: Mutex::default(),
         }
     }
 
@@ -121,8 +124,9 @@ impl Reporter {
             .collect();
         let test = self.test.as_ref().map(|name| format!(" {name}"));
         let shown_seed = short_seed(seed);
+        let (run, branch) = (self.run_name(seed), self.branch_assignment(seed));
         let command = format!(
-            "ZABSIM_SEED={shown_seed} cargo test{}",
+            "ZABSIM_SEED={shown_seed}{branch} cargo test{}",
             test.unwrap_or_default()
         );
         let mut full = format!(
@@ -141,7 +145,7 @@ impl Reporter {
         let message = violation.lines().next().unwrap_or_default();
         Failure {
             seed,
-            line: format!("seed {shown_seed}: {message}"),
+            line: format!("{run}: {message}"),
             full,
         }
     }
@@ -151,9 +155,11 @@ impl Reporter {
     pub(super) fn run_with_hosts(
         &self,
         seed: u64,
-        run: impl FnOnce(RunContext) -> RunOutcome,
+        branch: Option<String>,
+        run: impl FnOnce(Capture) -> RunOutcome,
     ) -> RunOutcome {
-        let mut outcome = run(RunContext::default().capturing(Capture::default().host_activity()));
+        self.branches().extend(branch.map(|it| (seed, it)));
+        let mut outcome = run(Capture::default().host_activity());
         let activity = std::mem::take(&mut outcome.captured.host_activity);
         if env_var(SEED_VARIABLE).is_some()
             && let Some(problem) = self.explain_divergence(seed, &outcome.report, &activity)
@@ -169,8 +175,30 @@ impl Reporter {
         outcome
     }
 
+    /// Returns ` ZABSIM_BRANCH='…'` for a derived run, and otherwise an empty string.
+    fn branch_assignment(&self, seed: u64) -> String {
+        let assign = |value| format!(" {BRANCH_VARIABLE}='{value}'");
+        self.branches()
+            .get(&seed)
+            .cloned()
+            .map(assign)
+            .unwrap_or_default()
+    }
+
+    /// Names a run by all that reproduces it.
+    fn run_name(&self, seed: u64) -> String {
+        let branch = self.branch_assignment(seed);
+        let with = if branch.is_empty() { "" } else { " with" };
+        format!("seed {}{with}{branch}", short_seed(seed))
+    }
+
+    fn branches(&self) -> MutexGuard<'_, BTreeMap<u64, String>> {
+        self.branches.lock().expect("the mutex is not poisoned")
+    }
+
     /// Removes and returns the activity that [`Self::run_with_hosts`] kept for `seed`.
     pub(super) fn take_activity(&self, seed: u64) -> Option<HostActivity> {
+        self.branches().remove(&seed);
         let unsaved = self.unsaved_activity.lock();
         unsaved.expect("the mutex is not poisoned").remove(&seed)
     }
@@ -246,8 +274,8 @@ impl Reporter {
     pub(super) fn warn_of_run(&self, seed: u64, warnings: Vec<Warning>) {
         let mut reported = self.reported.lock().expect("the mutex is not poisoned");
         for warning in warnings.iter().filter(|warning| reported.insert(warning)) {
-            let (seed, message) = (short_seed(seed), shown(&warning.message));
-            self.warn(&format!("warning: seed {seed}: {message}"));
+            let (run, message) = (self.run_name(seed), shown(&warning.message));
+            self.warn(&format!("warning: {run}: {message}"));
         }
     }
 

@@ -7,6 +7,8 @@ use zabsim_types::text::parse_duration;
 
 /// The environment variable that selects a single seed.
 pub(super) const SEED_VARIABLE: &str = "ZABSIM_SEED";
+/// The environment variable with the choices of a guided search for the selected seed.
+pub(super) const BRANCH_VARIABLE: &str = "ZABSIM_BRANCH";
 /// The environment variable that selects a range of seeds to search.
 const SEEDS_VARIABLE: &str = "ZABSIM_SEEDS";
 /// The environment variable that limits the wall-clock duration of a search.

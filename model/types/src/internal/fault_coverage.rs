@@ -1,4 +1,5 @@
-//! The faults that a set of runs tried at each site of their programs.
+//! The faults that a set of runs tried at each site of their programs, and at the servers' disk
+//! steps.
 //!
 //! Each entry holds the lowest seed that qualifies. Merging is therefore idempotent and independent
 //! of order, so resumed and overlapping campaigns give the same result.
@@ -8,6 +9,9 @@ use std::collections::BTreeMap;
 
 /// The row for the faults that fire at a time instead of a site.
 pub const ANY_TIME: &str = "any time";
+
+/// The table for the servers' disk steps. No program can have this name.
+pub const DISK_STEPS: &str = "disk steps";
 
 /// The maximum number of sites of one program. Generated names can make them unbounded.
 pub const SITES_MAX: usize = 500;
@@ -41,6 +45,7 @@ impl FaultCoverage {
     /// Adds the runs of `other`.
     pub fn merge(&mut self, other: FaultCoverage) {
         for (program, sites) in other.0 {
+            let is_limited = !program.starts_with(DISK_STEPS);
             let known = self.0.entry(program).or_default();
             for (name, site) in sites {
                 let merged = known.entry(name).or_insert_with(|| site.clone());
@@ -50,7 +55,7 @@ impl FaultCoverage {
                     *best = trial.min(*best);
                 }
             }
-            while known.len() > SITES_MAX {
+            while is_limited && known.len() > SITES_MAX {
                 known.pop_last();
             }
         }
@@ -66,13 +71,23 @@ impl FaultCoverage {
         }
     }
 
-    /// Describes the coverage in one line. Returns `None` if no fault was aimed.
+    /// Whether any faults were aimed at programs.
+    pub fn has_programs(&self) -> bool {
+        self.0.keys().any(|it| !it.starts_with(DISK_STEPS))
+    }
+
+    /// Describes the coverage in one line. Returns `None` if there is no site.
     pub fn summary(&self) -> Option<String> {
         let sites = || self.0.values().flat_map(BTreeMap::values);
         let trials = || sites().flat_map(|site| site.faults.values());
         let newest = sites().map(|site| site.first_seed).max()?;
+        let site = if self.has_programs() {
+            "site"
+        } else {
+            "disk step"
+        };
         Some(format!(
-            "tried {} of {} pairs of a site and a fault; seed {newest} reached the newest site",
+            "tried {} of {} pairs of a {site} and a fault; seed {newest} reached the newest {site}",
             trials().filter(|it| **it != Trial::Untried).count(),
             trials().count(),
         ))

@@ -1,30 +1,29 @@
-//! Guides a campaign: derives some of its runs from the states that earlier runs reached.
-//!
-//! Each run reports its *landmarks*, the first occurrences of abstract states and of code, and its
-//! opportunities for aimed faults. A *derived* run repeats an earlier one up to such a point, and
-//! then differs. The design follows greybox fuzzers for distributed systems, such as Mallory (Meng
-//! et al., CCS 2023) and CrashFuzz (Gao et al., ICSE 2023).
+//! Connects a campaign to the planner of `zabsim_simulator::guide`.
 //!
 //! A derived run takes the place of one seed, so the journal, shards and merges treat it like any
 //! other run. Its scenario contains all of the guide's choices, so a failure reproduces from that
 //! file. A resumed campaign knows the faults that it has tried, and finds its landmarks again. With
 //! one worker, the whole campaign is deterministic.
 
-mod frontier;
-mod planner;
-mod yields;
+mod subject;
+
+pub(super) use subject::family;
 
 use super::extras::Derived;
+use super::insights::program_key;
 use super::pool::Job;
 use super::spec::{CampaignSpec, parse_scenario};
 use super::worker::{Guidance, RunResult};
-use planner::{PlannedRun, Planner};
 use std::collections::BTreeMap;
-use xxhash_rust::xxh3::xxh3_64;
+use std::sync::Arc;
+use subject::{Run, Subject};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 use zabsim_format::internal::corpus::Corpus;
 use zabsim_format::internal::derive::earliest_branch_us;
 use zabsim_format::internal::format::{Scenario, duration_text};
-use zabsim_types::internal::fault_coverage::FaultCoverage;
+use zabsim_simulator::guide::{Choice, Planner, Strategy};
+use zabsim_simulator::internal::spec::WarmUp;
+use zabsim_types::internal::fault_coverage::{DISK_STEPS, FaultCoverage};
 
 /// The maximum duration of a guided scenario, in multiples of ZooKeeper's `tickTime`. A derived
 /// scenario lists all its faults, and must fit in a scenario file.
@@ -49,15 +48,74 @@ pub(super) fn check_subject(name: &str, subject: &Scenario) -> Result<(), String
     Ok(())
 }
 
-/// The feedback of one campaign process. The default guides no run.
-#[derive(Default)]
-pub(super) struct Guide {
-    /// The planners of the scenarios that can be guided, by their index in the header.
-    planners: BTreeMap<usize, Planner>,
-    corpus: Option<Corpus>,
-    /// The derived runs that have not finished and their TOML, by scenario index and seed.
-    in_flight: BTreeMap<(usize, u64), (PlannedRun, String)>,
+/// The search of one scenario.
+struct Search {
+    subject: Subject,
+    /// The result of [`CampaignSpec::identity`].
+    identity: u64,
+    planner: Planner<Arc<Run>>,
+    /// The only warm-up of derived runs, so that they all continue from one checkpoint. It is that
+    /// of the first passing run with a warm-up.
+    warm_up: Option<WarmUp>,
+    /// The derived runs that have not finished and their IDs, by seed.
+    in_flight: BTreeMap<u64, (Choice, Arc<Run>, u64)>,
 }
+
+impl Search {
+    fn plan(&mut self, seed: u64) -> Guidance {
+        let mut guidance = Guidance {
+            strategy: Strategy::Generate,
+            derived: None,
+            landmarks_from_us: earliest_branch_us(&self.subject.scenario),
+        };
+        if let Some((choice, run)) = self.planner.plan(|it| self.subject.derive(it, seed)) {
+            guidance.strategy = choice.strategy;
+            let id = match &*run {
+                Run::Derived(scenario) => {
+                    xxh3_64(guidance.derived.insert(scenario.to_toml()).as_bytes())
+                }
+                Run::Generated(strategy, ..) => xxh3_64_with_seed(
+                    format!("{} {seed}", strategy.name()).as_bytes(),
+                    self.identity,
+                ),
+            };
+            self.in_flight.insert(seed, (choice, run, id));
+        }
+        guidance
+    }
+
+    fn learn(&mut self, result: &mut RunResult) {
+        let (subject, seed) = (&self.subject, result.line.seed);
+        let (choice, run) = match self.in_flight.remove(&seed) {
+            Some((choice @ Choice { strategy, .. }, run, id)) => {
+                result.extras.derived = Some(Derived { strategy, id });
+                if result.line.failure.is_some() || !result.warnings.is_empty() {
+                    result.derived_toml = subject.scenario_of(&run).to_toml();
+                }
+                (Some(choice), run)
+            }
+            None => (None, Run::generated(Strategy::Generate, seed)),
+        };
+        let as_parent = || {
+            let warm_up = subject.scenario.plan.branching.warm_up;
+            let own = warm_up.and_then(|_| subject.scenario_of(&run).plan.branching.warm_up);
+            own.is_none_or(|own| *self.warm_up.get_or_insert(own) == own)
+                .then_some(run)
+        };
+        let feedback = std::mem::take(&mut result.feedback);
+        let new_states = self.planner.learn(seed, choice, feedback, as_parent);
+        result.extras.new_states = new_states.into_iter().map(|hash| hash as u32).collect();
+        let steps = self.planner.take_disk_coverage();
+        if !steps.is_empty() {
+            let key = program_key(DISK_STEPS, &subject.scenario.plan.name);
+            result.coverage.0.insert(key, steps);
+        }
+    }
+}
+
+/// The searches of one campaign process, by the scenario's index. The default guides no run.
+#[derive(Default)]
+pub(super) struct Guide(BTreeMap<usize, Search>);
 
 impl Guide {
     /// Creates the guide of a campaign that has already finished `runs` runs, with `coverage`.
@@ -69,60 +127,50 @@ impl Guide {
     ) -> Guide {
         // Shards and resumed campaigns must not repeat each other's choices.
         let seed = spec.items().get(runs).map_or(0, |item| item.seed);
-        let planners = spec
-            .scenarios
-            .iter()
-            .enumerate()
-            .filter_map(|(index, stored)| {
-                let subject = parse_scenario(stored).ok()?;
-                check_subject(&stored.name, &subject).ok()?;
-                Some((index, Planner::new(subject, seed, coverage)))
-            });
-        Guide {
-            planners: planners.collect(),
-            corpus,
-            in_flight: BTreeMap::new(),
-        }
+        let corpus = corpus.map(Arc::new);
+        let searches = (0..).zip(&spec.scenarios).filter_map(|(index, stored)| {
+            let (scenario, corpus) = (parse_scenario(stored).ok()?, corpus.clone());
+            check_subject(&stored.name, &scenario).ok()?;
+            let subject = Subject { scenario, corpus };
+            let (mut planner, scenario) = (subject.planner(seed), &subject.scenario);
+            for name in scenario
+                .programs
+                .iter()
+                .map(|it| &*it.name)
+                .chain([DISK_STEPS])
+            {
+                if let Some(sites) = coverage.0.get(&program_key(name, &scenario.plan.name)) {
+                    planner.add_coverage(name, sites);
+                }
+            }
+            let search = Search {
+                subject,
+                identity: spec.identity(index)?,
+                planner,
+                warm_up: None,
+                in_flight: BTreeMap::new(),
+            };
+            Some((index, search))
+        });
+        Guide(searches.collect())
     }
 
     /// Makes `job` report feedback, and may replace its scenario with a derived one.
     pub(super) fn plan(&mut self, mut job: Job) -> Job {
-        if let Some(planner) = self.planners.get_mut(&job.item.scenario) {
-            let derived = planner.plan(job.item.seed).map(|run| {
-                let toml = run.scenario.to_toml();
-                self.in_flight
-                    .insert((job.item.scenario, job.item.seed), (run, toml.clone()));
-                toml
-            });
-            let landmarks_from_us = earliest_branch_us(&planner.subject);
-            job.guidance = Some(Guidance {
-                derived,
-                landmarks_from_us,
-            });
-        }
+        let search = self.0.get_mut(&job.item.scenario);
+        job.guidance = search.map(|search| search.plan(job.item.seed));
         job
     }
 
     /// Takes the feedback out of `result`, and records in it how the run was derived.
     pub(super) fn learn(&mut self, result: &mut RunResult) {
-        let Some(planner) = self.planners.get_mut(&result.line.scenario) else {
-            return;
-        };
-        let key = (result.line.scenario, result.line.seed);
-        let run = self.in_flight.remove(&key).map(|(run, toml)| {
-            let (strategy, id) = (run.strategy, xxh3_64(toml.as_bytes()));
-            (result.extras.derived, result.derived_toml) = (Some(Derived { strategy, id }), toml);
-            run
-        });
-        let new_states = planner.learn(run, result, self.corpus.as_ref());
-        result.extras.new_states = new_states.into_iter().map(|hash| hash as u32).collect();
+        if let Some(search) = self.0.get_mut(&result.line.scenario) {
+            search.learn(result);
+        }
     }
 
     /// Returns the number of kinds of events that the runs have reached.
     pub(super) fn sites(&self) -> usize {
-        self.planners
-            .values()
-            .map(|it| it.frontier.site_count())
-            .sum()
+        self.0.values().map(|it| it.planner.site_count()).sum()
     }
 }

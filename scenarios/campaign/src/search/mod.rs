@@ -3,8 +3,8 @@
 pub(crate) mod engine;
 mod summary;
 
-pub use crate::strategy::Strategy;
 pub use summary::{SearchFailure, SearchSummary, StrategyTotals};
+pub use zabsim_simulator::guide::Strategy;
 
 use super::CampaignScenario;
 use std::io::Write;

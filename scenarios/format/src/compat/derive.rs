@@ -1,12 +1,30 @@
 //! Derives a new scenario from a run that reached an interesting state.
 
-pub use crate::internal::derive::CrashPoint;
-
 use super::scenario::Scenario;
 use crate::internal::derive as engine;
 use std::borrow::Cow;
+use zabsim_simulator::guide::StepFault;
 use zabsim_simulator::plan::limits::Landmark;
 use zabsim_types::internal::released::{Released, expect_exactly};
+
+/// The moment and kind of a crash at a *disk step*, which is one disk operation. With `PowerLoss`
+/// and `Kill`, a server crashes directly after it has issued the step, and a program crashes one
+/// microsecond after the step.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum CrashPoint {
+    /// The machine loses power, and all unsynced writes are lost.
+    PowerLoss,
+    /// The process is killed, and all unsynced writes survive.
+    Kill,
+    /// The machine loses power when the step has had time to complete. The seed decides which
+    /// unsynced writes survive.
+    AfterStep,
+}
+
+impl CrashPoint {
+    /// The crashes that together cover one disk step.
+    pub const ALL: [CrashPoint; 3] = [Self::PowerLoss, Self::Kill, Self::AfterStep];
+}
 
 /// Returns the earliest time at which a scenario derived from `subject` may differ, in
 /// microseconds.
@@ -45,7 +63,12 @@ impl<'a> Deriver<'a> {
         landmark: &Landmark,
         point: CrashPoint,
     ) -> Option<Scenario> {
-        expect_exactly(&self.0.crash(&parent.to_engine(), landmark, point))
+        let fault = match point {
+            CrashPoint::PowerLoss => StepFault::PowerLoss,
+            CrashPoint::Kill => StepFault::Kill,
+            CrashPoint::AfterStep => StepFault::PowerLossAfter,
+        };
+        expect_exactly(&self.0.disturb_step(&parent.to_engine(), landmark, fault))
     }
 
     /// Changes some faults or settings of `parent`, and may copy faults from `donor`. The subject

@@ -84,3 +84,5 @@ pub(crate) const BRANCH: &str = "branch";
 /// Thread scheduling and random numbers of a host after a branch point. The index identifies the
 /// host.
 pub(crate) const BRANCH_HOST: &str = "branch host";
+/// The strategy and the starting state of each run of a guided search.
+pub(crate) const PLANNER: &str = "search planner";

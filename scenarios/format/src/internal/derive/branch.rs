@@ -7,11 +7,9 @@ use crate::internal::edit::remove::without_faults;
 use crate::internal::format::Scenario;
 use crate::internal::generate::{relabel, retain_starting_in};
 use std::collections::BTreeSet;
-use zabsim_simulator::internal::spec::{Action, BranchPoint, Fault, Trigger};
+use zabsim_simulator::guide::branch_at;
+use zabsim_simulator::internal::spec::{Action, Fault, Trigger};
 use zabsim_simulator::internal::{PlanEntry, RANDOM_PREFIX, Stream, validate_entries};
-
-/// The maximum number of branch points in a derived scenario.
-const BRANCH_POINTS_MAX: usize = 12;
 
 /// The range of the time from the branch point to the end of all faults, in ticks.
 const CONTINUATION_TICKS: (u64, u64) = (6, 24);
@@ -41,23 +39,18 @@ impl Branch {
         at_us: u64,
         stream: &mut Stream,
     ) -> Option<Branch> {
-        let mut branching = parent.plan.branching.clone();
-        let earlier = branching.points.partition_point(|it| it.at_us < at_us);
-        let next_point = branching.points.get(earlier);
-        let parent_seed = next_point.map(|it| it.parent_seed).or(parent.seed)?;
         // Aimed faults can outlast the duration.
-        let has_ended = at_us >= parent.plan.safety_us && !parent.aims_faults();
-        if earlier >= BRANCH_POINTS_MAX || has_ended {
+        if at_us >= parent.plan.safety_us && !parent.aims_faults() {
             return None;
         }
-        branching.points.truncate(earlier);
-        branching.points.push(BranchPoint::new(at_us, parent_seed));
         let mut scenario = parent.clone();
-        scenario.plan.branching = branching;
-        scenario
-            .fault_selection
-            .goals
-            .retain(|it| it.after_us <= at_us);
+        let goals = &mut scenario.fault_selection.goals;
+        branch_at(
+            &mut scenario.plan.branching.points,
+            goals,
+            parent.seed?,
+            at_us,
+        )?;
 
         let mut suffixes = (1..).map(|number| format!("-search-{number}"));
         let is_used =

@@ -8,6 +8,7 @@
 use super::branch::Branch;
 use crate::internal::format::Scenario;
 use crate::internal::random::logarithmic_us;
+use zabsim_simulator::guide::StepFault;
 use zabsim_simulator::internal::spec::limits::{Landmark, LandmarkEvent, Process};
 use zabsim_simulator::internal::spec::{
     Action, EventPattern, HostTarget, ProgramFault, STAGES, Target, Trigger, Unsynced,
@@ -48,12 +49,12 @@ pub(super) fn add_any(branch: &mut Branch, landmark: &Landmark, stream: &mut Str
     Some(())
 }
 
-/// Adds an interruption that starts with a crash of the landmark's process after `delay_us`.
+/// Adds an interruption that starts with `fault` in the landmark's process.
 /// Returns `None` if that process has no disk or is protected from faults.
-pub(super) fn add_crash(
+pub(super) fn add_step_fault(
     branch: &mut Branch,
     landmark: &Landmark,
-    (unsynced, delay_us): (Unsynced, u64),
+    fault: StepFault,
     stream: &mut Stream,
 ) -> Option<()> {
     let target = match landmark.process {
@@ -64,7 +65,18 @@ pub(super) fn add_crash(
         Process::Client(_) => return None,
     };
     let mut sampler = Sampler { branch, stream };
-    let step = sampler.crash_with(target, unsynced);
+    let completion_us = sampler.scenario().plan.environment.fsync_us.1 + 1;
+    let (delay_us, step) = match fault {
+        StepFault::PowerLoss => (0, sampler.crash_with(target, Unsynced::Lost)),
+        StepFault::Kill => (0, sampler.crash_with(target, Unsynced::Kept)),
+        StepFault::PowerLossAfter => (completion_us, sampler.crash_with(target, Unsynced::Drawn)),
+        StepFault::Error => (0, (Action::DiskErrorOnce { target }, None)),
+        StepFault::Full => (0, sampler.lasting(Action::DiskFull { target })),
+        StepFault::Delay => {
+            let extra_us = sampler.slowdown_us();
+            (0, sampler.lasting(Action::SlowDisk { target, extra_us }))
+        }
+    };
     sampler.add(landmark, delay_us, step);
     Some(())
 }

@@ -18,32 +18,14 @@ use super::format::Scenario;
 use super::{mutation, random};
 use branch::Branch;
 use std::borrow::Cow;
+use zabsim_simulator::guide::StepFault;
 use zabsim_simulator::internal::Stream;
 use zabsim_simulator::internal::spec::limits::Landmark;
-use zabsim_simulator::internal::spec::{Branching, FaultGoal, Unsynced};
+use zabsim_simulator::internal::spec::{Branching, FaultGoal};
 use zabsim_support::streams;
 
 /// The maximum number of times that a move samples a branch to get a valid one.
 const ATTEMPTS: u32 = 4;
-
-/// The moment and kind of a crash at a *disk step*, which is one disk operation. With `PowerLoss`
-/// and `Kill`, a server crashes directly after it has issued the step, and a program crashes one
-/// microsecond after the step.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum CrashPoint {
-    /// The machine loses power, and all unsynced writes are lost.
-    PowerLoss,
-    /// The process is killed, and all unsynced writes survive.
-    Kill,
-    /// The machine loses power when the step has had time to complete. The seed decides which
-    /// unsynced writes survive.
-    AfterStep,
-}
-
-impl CrashPoint {
-    /// The crashes that together cover one disk step.
-    pub const ALL: [CrashPoint; 3] = [Self::PowerLoss, Self::Kill, Self::AfterStep];
-}
 
 /// Returns the earliest time at which a scenario derived from `subject` may differ, in
 /// microseconds.
@@ -113,20 +95,15 @@ impl<'a> Deriver<'a> {
         })
     }
 
-    /// Follows `parent` up to `landmark`, and crashes the landmark's process there.
-    pub fn crash(
+    /// Follows `parent` up to the disk step `landmark`, and injects `fault` there.
+    pub fn disturb_step(
         &mut self,
         parent: &Scenario,
         landmark: &Landmark,
-        point: CrashPoint,
+        fault: StepFault,
     ) -> Option<Scenario> {
-        let (unsynced, delay_us) = match point {
-            CrashPoint::PowerLoss => (Unsynced::Lost, 0),
-            CrashPoint::Kill => (Unsynced::Kept, 0),
-            CrashPoint::AfterStep => (Unsynced::Drawn, parent.plan.environment.fsync_us.1 + 1),
-        };
         self.continue_from(parent, landmark, |branch, stream| {
-            interruption::add_crash(branch, landmark, (unsynced, delay_us), stream)
+            interruption::add_step_fault(branch, landmark, fault, stream)
         })
     }
 

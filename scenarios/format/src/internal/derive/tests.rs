@@ -105,7 +105,7 @@ fn a_crash_fires_at_its_disk_step() {
     steps.retain(Landmark::is_disk_step);
     assert!(steps.len() > 20, "{} disk steps", steps.len());
     for (seed, step) in (3..).zip(steps.iter().step_by(steps.len() / 8)) {
-        let child = Deriver::new(&subject, seed).crash(&parent, step, CrashPoint::PowerLoss);
+        let child = Deriver::new(&subject, seed).disturb_step(&parent, step, StepFault::PowerLoss);
         let timeline = run(&child.expect("a valid crash")).0.report.timeline;
         let Process::Server(server) = step.process else {
             panic!("only servers have disks: {step:?}");
@@ -113,6 +113,24 @@ fn a_crash_fires_at_its_disk_step() {
         let mut crashes = timeline.iter().filter(|it| it.topic == Topic::Crash);
         let is_at_step = crashes.any(|it| it.at.0 == step.at_us && it.who == server.to_string());
         assert!(is_at_step, "{step:?}");
+    }
+}
+
+#[test]
+fn an_error_or_a_delay_fires_at_its_disk_step_and_is_survived() {
+    let subject = subject(WORKLOAD);
+    let parent = subject.generate(2);
+    let steps = run(&parent).1.into_iter().filter(Landmark::is_disk_step);
+    let faults = [StepFault::Error, StepFault::Full, StepFault::Delay].repeat(2);
+    for (step, fault) in steps.step_by(4).zip(faults) {
+        let child = Deriver::new(&subject, 3).disturb_step(&parent, &step, fault);
+        let report = simulate(&child.expect("a valid fault")).report;
+        let mut at_step = report.timeline.iter().filter(|it| it.at.0 == step.at_us);
+        assert!(
+            at_step.any(|it| it.topic == Topic::Fault),
+            "{fault:?} at {step:?}"
+        );
+        assert!(report.violation.is_none(), "{:?}", report.violation);
     }
 }
 
@@ -127,7 +145,8 @@ fn crashes_with(name: &str) -> Vec<RunOutcome> {
         event: LandmarkEvent::Send("ACKNEWLEADER".into()),
         ..landmark_of(Process::Server(zabsim_types::ServerId(1)), 4_000_000)
     };
-    let crash = |seed| Deriver::new(&subject, seed).crash(&parent, &landmark, CrashPoint::Kill);
+    let crash =
+        |seed| Deriver::new(&subject, seed).disturb_step(&parent, &landmark, StepFault::Kill);
     let mut children: Vec<_> = (2..34).filter_map(crash).collect();
     children.retain(|child| child.plan.faults.iter().any(|it| it.label.contains(name)));
     assert!(children.len() >= 4, "{} of 32", children.len());
@@ -192,7 +211,10 @@ fn a_protected_program_is_never_interrupted() {
     for seed in 2..40 {
         let mut deriver = Deriver::new(&subject, seed);
         assert_eq!(deriver.interrupt(&parent, &protected), None);
-        assert_eq!(deriver.crash(&parent, &protected, CrashPoint::Kill), None);
+        assert_eq!(
+            deriver.disturb_step(&parent, &protected, StepFault::Kill),
+            None
+        );
         let child = deriver.interrupt(&parent, &exposed);
         let text = child.expect("a valid branch").to_toml();
         let tables = text.split("\n[[").filter(|it| it.contains("-search-"));

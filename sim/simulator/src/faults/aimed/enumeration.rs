@@ -57,7 +57,7 @@ struct State<Run> {
 }
 
 /// The opportunities of a campaign's runs, and the faults that they have tried.
-pub struct Enumeration<Run> {
+pub(crate) struct Enumeration<Run> {
     states: Lookup<u64, State<Run>>,
     /// The keys of `states`, by class and then by a hash of the program and the site.
     sites: BTreeMap<Class, BTreeMap<u64, Vec<u64>>>,
@@ -77,7 +77,7 @@ impl<Run> Default for Enumeration<Run> {
 
 impl<Run: Clone> Enumeration<Run> {
     /// Counts the faults that earlier runs tried at the sites of `program`.
-    pub fn add_coverage(&mut self, program: &str, sites: &BTreeMap<String, SiteCoverage>) {
+    pub(crate) fn add_coverage(&mut self, program: &str, sites: &BTreeMap<String, SiteCoverage>) {
         for (site, coverage) in sites {
             for (index, kind) in AIMED_KINDS.iter().enumerate() {
                 if (coverage.faults.get(kind.name)).is_some_and(|it| *it != Trial::Untried) {
@@ -88,7 +88,7 @@ impl<Run: Clone> Enumeration<Run> {
     }
 
     /// Counts the faults that a run injected from `from_us` on. The earlier ones are its parent's.
-    pub fn add_trials(&mut self, opportunities: &[Opportunity], from_us: u64) {
+    pub(crate) fn add_trials(&mut self, opportunities: &[Opportunity], from_us: u64) {
         for it in opportunities.iter().filter(|it| it.at_us >= from_us) {
             it.fired
                 .into_iter()
@@ -97,7 +97,7 @@ impl<Run: Clone> Enumeration<Run> {
     }
 
     /// Makes the opportunities of `run` available, and returns the hashes of the new ones.
-    pub fn add_run(&mut self, run: &Run, opportunities: Vec<Opportunity>) -> Vec<u64> {
+    pub(crate) fn add_run(&mut self, run: &Run, opportunities: Vec<Opportunity>) -> Vec<u64> {
         let mut new = Vec::new();
         for opportunity in opportunities.into_iter().filter(|it| !it.kinds.is_empty()) {
             let (key, run) = (opportunity.state(), run.clone());
@@ -128,7 +128,7 @@ impl<Run: Clone> Enumeration<Run> {
 
     /// Chooses a run to repeat, and the goals to add to it. The run reaches the first goal exactly
     /// at its time. Returns `None` if there is no opportunity.
-    pub fn next(&mut self, stream: &mut Stream) -> Option<(Run, Vec<FaultGoal>)> {
+    pub(crate) fn next(&mut self, stream: &mut Stream) -> Option<(Run, Vec<FaultGoal>)> {
         let mut candidates = self.candidates(stream);
         let (
             State {

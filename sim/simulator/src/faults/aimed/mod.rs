@@ -22,7 +22,7 @@ mod steering;
 mod usage;
 
 pub(crate) use choice::{CopyState, Situation};
-pub use enumeration::Enumeration;
+pub(crate) use enumeration::Enumeration;
 pub use kinds::AIMED_KINDS;
 pub(crate) use kinds::Trait;
 pub(crate) use site::Site;

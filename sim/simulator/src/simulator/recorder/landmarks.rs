@@ -12,10 +12,12 @@
 //! A server's notable events are its coverage marks and its notes other than [`ROUTINE_NOTES`]. A
 //! client's notable events are its requests with an unknown outcome.
 
+use super::disk_step::DiskStep;
 use crate::environment::server_process::ServerProcess;
 use crate::faults::{EventKind, file_prefix};
 use crate::simulator::Simulator;
 use crate::spec::limits::{LANDMARKS_MAX, Landmark, LandmarkEvent, Process};
+use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 use zab::{PeerState, Phase};
 use zabsim_collections::{Lookup, LookupSet};
@@ -36,6 +38,8 @@ pub(crate) struct Landmarks {
     found: Vec<Landmark>,
     /// The hashes of the states in `found`.
     states: LookupSet<u64>,
+    /// The names of the servers' disk steps, by site.
+    disk_steps: BTreeMap<u64, String>,
     pasts: Lookup<Process, Past>,
     /// The time of the latest protocol event.
     instant: Time,
@@ -49,14 +53,16 @@ pub(crate) struct Landmarks {
 struct Past {
     /// The latest disk operation.
     disk_step: u64,
+    /// A server's latest disk operation, with its place in their sequence.
+    sequence: DiskStep,
     /// The server's incarnation at its latest event. A different number reveals a restart.
     incarnation: u32,
     /// The value of `disk_step` when the server last crashed.
     crash_step: u64,
-    /// The server's latest synchronization: its mode (DIFF, TRUNC or SNAP), with the lowest bit set
-    /// if it included proposals. It is reset when the server serves, leads, restarts or contacts
+    /// The server's latest synchronization: its mode (DIFF, TRUNC or SNAP), and whether
+    /// it included proposals. It is reset when the server serves, leads, restarts or contacts
     /// the next leader.
-    synchronization: u64,
+    synchronization: Option<(&'static str, bool)>,
     /// The latest notable event.
     notable: u64,
     /// The number of a client's next events that have `notable` as their context.
@@ -66,22 +72,32 @@ struct Past {
 }
 
 impl Past {
+    /// Returns the name of the latest disk step of `server`.
+    fn step_name(&self, server: &ServerProcess) -> String {
+        let role = format!("{:?}, {:?}", server.role.state, server.role.phase).to_lowercase();
+        match self.synchronization {
+            Some((mode, true)) => format!("{role}, {mode} with proposals: {}", self.sequence),
+            Some((mode, false)) => format!("{role}, {mode}: {}", self.sequence),
+            None => format!("{role}: {}", self.sequence),
+        }
+    }
+
     /// Updates `synchronization` for an event of `server`.
     fn track_synchronization(&mut self, server: &ServerProcess, event: EventKind<'_>) {
         match event {
             EventKind::Receive(mode @ ("DIFF" | "TRUNC" | "SNAP")) => {
-                self.synchronization = named(mode, 0) & !1;
+                self.synchronization = Some((mode, false));
             }
-            EventKind::Receive("PROPOSAL") if self.synchronization != 0 => {
-                self.synchronization |= 1;
+            EventKind::Receive("PROPOSAL") if self.synchronization.is_some() => {
+                self.synchronization = self.synchronization.map(|(mode, _)| (mode, true));
             }
             // With these packets, the server contacts its next leader. The role cannot reveal that
             // step for a real server, whose role stays the same from its election until UPTODATE.
-            EventKind::Send("FOLLOWERINFO" | "OBSERVERINFO") => self.synchronization = 0,
+            EventKind::Send("FOLLOWERINFO" | "OBSERVERINFO") => self.synchronization = None,
             _ if server.serves() || server.role.state == PeerState::Leading => {
-                self.synchronization = 0;
+                self.synchronization = None;
             }
-            _ if server.role.phase == Phase::Recovery => self.synchronization = 0,
+            _ if server.role.phase == Phase::Recovery => self.synchronization = None,
             _ => {}
         }
     }
@@ -114,7 +130,12 @@ impl Simulator {
     /// Stores the landmarks in the run's `Capture`, from which the caller of the run takes them.
     /// Call it at the end of the run.
     pub(crate) fn capture_landmarks(&mut self) {
-        let Some(mut found) = self.recorder.landmarks.take().map(|it| it.found) else {
+        let Some(Landmarks {
+            mut found,
+            disk_steps,
+            ..
+        }) = self.recorder.landmarks.take().map(|it| *it)
+        else {
             return;
         };
         self.recorder.trace.capture.update(|captured| {
@@ -122,7 +143,7 @@ impl Simulator {
             let code = code.filter_map(|(at, host, site)| self.code_landmark(at, &host, site));
             found.extend(code.take(LANDMARKS_MAX - found.len()));
             found.sort_by_key(|it| it.at_us);
-            captured.landmarks = found;
+            (captured.landmarks, captured.disk_steps) = (found, disk_steps);
         });
     }
 
@@ -153,6 +174,7 @@ impl Simulator {
         peer: Option<ServerId>,
         kind: EventKind<'_>,
     ) {
+        let is_aiming = self.is_aiming();
         let (Some(landmarks), Some(name)) = (&mut self.recorder.landmarks, event_hash(kind)) else {
             return;
         };
@@ -163,14 +185,27 @@ impl Simulator {
         let past = landmarks.pasts.entry(process).or_default();
         if std::mem::replace(&mut past.incarnation, own.incarnation) != own.incarnation {
             past.crash_step = std::mem::take(&mut past.disk_step);
+            past.sequence = DiskStep::default();
         }
         past.track_synchronization(own, kind);
         let role = (own.role.state as u64) << 8 | own.role.phase as u64;
-        let mut site = mix(mix(name, role), past.synchronization);
+        let synchronization = past.synchronization.map_or(0, |(mode, has_proposals)| {
+            named(mode, 0) & !1 | u64::from(has_proposals)
+        });
+        let mut site = mix(mix(name, role), synchronization);
         let mut contexts = [Some(ensemble_context(&self.servers, server)), None, None];
         match kind {
-            EventKind::Disk { .. } => {
+            EventKind::Disk { op, file } => {
                 site = mix(site, std::mem::replace(&mut past.disk_step, name));
+                // A search that aims at programs does not enumerate the servers' disk steps.
+                if !is_aiming {
+                    past.sequence = past.sequence.then((op, file.map_or("", file_prefix)));
+                    site = mix(site, past.sequence.position.into());
+                    landmarks
+                        .disk_steps
+                        .entry(site)
+                        .or_insert_with(|| past.step_name(own));
+                }
             }
             EventKind::Note(note) if !ROUTINE_NOTES.contains(&note) => {
                 contexts[1] = Some(past.crash_step);

@@ -1,6 +1,7 @@
 //! Records what happens in a run: the trace, history, timeline, coverage and diagram.
 
 mod diagram;
+mod disk_step;
 mod history_limit;
 pub(super) mod landmarks;
 mod overflow;

@@ -64,6 +64,8 @@ pub struct Captured {
     /// The moments at which an aimed fault could have fired.
     #[doc(hidden)]
     pub opportunities: Vec<Opportunity>,
+    /// The names of the servers' disk steps among the landmarks, by site.
+    pub(crate) disk_steps: std::collections::BTreeMap<u64, String>,
     /// A sample of `code_coverage` as (time, host, site), from which the run derives landmarks.
     pub(crate) reached_code: Vec<(Time, String, u64)>,
 }

@@ -25,6 +25,10 @@ impl Simulator {
         }
     }
 
+    pub(crate) fn is_aiming(&self) -> bool {
+        self.hosts.as_ref().is_some_and(|it| it.aimer.is_some())
+    }
+
     /// Schedules an aimed fault if one is due. Returns the time of the next call, or `None` if the
     /// run aims no faults. The caller must have handled the events up to now.
     pub(crate) fn aim_timed_fault(&mut self) -> Option<Time> {
@@ -163,7 +167,8 @@ impl Simulator {
                 matches!(&fault.trigger, Trigger::On { event, .. } if event.is_before());
             (is_before, HostEvent::Triggered(fault.label.clone()))
         }));
-        let is_holder = !self.claims_of(self.programs()[copy].name()).is_empty();
+        let is_holder =
+            self.is_aiming() && !self.claims_of(self.programs()[copy].name()).is_empty();
         let (faults, origin) = (&self.faults, self.faults.origin());
         let now_us = origin.map_or(0, |origin| self.now.since(origin));
         if let Some(aimer) = self.hosts.as_mut().and_then(|it| it.aimer.as_mut())

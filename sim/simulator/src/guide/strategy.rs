@@ -17,7 +17,7 @@ pub enum Strategy {
     Branch,
     /// Inject faults exactly at a rare state.
     Interrupt,
-    /// Crash a process at a disk operation. Each kind of operation gets each kind of crash in turn.
+    /// Inject a crash, an error or a delay at a disk step. Each step gets each fault in turn.
     Crash,
     /// Change the faults or settings of a scenario that reached a rare state.
     Mutate,
@@ -32,7 +32,8 @@ pub enum Strategy {
 
 impl Strategy {
     /// The strategies for a scenario whose faults are aimed at programs. `Enumerate` has two shares.
-    pub(super) const AIMING: [Strategy; 4] = [
+    #[doc(hidden)]
+    pub const AIMING: [Strategy; 4] = [
         Self::Generate,
         Self::Branch,
         Self::Enumerate,
@@ -41,7 +42,8 @@ impl Strategy {
 
     /// The strategies for a fully generated scenario. Its seeds already vary everything, and find the
     /// catalog's hardest bugs sooner than derived runs do, so `Generate` has three shares.
-    pub(super) const CHANGING_SETTINGS: [Strategy; 9] = [
+    #[doc(hidden)]
+    pub const CHANGING_SETTINGS: [Strategy; 9] = [
         Self::Generate,
         Self::Generate,
         Self::Generate,
@@ -54,11 +56,13 @@ impl Strategy {
     ];
 
     /// The strategies that leave a scenario's settings unchanged.
-    pub(super) const KEEPING_SETTINGS: [Strategy; 4] =
+    #[doc(hidden)]
+    pub const KEEPING_SETTINGS: [Strategy; 4] =
         [Self::Generate, Self::Branch, Self::Interrupt, Self::Crash];
 
     /// Returns the name in summaries, as text and as JSON.
-    pub(crate) fn name(self) -> &'static str {
+    #[doc(hidden)]
+    pub fn name(self) -> &'static str {
         match self {
             Self::Generate => "generate",
             Self::Situation => "situation",

@@ -6,8 +6,8 @@
 //! do not depend on the machine. Each strategy keeps a minimum share, because its yield may recover
 //! when another strategy reaches new states.
 
-use crate::strategy::Strategy;
-use zabsim_simulator::internal::Stream;
+use super::strategy::Strategy;
+use crate::spec::random::Stream;
 
 /// The exponential decay of a strategy's totals. Before a run is added, each total is reduced to
 /// this many thousandths of its value.
@@ -46,12 +46,16 @@ impl RecentRuns {
 
 /// The recent yields of all strategies.
 #[derive(Default)]
-pub(super) struct Yields([RecentRuns; Strategy::Burst as usize + 1]);
+pub(super) struct Yields {
+    recent: [RecentRuns; Strategy::Burst as usize + 1],
+    /// Whether `Crash` has faults left that it has never tried.
+    pub(super) has_untried_steps: bool,
+}
 
 impl Yields {
     /// Counts a run of `strategy`.
     pub(super) fn record(&mut self, strategy: Strategy, new_states: u64, events: u64) {
-        let recent = &mut self.0[strategy as usize];
+        let recent = &mut self.recent[strategy as usize];
         let add = |total: &mut u64, value: u64| {
             *total = *total * DECAY_PER_MILLE / 1_000 + value * SCALE;
         };
@@ -63,7 +67,7 @@ impl Yields {
     /// Samples one of `available`, which must not be empty. A strategy without runs is assumed to
     /// be the best and cheapest.
     pub(super) fn choose(&self, available: &[Strategy], stream: &mut Stream) -> Strategy {
-        let recent = || available.iter().map(|it| (*it, self.0[*it as usize]));
+        let recent = || available.iter().map(|it| (*it, self.recent[*it as usize]));
         let best_yield = recent().filter_map(|(_, it)| it.yield_rate()).max();
         let best_yield = best_yield.unwrap_or(0).max(1);
         let lowest_cost = recent().filter_map(|(_, it)| it.mean_cost()).min();
@@ -73,7 +77,7 @@ impl Yields {
             let is_favored = matches!(
                 strategy,
                 Strategy::Generate | Strategy::Focus | Strategy::Burst | Strategy::Enumerate
-            );
+            ) || (strategy == Strategy::Crash && self.has_untried_steps);
             let own_yield = runs.yield_rate().filter(|_| !is_favored);
             let share = own_yield
                 .unwrap_or(best_yield)

@@ -1,20 +1,15 @@
 //! The states that a campaign has reached, each with the run that reaches it in the fewest events.
 //!
 //! A *site* is a kind of event, and a *state* is a site in a context, such as the roles of the
-//! other servers. A [`Landmark`] is the first occurrence of a state in a run. A *disk step* is a
-//! site whose event is a disk operation.
+//! other servers. A [`Landmark`] is the first occurrence of a state in a run.
 //!
 //! To select a state, the frontier first picks a site and then one of its states, so that a site
 //! with thousands of states does not crowd out the others. Both picks are *tournaments*: they
 //! sample a few candidates, and take the one that has been reached and selected least often.
 
-use std::collections::VecDeque;
-use std::sync::Arc;
+use crate::spec::limits::Landmark;
+use crate::spec::random::Stream;
 use zabsim_collections::Lookup;
-use zabsim_format::internal::derive::CrashPoint;
-use zabsim_format::internal::format::Scenario;
-use zabsim_simulator::internal::Stream;
-use zabsim_simulator::internal::spec::limits::Landmark;
 
 /// The maximum number of states. A campaign ignores further ones, which bounds its memory.
 const STATES_MAX: usize = 200_000;
@@ -24,16 +19,18 @@ const SITE_CANDIDATES: u32 = 3;
 /// The number of candidates in the tournament for a state.
 const STATE_CANDIDATES: u32 = 3;
 
-/// A starting point for a derived run: a landmark, and the scenario whose run reaches it.
+/// A starting point for a derived run: a landmark, and a run that reaches it.
 #[derive(Clone)]
-pub(super) struct Start {
-    pub(super) parent: Arc<Scenario>,
-    pub(super) landmark: Landmark,
+pub struct Start<Run> {
+    /// The run to repeat.
+    pub parent: Run,
+    /// The event from which the derived run differs.
+    pub landmark: Landmark,
 }
 
 /// A reached state, with the cheapest known way to reach it.
-struct State {
-    start: Start,
+struct State<Run> {
+    start: Start<Run>,
     /// The number of runs that reported the state, plus the number of times it was selected.
     visits: u32,
 }
@@ -47,31 +44,36 @@ struct Site {
     selections: u32,
 }
 
-/// The reached states, and the crashes to try at their disk steps.
-#[derive(Default)]
-pub(super) struct Frontier {
-    states: Vec<State>,
+/// The reached states.
+pub(super) struct Frontier<Run> {
+    states: Vec<State<Run>>,
     sites: Vec<Site>,
     /// The index in `states` of each state's hash.
     state_indices: Lookup<u64, usize>,
     /// The index in `sites` of each site's hash.
     site_indices: Lookup<u64, usize>,
-    /// One entry for each kind of crash at each disk step, as (index in `sites`, kind of crash).
-    /// Untried crashes come first, and then the least recently tried.
-    crashes: VecDeque<(usize, CrashPoint)>,
 }
 
-impl Frontier {
+impl<Run: Clone> Frontier<Run> {
+    pub(super) fn new() -> Self {
+        Frontier {
+            states: Vec::new(),
+            sites: Vec::new(),
+            state_indices: Lookup::new(),
+            site_indices: Lookup::new(),
+        }
+    }
+
     /// Returns the number of sites.
     pub(super) fn site_count(&self) -> usize {
         self.sites.len()
     }
 
     /// Adds the landmarks of a run of `parent`, and returns the hashes of the new states.
-    pub(super) fn add(&mut self, parent: &Arc<Scenario>, landmarks: Vec<Landmark>) -> Vec<u64> {
+    pub(super) fn add(&mut self, parent: &Run, landmarks: Vec<Landmark>) -> Vec<u64> {
         let known = self.states.len();
         for landmark in landmarks {
-            let parent = Arc::clone(parent);
+            let parent = parent.clone();
             let start = Start { parent, landmark };
             match self.state_indices.get(&start.landmark.state) {
                 Some(&index) => self.states[index].revisit(start),
@@ -86,15 +88,12 @@ impl Frontier {
         )
     }
 
-    /// Adds a new state. If its site is a new disk step, also queues each kind of crash there.
-    fn insert(&mut self, start: Start) {
+    /// Adds a new state.
+    fn insert(&mut self, start: Start<Run>) {
         let (index, next_site) = (self.states.len(), self.sites.len());
         let site = *(self.site_indices.entry(start.landmark.site)).or_insert(next_site);
         if site == next_site {
             self.sites.push(Site::default());
-            if start.landmark.is_disk_step() {
-                (CrashPoint::ALL.iter()).for_each(|point| self.crashes.push_front((site, *point)));
-            }
         }
         self.sites[site].states.push(index);
         self.state_indices.insert(start.landmark.state, index);
@@ -102,7 +101,7 @@ impl Frontier {
     }
 
     /// Selects a rare state, or returns `None` if there is no state.
-    pub(super) fn select(&mut self, stream: &mut Stream) -> Option<Start> {
+    pub(super) fn select(&mut self, stream: &mut Stream) -> Option<Start<Run>> {
         let sites = &self.sites;
         let site = tournament(stream, sites.len(), SITE_CANDIDATES, |index| {
             sites[index].selections + self.states[sites[index].states[0]].visits
@@ -110,15 +109,13 @@ impl Frontier {
         self.select_at(site, stream)
     }
 
-    /// Returns the next crash at a disk step, or `None` if no run has reached one.
-    pub(super) fn next_crash(&mut self, stream: &mut Stream) -> Option<(Start, CrashPoint)> {
-        let (site, point) = self.crashes.pop_front()?;
-        self.crashes.push_back((site, point));
-        Some((self.select_at(site, stream)?, point))
+    /// Selects a rare state of the site with this hash.
+    pub(super) fn select_of(&mut self, site: u64, stream: &mut Stream) -> Option<Start<Run>> {
+        self.select_at(*self.site_indices.get(&site)?, stream)
     }
 
     /// Selects a rare state of the site with this index, and counts the selection.
-    fn select_at(&mut self, site: usize, stream: &mut Stream) -> Option<Start> {
+    fn select_at(&mut self, site: usize, stream: &mut Stream) -> Option<Start<Run>> {
         let site = &mut self.sites[site];
         let position = tournament(stream, site.states.len(), STATE_CANDIDATES, |position| {
             self.states[site.states[position]].visits
@@ -130,9 +127,9 @@ impl Frontier {
     }
 }
 
-impl State {
+impl<Run> State<Run> {
     /// Counts another run that reached the state, and keeps that run if it did so sooner.
-    fn revisit(&mut self, start: Start) {
+    fn revisit(&mut self, start: Start<Run>) {
         self.visits += 1;
         if start.landmark.events_before < self.start.landmark.events_before {
             self.start = start;
@@ -156,8 +153,7 @@ fn tournament(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use zabsim_format::internal::library;
-    use zabsim_simulator::internal::spec::limits::{LandmarkEvent, Process};
+    use crate::spec::limits::{LandmarkEvent, Process};
 
     fn landmark(site: u64, state: u64, events_before: u64) -> Landmark {
         Landmark {
@@ -172,12 +168,8 @@ mod tests {
         }
     }
 
-    fn parent() -> Arc<Scenario> {
-        Arc::new(library::find("standard").expect("a library scenario"))
-    }
-
     /// Makes up to `count` selections, and returns their landmarks.
-    fn selections(frontier: &mut Frontier, count: usize) -> Vec<Landmark> {
+    fn selections(frontier: &mut Frontier<()>, count: usize) -> Vec<Landmark> {
         let mut stream = Stream::new(1, "test", 0);
         let selected = std::iter::from_fn(|| frontier.select(&mut stream));
         selected.take(count).map(|start| start.landmark).collect()
@@ -185,19 +177,19 @@ mod tests {
 
     #[test]
     fn a_state_keeps_the_run_that_reaches_it_soonest() {
-        let mut frontier = Frontier::default();
+        let mut frontier = Frontier::new();
         assert!(selections(&mut frontier, 1).is_empty());
         let added =
-            [50, 20, 30].map(|events| frontier.add(&parent(), vec![landmark(1, 1, events)]).len());
+            [50, 20, 30].map(|events| frontier.add(&(), vec![landmark(1, 1, events)]).len());
         assert_eq!(added, [1, 0, 0]);
         assert_eq!(selections(&mut frontier, 1), [landmark(1, 1, 20)]);
     }
 
     #[test]
     fn a_site_with_many_states_does_not_crowd_out_another() {
-        let mut frontier = Frontier::default();
-        frontier.add(&parent(), (0..500).map(|it| landmark(1, it, 0)).collect());
-        frontier.add(&parent(), vec![landmark(2, 1_000, 0)]);
+        let mut frontier = Frontier::new();
+        frontier.add(&(), (0..500).map(|it| landmark(1, it, 0)).collect());
+        frontier.add(&(), vec![landmark(2, 1_000, 0)]);
         let selected = selections(&mut frontier, 100);
         let lone = selected.iter().filter(|it| it.site == 2).count();
         assert!((25..=60).contains(&lone), "{lone}");
@@ -205,37 +197,12 @@ mod tests {
 
     #[test]
     fn rare_states_are_selected_more_often_than_common_ones() {
-        let mut frontier = Frontier::default();
+        let mut frontier = Frontier::new();
         for _ in 0..100 {
-            frontier.add(&parent(), vec![landmark(1, 1, 0)]);
+            frontier.add(&(), vec![landmark(1, 1, 0)]);
         }
-        frontier.add(&parent(), vec![landmark(1, 2, 0)]);
+        frontier.add(&(), vec![landmark(1, 2, 0)]);
         let selected = selections(&mut frontier, 80);
         assert!(selected.iter().filter(|it| it.state == 2).count() > 60);
-    }
-
-    #[test]
-    fn each_disk_step_gets_each_crash_before_any_is_repeated() {
-        let mut frontier = Frontier::default();
-        let disk_step = |site, state| Landmark {
-            event: LandmarkEvent::ProgramDisk,
-            ..landmark(site, state, 0)
-        };
-        let landmarks = [
-            disk_step(1, 1),
-            disk_step(1, 2),
-            landmark(2, 3, 0),
-            disk_step(3, 4),
-        ];
-        frontier.add(&parent(), landmarks.into());
-        let mut stream = Stream::new(1, "test", 0);
-        let crashes = std::iter::from_fn(|| frontier.next_crash(&mut stream)).take(12);
-        let crashes: Vec<_> = crashes
-            .map(|(at, point)| (at.landmark.site, point))
-            .collect();
-        let mut points = CrashPoint::ALL;
-        points.reverse();
-        let expected = [3, 1, 3, 1].map(|site| points.map(|point| (site, point)));
-        assert_eq!(crashes, expected.concat());
     }
 }
