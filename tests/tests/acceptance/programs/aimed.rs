@@ -7,7 +7,7 @@ use std::fs;
 use zabsim_format::internal::format::Scenario;
 use zabsim_runner::internal::run::{Finished, InputSource, RunSettings, run_as, run_scenario};
 use zabsim_simulator::internal::AIMED_KINDS;
-use zabsim_simulator::internal::spec::{Fault, Trigger};
+use zabsim_simulator::internal::spec::{Action, Fault, Trigger, Unsynced};
 use zabsim_tests::zabsim;
 
 const STANDARD: &str = "[random]\nprofile = 'standard'\n";
@@ -62,6 +62,26 @@ fn a_leader_that_ignores_disconnection_fails_although_its_timeout_exceeds_the_du
     let violations = Vec::from_iter(runs(&scenario, 28).filter_map(|run| run.report.violation));
     assert!(violations.len() >= 7, "{violations:?}");
     assert!(violations.iter().all(|it| it.check == "one-holder"));
+}
+
+#[test]
+fn a_power_loss_tears_a_write_only_at_a_file_operation() {
+    let writer = shell("app", "", "while sleep 1; do echo >>log; done");
+    let scenario = parse(&format!("{STANDARD}kinds = ['power-loss']\n{writer}"));
+    let faults = runs(&scenario, 6).flat_map(|run| listed(&run).plan.faults);
+    let (timed, at_write): (Vec<_>, Vec<_>) =
+        faults.partition(|it| matches!(it.trigger, Trigger::At(_)));
+    let tears = |it: &Fault| {
+        matches!(
+            it.action,
+            Action::Crash {
+                unsynced: Unsynced::Torn,
+                ..
+            }
+        )
+    };
+    assert!(timed.len() >= 10 && !timed.iter().any(tears), "{timed:?}");
+    assert!(at_write.iter().any(tears));
 }
 
 #[test]

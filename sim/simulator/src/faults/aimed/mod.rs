@@ -319,6 +319,10 @@ impl Aimer {
             variant: self.stream.next_u64() as u32,
             period_us: (now_us + settles_us).max(self.duration_us),
         };
+        // A tear keeps all other writes, so away from a file operation it rarely loses anything.
+        if at.site.1 != Class::Disk {
+            aim.lose_instead_of_tearing();
+        }
         // The plan can list the aimed faults of an earlier run, whose labels must stay unique.
         while self.listed.contains(&aim.label()) {
             self.count += 1;

@@ -34,6 +34,9 @@ fn partition(one: Target, others: Vec<Target>) -> Action {
     Action::Partition { groups }
 }
 
+/// The effects of a power loss on unsynced writes, of which an aim's `variant` selects one.
+const POWER_LOSSES: [Unsynced; 3] = [Unsynced::Lost, Unsynced::Drawn, Unsynced::Torn];
+
 impl Aim {
     /// Returns the label of the first fault.
     pub(crate) fn label(&self) -> String {
@@ -103,12 +106,23 @@ impl Aim {
         }
     }
 
+    /// Makes a power loss that would tear the last write lose all unsynced writes instead.
+    pub(super) fn lose_instead_of_tearing(&mut self) {
+        if let Some(Action::Crash {
+            unsynced: Unsynced::Torn,
+            ..
+        }) = self.action()
+        {
+            self.variant -= self.variant % POWER_LOSSES.len() as u32;
+        }
+    }
+
     fn action(&self) -> Option<Action> {
         let target = self.target();
         let peers = Vec::from_iter(self.peers.iter().map(program));
         let group = union([vec![program(&self.host)], peers.clone()].concat());
         let servers = union(self.servers.iter().copied().map(Target::Server).collect());
-        let power_loss = self.pick([Unsynced::Lost, Unsynced::Drawn, Unsynced::Torn]);
+        let power_loss = self.pick(POWER_LOSSES);
         let any_crash = self.pick([Unsynced::Kept, Unsynced::Drawn]);
         let extra_us = self.pick([(5_000, 50_000), (25_000, 250_000), (100_000, 1_000_000)]);
         let dns = |mode: &str, extra_us| Action::Dns {
