@@ -83,9 +83,33 @@ fn a_derived_run_does_not_conflict_with_the_plain_run_of_its_seed() {
     for file in ["all/summary.txt", "all/report.html"] {
         let text = fs::read_to_string(test_dir.path(file)).expect("the file exists");
         assert!(
-            text.contains("in the last quarter") && text.contains(" interrupt"),
+            text.contains("in the last quarter")
+                && text.contains(" interrupt")
+                && text.contains("pairs of a disk step and a fault"),
             "{text}"
         );
     }
     test_dir.assert_rejected("search small.toml --out plain", "is not empty");
+}
+
+/// The worker and the supervisor each generate such a scenario, and must agree.
+#[test]
+fn a_generated_run_of_a_strategy_reproduces_from_its_file() {
+    let test_dir = TestDir::new();
+    test_dir.assert_exit(
+        1,
+        "search swarm --bug ack-before-fsync --runs 12 --jobs 1 --no-shrink --out found",
+    );
+    let hashes = Vec::from_iter(runs(&test_dir, "found").into_iter().map(|it| it.hash));
+    let files = Vec::from_iter(
+        fs::read_dir(test_dir.path("found/derived"))
+            .expect("derived runs")
+            .flatten(),
+    );
+    assert!(files.len() >= 2);
+    for file in files {
+        let output = test_dir.assert_exit(1, &format!("run {} --json", file.path().display()));
+        let text = String::from_utf8_lossy(&output.stdout);
+        assert!(hashes.iter().any(|hash| text.contains(hash)), "{text}");
+    }
 }
