@@ -24,6 +24,9 @@ use zabsim_types::timeline::TimelineEvent;
 /// The maximum number of faults listed before a violation.
 const FAULTS_MAX: usize = 3;
 
+/// The time before a violation in which one of many preemptions is suspect, in microseconds.
+const RACE_WINDOW_US: u64 = 1_000_000;
+
 /// The maximum length of a list of events, faults or program output lines.
 const LINES_MAX: usize = 12;
 
@@ -432,15 +435,20 @@ fn list_relevant_faults(hosts: &[String], faults: &[&FaultSpan], at: Time, out: 
     }
 }
 
-/// Lists the last [`FAULTS_MAX`] faults that started by `at`, and marks those that are still
-/// active.
+/// Lists the last faults that started by `at`, and marks those that are still active.
 fn list_recent_faults(recording: &Recording, at: Time, out: &mut String) {
     let before: Vec<_> = recording
         .faults
         .iter()
         .filter(|fault| fault.since <= at)
         .collect();
-    let last = &before[before.len().saturating_sub(FAULTS_MAX)..];
+    // A check command runs long after the fault whose damage it finds.
+    let count = if recording.programs.is_empty() {
+        FAULTS_MAX
+    } else {
+        LINES_MAX
+    };
+    let last = &before[before.len().saturating_sub(count)..];
     if !last.is_empty() {
         push_line(out, "Most recent faults:");
     }
@@ -464,6 +472,17 @@ fn list_preemptions(report: &RunReport, at: Time, out: &mut String) {
     match omitted {
         _ if all.is_empty() => {}
         0 => push_line(out, "Preempted threads:"),
+        // Long before the violation, the last preemptions are no more suspect than the others.
+        _ if all
+            .iter()
+            .all(|(entry, _)| at.since(entry.at) > RACE_WINDOW_US) =>
+        {
+            let count = all.len();
+            let text = format!(
+                "Threads were preempted {count} times (`zabsim shrink` finds those that matter)."
+            );
+            return push_line(out, &text);
+        }
         _ => {
             let count = format!("The last {PREEMPTIONS_MAX} of {} preemptions", all.len());
             push_line(

@@ -242,16 +242,20 @@ fn check_recurring(
             true => "because it exited; if it is meant to finish, set `kind = \"job\"`",
             false => "although no fault was active",
         };
-        let found = diagnosis!(
+        let previous = printer.times.iter().rfind(|at| **at <= start);
+        let earlier = previous.filter(|at| **at < start);
+        let earlier = earlier.map_or(String::new(), |at| format!("; the last one was at {at}"));
+        let mut found = diagnosis!(
             "no-progress",
-            "{} printed no line that matches {quoted_pattern} from {start} to {due}, {reason}",
+            "{} printed no line that matches {quoted_pattern} from {start} to {due}, {reason}{earlier}",
             printer.name
         )
         .about_host(printer.name);
+        let progress = previous.map(|at| ("progress-us".into(), at.0.to_string()));
+        found.cause.context.extend(progress);
         // `printed` becomes part of the failure's fingerprint. Without it, shrinking could turn a
         // stall into a program that never started.
-        let has_printed = printer.times.first().is_some_and(|first| *first <= start);
-        let printed = if has_printed { "before" } else { "never" };
+let printed = if previous.is_some() { "before" } else { "never" };
         (
             due.min(run.end),
             found.with("pattern", pattern).with("printed", printed),

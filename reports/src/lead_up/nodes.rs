@@ -18,6 +18,9 @@ use zabsim_types::{Op, OpKind, Time, Zxid, parent_of};
 /// The maximum number of znodes that are listed for a violation, and for each of its claims.
 const CITED_MAX: usize = 2;
 
+/// The maximum number of children that are listed if a znode has too many.
+const CHILDREN_MAX: usize = 4;
+
 /// The maximum number of clients whose last request is listed.
 const WAITERS_MAX: usize = 3;
 
@@ -27,6 +30,11 @@ pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
         for node in cited_nodes(run) {
             add_creation(run, node, facts);
             add_deletion(run, node, facts);
+        }
+    }
+    if let ("too-many-children", Some(path)) = (&*run.cause.code, run.shown.paths.first()) {
+        for child in children(run, path).into_iter().take(CHILDREN_MAX) {
+            add_holder(run, child, "", facts);
         }
     }
     for subject in subjects {
@@ -64,6 +72,20 @@ fn latest_node<'a>(run: &'a Run<'_>, path: &str) -> Option<&'a Znode> {
 /// The zxid of the transaction that created `node`, or `None` if no value of it is recorded.
 fn created(node: &Znode) -> Option<Zxid> {
     node.values.first().map(|(zxid, _)| *zxid)
+}
+
+/// Whether `node` existed at the violation.
+fn exists(run: &Run<'_>, node: &Znode) -> bool {
+    let is_past = |zxid| Some(zxid) <= run.horizon;
+    created(node).is_some_and(is_past) && !node.deleted.is_some_and(is_past)
+}
+
+/// Returns the children of `path` at the violation, starting with the oldest.
+fn children<'a>(run: &'a Run<'_>, path: &str) -> Vec<&'a Znode> {
+    let nodes = run.recording.znodes.iter();
+    nodes
+        .filter(|it| parent_of(&it.path) == Some(path) && exists(run, it))
+        .collect()
 }
 
 /// The name of the program or client whose session committed `zxid`, if it is known.
@@ -246,17 +268,11 @@ fn add_node_state(run: &Run<'_>, call: &Call<'_>, facts: &mut Facts) {
         return;
     };
     let is_past = |zxid: &Zxid| *zxid <= horizon;
-    let exists = |node: &Znode| {
-        created(node).as_ref().is_some_and(is_past) && !node.deleted.as_ref().is_some_and(is_past)
-    };
-    if !exists(node) {
+    if !exists(run, node) {
         facts.state(format!("{path} does not exist"));
         return add_deletion(run, node, facts);
     }
-    let nodes = run.recording.znodes.iter();
-    let children: Vec<&Znode> = nodes
-        .filter(|child| parent_of(&child.path) == Some(path) && exists(child))
-        .collect();
+    let children = children(run, path);
     match children.first() {
         Some(oldest) if call.request.kind() == OpKind::GetChildren => {
             let count = children.len();

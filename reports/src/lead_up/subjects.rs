@@ -49,6 +49,7 @@ pub(super) fn subjects<'a>(run: &'a Run<'_>) -> Vec<Subject<'a>> {
         let last_call = || Some(run.calls_of(host).next_back()?.since);
         let progress = claim
             .map(|claim| claim.until.min(run.at))
+            .or_else(|| Some(Time(run.cause.context.get("progress-us")?.parse().ok()?)))
             .or_else(last_call);
         let pivot = progress.filter(|_| run.is_overdue()).unwrap_or(run.at);
         let recent = Time(pivot.0.saturating_sub(AFTERMATH_US));

@@ -61,6 +61,18 @@ impl LastOutput {
         lines.reduce(|first, last| format!("{first} … {last}"))
     }
 
+    /// The last line of either stream, if any.
+    #[doc(hidden)]
+    pub fn last_line(&self) -> Option<&str> {
+        let lines = self
+            .stdout
+            .lines
+            .back()
+            .into_iter()
+            .chain(self.stderr.lines.back());
+        Some(&lines.max_by_key(|line| line.at)?.text)
+    }
+
     /// Returns the most telling line, and the other lines that may be the real reason. Too many
     /// lines split one failure, but too few would let a known failure hide a new one.
     fn select(&self, end: Time) -> Vec<&Line> {

@@ -43,6 +43,26 @@ fn a_check_command_reports_one_failed_property_however_much_is_lost() {
 }
 
 #[test]
+fn a_check_command_that_keeps_waiting_reports_its_last_line() {
+    let script = "while sleep 5; do echo no leader for shard2; done";
+    let text =
+        with_scenario(&program("audit", script, "kind = 'check'")).printed(3, "run app.toml");
+    assert!(
+        text.contains("at the end, and last printed: no leader for shard2"),
+        "{text}"
+    );
+}
+
+#[test]
+fn a_stall_names_the_last_progress_even_if_a_later_fault_excused_it() {
+    let expect = "expect = [{ prints = 'tick', every = '5s' }]";
+    let pause = "[[fault]]\nat = '4s'\ndo = { pause = 'app' }\nfor = '6s'";
+    let tables = program("app", "sleep 2; echo tick; sleep 999", expect) + pause;
+    let text = with_scenario(&tables).printed(1, "run app.toml");
+    assert!(text.contains("; the last one was at 2."), "{text}");
+}
+
+#[test]
 fn a_crash_loop_precedes_the_check_that_it_breaks() {
     let script = "mkdir lock 2>&- || { echo FATAL: stale lock; exit 1; }; \
                   bash -c ': </dev/tcp/s1/2181'; sleep 999";

@@ -110,7 +110,7 @@ fn host_event(event: &HostEvent) -> String {
         HostEvent::Committed(zxid) => format!("the ensemble has committed {zxid}"),
         HostEvent::NeverReady => "never became ready".into(),
         HostEvent::NotRunning => "is a service, but is not running steadily at the end".into(),
-        HostEvent::NotFinished => "is a job, but has not finished at the end".into(),
+        HostEvent::NotFinished => "has not finished at the end".into(),
     }
 }
 

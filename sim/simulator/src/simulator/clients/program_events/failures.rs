@@ -127,7 +127,7 @@ impl Simulator {
             HostEvent::NotFinished => (Verdict::Stuck, "not-finished"),
             _ => (Verdict::Crashed, "not-running"),
         };
-        let violation = Violation {
+        let mut violation = Violation {
             check: PROGRAM_CHECK.to_string(),
             at_ms: at.as_ms(),
             message: format!(
@@ -136,6 +136,9 @@ impl Simulator {
                 describe_program_event(&event.clone().into())
             ),
         };
+        if let (HostEvent::NotFinished, Some(line)) = (event, program.output.last_line()) {
+            violation.message += &format!(", and last printed: {line}");
+        }
         let mut cause = Cause::new(code).with("program", &program.program);
         cause
             .context
