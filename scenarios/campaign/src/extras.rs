@@ -4,7 +4,7 @@
 use super::seeds::hex;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use zabsim_simulator::guide::Strategy;
+use zabsim_simulator::internal::guide::Strategy;
 use zabsim_simulator::internal::seed_text;
 
 /// The key of the [`Extras`] in a line.

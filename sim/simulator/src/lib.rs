@@ -11,6 +11,7 @@
 //! | --- | --- |
 //! | `compat` | the released types and functions, which convert to and from the engine's |
 //! | `exports.rs` | the engine's interface for the other crates |
+//! | `guide` | chooses the runs of a search from the results of earlier ones |
 //! | `directed` | runs driven by an async test |
 //! | `run.rs`, `run` | one run from plan to verdict (start reading here) |
 //! | `simulator` | the event loop and its subsystems, such as servers, clients, hosts and faults |

@@ -1,4 +1,4 @@
-//! Connects a campaign to the planner of `zabsim_simulator::guide`.
+//! Connects a campaign to the planner of `zabsim_simulator::internal::guide`.
 //!
 //! A derived run takes the place of one seed, so the journal, shards and merges treat it like any
 //! other run. Its scenario contains all of the guide's choices, so a failure reproduces from that
@@ -6,8 +6,6 @@
 //! one worker, the whole campaign is deterministic.
 
 mod subject;
-
-pub(super) use subject::family;
 
 use super::extras::Derived;
 use super::insights::program_key;
@@ -21,7 +19,7 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 use zabsim_format::internal::corpus::Corpus;
 use zabsim_format::internal::derive::earliest_branch_us;
 use zabsim_format::internal::format::{Scenario, duration_text};
-use zabsim_simulator::guide::{Choice, Planner, Strategy};
+use zabsim_simulator::internal::guide::{Choice, Planner, Strategy};
 use zabsim_simulator::internal::spec::WarmUp;
 use zabsim_types::internal::fault_coverage::{DISK_STEPS, FaultCoverage};
 

@@ -5,7 +5,7 @@ use zabsim_format::internal::Family;
 use zabsim_format::internal::corpus::Corpus;
 use zabsim_format::internal::derive::Deriver;
 use zabsim_format::internal::format::Scenario;
-use zabsim_simulator::guide::{Move, Planner, Strategy};
+use zabsim_simulator::internal::guide::{Move, Planner, Strategy};
 
 /// A run that later runs can repeat.
 pub(super) enum Run {
@@ -18,16 +18,6 @@ pub(super) enum Run {
 impl Run {
     pub(super) fn generated(strategy: Strategy, seed: u64) -> Arc<Run> {
         Arc::new(Run::Generated(strategy, seed, OnceLock::new()))
-    }
-}
-
-/// Returns the family of scenarios that `strategy` generates, if it has one.
-pub(crate) fn family(strategy: Strategy) -> Option<Family> {
-    match strategy {
-        Strategy::Situation => Some(Family::Situation),
-        Strategy::Focus => Some(Family::Focused),
-        Strategy::Burst => Some(Family::Bursty),
-        _ => None,
     }
 }
 
@@ -61,7 +51,7 @@ impl Subject {
         match run {
             Run::Derived(scenario) => scenario,
             Run::Generated(strategy, seed, cache) => {
-                cache.get_or_init(|| match family(*strategy) {
+                cache.get_or_init(|| match Family::of_strategy(*strategy) {
                     Some(family) => self.scenario.generate_from(family, *seed),
                     None => crate::generate(&self.scenario, self.corpus.as_deref(), *seed),
                 })

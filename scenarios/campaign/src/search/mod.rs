@@ -4,7 +4,7 @@ pub(crate) mod engine;
 mod summary;
 
 pub use summary::{SearchFailure, SearchSummary, StrategyTotals};
-pub use zabsim_simulator::guide::Strategy;
+pub use zabsim_simulator::internal::guide::Strategy;
 
 use super::CampaignScenario;
 use std::io::Write;

@@ -3,7 +3,7 @@
 use super::scenario::Scenario;
 use crate::internal::derive as engine;
 use std::borrow::Cow;
-use zabsim_simulator::guide::StepFault;
+use zabsim_simulator::internal::guide::StepFault;
 use zabsim_simulator::plan::limits::Landmark;
 use zabsim_types::internal::released::{Released, expect_exactly};
 

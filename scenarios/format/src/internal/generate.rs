@@ -11,6 +11,7 @@ use super::{random, situations};
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use zabsim_simulator::internal::Stream;
+use zabsim_simulator::internal::guide::Strategy;
 use zabsim_simulator::internal::spec::{Aim, BranchPoint, Fault, aims_faults};
 use zabsim_support::streams;
 
@@ -29,6 +30,19 @@ pub enum Family {
     Focused,
     /// Send bursts of requests to an irregular tree, with idle periods in between.
     Bursty,
+}
+
+impl Family {
+    /// Returns the family of scenarios that `strategy` generates, if it has one.
+    #[doc(hidden)]
+    pub fn of_strategy(strategy: Strategy) -> Option<Family> {
+        match strategy {
+            Strategy::Situation => Some(Family::Situation),
+            Strategy::Focus => Some(Family::Focused),
+            Strategy::Burst => Some(Family::Bursty),
+            _ => None,
+        }
+    }
 }
 
 impl Scenario {

@@ -2,7 +2,7 @@
 
 use crate::testing::seeds::{BRANCH_VARIABLE, SEED_VARIABLE, env_var};
 use std::sync::{Arc, Mutex};
-use zabsim_simulator::guide::{Feedback, Move, Planner, Strategy, branch_at};
+use zabsim_simulator::internal::guide::{Feedback, Move, Planner, Strategy, branch_at};
 use zabsim_simulator::internal::spec::{BranchPoint, FaultGoal};
 use zabsim_simulator::internal::{AIMED_KINDS, RunOutcome};
 use zabsim_types::internal::run::Verdict;

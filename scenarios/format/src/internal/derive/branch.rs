@@ -7,7 +7,7 @@ use crate::internal::edit::remove::without_faults;
 use crate::internal::format::Scenario;
 use crate::internal::generate::{relabel, retain_starting_in};
 use std::collections::BTreeSet;
-use zabsim_simulator::guide::branch_at;
+use zabsim_simulator::internal::guide::branch_at;
 use zabsim_simulator::internal::spec::{Action, Fault, Trigger};
 use zabsim_simulator::internal::{PlanEntry, RANDOM_PREFIX, Stream, validate_entries};
 

@@ -8,7 +8,7 @@
 use super::branch::Branch;
 use crate::internal::format::Scenario;
 use crate::internal::random::logarithmic_us;
-use zabsim_simulator::guide::StepFault;
+use zabsim_simulator::internal::guide::StepFault;
 use zabsim_simulator::internal::spec::limits::{Landmark, LandmarkEvent, Process};
 use zabsim_simulator::internal::spec::{
     Action, EventPattern, HostTarget, ProgramFault, STAGES, Target, Trigger, Unsynced,
