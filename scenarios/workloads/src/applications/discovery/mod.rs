@@ -166,7 +166,11 @@ async fn call_instances(part: &mut ProcessPart) -> Result<(), SessionOver> {
                 || !part.bugs.calls_only_recently_seen()
         });
         if !is_view_fresh {
-            refreshed_at = unless_session_over(instances.refresh().await)?.map(|()| now);
+            let refresh = unless_session_over(instances.refresh().await)?;
+            // A pause during the refresh can make its result older than the guarantee allows.
+            let age = Duration::from_micros(part.client.now().since(now));
+            let is_in_time = Some(age) < part.client.session_timeout();
+            refreshed_at = refresh.filter(|()| is_in_time).map(|()| now);
             if refreshed_at.is_none() {
                 part.think().await;
                 continue;
