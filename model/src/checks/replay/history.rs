@@ -623,11 +623,24 @@ impl<'a> History<'a> {
         }
     }
 
+    /// Returns the session that sends a call that was `invoked` without one, or else `NONE`.
+    /// Usually the call's outcome names that session, but the history can end first.
+    fn next_session(&self, invoked: At) -> SessionId {
+        let process = self.events[invoked as usize].process;
+        let later = &self.notified[self.notified.partition_point(|at| *at < invoked)..];
+        let mut events = later.iter().map(|at| &self.events[*at as usize]);
+        let next = events.find(|it| it.process == process && it.session != SessionId::NONE);
+        next.map_or(SessionId::NONE, |it| it.session)
+    }
+
     /// Groups the calls by session into `sessions`, and sets each call's `session_index`.
     fn fill_sessions(&mut self) {
         // Cache each client's last session, which rarely changes.
         let mut last = vec![(SessionId::NONE, None); self.clients().len()];
         for at in 0..self.calls.len() {
+            if (self.calls[at].done, self.calls[at].session) == (NEVER, SessionId::NONE) {
+                self.calls[at].session = self.next_session(self.calls[at].invoked);
+            }
             let (client, session) = (self.calls[at].client as usize, self.calls[at].session);
             let session_index = match last[client] {
                 (before, Some(session_index)) if before == session => session_index,

@@ -136,6 +136,17 @@ impl Simulator {
             })
     }
 
+    /// Whether a client has lost its connection, but has not detected that yet.
+    pub(crate) fn has_undetected_disconnection(&self) -> bool {
+        let attached = self
+            .clients
+            .iter()
+            .filter(|it| it.alive && it.attached_to().is_some());
+        attached
+            .filter_map(|it| it.link)
+            .any(|link| self.net.is_broken(link))
+    }
+
     /// Describes why the run is stuck, or returns `None` if it is not. A run is stuck if it has no
     /// leader, a program has not returned, or a request is still in flight. As an exception, a
     /// test's client is not stuck if it has received any response since the heal.

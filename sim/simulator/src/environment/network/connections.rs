@@ -536,6 +536,15 @@ impl Net {
         })
     }
 
+    /// Whether the accepting end of an established connection can no longer send on it.
+    pub(crate) fn is_broken(&self, link: u32) -> bool {
+        let link = &self.connections.links[link as usize];
+        let mut items = link.directions[ACCEPTOR].items.iter();
+        link.is_half_open
+            || link.ends[ACCEPTOR].state != EndState::Open
+            || items.any(|(_, item)| matches!(item, Item::Broken))
+    }
+
     /// Whether the connection is open at `node`'s end.
     pub(crate) fn is_open(&self, link: u32, node: Node) -> bool {
         let connection = &self.connections.links[link as usize];
