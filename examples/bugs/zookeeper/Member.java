@@ -2,6 +2,10 @@ import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import static org.apache.zookeeper.ZooDefs.Ids.OPEN_ACL_UNSAFE;
 
 import java.io.IOException;
+import java.net.InetSocketAddress;
+import java.nio.channels.SocketChannel;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
 import org.apache.zookeeper.CreateMode;
@@ -21,8 +25,10 @@ class Member {
 
     private final BlockingQueue<WatchedEvent> events = new LinkedBlockingQueue<>();
     private final ZooKeeper client;
+    private final String servers;
 
     private Member(String servers) throws IOException {
+        this.servers = servers;
         client = new ZooKeeper(servers, SESSION_TIMEOUT_MS, events::add);
     }
 
@@ -32,7 +38,7 @@ class Member {
         }
     }
 
-    private void runSession() throws InterruptedException {
+    private void runSession() throws IOException, InterruptedException {
         KeeperState state = events.take().getState();
         if (state == KeeperState.Expired) {
             System.out.println("violation: a session expired before it was established");
@@ -49,16 +55,39 @@ class Member {
         client.close();
     }
 
-    /** Counts polls instead of reading a clock, so that a pause does not count as waiting. */
-    private KeeperState awaitReconnectionOrExpiry() throws InterruptedException {
+    /**
+     * Counts polls instead of reading a clock, so that a pause does not count as waiting. The
+     * client restarts its timer with each TCP connection, even to a server without a quorum.
+     */
+    private KeeperState awaitReconnectionOrExpiry() throws IOException, InterruptedException {
         for (int waitedMs = 0; waitedMs < 2 * SESSION_TIMEOUT_MS; waitedMs += POLL_MS) {
+            List<SocketChannel> probes = startProbes();
             WatchedEvent event = events.poll(POLL_MS, MILLISECONDS);
+            for (SocketChannel probe : probes) {
+                try (probe) {
+                    waitedMs = probe.finishConnect() ? 0 : waitedMs;
+                } catch (IOException refused) {
+                    // This server is unreachable too.
+                }
+            }
             if (event != null) {
                 return event.getState();
             }
         }
         System.out.println("violation: no expiry after two session timeouts without a connection");
         return events.take().getState();
+    }
+
+    private List<SocketChannel> startProbes() throws IOException {
+        List<SocketChannel> probes = new ArrayList<>();
+        for (String server : servers.split(",")) {
+            String[] parts = server.split(":");
+            SocketChannel probe = SocketChannel.open();
+            probe.configureBlocking(false);
+            probe.connect(new InetSocketAddress(parts[0], Integer.parseInt(parts[1])));
+            probes.add(probe);
+        }
+        return probes;
     }
 
     private void refresh() throws InterruptedException {
