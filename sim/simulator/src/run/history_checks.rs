@@ -79,10 +79,10 @@ pub(super) fn check_options(simulator: &Simulator, ending: &Ending) -> Options {
         // follower's tree. The checks allow this lag only for an ensemble of real servers.
         leader_may_lag: ensemble.real_servers.is_some() && ensemble.servers() > 1,
         // If the servers do not use ZAB, zabsim cannot tell whether every response and watch event
-        // has been delivered. A broken connection may have lost some.
+        // has been delivered.
         quiet_end: !ensemble.is_opaque()
             && *ending == Ending::Finished { all_returned: true }
-            && !simulator.has_undetected_disconnection(),
+            && !simulator.may_owe_events(),
         staleness: Some(Staleness {
             bound_ms: staleness_bound_us(&simulator.plan).div_ceil(1_000),
             unrest: simulator.disrupted_periods(),

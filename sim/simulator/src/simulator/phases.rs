@@ -136,8 +136,15 @@ impl Simulator {
             })
     }
 
-    /// Whether a client has lost its connection, but has not detected that yet.
-    pub(crate) fn has_undetected_disconnection(&self) -> bool {
+    /// Whether a client may lack watch events: a server has yet to apply a committed transaction,
+    /// or a connection is broken and its client has not detected that.
+    pub(crate) fn may_owe_events(&self) -> bool {
+        let log = self.servers.log().committed_so_far();
+        let committed = log.txns.last().map(|txn| txn.zxid);
+        let lags = |it: &ServerProcess| it.serves() && Some(it.applied) < committed;
+        if self.servers.iter().any(lags) {
+            return true;
+        }
         let attached = self
             .clients
             .iter()

@@ -58,6 +58,8 @@ pub(crate) struct Disk {
     queue: VecDeque<Queued>,
     /// The time at which the last queued operation completes.
     busy_until: Time,
+    /// The completion time of the last operation that a slow-disk fault delayed.
+    slowed_until: Time,
     /// Sequence number of the latest append to any file.
     appends: u64,
     /// The error that the process has encountered, if any, and whether it persists.
@@ -126,6 +128,7 @@ impl Disk {
                 .compact_collect(),
             queue: VecDeque::new(),
             busy_until: Time::ZERO,
+            slowed_until: Time::ZERO,
             appends: 0,
             failed: None,
             slowdowns: Vec::new(),
@@ -169,12 +172,20 @@ impl Disk {
         }
         let due = Time(self.busy_until.0.max(now.0)).plus(self.sample_latency(&op, environment));
         self.busy_until = due;
+        if !self.slowdowns.is_empty() {
+            self.slowed_until = due;
+        }
         self.queue.push_back(Queued {
             op,
             due: Some(due),
             hit_full_disk,
         });
         Some(due)
+    }
+
+    /// Returns the end of the backlog that slow-disk faults have caused. It can outlast them.
+    pub(crate) fn backlog_end(&self) -> Time {
+        self.slowed_until.min(self.busy_until)
     }
 
     /// Samples the duration of `op`, in microseconds.

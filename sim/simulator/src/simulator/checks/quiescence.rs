@@ -22,7 +22,7 @@ impl Simulator {
 
     /// Whether the ensemble is quiet: all servers serve, no fault is active, and the last
     /// disturbance is older than the time that servers need to detect a failure (syncLimit plus a
-    /// few ticks).
+    /// few ticks). The backlog of a slow disk is a disturbance too.
     pub(in crate::simulator) fn is_quiet(&self) -> bool {
         let ensemble = &self.plan.ensemble;
         let detection_us =
@@ -30,7 +30,9 @@ impl Simulator {
         let quiet_from: Time = self.checks.disturbed_at.plus(detection_us);
         self.now > quiet_from
             && !self.faults.any_active()
-            && self.servers.iter().all(|server| server.serves())
+            && self.servers.iter().all(|server| {
+                server.serves() && self.now > server.disk.backlog_end().plus(detection_us)
+            })
     }
 
     /// Whether the ensemble is idle: all servers serve under one leader, no voter still acts as an
