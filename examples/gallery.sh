@@ -46,7 +46,7 @@ check_entry() (
     # Programs inherit these variables, so use the same values as examples/reproduce.
     PATH=/usr/local/bin:/usr/bin:/bin
     unset JAVA_HOME VIRTUAL_ENV CONDA_PREFIX
-    find_bug "$scenario-flawed.toml" "$symptom" 22
+    find_bug "$scenario-flawed.toml" "$symptom" 22 --warm-up
     [[ " ${ON_REAL_SERVERS[*]} " != *" $name "* ]] || check_real_servers "$scenario.toml"
 )
 

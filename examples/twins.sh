@@ -26,11 +26,11 @@ check_reproduces() {
 }
 
 # Requires that a seed of the scenario $1 fails with a report that matches the regular expression
-# $2. Tries $3 seeds, or 100.
+# $2. Tries $3 seeds, or 100. Further arguments are options of `zabsim run`.
 find_bug() {
     local seed report seeds=${3:-100}
     for ((seed = 1; seed <= seeds; seed++)); do
-        if ! report=$("$ZABSIM" run "$1" --seed "$seed") && [[ $report =~ $2 ]]; then
+        if ! report=$("$ZABSIM" run "$1" --seed "$seed" "${@:4}") && [[ $report =~ $2 ]]; then
             echo "$1: seed $seed shows \"${BASH_REMATCH[0]}\""
             return
         fi
