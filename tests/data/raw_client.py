@@ -4,6 +4,7 @@ Usage: raw_client.py SERVERS MODE TIMEOUT_MS
 
 `once` creates one sequential node, retries after an error, and prints the node's number.
 `leader` claims leadership, and gives it up only when a server reports that its session expired.
+`register` keeps an ephemeral node, and fails if the node already exists.
 """
 
 import itertools
@@ -47,7 +48,9 @@ for server in itertools.cycle(servers):
             if mode == "once" and (path := create(stream, b"/item-", SEQUENTIAL)):
                 print("item", int(path[6:]))
                 break
-            while mode == "leader":
+            if mode == "register" and not create(stream, b"/leader", EPHEMERAL):
+                sys.exit("already registered")
+            while mode in ("leader", "register"):
                 if create(stream, b"/leader", EPHEMERAL):
                     print("leads")
                 time.sleep(1)

@@ -119,7 +119,11 @@ fn run_phases(
         run_faults(live, begin);
     }
     live.heal();
-    let recovery_us = recovery_us.max(longest_session_us(live.simulator) + TAKEOVER_US);
+    let session_us = longest_session_us(live.simulator);
+    if session_us > 0 {
+        live.simulator.excuse_failures_for(session_us + TAKEOVER_US);
+    }
+    let recovery_us = recovery_us.max(session_us + TAKEOVER_US);
     let mut recorded = None;
     let mut continue_while = |live: &mut Live<'_>, end, condition: fn(&Simulator) -> bool| {
         advance_while(live, end, |live| {

@@ -85,6 +85,19 @@ fn a_power_loss_tears_a_write_only_at_a_file_operation() {
 }
 
 #[test]
+fn a_service_may_fail_until_its_previous_session_has_expired() {
+    // A second copy never gets the node, so its crash loop is real.
+    for (copies, is_crash_loop) in [(1, false), (2, true)] {
+        let keys = format!("kind = 'service'\nrestart = '1s'\ncopies = {copies}");
+        let tables =
+            client("register", 10_000, &keys) + &fault("4s", "crash = 'app'", Some("500ms"));
+        let scenario = parse(&format!("duration = '5s'\n{tables}"));
+        let violation = run_scenario(&scenario, "test", 1, false).report.violation;
+        assert_eq!(violation.is_some(), is_crash_loop, "{violation:?}");
+    }
+}
+
+#[test]
 fn a_job_of_a_few_milliseconds_gets_faults() {
     let scenario = parse(&(STANDARD.to_owned() + &client("once", 6_000, "kind = 'job'")));
     let disturbed = runs(&scenario, 20).filter(|run| !run.report.faults.is_empty());

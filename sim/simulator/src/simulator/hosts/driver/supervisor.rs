@@ -43,6 +43,18 @@ impl Simulator {
         }
     }
 
+    /// Keeps the failures in the next `duration_us` from counting toward a crash loop. A restarted
+    /// service may refuse to run until its previous session has expired, as Kafka does.
+    pub(crate) fn excuse_failures_for(&mut self, duration_us: u64) {
+        for unit in self
+            .hosts
+            .iter_mut()
+            .flat_map(|hosts| &mut hosts.programs.units)
+        {
+            unit.excused_until = self.now.plus(duration_us);
+        }
+    }
+
     /// Returns the time until which the run must continue to detect a crash loop, or `None` if
     /// every service has either recovered or failed permanently.
     pub(crate) fn probation_end(&self) -> Option<Time> {
@@ -231,7 +243,8 @@ impl Simulator {
         if matches!(self.unit(host).phase, Phase::Stopping(_)) {
             self.replace_pod(host);
         }
-        self.unit(host).late_failures += u32::from(self.faults.are_healed() && !has_succeeded);
+        let is_late = self.faults.are_healed() && now >= self.unit(host).excused_until;
+        self.unit(host).late_failures += u32::from(is_late && !has_succeeded);
         let unit = self.unit(host);
         if unit.phase == Phase::SettingUp && has_succeeded {
             unit.is_set_up = true;

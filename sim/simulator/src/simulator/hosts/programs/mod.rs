@@ -114,8 +114,11 @@ pub(crate) struct Unit {
     pub(crate) ready_by: Option<Time>,
     /// The delay between a start and the first instruction, in microseconds.
     pub(crate) stagger_us: u64,
-    /// The number of times that the copy has failed since all faults ended.
+    /// The number of times that the copy has failed since all faults ended, and after
+    /// `excused_until`.
     pub(crate) late_failures: u32,
+    /// The time by which the sessions that faults left behind have expired, or zero.
+    pub(crate) excused_until: Time,
     /// The time of the copy's latest start.
     pub(crate) started_at: Time,
     /// The time until which the copy must keep running to show that its last failure does not
@@ -198,6 +201,7 @@ impl Programs {
                 ready_by: None,
                 stagger_us: slot * STAGGER_US + stream.below(STAGGER_US / 2),
                 late_failures: 0,
+                excused_until: Time::ZERO,
                 triggered: Vec::new(),
                 has_site_fault: false,
                 bit_rot: Vec::new(),
