@@ -1,7 +1,7 @@
 //! Tries each fault at each *disk step*, as ALICE does (Pillai et al., OSDI 2014).
 //!
 //! A disk step is a site whose event is a disk operation. The site includes the previous operation
-//! and the server's phase, so each step of a snapshot, a truncation or a synchronization is its own.
+//! and the server's phase, which separates the steps of a snapshot, truncation or synchronization.
 
 use crate::spec::limits::LandmarkEvent;
 use crate::spec::random::Stream;
@@ -61,7 +61,7 @@ pub(super) struct DiskSteps {
     pub(super) earlier: BTreeMap<String, SiteCoverage>,
     /// The coverage that has not been reported yet.
     pub(super) unreported: BTreeMap<String, SiteCoverage>,
-    /// Each step's name and first seed, by its site. `None` for a program's step, which has no name.
+    /// Each step's name and first seed, by its site. `None` for a program's unnamed step.
     known: BTreeMap<u64, Option<(String, u64)>>,
     untried: Vec<Pair>,
     /// The other pairs, starting with the least recently tried.
