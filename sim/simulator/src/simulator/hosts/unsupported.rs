@@ -39,6 +39,10 @@ impl Simulator {
         false
     }
 
+    pub(crate) fn is_aiming(&self) -> bool {
+        false
+    }
+
     pub(crate) fn excuse_failures_for(&mut self, _: u64) {}
 
     pub(crate) fn probation_end(&self) -> Option<zabsim_types::Time> {
