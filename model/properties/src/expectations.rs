@@ -247,7 +247,8 @@ fn check_recurring(
         let earlier = earlier.map_or(String::new(), |at| format!("; the last one was at {at}"));
         let mut found = diagnosis!(
             "no-progress",
-            "{} printed no line that matches {quoted_pattern} from {start} to {due}, {reason}{earlier}",
+            "{} printed no line that matches {quoted_pattern} from {start} to {due}, \
+             {reason}{earlier}",
             printer.name
         )
         .about_host(printer.name);
@@ -255,7 +256,11 @@ fn check_recurring(
         found.cause.context.extend(progress);
         // `printed` becomes part of the failure's fingerprint. Without it, shrinking could turn a
         // stall into a program that never started.
-let printed = if previous.is_some() { "before" } else { "never" };
+        let printed = if previous.is_some() {
+            "before"
+        } else {
+            "never"
+        };
         (
             due.min(run.end),
             found.with("pattern", pattern).with("printed", printed),
