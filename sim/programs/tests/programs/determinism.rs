@@ -122,3 +122,13 @@ fn hardware_randomness_is_hidden_as_far_as_the_cpu_allows() {
         assert!(first.ends_with("sse2 1, rdrand 0, rdseed 0\n"), "{first}");
     }
 }
+
+#[test]
+fn programs_see_the_baseline_cpu_as_far_as_the_machine_allows() {
+    let output = crate::harness::text(&run(&compiled("baseline"), 1, 0).outputs, 1);
+    assert!(output.starts_with("glibc 0\n"), "{output}");
+    let features = std::fs::read_to_string("/proc/cpuinfo").expect("/proc is mounted");
+    if features.contains("cpuid_fault") {
+        assert!(output.ends_with("cpuid 0\n"), "{output}");
+    }
+}

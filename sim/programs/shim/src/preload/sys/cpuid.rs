@@ -1,5 +1,5 @@
-//! Emulates `cpuid` to hide two sources of nondeterminism: the CPU's random number generator and
-//! the number of the current core.
+//! Emulates `cpuid` to hide the CPU's random number generator, the number of the current core, and
+//! the extensions beyond the *baseline*: x86-64-v3 with AES and `pclmulqdq`.
 //!
 //! `rdrand` and `rdseed` cannot be trapped, but portable programs check `cpuid` before using them.
 #![allow(unsafe_code, reason = "executes cpuid")]
@@ -12,10 +12,11 @@ const ARCH_SET_CPUID: usize = 0x1012;
 const RDRAND: u32 = 1 << 30;
 /// The bit that shows that Linux has enabled `xsave` and `xrstor`, in `ecx` of leaf 1.
 const OSXSAVE: u32 = 1 << 27;
-/// The feature bit of `rdseed`, in `ebx` of leaf 7.
-const RDSEED: u32 = 1 << 18;
-/// The feature bit of `rdpid`, which reads the core number, in `ecx` of leaf 7.
-const RDPID: u32 = 1 << 22;
+/// The bits of FSGSBASE, BMI1, AVX2 and BMI2, in `ebx` of leaf 7. The rest of that leaf has AVX-512,
+/// `rdseed`, `rdpid` and other extensions beyond the baseline.
+const BASELINE_EXTENSIONS: u32 = 1 | 1 << 3 | 1 << 5 | 1 << 8;
+/// The bits of SSE4a, XOP, FMA4 and TBM, in `ecx` of leaf `0x8000_0001`.
+const AMD_EXTENSIONS: u32 = 1 << 6 | 1 << 11 | 1 << 16 | 1 << 21;
 /// The bits that identify the core, in `ebx` of leaf 1.
 const APIC_ID: u32 = 0xff << 24;
 
@@ -47,7 +48,9 @@ fn read_masked(leaf: u32, subleaf: u32) -> [u32; 4] {
     let std::arch::x86_64::CpuidResult { eax, ebx, ecx, edx } = native;
     match (leaf, subleaf) {
         (1, _) => [eax, ebx & !APIC_ID, ecx & !RDRAND, edx],
-        (7, 0) => [eax, ebx & !RDSEED, ecx & !RDPID, edx],
+        (7, 0) => [0, ebx & BASELINE_EXTENSIONS, 0, 0],
+        (7, _) => [0; 4],
+        (0x8000_0001, _) => [eax, ebx, ecx & !AMD_EXTENSIONS, edx],
         // In the topology leaves, `edx` identifies the core.
         (0xb | 0x1f, _) => [eax, ebx, ecx, 0],
         _ => [eax, ebx, ecx, edx],

@@ -16,6 +16,9 @@ use crate::protocol::inspection::JAVA_OPTION_VARIABLE;
 /// Disables restartable sequences, with which Linux would write the real CPU number into the
 /// program's memory.
 const TUNABLES: &[u8] = b"GLIBC_TUNABLES=glibc.pthread.rseq=0";
+/// Limits glibc to the baseline CPU, because it reads `cpuid` before the shim starts.
+const BASELINE_TUNABLE: &[u8] =
+    b":glibc.cpu.hwcaps=-AVX512F,-AVX512BW,-AVX512CD,-AVX512DQ,-AVX512VL,-ERMS,-FMA4,-RTM";
 /// The maximum number of `#!` lines that one `execve` follows.
 const MAX_NESTED_SCRIPTS: usize = 5;
 /// The maximum size of the arguments, and separately of the environment, including pointers.
@@ -253,7 +256,12 @@ impl Task {
             arguments.append(&mut environment);
             exec.native_path = fs::nul_terminated(LINKER.as_bytes());
         }
-        environment.push(TUNABLES.to_vec());
+        let mut explicit = variable(&environment, b"GLIBC_TUNABLES=").split(|it| *it == b':');
+        let tunables = match explicit.any(|it| it.starts_with(b"glibc.cpu.hwcaps=")) {
+            true => TUNABLES.to_vec(),
+            false => [TUNABLES, BASELINE_TUNABLE].concat(),
+        };
+        environment.push(tunables);
         exec.native_arguments = StringArray::new(&arguments);
         exec.native_environment = StringArray::new(&environment);
         self.exec = Some(exec);
