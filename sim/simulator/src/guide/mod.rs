@@ -37,3 +37,9 @@ pub fn branch_at(
     goals.retain(|it| it.after_us <= at_us);
     (points.len() <= BRANCH_POINTS_MAX).then_some(())
 }
+
+/// Replaces the `goals` from `at_us` on with `new` ones.
+pub fn replace_goals(goals: &mut Vec<FaultGoal>, at_us: u64, new: Vec<FaultGoal>) {
+    goals.retain(|it| it.after_us < at_us);
+    goals.extend(new);
+}

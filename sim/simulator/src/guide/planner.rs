@@ -128,10 +128,12 @@ impl<Run: Clone> Planner<Run> {
             self.plain_runs_left = left;
             return None;
         }
-        self.yields.has_untried_steps = self.disk_steps.has_untried();
+        let has_untried_steps = self.disk_steps.has_untried();
         let mut untried = self.strategies.clone();
         loop {
-            let strategy = self.yields.choose(&untried, &mut self.stream);
+            let strategy = self
+                .yields
+                .choose(&untried, has_untried_steps, &mut self.stream);
             let mut choice = Choice {
                 strategy,
                 own_from_us: 0,

@@ -48,8 +48,6 @@ impl RecentRuns {
 #[derive(Default)]
 pub(super) struct Yields {
     recent: [RecentRuns; Strategy::Burst as usize + 1],
-    /// Whether `Crash` has faults left that it has never tried.
-    pub(super) has_untried_steps: bool,
 }
 
 impl Yields {
@@ -65,8 +63,13 @@ impl Yields {
     }
 
     /// Samples one of `available`, which must not be empty. A strategy without runs is assumed to
-    /// be the best and cheapest.
-    pub(super) fn choose(&self, available: &[Strategy], stream: &mut Stream) -> Strategy {
+    /// be the best and cheapest. `has_untried_steps` specifies whether `Crash` has new faults left.
+    pub(super) fn choose(
+        &self,
+        available: &[Strategy],
+        has_untried_steps: bool,
+        stream: &mut Stream,
+    ) -> Strategy {
         let recent = || available.iter().map(|it| (*it, self.recent[*it as usize]));
         let best_yield = recent().filter_map(|(_, it)| it.yield_rate()).max();
         let best_yield = best_yield.unwrap_or(0).max(1);
@@ -77,7 +80,7 @@ impl Yields {
             let is_favored = matches!(
                 strategy,
                 Strategy::Generate | Strategy::Focus | Strategy::Burst | Strategy::Enumerate
-            ) || (strategy == Strategy::Crash && self.has_untried_steps);
+            ) || (strategy == Strategy::Crash && has_untried_steps);
             let own_yield = runs.yield_rate().filter(|_| !is_favored);
             let share = own_yield
                 .unwrap_or(best_yield)
@@ -98,7 +101,7 @@ mod tests {
     fn share_of_branch(yields: &Yields) -> usize {
         let mut stream = Stream::new(1, "test", 0);
         let available = [Strategy::Crash, Strategy::Branch];
-        let choices = (0..1_000).map(|_| yields.choose(&available, &mut stream));
+        let choices = (0..1_000).map(|_| yields.choose(&available, false, &mut stream));
         choices.filter(|it| *it == Strategy::Branch).count()
     }
 

@@ -2,7 +2,9 @@
 
 use crate::testing::seeds::{BRANCH_VARIABLE, SEED_VARIABLE, env_var};
 use std::sync::{Arc, Mutex};
-use zabsim_simulator::internal::guide::{Feedback, Move, Planner, Strategy, branch_at};
+use zabsim_simulator::internal::guide::{
+    Feedback, Move, Planner, Strategy, branch_at, replace_goals,
+};
 use zabsim_simulator::internal::spec::{BranchPoint, FaultGoal};
 use zabsim_simulator::internal::{AIMED_KINDS, RunOutcome};
 use zabsim_types::internal::run::Verdict;
@@ -89,8 +91,7 @@ fn derive(chosen: Move<Run>) -> Option<Branch> {
         Move::Steer(parent, goals) => {
             let at_us = goals.first()?.after_us;
             let mut branch = follow(&parent, at_us)?;
-            branch.goals.retain(|it| it.after_us < at_us);
-            branch.goals.extend(goals);
+            replace_goals(&mut branch.goals, at_us, goals);
             Some(branch)
         }
         _ => None,

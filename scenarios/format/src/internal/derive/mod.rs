@@ -19,7 +19,7 @@ use super::{mutation, random};
 use branch::Branch;
 use std::borrow::Cow;
 use zabsim_simulator::internal::Stream;
-use zabsim_simulator::internal::guide::StepFault;
+use zabsim_simulator::internal::guide::{StepFault, replace_goals};
 use zabsim_simulator::internal::spec::limits::Landmark;
 use zabsim_simulator::internal::spec::{Branching, FaultGoal};
 use zabsim_support::streams;
@@ -82,9 +82,7 @@ impl<'a> Deriver<'a> {
     pub fn steer(&mut self, parent: &Scenario, goals: Vec<FaultGoal>) -> Option<Scenario> {
         let at_us = goals.first()?.after_us;
         let mut branch = Branch::new(&self.subject, parent, at_us, &mut self.stream)?;
-        let all = &mut branch.scenario.fault_selection.goals;
-        all.retain(|it| it.after_us < at_us);
-        all.extend(goals);
+        replace_goals(&mut branch.scenario.fault_selection.goals, at_us, goals);
         branch.finish(self.seed)
     }
 
